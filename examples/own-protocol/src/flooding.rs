@@ -232,38 +232,42 @@ impl Topology {
 }
 
 impl Protocol for Flooding {
-    const NAME: &'static str = "flooding";
-    const ABOUT: &'static str = "broadcast by flooding with acknowledgements";
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("flooding", "broadcast by flooding with acknowledgements")
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![acked_is_durable()]
+    fn properties(_: &Params) -> Properties<Self> {
+        Properties {
+            invariants: vec![acked_is_durable()],
+            milestones: milestones(),
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let heard = Milestone::each_host(
-            "rumor-heard",
-            "the host knows a value",
-            |_, _, node: &Flooding| !node.known.is_empty(),
-        );
-        let everywhere = Milestone::anywhere(
-            "rumor-everywhere",
-            "all running hosts have the same non-empty set of values",
-            |world, _, node: &Flooding| {
-                let alike = |(_, other): (NodeId, &Flooding)| other.known == node.known;
-                !node.known.is_empty() && world.nodes().all(alike)
-            },
-        );
-        vec![heard, everywhere]
+    fn contract(params: &Params, hosts: usize) -> Contract {
+        Contract {
+            completion_time: params.retry.duration() * 50,
+            ..default_contract::<Self>(hosts)
+        }
     }
+}
 
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
-    }
-
-    fn liveness_bound(params: &Params, _: usize) -> Duration {
-        params.retry.duration() * 50
-    }
+fn milestones() -> Vec<Milestone<Flooding>> {
+    let heard =
+        Milestone::each_host("rumor-heard", "the host knows a value", |_, _, node: &Flooding| {
+            !node.known.is_empty()
+        });
+    let everywhere = Milestone::anywhere(
+        "rumor-everywhere",
+        "all running hosts have the same non-empty set of values",
+        |world, _, node: &Flooding| {
+            let alike = |(_, other): (NodeId, &Flooding)| other.known == node.known;
+            !node.known.is_empty() && world.nodes().all(alike)
+        },
+    );
+    vec![heard, everywhere]
 }
 
 /// A value must be durable when its acknowledgement leaves the host. The check reads the sent

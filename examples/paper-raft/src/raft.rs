@@ -234,9 +234,11 @@ impl Raft {
 }
 
 impl Protocol for Raft {
-    const NAME: &'static str = "paper-raft";
-    const ABOUT: &'static str = "Raft from figure 2 of the paper";
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("paper-raft", "Raft from figure 2 of the paper")
+    };
 
     fn status(&self) -> Status {
         let (name, kind) = match self.role {
@@ -245,10 +247,6 @@ impl Protocol for Raft {
             Role::Leader { .. } => ("leader", RoleKind::Leader),
         };
         Status { name: name.into(), epoch: Some(self.term), kind }
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 }
 

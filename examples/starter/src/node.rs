@@ -188,26 +188,18 @@ impl Replica {
 }
 
 impl Protocol for Replica {
-    const NAME: &'static str = "starter";
-    const ABOUT: &'static str = "a register with a fixed primary";
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("starter", "a register with a fixed primary")
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let about = "a host acknowledges only versions that would survive its crash";
-        vec![invariant::<Self>("acked-is-durable", about, Watch::SENT, |seen, world| {
-            let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
-                return Ok(());
-            };
-            let log: Vec<Record> = journal::inspect(&world.durable(from), LOG);
-            let durable = log.last().map_or(0, |record| record.version);
-            ensure(version <= durable, || {
-                format!("{from} acknowledged version {version}, but its disk has version {durable}")
-            })
-        })]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported("resent", "the primary sent a version again")]
+    fn properties(_: &Params) -> Properties<Self> {
+        Properties {
+            invariants: invariants(),
+            milestones: vec![Milestone::reported("resent", "the primary sent a version again")],
+            ..Properties::default()
+        }
     }
 
     fn status(&self) -> Status {
@@ -217,8 +209,18 @@ impl Protocol for Replica {
             Status { name: "backup".into(), epoch: None, kind: RoleKind::Follower }
         }
     }
+}
 
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
-    }
+fn invariants() -> Vec<Box<dyn Invariant<Replica>>> {
+    let about = "a host acknowledges only versions that would survive its crash";
+    vec![invariant::<Replica>("acked-is-durable", about, Watch::SENT, |seen, world| {
+        let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
+            return Ok(());
+        };
+        let log: Vec<Record> = journal::inspect(&world.durable(from), LOG);
+        let durable = log.last().map_or(0, |record| record.version);
+        ensure(version <= durable, || {
+            format!("{from} acknowledged version {version}, but its disk has version {durable}")
+        })
+    })]
 }

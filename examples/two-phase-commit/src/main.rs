@@ -249,27 +249,30 @@ impl Site {
 }
 
 impl Protocol for Site {
-    const NAME: &'static str = "two-phase-commit";
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("two-phase-commit", "")
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut decisions = BTreeMap::new();
-        let about = "all participants get the same decision";
-        vec![invariant::<Self>("agreement", about, Watch::SENT, move |seen, _| {
-            let Observation::Sent { to, message: &Msg::Decision { txn, state }, .. } = *seen else {
-                return Ok(());
-            };
-            let first = *decisions.entry(txn).or_insert(state);
-            ensure(first == state, || {
-                let text = format!("transaction {txn} was {first}, but {to} is told {state}");
-                InvariantError::new(text).item(txn)
-            })
-        })]
+    fn properties(_: &Params) -> Properties<Self> {
+        Properties { invariants: invariants(), ..Properties::default() }
     }
+}
 
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
-    }
+fn invariants() -> Vec<Box<dyn Invariant<Site>>> {
+    let mut decisions = BTreeMap::new();
+    let about = "all participants get the same decision";
+    vec![invariant::<Site>("agreement", about, Watch::SENT, move |seen, _| {
+        let Observation::Sent { to, message: &Msg::Decision { txn, state }, .. } = *seen else {
+            return Ok(());
+        };
+        let first = *decisions.entry(txn).or_insert(state);
+        ensure(first == state, || {
+            let text = format!("transaction {txn} was {first}, but {to} is told {state}");
+            InvariantError::new(text).item(txn)
+        })
+    })]
 }
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.

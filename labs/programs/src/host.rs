@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, Json, json};
-use seedbed_common::{Picture, Protocol, Schema, Status, TestableService, Tolerance, options};
+use seedbed_common::{
+    ClockTolerance, Contract, Picture, Protocol, ProtocolInfo, Status, TestableService, Tolerance,
+    default_contract, options,
+};
 use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{RaftEvent, generated_servers};
 use seedbed_process::exits::CHILD_INVARIANT;
@@ -181,9 +184,23 @@ impl<A: LabAdapter> Node for LabProgram<A> {
 }
 
 impl<A: LabAdapter> Protocol for LabProgram<A> {
-    const NAME: &'static str = A::NAME;
-    const ABOUT: &'static str = A::ABOUT;
-    const OPTIONS: fn() -> Schema = ProgramParams::schema;
+    const INFO: ProtocolInfo =
+        ProtocolInfo { options: ProgramParams::schema, ..ProtocolInfo::new(A::NAME, A::ABOUT) };
+
+    fn contract(_: &ProgramParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: if A::TOLERATES_CLOCK_FAULTS {
+                    ClockTolerance::ANY
+                } else {
+                    ClockTolerance::HEALTHY
+                },
+                ..Tolerance::default()
+            },
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_roles(params: &ProgramParams, _: &dyn Fn(&str) -> u64) -> Result<(), String> {
         if params.command.is_empty() {
@@ -194,10 +211,6 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
 
     fn programs(params: &ProgramParams) -> Vec<String> {
         Vec::from_iter(params.command.first().cloned())
-    }
-
-    fn tolerance(_: &ProgramParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: A::TOLERATES_CLOCK_FAULTS, ..Tolerance::default() }
     }
 
     fn status(&self) -> Status {

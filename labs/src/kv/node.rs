@@ -3,7 +3,7 @@
 use std::fmt;
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Picture, Protocol, Schema, Status};
+use seedbed_common::{Picture, Protocol, ProtocolInfo, Status};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
@@ -138,9 +138,10 @@ impl<R: Raft, S: Store> Node for KvLab<R, S> {
 }
 
 impl<R: Raft, S: Store> Protocol for KvLab<R, S> {
-    const NAME: &'static str = "kv-lab";
-    const ABOUT: &'static str = "a solution of the key/value lab";
-    const OPTIONS: fn() -> Schema = LabParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: LabParams::schema,
+        ..ProtocolInfo::new("kv-lab", "a solution of the key/value lab")
+    };
 
     fn status(&self) -> Status {
         self.raft.report().status()

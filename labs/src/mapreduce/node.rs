@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use seedbed_common::{Measure, Protocol, Schema};
-use seedbed_sim::{Context, Invariant, Milestone, Node, NodeId};
+use seedbed_common::{Properties, Protocol, ProtocolInfo};
+use seedbed_sim::{Context, Milestone, Node, NodeId};
 use serde::Serialize;
 
 use super::Participant;
@@ -226,12 +226,22 @@ where
     C: Participant,
     W: Participant<Message = C::Message, Timer = C::Timer>,
 {
-    const NAME: &'static str = "mapreduce-lab";
-    const ABOUT: &'static str = "a solution of the MapReduce lab";
-    const OPTIONS: fn() -> Schema = JobParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: JobParams::schema,
+        roles: &[("coordinator", "hands out the tasks"), ("worker", "runs tasks")],
+        ..ProtocolInfo::new("mapreduce-lab", "a solution of the MapReduce lab")
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[("coordinator", "hands out the tasks"), ("worker", "runs tasks")]
+    fn properties(_: &JobSetup) -> Properties<Self> {
+        Properties {
+            invariants: checks::invariants(|lab: &Self| &lab.host.setup.files),
+            milestones: vec![Milestone::reported(
+                JOB_FINISHED,
+                "the coordinator has called `finish_job`",
+            )],
+            measures: checks::measures(),
+            ..Properties::default()
+        }
     }
 
     fn check_roles(_: &JobSetup, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -239,17 +249,5 @@ where
             1 => Ok(()),
             _ => Err("`nodes` needs exactly one `coordinator`".to_owned()),
         }
-    }
-
-    fn invariants(_: &JobSetup) -> Vec<Box<dyn Invariant<Self>>> {
-        checks::invariants(|lab: &Self| &lab.host.setup.files)
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported(JOB_FINISHED, "the coordinator has called `finish_job`")]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        checks::measures()
     }
 }

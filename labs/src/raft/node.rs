@@ -1,7 +1,9 @@
 //! The protocol `raft-lab`.
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Picture, Protocol, Schema, Status, Tolerance};
+use seedbed_common::{
+    ClockTolerance, Contract, Picture, Protocol, ProtocolInfo, Status, Tolerance, default_contract,
+};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
@@ -59,13 +61,21 @@ impl<R: Raft> Node for RaftLab<R> {
 }
 
 impl<R: Raft> Protocol for RaftLab<R> {
-    const NAME: &'static str = "raft-lab";
-    const ABOUT: &'static str = "a solution of the Raft lab";
-    const OPTIONS: fn() -> Schema = LabParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: LabParams::schema,
+        ..ProtocolInfo::new("raft-lab", "a solution of the Raft lab")
+    };
 
-    /// The edge tests slow clocks down, to choose the server whose timer fires.
-    fn tolerance(_: &LabParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    fn contract(_: &LabParams, hosts: usize) -> Contract {
+        Contract {
+            // The edge tests slow clocks down, to choose the server whose timer fires.
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {

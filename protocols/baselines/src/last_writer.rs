@@ -13,11 +13,11 @@
 
 use seedbed_common::generate::{Declaration, RandomKind};
 use std::fmt;
-use std::time::Duration;
 
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Exemption, FaultClass, OPERATIONS_RESUME, Picture, Protocol, Schema, Tolerance, options, words,
+    BeyondTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Picture, Properties,
+    PropertySet, Protocol, ProtocolInfo, Tolerance, default_contract, options, words,
 };
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue, with_all_operations};
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
@@ -190,44 +190,46 @@ impl LastWriterWins {
 }
 
 impl Protocol for LastWriterWins {
-    const NAME: &'static str = "last-writer-wins";
-    const ABOUT: &'static str = "baseline: every host replies at once; the latest timestamp wins";
-    const OPTIONS: fn() -> Schema = LastWriterWinsParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: LastWriterWinsParams::schema,
+        ..ProtocolInfo::new(
+            "last-writer-wins",
+            "baseline: every host replies at once; the latest timestamp wins",
+        )
+    };
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::anywhere(
-                "copies-alike",
-                "all running hosts have the same non-empty state",
-                |world, _, node: &Self| {
-                    let is_equal = |other: &Self| {
-                        other.timestamps == node.timestamps && other.keys == node.keys
-                    };
-                    !node.timestamps.is_empty() && world.nodes().all(|(_, other)| is_equal(other))
-                },
-            )
-            .marks_convergence(),
-        ]
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![
+                Milestone::anywhere(
+                    "copies-alike",
+                    "all running hosts have the same non-empty state",
+                    |world, _, node: &Self| {
+                        let is_equal = |other: &Self| {
+                            other.timestamps == node.timestamps && other.keys == node.keys
+                        };
+                        !node.timestamps.is_empty()
+                            && world.nodes().all(|(_, other)| is_equal(other))
+                    },
+                )
+                .marks_convergence(),
+            ],
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &LastWriterWinsParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance::of_memory(hosts),
+            guarantees: Guarantee::all(["eventual-convergence", OPERATIONS_RESUME]),
+            beyond_tolerance: BeyondTolerance::always(PropertySet::NONE),
+            completion_time: params.exchange.duration() * 20,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
         vec![Exemption::not_offered(&["configure"], "the store has no shards")]
-    }
-
-    fn tolerance(_: &LastWriterWinsParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn holds_beyond_tolerance(_: &LastWriterWinsParams, _: FaultClass, _: &str) -> bool {
-        false
-    }
-
-    fn liveness_bound(params: &LastWriterWinsParams, _: usize) -> Duration {
-        params.exchange.duration() * 20
-    }
-
-    fn guarantees(_: &LastWriterWinsParams) -> Vec<&'static str> {
-        vec!["eventual-convergence", OPERATIONS_RESUME]
     }
 
     /// A crash loses the writes that only one host knows.

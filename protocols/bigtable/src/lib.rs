@@ -98,9 +98,9 @@ use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Content, Exemption, HostInfo, InitialFile, InputFile, Measure,
-    OPERATIONS_RESUME, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
-    entry, options,
+    AnyProtocol, Backlog, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile,
+    InputFile, OPERATIONS_RESUME, OptionsError, Properties, Protocol, ProtocolInfo, RoleKind,
+    Selector, Status, default_contract, entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
@@ -195,43 +195,33 @@ impl BigtableParams {
 }
 
 impl Protocol for Bigtable {
-    const NAME: &'static str = "bigtable";
-    const ABOUT: &'static str = "tablets of sorted rows, on GFS and Chubby (Chang et al.)";
-    const OPTIONS: fn() -> Schema = BigtableParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: BigtableParams::schema,
+        bugs: bugs::BUGS,
+        roles: &ROLES,
+        ..ProtocolInfo::new("bigtable", "tablets of sorted rows, on GFS and Chubby (Chang et al.)")
+    };
 
-    fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
-        for invariant in Chubby::invariants(&params.chubby) {
-            all.push(lift(invariant, CHUBBY, Self::chubby));
+    fn properties(params: &BigtableParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(params),
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: measures::all(),
+            ..Properties::default()
         }
-        for invariant in Gfs::invariants(&params.gfs) {
-            all.push(lift(invariant, GFS, Self::gfs));
-        }
-        all
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let own = [
-            ("merged", "a merging compaction has kept the oldest SSTable"),
-            ("major-compaction", "a compaction has replaced all SSTables of a tablet"),
-            ("split", "a tablet has split"),
-            ("split-discovered", "a load has failed, because the master has missed a split"),
-            ("moved", "a server has given up a tablet for the master to move"),
-            ("lock-in-doubt", "a server has refused a request, because its lease has ended"),
-            ("lock-seized", "the master has acquired the lock of a silent server"),
-            ("log-sorted", "the master has sealed and sorted a log"),
-            ("append-fenced", "a server has found its log sealed"),
-            ("tablet-recovered", "a server has loaded a tablet of a dead server"),
-            ("all-recovered", "the master has seen all tablets of dead servers served again"),
-        ];
-        let mut all = Vec::from(own.map(|(name, about)| Milestone::reported(name, about)));
-        for milestone in Chubby::milestones() {
-            all.push(milestone.lift(CHUBBY, Self::chubby));
+    fn contract(params: &BigtableParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Chubby::contract(&params.chubby, hosts).tolerance,
+            guarantees: Guarantee::all(["linearizable", OPERATIONS_RESUME]),
+            suitable_options: check_suitable_options(params, hosts),
+            convergence_time: convergence_time(params, hosts),
+            completion_time: Gfs::contract(&params.gfs, hosts).completion_time
+                + 10 * params.retry.duration(),
+            ..default_contract::<Self>(hosts)
         }
-        for milestone in Gfs::milestones() {
-            all.push(milestone.lift(GFS, Self::gfs));
-        }
-        all
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -243,39 +233,9 @@ impl Protocol for Bigtable {
         all
     }
 
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let hosts = |name, about, has: fn(&Bigtable) -> bool| {
-            Selector::<Self>::new(name, about, move |world| {
-                world.nodes().filter(|(_, node)| has(node)).map(|(host, _)| host).collect()
-            })
-        };
-        vec![
-            hosts("leader", "hosts that consider themselves the master", Bigtable::is_master),
-            hosts("serving", "hosts that serve a tablet of the user", |node| {
-                let mut rows = node.server.iter().flat_map(|server| server.loaded_rows());
-                rows.any(|row| !row.is_metadata())
-            }),
-            hosts("chubby-master", "hosts that lead the lock service", |node| {
-                node.chubby.status().kind == RoleKind::Leader
-            }),
-        ]
-    }
-
     fn status(&self) -> Status {
         let master = Status { name: MASTER.into(), epoch: None, kind: RoleKind::Leader };
         if self.is_master() { master } else { Status::default() }
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &ROLES
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
     }
 
     fn place_inputs(
@@ -314,24 +274,6 @@ impl Protocol for Bigtable {
         Ok(())
     }
 
-    fn guarantees(_: &BigtableParams) -> Vec<&'static str> {
-        vec!["linearizable", OPERATIONS_RESUME]
-    }
-
-    fn tolerance(params: &BigtableParams, hosts: usize) -> Tolerance {
-        Chubby::tolerance(&params.chubby, hosts)
-    }
-
-    /// The sessions of dead servers must end, and the three levels recover one after the other.
-    fn convergence_bound(params: &BigtableParams, hosts: usize) -> Duration {
-        let level = params.gfs.lease.duration() + 2 * params.poll.duration();
-        Chubby::convergence_bound(&params.chubby, hosts) + 3 * level
-    }
-
-    fn liveness_bound(params: &BigtableParams, hosts: usize) -> Duration {
-        Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.project(CHUBBY, Self::chubby, Chubby::backlogs)
     }
@@ -362,11 +304,70 @@ impl Protocol for Bigtable {
         alternatives.push(common.params(params).workloads([large]));
         Declaration::one_of(alternatives)
     }
+}
 
-    fn check_usual_params(params: &BigtableParams) -> Result<(), OptionsError> {
-        Gfs::check_usual_params(&params.gfs).map_err(|error| error.inside("gfs"))?;
-        Chubby::check_usual_params(&params.chubby).map_err(|error| error.inside("chubby"))
+fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Bigtable>>> {
+    let mut all = invariants::all();
+    for invariant in Chubby::properties(&params.chubby).invariants {
+        all.push(lift(invariant, CHUBBY, Bigtable::chubby));
     }
+    for invariant in Gfs::properties(&params.gfs).invariants {
+        all.push(lift(invariant, GFS, Bigtable::gfs));
+    }
+    all
+}
+
+fn milestones() -> Vec<Milestone<Bigtable>> {
+    let own = [
+        ("merged", "a merging compaction has kept the oldest SSTable"),
+        ("major-compaction", "a compaction has replaced all SSTables of a tablet"),
+        ("split", "a tablet has split"),
+        ("split-discovered", "a load has failed, because the master has missed a split"),
+        ("moved", "a server has given up a tablet for the master to move"),
+        ("lock-in-doubt", "a server has refused a request, because its lease has ended"),
+        ("lock-seized", "the master has acquired the lock of a silent server"),
+        ("log-sorted", "the master has sealed and sorted a log"),
+        ("append-fenced", "a server has found its log sealed"),
+        ("tablet-recovered", "a server has loaded a tablet of a dead server"),
+        ("all-recovered", "the master has seen all tablets of dead servers served again"),
+    ];
+    let mut all = Vec::from(own.map(|(name, about)| Milestone::reported(name, about)));
+    for milestone in Chubby::properties(&Default::default()).milestones {
+        all.push(milestone.lift(CHUBBY, Bigtable::chubby));
+    }
+    for milestone in Gfs::properties(&Default::default()).milestones {
+        all.push(milestone.lift(GFS, Bigtable::gfs));
+    }
+    all
+}
+
+fn selectors() -> Vec<Selector<Bigtable>> {
+    let hosts = |name, about, has: fn(&Bigtable) -> bool| {
+        Selector::<Bigtable>::new(name, about, move |world| {
+            world.nodes().filter(|(_, node)| has(node)).map(|(host, _)| host).collect()
+        })
+    };
+    vec![
+        hosts("leader", "hosts that consider themselves the master", Bigtable::is_master),
+        hosts("serving", "hosts that serve a tablet of the user", |node| {
+            let mut rows = node.server.iter().flat_map(|server| server.loaded_rows());
+            rows.any(|row| !row.is_metadata())
+        }),
+        hosts("chubby-master", "hosts that lead the lock service", |node| {
+            node.chubby.status().kind == RoleKind::Leader
+        }),
+    ]
+}
+
+fn check_suitable_options(params: &BigtableParams, hosts: usize) -> Result<(), OptionsError> {
+    Gfs::contract(&params.gfs, hosts).suitable_options.map_err(|error| error.inside("gfs"))?;
+    Chubby::contract(&params.chubby, hosts).suitable_options.map_err(|error| error.inside("chubby"))
+}
+
+/// The sessions of dead servers must end, and the three levels recover one after the other.
+fn convergence_time(params: &BigtableParams, hosts: usize) -> Duration {
+    let level = params.gfs.lease.duration() + 2 * params.poll.duration();
+    Chubby::contract(&params.chubby, hosts).convergence_time + 3 * level
 }
 
 /// The parts of GFS and Chubby that Bigtable does not reach. `prefix` precedes the kinds of its

@@ -69,12 +69,13 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema,
-    Selector, Status, Tolerance, entry, options,
+    AnyProtocol, Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
+    Properties, Protocol, ProtocolInfo, Selector, Status, Tolerance, default_contract, entry,
+    options,
 };
 use seedbed_raft::multi::{self, GroupId, raft_safety};
 use seedbed_raft::{Raft, RaftParams, reported_milestones};
-use seedbed_sim::{Context, Invariant, Milestone, View};
+use seedbed_sim::{Context, Milestone, View};
 
 pub use bugs::{BUGS, Bug};
 pub use message::ChubbyMessage;
@@ -145,64 +146,59 @@ pub fn raft_exemptions(prefix: &str) -> Vec<Exemption> {
 }
 
 impl Protocol for Chubby {
-    const NAME: &'static str = "chubby";
-    const ABOUT: &'static str = "a lock service with sessions, sequencers and caches (Burrows)";
-    const OPTIONS: fn() -> Schema = ChubbyParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ChubbyParams::schema,
+        bugs: BUGS,
+        roles: &[
+            (seedbed_common::parts::roles::NODE, "runs an application, with the client library"),
+            REPLICA,
+            (STORE, "the guarded store; by default, the last `node` host"),
+        ],
+        ..ProtocolInfo::new(
+            "chubby",
+            "a lock service with sessions, sequencers and caches (Burrows)",
+        )
+    };
 
-    fn invariants(_: &ChubbyParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![
-            raft_safety(),
-            invariants::leases_respected(),
-            invariants::caches_current(),
-            locks::invariants::locks_kept(),
-        ]
+    fn properties(_: &ChubbyParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![
+                raft_safety(),
+                invariants::leases_respected(),
+                invariants::caches_current(),
+                locks::invariants::locks_kept(),
+            ],
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let own = [
-            ("jeopardy", "the lease of a library has ended"),
-            ("safe-again", "a session has recovered from jeopardy"),
-            ("session-expired", "the cell has ended a session"),
-            ("failed-over", "a new master has taken over open sessions"),
-            ("cache-hit", "a library has answered a read from its cache"),
-            ("invalidated", "a library has dropped a file from its cache"),
-            ("write-fenced", "the guarded store has refused an old token"),
-        ];
-        let own = own.map(|(name, about)| Milestone::reported(name, about));
-        own.into_iter().chain(reported_milestones()).collect()
+    fn contract(params: &ChubbyParams, hosts: usize) -> Contract {
+        Contract {
+            // Any number of hosts may crash. The cell stops while it has no majority.
+            tolerance: Tolerance { crashes: hosts, ..Tolerance::default() },
+            guarantees: Guarantee::all([
+                "mutual-exclusion",
+                "fencing",
+                "linearizable",
+                OPERATIONS_RESUME,
+            ]),
+            suitable_options: Raft::contract(&params.raft, hosts)
+                .suitable_options
+                .map_err(|error| error.inside("raft")),
+            convergence_time: convergence_time(params),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
         raft_exemptions("")
     }
 
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let holders =
-            Selector::<Self>::new("holder", "hosts whose session holds a lock", |world| {
-                let cell = world.nodes().find_map(|(_, node)| node.groups.led(CELL));
-                cell.map(cell::Cell::holders).unwrap_or_default()
-            });
-        multi::selectors().into_iter().chain([holders]).collect()
-    }
-
     fn status(&self) -> Status {
         multi::status(self)
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
-            (seedbed_common::parts::roles::NODE, "runs an application, with the client library"),
-            REPLICA,
-            (STORE, "the guarded store; by default, the last `node` host"),
-        ]
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
     }
 
     fn check_params(params: &ChubbyParams) -> Result<(), OptionsError> {
@@ -216,29 +212,8 @@ impl Protocol for Chubby {
         Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
-    fn guarantees(_: &ChubbyParams) -> Vec<&'static str> {
-        vec!["mutual-exclusion", "fencing", "linearizable", OPERATIONS_RESUME]
-    }
-
-    /// Any number of hosts may crash. The cell stops while it has no majority.
-    fn tolerance(_: &ChubbyParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, ..Tolerance::default() }
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         multi::backlogs(world)
-    }
-
-    /// An election, and the end of the sessions that the faults have abandoned.
-    fn convergence_bound(params: &ChubbyParams, _: usize) -> Duration {
-        let election = Raft::liveness_bound(&params.raft, node::CELL_SIZE);
-        // The master extends a dead session once more, if it holds a `keep-alive`.
-        let session = params.lease.duration() * 5 / 2;
-        election + session + params.lock_delay.duration()
-    }
-
-    fn check_usual_params(params: &ChubbyParams) -> Result<(), OptionsError> {
-        Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
     fn generated_fields(_: &ChubbyParams) -> Declaration {
@@ -272,4 +247,34 @@ impl Protocol for Chubby {
             .workloads(json!([{ "locks": options }]))
             .checks(["promised"])
     }
+}
+
+fn milestones() -> Vec<Milestone<Chubby>> {
+    let own = [
+        ("jeopardy", "the lease of a library has ended"),
+        ("safe-again", "a session has recovered from jeopardy"),
+        ("session-expired", "the cell has ended a session"),
+        ("failed-over", "a new master has taken over open sessions"),
+        ("cache-hit", "a library has answered a read from its cache"),
+        ("invalidated", "a library has dropped a file from its cache"),
+        ("write-fenced", "the guarded store has refused an old token"),
+    ];
+    let own = own.map(|(name, about)| Milestone::reported(name, about));
+    own.into_iter().chain(reported_milestones()).collect()
+}
+
+fn selectors() -> Vec<Selector<Chubby>> {
+    let holders = Selector::<Chubby>::new("holder", "hosts whose session holds a lock", |world| {
+        let cell = world.nodes().find_map(|(_, node)| node.groups.led(CELL));
+        cell.map(cell::Cell::holders).unwrap_or_default()
+    });
+    multi::selectors().into_iter().chain([holders]).collect()
+}
+
+/// An election, and the end of the sessions that the faults have abandoned.
+fn convergence_time(params: &ChubbyParams) -> Duration {
+    let election = Raft::contract(&params.raft, node::CELL_SIZE).completion_time;
+    // The master extends a dead session once more, if it holds a `keep-alive`.
+    let session = params.lease.duration() * 5 / 2;
+    election + session + params.lock_delay.duration()
 }

@@ -4,7 +4,7 @@ use std::fmt::{Debug, Display};
 use std::time::Duration;
 
 use seedbed_common::options::Options;
-use seedbed_common::{BugInfo, Picture, Status, Tolerance};
+use seedbed_common::{BugInfo, ClockTolerance, Picture, Status, Tolerance};
 use seedbed_sim::{DiskResult, Invariant, Message, NodeId, OpId};
 use serde::Serialize;
 
@@ -45,7 +45,7 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
 
     /// The tolerated faults. Crashes may block transactions, but every host keeps its log.
     fn tolerance(hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+        Tolerance { crashes: hosts, clocks: ClockTolerance::ANY, ..Tolerance::default() }
     }
 
     /// The invariants beside the shared ones.

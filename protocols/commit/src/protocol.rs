@@ -1,15 +1,14 @@
 //! Describes the commit protocols to the scenario runner.
 
 use std::cmp::Reverse;
-use std::time::Duration;
 
 use seedbed_common::generate::Declaration;
 use seedbed_common::options::Options;
 use seedbed_common::{
-    BugInfo, Measure, OPERATIONS_RESUME, Picture, Protocol, RoleKind, Schema, Status, Tile,
-    Tolerance,
+    Contract, Guarantee, OPERATIONS_RESUME, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
+    Status, Tile, default_contract,
 };
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
+use seedbed_sim::{Milestone, NodeId, Rng};
 
 use crate::coordinator::COORDINATOR;
 use crate::participant::Stage;
@@ -27,26 +26,33 @@ const MILESTONES: [(&str, &str); 4] = [
 const TIMEOUTS_UNTIL_LIVE: u32 = 40;
 
 impl<P: CommitProtocol> Protocol for Site<P> {
-    const NAME: &'static str = P::NAME;
-    const ABOUT: &'static str = P::ABOUT;
-    const MAIN_MEASURES: &'static [&'static str] = &["longest_lock_ns", "latency_p50_ns"];
-    const OPTIONS: fn() -> Schema = P::Params::SCHEMA;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: P::Params::SCHEMA,
+        bugs: P::BUGS,
+        roles: &[
+            (COORDINATOR, "decides outcomes"),
+            ("participant", "holds data and locks, and votes"),
+        ],
+        main_measures: Some(&["longest_lock_ns", "latency_p50_ns"]),
+        ..ProtocolInfo::new(P::NAME, P::ABOUT)
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[(COORDINATOR, "decides outcomes"), ("participant", "holds data and locks, and votes")]
+    fn properties(_: &P::Params) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: Self::milestones(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn invariants(_: &P::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let all = MILESTONES.iter().chain(P::MILESTONES);
-        all.map(|(name, about)| Milestone::reported(name, about)).collect()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
+    fn contract(params: &P::Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: P::tolerance(hosts),
+            guarantees: Guarantee::all(["serializable", OPERATIONS_RESUME]),
+            completion_time: P::timeout(params) * TIMEOUTS_UNTIL_LIVE,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     /// A participant shows the stage of its most advanced transaction.
@@ -81,18 +87,6 @@ impl<P: CommitProtocol> Protocol for Site<P> {
         self.protocol.draw_coordinator(picture);
     }
 
-    fn bugs() -> &'static [BugInfo] {
-        P::BUGS
-    }
-
-    fn guarantees(_: &P::Params) -> Vec<&'static str> {
-        vec!["serializable", OPERATIONS_RESUME]
-    }
-
-    fn tolerance(_: &P::Params, hosts: usize) -> Tolerance {
-        P::tolerance(hosts)
-    }
-
     /// All participants, and a majority of the coordinators.
     fn liveness_core(
         _: &P::Params,
@@ -109,11 +103,14 @@ impl<P: CommitProtocol> Protocol for Site<P> {
         Some(hosts.iter().map(|(host, _)| *host).filter(|host| !lost.contains(host)).collect())
     }
 
-    fn liveness_bound(params: &P::Params, _: usize) -> Duration {
-        P::timeout(params) * TIMEOUTS_UNTIL_LIVE
-    }
-
     fn generated_fields(params: &P::Params) -> Declaration {
         generated::declaration::<P>(params)
+    }
+}
+
+impl<P: CommitProtocol> Site<P> {
+    fn milestones() -> Vec<Milestone<Self>> {
+        let all = MILESTONES.iter().chain(P::MILESTONES);
+        all.map(|(name, about)| Milestone::reported(name, about)).collect()
     }
 }

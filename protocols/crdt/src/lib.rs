@@ -53,10 +53,11 @@ use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    AnyProtocol, Exemption, FaultClass, OPERATIONS_RESUME, Protocol, Schema, entry,
+    AnyProtocol, BeyondTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Properties,
+    PropertySet, Protocol, ProtocolInfo, default_contract, entry,
 };
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use counter::{GCounter, PnCounter};
@@ -81,47 +82,42 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 }
 
 impl<C: Crdt> Protocol for Replicated<C> {
-    const NAME: &'static str = C::NAME;
-    const ABOUT: &'static str = C::ABOUT;
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new(C::NAME, C::ABOUT)
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::merge_is_join(), invariants::deltas_suffice()]
+    fn properties(_: &Params) -> Properties<Self> {
+        Properties {
+            invariants: vec![invariants::merge_is_join(), invariants::deltas_suffice()],
+            milestones: vec![Milestone::converged(
+                "state-converged",
+                "all hosts have the same state, and it is not empty",
+                |host: &Self| (host.state != C::default()).then_some(host.digest),
+                |_, _| true,
+            )],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::converged(
-            "state-converged",
-            "all hosts have the same state, and it is not empty",
-            |host: &Self| (host.state != C::default()).then_some(host.digest),
-            |_, _| true,
-        )]
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
-    /// Correctness does not depend on clocks.
-    fn holds_beyond_tolerance(_: &Params, fault_class: FaultClass, _: &str) -> bool {
-        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
-    }
-
-    /// Gossip reaches all hosts in O(log n) rounds.
-    fn convergence_bound(params: &Params, hosts: usize) -> Duration {
-        params.every.duration() * (10 + 4 * logarithm::rounds(hosts) as u32)
-    }
-
-    fn liveness_bound(_: &Params, hosts: usize) -> Duration {
-        Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
+    fn contract(params: &Params, hosts: usize) -> Contract {
+        Contract {
+            guarantees: Guarantee::all([C::guarantees(), vec![OPERATIONS_RESUME]].concat()),
+            // Correctness does not depend on clocks.
+            beyond_tolerance: BeyondTolerance {
+                clocks: PropertySet::ALL,
+                ..BeyondTolerance::default()
+            },
+            // Gossip reaches all hosts in O(log n) rounds.
+            convergence_time: params.every.duration() * (10 + 4 * logarithm::rounds(hosts) as u32),
+            completion_time: Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
         C::exemptions()
-    }
-
-    fn guarantees(_: &Params) -> Vec<&'static str> {
-        [C::guarantees(), vec![OPERATIONS_RESUME]].concat()
     }
 
     fn generated_fields(_: &Params) -> Declaration {

@@ -25,8 +25,8 @@ use std::time::Duration;
 
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Content, Exemption, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, Protocol,
-    Schema, TestableService, entry, options,
+    AnyProtocol, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile, InputFile,
+    OPERATIONS_RESUME, Protocol, ProtocolInfo, TestableService, default_contract, entry, options,
 };
 use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, View, codec};
@@ -262,10 +262,19 @@ impl Directory {
 }
 
 impl Protocol for Directory {
-    const NAME: &'static str = "directory";
-    const ABOUT: &'static str = "a shared directory served by the first host";
-    const OPTIONS: fn() -> Schema = DirectoryParams::schema;
-    const TAKES_INPUTS: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: DirectoryParams::schema,
+        takes_inputs: true,
+        ..ProtocolInfo::new("directory", "a shared directory served by the first host")
+    };
+
+    fn contract(params: &DirectoryParams, hosts: usize) -> Contract {
+        Contract {
+            guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
+            completion_time: Duration::from_secs(2) + 20 * params.retry.duration(),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn place_inputs(
         _: &DirectoryParams,
@@ -283,16 +292,8 @@ impl Protocol for Directory {
         files::outputs(world)
     }
 
-    fn guarantees(_: &DirectoryParams) -> Vec<&'static str> {
-        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
-    }
-
     fn exemptions() -> Vec<Exemption> {
         vec![Exemption::not_offered(&["seal"], "only GFS seals files")]
-    }
-
-    fn liveness_bound(params: &DirectoryParams, _: usize) -> Duration {
-        Duration::from_secs(2) + 20 * params.retry.duration()
     }
 }
 

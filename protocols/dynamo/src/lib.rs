@@ -81,16 +81,14 @@ mod params;
 pub mod replica;
 mod siblings;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, json, one_of};
 use seedbed_common::{
-    AnyProtocol, Exemption, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance,
-    entry, words,
+    AnyProtocol, ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture, Properties,
+    Protocol, ProtocolInfo, Tile, Tolerance, default_contract, entry, words,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use node::Dynamo;
@@ -104,12 +102,38 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 }
 
 impl Protocol for Dynamo {
-    const NAME: &'static str = "dynamo";
-    const ABOUT: &'static str = "Dynamo: sloppy quorums, siblings and hinted handoff on a ring";
-    const OPTIONS: fn() -> Schema = DynamoParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: DynamoParams::schema,
+        bugs: bugs::BUGS,
+        roles: replica::ROLES,
+        ..ProtocolInfo::new(
+            "dynamo",
+            "Dynamo: sloppy quorums, siblings and hinted handoff on a ring",
+        )
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        replica::ROLES
+    fn properties(_: &DynamoParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![
+                invariants::unique_dots(),
+                replica::distinct_homes(),
+                replica::acked_rows_kept(),
+                invariants::reply_quorum(),
+            ],
+            milestones: milestones(),
+            measures: replica::measures(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &DynamoParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: tolerance(params, hosts),
+            guarantees: Guarantee::all(guarantees(params)),
+            convergence_time: params.ring.convergence_bound(hosts),
+            completion_time: params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_params(params: &DynamoParams) -> Result<(), OptionsError> {
@@ -128,29 +152,6 @@ impl Protocol for Dynamo {
         Ok(())
     }
 
-    fn invariants(_: &DynamoParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![
-            invariants::unique_dots(),
-            replica::distinct_homes(),
-            replica::acked_rows_kept(),
-            invariants::reply_quorum(),
-        ]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut all = replica::milestones();
-        all.push(Milestone::reported("siblings-read", "a read has found concurrent values"));
-        all
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        replica::measures()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
     fn exemptions() -> Vec<Exemption> {
         let conditional = ["compare-and-set", "get-versioned", "put-versioned"];
         vec![
@@ -161,36 +162,6 @@ impl Protocol for Dynamo {
             ),
             Exemption::not_offered(&["configure"], "the ring assigns the keys"),
         ]
-    }
-
-    fn guarantees(params: &DynamoParams) -> Vec<&'static str> {
-        let ring = &params.ring;
-        // Section 4.5: with R + W > N, each read quorum meets each write quorum. That needs both
-        // to come from the same N hosts. Stand-ins break it, and so do random tokens: the hosts
-        // disagree about the ring until their gossip has spread.
-        let uses_same_hosts = params.strict && !ring.per_zone && !ring.random_tokens;
-        let quorums_overlap = uses_same_hosts && params.r + params.w > ring.replicas;
-        let tracks_causality =
-            params.reconcile == Reconcile::Siblings && params.clock_limit.is_none();
-        let mut guarantees = ring.guarantees();
-        if quorums_overlap && tracks_causality {
-            guarantees.insert(0, "no-stale-reads");
-        }
-        guarantees
-    }
-
-    /// A blank disk is outside the contract, because W of them lose a write.
-    fn tolerance(params: &DynamoParams, hosts: usize) -> Tolerance {
-        let ignores_clocks = params.reconcile == Reconcile::Siblings;
-        Tolerance { crashes: hosts, clocks: ignores_clocks, ..Tolerance::default() }
-    }
-
-    fn convergence_bound(params: &DynamoParams, hosts: usize) -> Duration {
-        params.ring.convergence_bound(hosts)
-    }
-
-    fn liveness_bound(params: &DynamoParams, hosts: usize) -> Duration {
-        params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
     }
 
     fn generated_fields(params: &DynamoParams) -> Declaration {
@@ -208,7 +179,7 @@ impl Protocol for Dynamo {
             .workloads([load_of(&["get", "delete", "put_empty"])])
             .checks(["promised", "nothing-to-repair"]);
         // While a host joins, the quorums of the old and the new ring need not overlap.
-        if Dynamo::guarantees(params).contains(&"no-stale-reads") {
+        if Dynamo::contract(params, 3).guaranteed_despite_crashes().contains(&"no-stale-reads") {
             fields = fields.spare(0);
         }
         // `no-stale-reads` cannot judge these operations.
@@ -240,4 +211,35 @@ impl Protocol for Dynamo {
             Tile::new(words::list(siblings.versions.values())).note(dots)
         });
     }
+}
+
+fn milestones() -> Vec<Milestone<Dynamo>> {
+    let mut all = replica::milestones();
+    all.push(Milestone::reported("siblings-read", "a read has found concurrent values"));
+    all
+}
+
+/// A blank disk is outside the contract, because W of them lose a write.
+fn tolerance(params: &DynamoParams, hosts: usize) -> Tolerance {
+    let ignores_clocks = params.reconcile == Reconcile::Siblings;
+    Tolerance {
+        crashes: hosts,
+        clocks: if ignores_clocks { ClockTolerance::ANY } else { ClockTolerance::HEALTHY },
+        ..Tolerance::default()
+    }
+}
+
+fn guarantees(params: &DynamoParams) -> Vec<&'static str> {
+    let ring = &params.ring;
+    // Section 4.5: with R + W > N, each read quorum meets each write quorum. That needs both
+    // to come from the same N hosts. Stand-ins break it, and so do random tokens: the hosts
+    // disagree about the ring until their gossip has spread.
+    let uses_same_hosts = params.strict && !ring.per_zone && !ring.random_tokens;
+    let quorums_overlap = uses_same_hosts && params.r + params.w > ring.replicas;
+    let tracks_causality = params.reconcile == Reconcile::Siblings && params.clock_limit.is_none();
+    let mut guarantees = ring.guarantees();
+    if quorums_overlap && tracks_causality {
+        guarantees.insert(0, "no-stale-reads");
+    }
+    guarantees
 }

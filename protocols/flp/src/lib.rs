@@ -49,15 +49,13 @@ mod message;
 mod node;
 mod rules;
 
-use std::time::Duration;
-
 use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Measure, OPERATIONS_RESUME, Protocol, RoleKind, Schema, Status, Tolerance, entry,
-    options,
+    AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
+    ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry, options,
 };
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
+use seedbed_sim::{Milestone, NodeId, Rng};
 
 pub use bugs::Bug;
 pub use inbox::Received;
@@ -102,24 +100,36 @@ impl Params {
 const TIMEOUTS_UNTIL_LIVE: u32 = 100;
 
 impl<R: Rules> Protocol for Rounds<R> {
-    const NAME: &'static str = R::NAME;
-    const ABOUT: &'static str = R::ABOUT;
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: R::BUGS,
+        ..ProtocolInfo::new(R::NAME, R::ABOUT)
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::phase_quorum(), invariants::one_proposal_per_round()]
+    fn properties(_: &Params) -> Properties<Self> {
+        Properties {
+            invariants: vec![invariants::phase_quorum(), invariants::one_proposal_per_round()],
+            milestones: vec![
+                Milestone::reported("decided", "a host has decided").marks_convergence(),
+                Milestone::reported("round-repeated", "a host has needed a second round"),
+                Milestone::reported("rounds-skipped", "a host has skipped to a later round"),
+            ],
+            measures: vec![Box::<measures::DecisionRound>::default()],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("decided", "a host has decided").marks_convergence(),
-            Milestone::reported("round-repeated", "a host has needed a second round"),
-            Milestone::reported("rounds-skipped", "a host has skipped to a later round"),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![Box::<measures::DecisionRound>::default()]
+    fn contract(params: &Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: params.faults_among(hosts),
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(["consensus", OPERATIONS_RESUME]),
+            completion_time: params.timeout.duration() * TIMEOUTS_UNTIL_LIVE,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     /// The phase in the newest instance.
@@ -136,14 +146,6 @@ impl<R: Rules> Protocol for Rounds<R> {
             ("proposer", RoleKind::Candidate)
         };
         Status { name: name.into(), epoch: None, kind }
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        R::BUGS
-    }
-
-    fn guarantees(_: &Params) -> Vec<&'static str> {
-        vec!["consensus", OPERATIONS_RESUME]
     }
 
     /// In a quarter of the seeds, only a quorum of the hosts recovers.
@@ -163,13 +165,5 @@ impl<R: Rules> Protocol for Rounds<R> {
         core.truncate(params.quorum(hosts.len()));
         core.sort_unstable();
         Some(core)
-    }
-
-    fn tolerance(params: &Params, hosts: usize) -> Tolerance {
-        Tolerance { crashes: params.faults_among(hosts), clocks: true, ..Tolerance::default() }
-    }
-
-    fn liveness_bound(params: &Params, _: usize) -> Duration {
-        params.timeout.duration() * TIMEOUTS_UNTIL_LIVE
     }
 }

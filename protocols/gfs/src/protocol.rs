@@ -1,20 +1,19 @@
 //! GFS as the simulator sees it: its checks, roles, fault tolerance, inputs and outputs.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
 use seedbed_common::{
-    BugInfo, Content, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile, Measure,
-    OPERATIONS_RESUME, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status,
-    TestableService, Tolerance,
+    Content, Contract, Exemption, FileRange, Guarantee, HostInfo, InitialFile, InputFile,
+    OPERATIONS_RESUME, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
+    Selector, Status, TestableService, Tolerance, default_contract,
 };
 use seedbed_directory::extents::{self, Extents, Integrity};
 use seedbed_services::files::{self, FileSystem, Files, INPUT, StorageCosts, StoredPiece};
-use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
+use seedbed_sim::{Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
 use crate::chunkserver::{CHUNK_PREFIX, Chunkserver, chunk_at, path_of};
@@ -35,37 +34,40 @@ const INPUT_VERSION: Version = 1;
 const SPARED_REPLICAS: usize = 2;
 
 impl Protocol for Gfs {
-    const NAME: &'static str = "gfs";
-    const ABOUT: &'static str = "the Google File System: replicated chunks with a single master";
-    const OPTIONS: fn() -> Schema = GfsParams::schema;
-    const TAKES_INPUTS: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: GfsParams::schema,
+        bugs: BUGS,
+        roles: &[
+            (params::MASTER, "manages files and chunk locations; exactly one host"),
+            (params::SHADOW, "follows the master and serves reads while it is down"),
+            (params::CHUNKSERVER, "stores chunks"),
+            (params::CLIENT, "accepts client requests; without this role, all hosts do"),
+        ],
+        takes_inputs: true,
+        ..ProtocolInfo::new("gfs", "the Google File System: replicated chunks with a single master")
+    };
 
-    fn invariants(_: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
+    fn properties(_: &GfsParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: files::cost_measures(),
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::anywhere(
-                "fully-replicated",
-                "every chunk in use has the configured number of replicas",
-                |_, _, node: &Gfs| node.master().is_some_and(Master::is_fully_replicated),
-            )
-            .marks_convergence(),
-            Milestone::anywhere(
-                "garbage-collected",
-                "the master and its shadows have the same log, and list every stored replica",
-                |world, _, node: &Gfs| {
-                    node.master().is_some_and(|master| is_garbage_collected(world, master))
-                },
-            ),
-            Milestone::reported("chunkserver-lost", "the master has declared a chunkserver dead"),
-            Milestone::reported("chunks-repaired", "a clone has replaced the last missing replica"),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        files::cost_measures()
+    fn contract(params: &GfsParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: tolerance(params, hosts),
+            guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
+            suitable_options: check_suitable_options(params),
+            // The time for client caches to expire and for lost replicas to be replaced.
+            convergence_time: params.cache.duration() + 2 * params.dead_after.duration(),
+            // The longest time without a primary, plus some retries.
+            completion_time: 2 * params.lease.duration() + 20 * params.retry.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {
@@ -80,29 +82,6 @@ impl Protocol for Gfs {
         if let Some(chunkserver) = self.chunkserver() {
             chunkserver.draw(picture);
         }
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
-            let is_primary = |(host, node): &(NodeId, &Gfs)| {
-                let now = world.monotonic_clock(*host);
-                node.chunkserver().is_some_and(|chunkserver| chunkserver.is_any_primary(now))
-            };
-            world.nodes().filter(is_primary).map(|(host, _)| host).collect()
-        })]
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
-            (params::MASTER, "manages files and chunk locations; exactly one host"),
-            (params::SHADOW, "follows the master and serves reads while it is down"),
-            (params::CHUNKSERVER, "stores chunks"),
-            (params::CLIENT, "accepts client requests; without this role, all hosts do"),
-        ]
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 
     /// Splits the input files into chunks and places them as the master would.
@@ -142,20 +121,6 @@ impl Protocol for Gfs {
         check_interval("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)
     }
 
-    fn guarantees(_: &GfsParams) -> Vec<&'static str> {
-        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
-    }
-
-    /// All hosts may crash if their disks survive. Bit rot must spare `SPARED_REPLICAS` of each
-    /// chunk.
-    fn tolerance(params: &GfsParams, hosts: usize) -> Tolerance {
-        // `checked_ranges` judges each host alone. A fault on more than `SPARED_REPLICAS` hosts at
-        // once could therefore corrupt every replica of a chunk that is short of replicas.
-        let expendable = (params.replicas as usize).saturating_sub(SPARED_REPLICAS);
-        let damaged_copies = expendable.min(SPARED_REPLICAS);
-        Tolerance { crashes: hosts, damaged_copies, ..Tolerance::default() }
-    }
-
     /// Allows bit rot only in chunks, because GFS cannot repair other files from replicas.
     ///
     /// The limit on damaged hosts is not enough: a host that has deleted its corrupt replica no
@@ -168,25 +133,6 @@ impl Protocol for Gfs {
         };
         let whole_file = |path: &str| Some((path.to_owned(), 0..disk.len(path)?));
         Some(disk.list(CHUNK_PREFIX).filter(can_rot).filter_map(whole_file).collect())
-    }
-
-    fn holds_beyond_tolerance(_: &GfsParams, fault_class: FaultClass, _: &str) -> bool {
-        fault_class == FaultClass::Crashes
-    }
-
-    /// The time for client caches to expire and for lost replicas to be replaced.
-    fn convergence_bound(params: &GfsParams, _: usize) -> Duration {
-        params.cache.duration() + 2 * params.dead_after.duration()
-    }
-
-    /// The longest time without a primary, plus some retries.
-    fn liveness_bound(params: &GfsParams, _: usize) -> Duration {
-        2 * params.lease.duration() + 20 * params.retry.duration()
-    }
-
-    fn check_usual_params(params: &GfsParams) -> Result<(), OptionsError> {
-        check_margin("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)?;
-        check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
     }
 
     fn generated_fields(params: &GfsParams) -> Declaration {
@@ -228,6 +174,51 @@ impl Protocol for Gfs {
         alternatives.push(Declaration::one_of([repaired.clone(), repaired, sparse, at_limit]));
         Declaration::one_of(alternatives)
     }
+}
+
+fn milestones() -> Vec<Milestone<Gfs>> {
+    vec![
+        Milestone::anywhere(
+            "fully-replicated",
+            "every chunk in use has the configured number of replicas",
+            |_, _, node: &Gfs| node.master().is_some_and(Master::is_fully_replicated),
+        )
+        .marks_convergence(),
+        Milestone::anywhere(
+            "garbage-collected",
+            "the master and its shadows have the same log, and list every stored replica",
+            |world, _, node: &Gfs| {
+                node.master().is_some_and(|master| is_garbage_collected(world, master))
+            },
+        ),
+        Milestone::reported("chunkserver-lost", "the master has declared a chunkserver dead"),
+        Milestone::reported("chunks-repaired", "a clone has replaced the last missing replica"),
+    ]
+}
+
+fn selectors() -> Vec<Selector<Gfs>> {
+    vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
+        let is_primary = |(host, node): &(NodeId, &Gfs)| {
+            let now = world.monotonic_clock(*host);
+            node.chunkserver().is_some_and(|chunkserver| chunkserver.is_any_primary(now))
+        };
+        world.nodes().filter(is_primary).map(|(host, _)| host).collect()
+    })]
+}
+
+/// All hosts may crash if their disks survive. Bit rot must spare `SPARED_REPLICAS` of each
+/// chunk.
+fn tolerance(params: &GfsParams, hosts: usize) -> Tolerance {
+    // `checked_ranges` judges each host alone. A fault on more than `SPARED_REPLICAS` hosts at
+    // once could therefore corrupt every replica of a chunk that is short of replicas.
+    let expendable = (params.replicas as usize).saturating_sub(SPARED_REPLICAS);
+    let damaged_copies = expendable.min(SPARED_REPLICAS);
+    Tolerance { crashes: hosts, damaged_copies, ..Tolerance::default() }
+}
+
+fn check_suitable_options(params: &GfsParams) -> Result<(), OptionsError> {
+    check_margin("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)?;
+    check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
 }
 
 /// Whether all hosts are up, the shadows have the whole log, and each stored replica is listed by

@@ -61,10 +61,11 @@ mod stamp;
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Measure, OPERATIONS_RESUME, Protocol, Schema, Tolerance, entry, options,
+    AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
+    ProtocolInfo, Tolerance, default_contract, entry, options,
 };
 use seedbed_services::kv::Text;
-use seedbed_sim::{Context, Invariant, Milestone};
+use seedbed_sim::{Context, Milestone};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -127,51 +128,31 @@ impl StampedStore for Hat {
 }
 
 impl Protocol for Hat {
-    const NAME: &'static str = "hat";
-    const ABOUT: &'static str = "highly available transactions across regions (Bailis et al.)";
-    const OPTIONS: fn() -> Schema = HatParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: HatParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new("hat", "highly available transactions across regions (Bailis et al.)")
+    };
 
-    fn invariants(_: &HatParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![writes_kept(), stamps_ordered()]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("write-stable", "all replicas have stored a transaction"),
-            Milestone::reported("pending-read", "a read has needed a pending write"),
-            Milestone::everywhere(
-                "all-stable",
-                "no host has a pending write, and the replicas of each key agree",
-                |world, _, hat: &Hat| hat.is_stable(world),
-            ),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
-    fn guarantees(params: &HatParams) -> Vec<&'static str> {
-        let level = match params.isolation {
-            Isolation::ReadUncommitted => "read-uncommitted",
-            Isolation::ReadCommitted => "read-committed",
-            // A reused value may be older than a sibling that the transaction has seen since.
-            Isolation::MonotonicAtomicView if params.item_cut => "read-committed",
-            Isolation::MonotonicAtomicView => "monotonic-atomic-view",
-        };
-        if params.item_cut {
-            vec![level, "item-cut", OPERATIONS_RESUME]
-        } else {
-            vec![level, OPERATIONS_RESUME]
+    fn properties(_: &HatParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![writes_kept(), stamps_ordered()],
+            milestones: milestones(),
+            measures: measures::all(),
+            ..Properties::default()
         }
     }
 
-    fn tolerance(_: &HatParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    fn contract(params: &HatParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(guarantees(params)),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     /// Each zone is a region with a copy of every key.
@@ -195,5 +176,32 @@ impl Protocol for Hat {
             json!({ "remote_requests": { "at_most": 0 } })
         };
         generated::with_calm_runs(usual, params.retry, json!({ "transactions": options }), routes)
+    }
+}
+
+fn milestones() -> Vec<Milestone<Hat>> {
+    vec![
+        Milestone::reported("write-stable", "all replicas have stored a transaction"),
+        Milestone::reported("pending-read", "a read has needed a pending write"),
+        Milestone::everywhere(
+            "all-stable",
+            "no host has a pending write, and the replicas of each key agree",
+            |world, _, hat: &Hat| hat.is_stable(world),
+        ),
+    ]
+}
+
+fn guarantees(params: &HatParams) -> Vec<&'static str> {
+    let level = match params.isolation {
+        Isolation::ReadUncommitted => "read-uncommitted",
+        Isolation::ReadCommitted => "read-committed",
+        // A reused value may be older than a sibling that the transaction has seen since.
+        Isolation::MonotonicAtomicView if params.item_cut => "read-committed",
+        Isolation::MonotonicAtomicView => "monotonic-atomic-view",
+    };
+    if params.item_cut {
+        vec![level, "item-cut", OPERATIONS_RESUME]
+    } else {
+        vec![level, OPERATIONS_RESUME]
     }
 }

@@ -130,7 +130,8 @@ fn checks(params: &KafkaParams) -> Vec<&'static str> {
     if params.cleanup_policy == CleanupPolicy::Delete {
         cleaning_time += params.log_retention.duration();
     }
-    if cleaning_time <= Kafka::liveness_bound(params, params.replication_factor as usize) {
+    if cleaning_time <= Kafka::contract(params, params.replication_factor as usize).completion_time
+    {
         checks.push("logs-clean");
     }
     checks
@@ -203,7 +204,8 @@ fn workloads(params: &KafkaParams) -> [Json; 4] {
     let consume = json!({ "consume": { "clients": between(1, 2) } });
     // A transaction hangs for ever if a partition loses its marker, or gets a write after the
     // marker (KIP-890).
-    let has_transactions = Kafka::guarantees(params).contains(&"atomic-transactions");
+    let has_transactions =
+        Kafka::contract(params, 3).guaranteed_despite_crashes().contains(&"atomic-transactions");
     let transactions = maybe(has_transactions.then(|| producers("100%")));
     [producers("0%"), transactions, maybe(poll), maybe(consume)]
 }

@@ -5,11 +5,12 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, BugInfo, Exemption, FaultClass, Measure, OPERATIONS_RESUME, OptionsError, Picture,
-    Protocol, RoleKind, Schema, Selector, Status, Tolerance,
+    Backlog, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
+    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Selector, Status, Tolerance,
+    default_contract,
 };
 use seedbed_raft::{Raft, multi, reported_milestones};
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng, VecSet, View};
+use seedbed_sim::{Milestone, NodeId, Rng, VecSet, View};
 
 use crate::broker::Replica;
 use crate::client::Consumer;
@@ -41,32 +42,44 @@ const REPORTED_MILESTONES: [(&str, &str); 12] = [
 ];
 
 impl Protocol for Kafka {
-    const NAME: &'static str = "kafka";
-    const ABOUT: &'static str = "Kafka: in-sync replicas, transactions and consumer groups";
-    const OPTIONS: fn() -> Schema = KafkaParams::schema;
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: KafkaParams::schema,
+        bugs: bugs::BUGS,
+        roles: &[
             ("broker", "stores partitions"),
             ("controller", "votes in the metadata quorum; by default the first three brokers do"),
             ("client", "runs a producer and a consumer; by default every broker does"),
-        ]
-    }
+        ],
+        ..ProtocolInfo::new("kafka", "Kafka: in-sync replicas, transactions and consumer groups")
+    };
 
-    fn invariants(params: &KafkaParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut all = Vec::new();
-        for (name, about) in REPORTED_MILESTONES {
-            all.push(Milestone::reported(name, about));
+    fn properties(params: &KafkaParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(params),
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: measures::all(),
+            ..Properties::default()
         }
-        all.push(all_in_sync());
-        all.push(group_stable());
-        all.push(logs_clean());
-        all.extend(reported_milestones());
-        all
+    }
+
+    fn contract(params: &KafkaParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: tolerance(params, hosts),
+            guarantees: Guarantee::all(guarantees(params)),
+            // Lost records can also block readers: a transaction whose marker is lost never ends.
+            // TODO let survives_lost_records = ["raft-safety", "fencing"].contains(&property);
+            // TODO match class {
+            // TODO FaultClass::Crashes => params.always_syncs() || survives_lost_records,
+            // TODO // A wrong clock only removes records early, which the check `nothing-lost` reports.
+            // TODO FaultClass::Clocks => true,
+            // TODO _ => false,
+            // TODO }
+            suitable_options: check_suitable_options(params),
+            convergence_time: convergence_time(params, hosts),
+            completion_time: completion_time(params),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -80,38 +93,6 @@ impl Protocol for Kafka {
                 &["raft/read-index", "raft/read-index-reply"],
                 "the active controller reads its own copy of the metadata",
             ),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let leader = |name, about, partition| {
-            Selector::<Kafka>::new(name, about, move |world| {
-                running_replicas(world, partition, RoleKind::Leader)
-            })
-        };
-        vec![
-            leader("leader", "the leader of partition 0", FIRST_PARTITION),
-            leader(
-                "group-coordinator",
-                "the leader of `__consumer_offsets`",
-                Partition::ConsumerOffsets,
-            ),
-            leader(
-                "transaction-coordinator",
-                "the leader of `__transaction_state`",
-                Partition::TransactionState,
-            ),
-            Selector::<Kafka>::new("follower", "the other replicas of partition 0", |world| {
-                running_replicas(world, FIRST_PARTITION, RoleKind::Follower)
-            }),
-            Selector::<Kafka>::new("active-controller", "the leader of the quorum", |world| {
-                let active = world.nodes().filter(|(_, node)| node.groups.led(QUORUM).is_some());
-                active.map(|(host, _)| host).collect()
-            }),
         ]
     }
 
@@ -130,10 +111,6 @@ impl Protocol for Kafka {
         crate::view::draw(self, picture);
     }
 
-    fn bugs() -> &'static [BugInfo] {
-        bugs::BUGS
-    }
-
     fn check_params(params: &KafkaParams) -> Result<(), OptionsError> {
         params.check()
     }
@@ -143,31 +120,6 @@ impl Protocol for Kafka {
             return Err("no host has the role `broker`: add one".to_owned());
         }
         Ok(())
-    }
-
-    fn guarantees(params: &KafkaParams) -> Vec<&'static str> {
-        let mut checks = Vec::new();
-        // Without a reset, a member that has no valid position can never read again.
-        if params.auto_offset_reset != OffsetReset::None && outlasts_lost_messages(params) {
-            checks.push(OPERATIONS_RESUME);
-        }
-        let keeps_acknowledged = params.acks == Acks::All && !params.unclean_leader_election_enable;
-        if !keeps_acknowledged {
-            return checks;
-        }
-        checks.push("committed-offsets");
-        // With one epoch for several transactions, a late request can end the wrong one.
-        let has_safe_transactions = params.has_epoch_per_transaction();
-        if params.enable_idempotence && has_safe_transactions {
-            checks.push("message-log");
-        }
-        if params.enable_idempotence {
-            checks.push("producer-order");
-        }
-        if has_safe_transactions {
-            checks.extend(["nothing-lost", "atomic-transactions"]);
-        }
-        checks
     }
 
     /// All brokers but one, if that leaves each partition a leader and the controllers a majority.
@@ -186,57 +138,114 @@ impl Protocol for Kafka {
         Some(core)
     }
 
-    /// Without syncs, a committed record survives in the memory of `min_insync_replicas` hosts. The
-    /// limit then also applies to crashes in quick succession, which validation does not count.
-    fn tolerance(params: &KafkaParams, hosts: usize) -> Tolerance {
-        let copies = params.min_insync_replicas.min(params.replication_factor) as usize;
-        let crashes =
-            if params.always_syncs() { hosts } else { copies.min(hosts).saturating_sub(1) };
-        // Retention trusts the wall clock. If that jumps ahead, the cleaner removes young records.
-        let clocks = params.cleanup_policy != CleanupPolicy::Delete;
-        Tolerance { crashes, clocks, ..Tolerance::default() }
-    }
-
-    /// Lost records can also block readers: a transaction whose marker is lost never ends.
-    fn holds_beyond_tolerance(params: &KafkaParams, class: FaultClass, property: &str) -> bool {
-        let survives_lost_records = ["raft-safety", "fencing"].contains(&property);
-        match class {
-            FaultClass::Crashes => params.always_syncs() || survives_lost_records,
-            // A wrong clock only removes records early, which the check `nothing-lost` reports.
-            FaultClass::Clocks => true,
-            _ => false,
-        }
-    }
-
-    /// After this time, all brokers know the leaders, and no producer still sends.
-    fn convergence_bound(params: &KafkaParams, hosts: usize) -> Duration {
-        let controller_election = Raft::liveness_bound(&params.quorum(&[]).raft, hosts);
-        let leader_election = controller_election + params.broker_session_timeout.duration();
-        leader_election.max(params.delivery_timeout.duration())
-    }
-
-    /// A read may wait for an abandoned transaction to abort, and a write for the ISR to shrink.
-    fn liveness_bound(params: &KafkaParams, _: usize) -> Duration {
-        let attempt = params.request_timeout.duration() + params.retry_backoff.duration();
-        params.transaction_timeout.duration()
-            + params.replica_lag_time_max.duration()
-            + ATTEMPTS_UNTIL_LIVE * attempt
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         multi::backlogs(world)
-    }
-
-    fn check_usual_params(params: &KafkaParams) -> Result<(), OptionsError> {
-        let (interval, session) = (params.broker_heartbeat_interval, params.broker_session_timeout);
-        check_margin("broker_heartbeat_interval", interval, "`broker_session_timeout`", session)?;
-        let (interval, session) = (params.heartbeat_interval, params.session_timeout);
-        check_margin("heartbeat_interval", interval, "`session_timeout`", session)
     }
 
     fn generated_fields(params: &KafkaParams) -> Declaration {
         generated::declaration(params)
     }
+}
+
+fn milestones() -> Vec<Milestone<Kafka>> {
+    let mut all = Vec::new();
+    for (name, about) in REPORTED_MILESTONES {
+        all.push(Milestone::reported(name, about));
+    }
+    all.push(all_in_sync());
+    all.push(group_stable());
+    all.push(logs_clean());
+    all.extend(reported_milestones());
+    all
+}
+
+fn selectors() -> Vec<Selector<Kafka>> {
+    let leader = |name, about, partition| {
+        Selector::<Kafka>::new(name, about, move |world| {
+            running_replicas(world, partition, RoleKind::Leader)
+        })
+    };
+    vec![
+        leader("leader", "the leader of partition 0", FIRST_PARTITION),
+        leader(
+            "group-coordinator",
+            "the leader of `__consumer_offsets`",
+            Partition::ConsumerOffsets,
+        ),
+        leader(
+            "transaction-coordinator",
+            "the leader of `__transaction_state`",
+            Partition::TransactionState,
+        ),
+        Selector::<Kafka>::new("follower", "the other replicas of partition 0", |world| {
+            running_replicas(world, FIRST_PARTITION, RoleKind::Follower)
+        }),
+        Selector::<Kafka>::new("active-controller", "the leader of the quorum", |world| {
+            let active = world.nodes().filter(|(_, node)| node.groups.led(QUORUM).is_some());
+            active.map(|(host, _)| host).collect()
+        }),
+    ]
+}
+
+/// Without syncs, a committed record survives in the memory of `min_insync_replicas` hosts. The
+/// limit then also applies to crashes in quick succession, which validation does not count.
+fn tolerance(params: &KafkaParams, hosts: usize) -> Tolerance {
+    let copies = params.min_insync_replicas.min(params.replication_factor) as usize;
+    let crashes = if params.always_syncs() { hosts } else { copies.min(hosts).saturating_sub(1) };
+    // Retention trusts the wall clock. If that jumps ahead, the cleaner removes young records.
+    let clocks = params.cleanup_policy != CleanupPolicy::Delete;
+    Tolerance {
+        crashes,
+        clocks: if clocks { ClockTolerance::ANY } else { ClockTolerance::HEALTHY },
+        ..Tolerance::default()
+    }
+}
+
+fn guarantees(params: &KafkaParams) -> Vec<&'static str> {
+    let mut checks = Vec::new();
+    // Without a reset, a member that has no valid position can never read again.
+    if params.auto_offset_reset != OffsetReset::None && outlasts_lost_messages(params) {
+        checks.push(OPERATIONS_RESUME);
+    }
+    let keeps_acknowledged = params.acks == Acks::All && !params.unclean_leader_election_enable;
+    if !keeps_acknowledged {
+        return checks;
+    }
+    checks.push("committed-offsets");
+    // With one epoch for several transactions, a late request can end the wrong one.
+    let has_safe_transactions = params.has_epoch_per_transaction();
+    if params.enable_idempotence && has_safe_transactions {
+        checks.push("message-log");
+    }
+    if params.enable_idempotence {
+        checks.push("producer-order");
+    }
+    if has_safe_transactions {
+        checks.extend(["nothing-lost", "atomic-transactions"]);
+    }
+    checks
+}
+
+fn check_suitable_options(params: &KafkaParams) -> Result<(), OptionsError> {
+    let (interval, session) = (params.broker_heartbeat_interval, params.broker_session_timeout);
+    check_margin("broker_heartbeat_interval", interval, "`broker_session_timeout`", session)?;
+    let (interval, session) = (params.heartbeat_interval, params.session_timeout);
+    check_margin("heartbeat_interval", interval, "`session_timeout`", session)
+}
+
+/// After this time, all brokers know the leaders, and no producer still sends.
+fn convergence_time(params: &KafkaParams, hosts: usize) -> Duration {
+    let controller_election = Raft::contract(&params.quorum(&[]).raft, hosts).completion_time;
+    let leader_election = controller_election + params.broker_session_timeout.duration();
+    leader_election.max(params.delivery_timeout.duration())
+}
+
+/// A read may wait for an abandoned transaction to abort, and a write for the ISR to shrink.
+fn completion_time(params: &KafkaParams) -> Duration {
+    let attempt = params.request_timeout.duration() + params.retry_backoff.duration();
+    params.transaction_timeout.duration()
+        + params.replica_lag_time_max.duration()
+        + ATTEMPTS_UNTIL_LIVE * attempt
 }
 
 /// Whether an operation or a transaction has the time to wait for the retry of a lost fetch.

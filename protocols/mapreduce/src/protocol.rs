@@ -7,8 +7,8 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, BugInfo, Exemption, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile,
-    Measure, OptionsError, Picture, Protocol, RoleKind, Schema, Status, Tolerance,
+    Backlog, Contract, Exemption, FileRange, Flow, HostInfo, InitialFile, InputFile, OptionsError,
+    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Status, default_contract,
 };
 use seedbed_services::files::{self, FileSystem};
 use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
@@ -26,50 +26,47 @@ use crate::{generated, invariants, measures};
 const JOB_TIME: Duration = Duration::from_secs(40);
 
 impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
-    const NAME: &'static str = F::MAPREDUCE.0;
-    const ABOUT: &'static str = F::MAPREDUCE.1;
-    const OPTIONS: fn() -> Schema = || {
-        let mut schema = MapReduceParams::<()>::schema();
-        schema["properties"]["files"]["properties"] = F::OPTIONS()["properties"].take();
-        schema
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: || {
+            let mut schema = MapReduceParams::<()>::schema();
+            schema["properties"]["files"]["properties"] = (F::INFO.options)()["properties"].take();
+            schema
+        },
+        bugs: BUGS,
+        roles: &[
+            (COORDINATOR, "assigns tasks; exactly one host"),
+            (WORKER, "runs tasks and stores map output"),
+        ],
+        takes_inputs: true,
+        ..ProtocolInfo::new(F::MAPREDUCE.0, F::MAPREDUCE.1)
     };
-    const TAKES_INPUTS: bool = true;
 
-    fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
-        for invariant in F::invariants(&F::embedded_params(&params.files, COORDINATOR)) {
-            all.push(lift(invariant, FILES, MapReduce::files));
+    fn properties(params: &Self::Params) -> Properties<Self> {
+        Properties {
+            invariants: Self::invariants(params),
+            milestones: Self::milestones(),
+            measures: measures::all(),
+            flows: vec![
+                Flow { name: "input", moved: |host| host.transferred().input },
+                Flow { name: "shuffle", moved: |host| host.transferred().shuffle },
+                Flow { name: "output", moved: |host| host.transferred().output },
+            ],
+            ..Properties::default()
         }
-        all
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut milestones = vec![
-            Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
-            Milestone::reported("backup-started", "a slow task has got a backup attempt"),
-            Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
-            invariants::output_compared(),
-        ];
-        for milestone in F::milestones() {
-            milestones.push(milestone.lift(FILES, MapReduce::files));
+    fn contract(params: &Self::Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: F::contract(&params.files, hosts).tolerance,
+            // TODO F::holds_beyond_tolerance(&params.files, fault_class, property)
+            suitable_options: Self::check_suitable_options(params, hosts),
+            completion_time: Self::completion_time(params, hosts),
+            ..default_contract::<Self>(hosts)
         }
-        milestones
     }
 
     fn exemptions() -> Vec<Exemption> {
         F::embedded_exemptions(FILES)
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn flows() -> Vec<Flow<Self>> {
-        vec![
-            Flow { name: "input", moved: |host| host.transferred().input },
-            Flow { name: "shuffle", moved: |host| host.transferred().shuffle },
-            Flow { name: "output", moved: |host| host.transferred().output },
-        ]
     }
 
     fn status(&self) -> Status {
@@ -88,17 +85,6 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         if let Some(worker) = self.worker() {
             worker.draw(picture);
         }
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
-            (COORDINATOR, "assigns tasks; exactly one host"),
-            (WORKER, "runs tasks and stores map output"),
-        ]
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 
     fn place_inputs(
@@ -120,38 +106,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         F::check_params(&params.files).map_err(|error| error.inside("files"))
     }
 
-    fn tolerance(params: &Self::Params, hosts: usize) -> Tolerance {
-        F::tolerance(&params.files, hosts)
-    }
-
     /// Allows bit rot only where the file system does. The coordinator's journal has no other copy.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let ranges = world.project(FILES, MapReduce::files, |inner| F::checked_ranges(inner, host));
         Some(ranges?.into_iter().map(|(path, range)| (format!("{FILES}/{path}"), range)).collect())
     }
 
-    fn holds_beyond_tolerance(
-        params: &Self::Params,
-        fault_class: FaultClass,
-        property: &str,
-    ) -> bool {
-        F::holds_beyond_tolerance(&params.files, fault_class, property)
-    }
-
-    /// The time to detect failed workers and run the whole job again.
-    fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration {
-        let detection = 2 * params.worker_timeout.duration();
-        F::liveness_bound(&params.files, hosts) + detection + JOB_TIME
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
         coordinators.flat_map(Coordinator::backlogs).collect()
-    }
-
-    fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
-        check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
-        F::check_usual_params(&params.files).map_err(|error| error.inside("files"))
     }
 
     fn generated_fields(_: &Self::Params) -> Declaration {
@@ -169,6 +132,40 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             .nodes(json!({ COORDINATOR: 1, WORKER: between(3, 5) }))
             .checks(["promised"]);
         generated::with_jobs(&cluster)
+    }
+}
+
+impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
+    fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut all = invariants::all();
+        for invariant in F::properties(&F::embedded_params(&params.files, COORDINATOR)).invariants {
+            all.push(lift(invariant, FILES, MapReduce::files));
+        }
+        all
+    }
+
+    fn milestones() -> Vec<Milestone<Self>> {
+        let mut milestones = vec![
+            Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
+            Milestone::reported("backup-started", "a slow task has got a backup attempt"),
+            Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
+            invariants::output_compared(),
+        ];
+        for milestone in F::properties(&Default::default()).milestones {
+            milestones.push(milestone.lift(FILES, MapReduce::files));
+        }
+        milestones
+    }
+
+    fn check_suitable_options(params: &Self::Params, hosts: usize) -> Result<(), OptionsError> {
+        check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
+        F::contract(&params.files, hosts).suitable_options.map_err(|error| error.inside("files"))
+    }
+
+    /// The time to detect failed workers and run the whole job again.
+    fn completion_time(params: &Self::Params, hosts: usize) -> Duration {
+        let detection = 2 * params.worker_timeout.duration();
+        F::contract(&params.files, hosts).completion_time + detection + JOB_TIME
     }
 }
 

@@ -53,7 +53,8 @@ fn generated_fields<P: Protocol>(
 ) -> Declaration {
     // No generated fault delays a message by more than the time in which the largest cluster
     // recovers.
-    let longest_delay = P::convergence_bound(params, 9) + P::liveness_bound(params, 9);
+    let longest_delay =
+        P::contract(params, 9).convergence_time + P::contract(params, 9).completion_time;
     let periods = forget_after.0 / period.0;
     // A slow host has a backlog, which also delays its timeouts.
     let mut without = vec![RandomKind::Slow];

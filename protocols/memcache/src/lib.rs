@@ -54,11 +54,11 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Exemption, Measure, OPERATIONS_RESUME, Picture, Protocol, Schema, Tolerance,
-    entry, options,
+    AnyProtocol, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Picture,
+    Properties, Protocol, ProtocolInfo, Tolerance, default_contract, entry, options,
 };
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 use serde::{Deserialize, Serialize};
 
 pub use bugs::{BUGS, Bug};
@@ -121,39 +121,47 @@ pub enum Failover {
 }
 
 impl Protocol for Memcache {
-    const NAME: &'static str = "memcache";
-    const ABOUT: &'static str = "memcache in front of a database: leases, gutter and regions";
-    const OPTIONS: fn() -> Schema = MemcacheParams::schema;
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: MemcacheParams::schema,
+        bugs: BUGS,
+        roles: &[
             (WEB, "serves clients from the cache and the database"),
             (MEMCACHED, "caches a share of the keys for its zone"),
             (GUTTER, "stands in for silent cache servers of its zone"),
             (DATABASE, "the first is the master, and the others are its replicas"),
-        ]
+        ],
+        ..ProtocolInfo::new(
+            "memcache",
+            "memcache in front of a database: leases, gutter and regions",
+        )
+    };
+
+    fn properties(params: &MemcacheParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(params),
+            milestones: milestones(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn invariants(params: &MemcacheParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("set-refused", "a cache server has refused a void lease"),
-            Milestone::reported("lease-withheld", "a reader has missed without getting a lease"),
-            Milestone::reported("failed-over", "a reader has given up on a cache server"),
-            Milestone::reported("marker-followed", "a marker has sent a query to the master"),
-            Milestone::reported("held-off", "a cold cluster has refused a copy"),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
+    fn contract(params: &MemcacheParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            // Without leases, a stale set can stay in the cache for ever.
+            guarantees: Guarantee::all(if params.leases {
+                vec!["eventual-convergence", OPERATIONS_RESUME]
+            } else {
+                vec![OPERATIONS_RESUME]
+            }),
+            // A change takes two hops, and each may need several attempts.
+            convergence_time: Duration::from_secs(1) + 20 * params.batch_interval.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_roles(_: &MemcacheParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -167,24 +175,6 @@ impl Protocol for Memcache {
 
     fn exemptions() -> Vec<Exemption> {
         vec![Exemption::not_offered(&["configure"], "the database has no shards")]
-    }
-
-    /// Without leases, a stale set can stay in the cache for ever.
-    fn guarantees(params: &MemcacheParams) -> Vec<&'static str> {
-        if params.leases {
-            vec!["eventual-convergence", OPERATIONS_RESUME]
-        } else {
-            vec![OPERATIONS_RESUME]
-        }
-    }
-
-    fn tolerance(_: &MemcacheParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
-    }
-
-    /// A change takes two hops, and each may need several attempts.
-    fn convergence_bound(params: &MemcacheParams, _: usize) -> Duration {
-        Duration::from_secs(1) + 20 * params.batch_interval.duration()
     }
 
     fn generated_fields(params: &MemcacheParams) -> Declaration {
@@ -242,6 +232,16 @@ impl Protocol for Memcache {
         self.database.draw(picture);
         self.cache.draw(picture);
     }
+}
+
+fn milestones() -> Vec<Milestone<Memcache>> {
+    vec![
+        Milestone::reported("set-refused", "a cache server has refused a void lease"),
+        Milestone::reported("lease-withheld", "a reader has missed without getting a lease"),
+        Milestone::reported("failed-over", "a reader has given up on a cache server"),
+        Milestone::reported("marker-followed", "a marker has sent a query to the master"),
+        Milestone::reported("held-off", "a cold cluster has refused a copy"),
+    ]
 }
 
 /// The operations of the workload `kv` that send a `get` to the cache.

@@ -109,11 +109,12 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Exemption, Measure, OptionsError, Picture, Protocol, RoleKind, Schema,
-    Selector, Status, Tolerance, entry, options,
+    AnyProtocol, Backlog, ClockTolerance, Contract, Exemption, Guarantee, Measure, OptionsError,
+    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Status, Tolerance, Waiver,
+    default_contract, entry, options,
 };
 use seedbed_common::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
+use seedbed_sim::{Milestone, NodeId, Rng, View};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -207,12 +208,42 @@ impl<M: StateMachine> MultiPaxos<M> {
 }
 
 impl<M: StateMachine> Protocol for MultiPaxos<M> {
-    const NAME: &'static str = M::NAME;
-    const ABOUT: &'static str = M::ABOUT;
-    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
-    const OPTIONS: fn() -> Schema = Params::schema;
-    // The status shows the round of a ballot. Several hosts may lead in one round, in turn.
-    const EXEMPT_FROM: &'static [&'static str] = &["election-safety"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: M::BUGS,
+        main_measures: Some(failover::MEASURES),
+        ..ProtocolInfo::new(M::NAME, M::ABOUT)
+    };
+
+    fn properties(params: &Params) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(params),
+            milestones: Self::milestones(),
+            selectors: parts::leader::selectors(),
+            measures: Self::measures(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Self::tolerance(params, hosts),
+            guarantees: Guarantee::all([
+                M::GUARANTEE,
+                STABLE_LEADER,
+                STEADY_TRAFFIC,
+                OPERATIONS_RESUME,
+            ]),
+            waivers: vec![Waiver::new(
+                "election-safety",
+                "the status shows the round of a ballot. Several hosts may lead in one \
+round, in turn",
+            )],
+            suitable_options: Self::check_suitable_options(params),
+            completion_time: params.longest_timeout() * TIMEOUTS_UNTIL_LIVE,
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &Params) -> Result<(), OptionsError> {
         if params.shortest_timeout() > params.longest_timeout() {
@@ -222,10 +253,61 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         check_interval("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
     }
 
-    fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
+    fn exemptions() -> Vec<Exemption> {
+        let mut exemptions = M::exemptions();
+        exemptions.push(Exemption::needs_untolerated_fault(
+            &["disk-rebuilt", "recover", "recover-reply"],
+            "a host rebuilds its state after it has lost its disk",
+        ));
+        exemptions
     }
 
+    fn status(&self) -> Status {
+        let (name, kind) = match &self.leadership {
+            Some(leadership) if leadership.is_elected => ("leader", RoleKind::Leader),
+            Some(_) => ("scout", RoleKind::Candidate),
+            None if self.recovery.is_some() => ("recovering", RoleKind::Follower),
+            None => ("follower", RoleKind::Follower),
+        };
+        let ballot = self.leadership.as_ref().map_or(self.promised, |own| own.ballot);
+        Status { name: name.into(), epoch: Some(ballot.round), kind }
+    }
+
+    fn view(&self, picture: &mut Picture) {
+        view::draw(self, picture);
+    }
+
+    /// Any majority of the initial members.
+    fn liveness_core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        rng.shuffle(&mut core);
+        core.truncate(hosts.len() / 2 + 1);
+        core.sort_unstable();
+        Some(core)
+    }
+
+    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
+        let newest = world.all_nodes().map(|(_, node)| node.replica.applied).max().unwrap_or(0);
+        let backlogs = world.all_nodes().map(|(host, node)| Backlog {
+            name: format!("the decisions that {host} lacks"),
+            remaining: newest - node.replica.applied,
+        });
+        backlogs.collect()
+    }
+
+    fn generated_fields(_: &Params) -> Declaration {
+        // Most of the usual thresholds are too high for a short run.
+        let snapshots = one_of([
+            json!({}),
+            json!({}),
+            json!({ "snapshot_entries": between(2, 30) }),
+            json!({ "snapshot_size": between("100B", "4KiB") }),
+        ]);
+        M::generated_fields().params(snapshots)
+    }
+}
+
+impl<M: StateMachine> MultiPaxos<M> {
     fn milestones() -> Vec<Milestone<Self>> {
         vec![
             Milestone::reported("leader-elected", "a majority has adopted a ballot")
@@ -257,90 +339,25 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
         ]
     }
 
-    fn exemptions() -> Vec<Exemption> {
-        let mut exemptions = M::exemptions();
-        exemptions.push(Exemption::needs_untolerated_fault(
-            &["disk-rebuilt", "recover", "recover-reply"],
-            "a host rebuilds its state after it has lost its disk",
-        ));
-        exemptions
-    }
-
     fn measures() -> Vec<Box<dyn Measure<Self>>> {
         let mut measures = failover::measures(Self::log_progress);
         measures.extend([parts::leader::leaderless_time(), parts::leader::elections()]);
         measures
     }
 
-    fn selectors() -> Vec<Selector<Self>> {
-        parts::leader::selectors()
-    }
-
-    fn status(&self) -> Status {
-        let (name, kind) = match &self.leadership {
-            Some(leadership) if leadership.is_elected => ("leader", RoleKind::Leader),
-            Some(_) => ("scout", RoleKind::Candidate),
-            None if self.recovery.is_some() => ("recovering", RoleKind::Follower),
-            None => ("follower", RoleKind::Follower),
-        };
-        let ballot = self.leadership.as_ref().map_or(self.promised, |own| own.ballot);
-        Status { name: name.into(), epoch: Some(ballot.round), kind }
-    }
-
-    fn view(&self, picture: &mut Picture) {
-        view::draw(self, picture);
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        M::BUGS
-    }
-
-    fn guarantees(_: &Params) -> Vec<&'static str> {
-        vec![M::GUARANTEE, STABLE_LEADER, STEADY_TRAFFIC, OPERATIONS_RESUME]
-    }
-
     /// The protocol does not claim to tolerate lost disks: data is lost if a majority loses theirs.
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         // Leases need clocks with a bounded drift. Without them, safety depends on no clock.
         let clocks = params.reads == ReadPath::Log;
-        Tolerance { crashes: hosts.saturating_sub(1) / 2, clocks, ..Tolerance::default() }
+        Tolerance {
+            crashes: hosts.saturating_sub(1) / 2,
+            clocks: if clocks { ClockTolerance::ANY } else { ClockTolerance::HEALTHY },
+            ..Tolerance::default()
+        }
     }
 
-    /// Any majority of the initial members.
-    fn liveness_core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
-        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
-        rng.shuffle(&mut core);
-        core.truncate(hosts.len() / 2 + 1);
-        core.sort_unstable();
-        Some(core)
-    }
-
-    fn liveness_bound(params: &Params, _: usize) -> Duration {
-        params.longest_timeout() * TIMEOUTS_UNTIL_LIVE
-    }
-
-    fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
-        let newest = world.all_nodes().map(|(_, node)| node.replica.applied).max().unwrap_or(0);
-        let backlogs = world.all_nodes().map(|(host, node)| Backlog {
-            name: format!("the decisions that {host} lacks"),
-            remaining: newest - node.replica.applied,
-        });
-        backlogs.collect()
-    }
-
-    fn check_usual_params(params: &Params) -> Result<(), OptionsError> {
+    fn check_suitable_options(params: &Params) -> Result<(), OptionsError> {
         let [shortest, _] = params.election_timeout;
         check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
-    }
-
-    fn generated_fields(_: &Params) -> Declaration {
-        // Most of the usual thresholds are too high for a short run.
-        let snapshots = one_of([
-            json!({}),
-            json!({}),
-            json!({ "snapshot_entries": between(2, 30) }),
-            json!({ "snapshot_size": between("100B", "4KiB") }),
-        ]);
-        M::generated_fields().params(snapshots)
     }
 }

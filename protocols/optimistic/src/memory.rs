@@ -23,7 +23,10 @@ use seedbed_common::generate::{Declaration, json, one_of};
 use seedbed_common::parts::causality::VersionVector;
 use seedbed_common::units::Nanos;
 use seedbed_common::words::list;
-use seedbed_common::{Exemption, OPERATIONS_RESUME, Protocol, Schema, Tolerance, options};
+use seedbed_common::{
+    ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
+    ProtocolInfo, Tolerance, default_contract, options,
+};
 use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet};
 use seedbed_sim::{Context, Message, Milestone, Node, NodeId, OpId, VecMap};
@@ -251,13 +254,35 @@ impl SharedMemory {
 }
 
 impl Protocol for SharedMemory {
-    const NAME: &'static str = "shared-memory";
-    const ABOUT: &'static str = "local reads with sequential, causal or PRAM consistency";
-    const OPTIONS: fn() -> Schema = MemoryParams::schema;
-    const NEEDS_STICKY_CLIENTS: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: MemoryParams::schema,
+        ..ProtocolInfo::new(
+            "shared-memory",
+            "local reads with sequential, causal or PRAM consistency",
+        )
+    };
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported("write-held-back", "a write has arrived before its predecessors")]
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![Milestone::reported(
+                "write-held-back",
+                "a write has arrived before its predecessors",
+            )],
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &MemoryParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                clocks: ClockTolerance::ANY,
+                lacks_recovery: true,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(guarantees(params)),
+            // TODO NEEDS_STICKY_CLIENTS: true
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -276,23 +301,19 @@ impl Protocol for SharedMemory {
         vec![Exemption::not_offered(&others, "the consistency models define only reads and writes")]
     }
 
-    fn guarantees(params: &MemoryParams) -> Vec<&'static str> {
-        let model = match params.delivery {
-            Delivery::Total => "sequential",
-            Delivery::Causal => "causal-memory",
-            Delivery::Fifo => "pram",
-        };
-        vec![model, OPERATIONS_RESUME]
-    }
-
-    fn tolerance(_: &MemoryParams, _: usize) -> Tolerance {
-        Tolerance { clocks: true, lacks_recovery: true, ..Tolerance::default() }
-    }
-
     fn generated_fields(_: &MemoryParams) -> Declaration {
         let mut load = generated_load(&["get", "delete"]);
         load["kv"]["write_level"] = one_of([None, None, Some("quorum")]);
         load["kv"]["sticky"] = json!(true);
         Declaration::new().workloads([load]).checks(["promised"])
     }
+}
+
+fn guarantees(params: &MemoryParams) -> Vec<&'static str> {
+    let model = match params.delivery {
+        Delivery::Total => "sequential",
+        Delivery::Causal => "causal-memory",
+        Delivery::Fifo => "pram",
+    };
+    vec![model, OPERATIONS_RESUME]
 }

@@ -67,10 +67,10 @@ mod view;
 use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, OPERATIONS_RESUME, Picture, Protocol, RoleKind, Schema, Status, Tolerance, entry,
-    options,
+    AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Picture, Properties,
+    Protocol, ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry, options,
 };
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng};
+use seedbed_sim::{Milestone, NodeId, Rng};
 
 use crate::proposer::Phase;
 
@@ -101,20 +101,35 @@ options! {
 }
 
 impl Protocol for Paxos {
-    const NAME: &'static str = "paxos";
-    const ABOUT: &'static str = "single-decree Paxos";
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new("paxos", "single-decree Paxos")
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
+    fn properties(_: &Params) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: vec![
+                Milestone::reported("decided", "a host has learned a chosen value")
+                    .marks_convergence(),
+                Milestone::reported("preempted", "a proposer has given way to a higher ballot"),
+                Milestone::reported("value-adopted", "a proposer has replaced its own value"),
+            ],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("decided", "a host has learned a chosen value").marks_convergence(),
-            Milestone::reported("preempted", "a proposer has given way to a higher ballot"),
-            Milestone::reported("value-adopted", "a proposer has replaced its own value"),
-        ]
+    fn contract(_: &Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts.saturating_sub(1) / 2,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(["consensus", OPERATIONS_RESUME]),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     /// The phase of the proposer in the newest instance.
@@ -132,14 +147,6 @@ impl Protocol for Paxos {
         view::draw(self, picture);
     }
 
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
-    fn guarantees(_: &Params) -> Vec<&'static str> {
-        vec!["consensus", OPERATIONS_RESUME]
-    }
-
     /// In a quarter of the seeds, only a quorum of the hosts recovers.
     fn generated_fields(_: &Params) -> Declaration {
         let usual = Declaration::new();
@@ -153,9 +160,5 @@ impl Protocol for Paxos {
         core.truncate(hosts.len() / 2 + 1);
         core.sort_unstable();
         Some(core)
-    }
-
-    fn tolerance(_: &Params, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts.saturating_sub(1) / 2, clocks: true, ..Tolerance::default() }
     }
 }

@@ -187,17 +187,16 @@ mod view;
 
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::failover;
-use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    AnyProtocol, Backlog, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
-    RoleKind, Schema, Selector, Status, Tolerance, entry,
+    AnyProtocol, Backlog, ClockTolerance, Contract, FileRange, Guarantee, OptionsError, Properties,
+    Protocol, ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry,
 };
 use seedbed_common::{OPERATIONS_RESUME, Picture, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_services::log::DURABLE_TERM;
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
+use seedbed_sim::{NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};
 pub use compaction::{Content, Snapshot};
@@ -219,11 +218,56 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
 
 impl Protocol for Raft {
-    const NAME: &'static str = "raft";
-    const ABOUT: &'static str =
-        "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
-    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
-    const OPTIONS: fn() -> Schema = RaftParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: RaftParams::schema,
+        bugs: BUGS,
+        main_measures: Some(failover::MEASURES),
+        ..ProtocolInfo::new(
+            "raft",
+            "a replicated log with a strong leader (Ongaro and Ousterhout 2014)",
+        )
+    };
+
+    fn properties(_: &RaftParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: metrics::milestones(),
+            selectors: seedbed_common::parts::leader::selectors(),
+            measures: metrics::measures(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &RaftParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: tolerance(params, hosts),
+            guarantees: Guarantee::all(guarantees(params)),
+            // Safety needs neither accurate clocks (section 5.6) nor a running majority. If disks lose
+            // data or messages are corrupted, two leaders may share a term, and only host-local invariants
+            // still hold.
+            // TODO match fault_class {
+            // TODO FaultClass::Crashes => true,
+            // TODO FaultClass::Clocks => {
+            // TODO let needs_lease = ["lease-disjoint", "log-consistent"].contains(&property);
+            // TODO let needs_clocks = params.reads == Reads::Lease && needs_lease;
+            // TODO !needs_clocks && property != CLIENTS_FINISHED
+            // TODO }
+            // TODO FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot => {
+            // TODO ["commit-rule", "leader-append-only", "persist-before-send"].contains(&property)
+            // TODO }
+            // TODO FaultClass::Corruption | FaultClass::Misdirection => {
+            // TODO ["leader-append-only", "one-vote"].contains(&property)
+            // TODO }
+            // TODO }
+            suitable_options: check_suitable_options(params),
+            // Ten times the longest election timeout. An election takes one or two timeouts. It takes a
+            // few more after a split vote, or if partitioned hosts raised their terms. Followers use the
+            // remaining time to catch up, at one round trip per `batch_max` entries. A longer backlog
+            // extends the run while it shrinks.
+            completion_time: params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE,
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
         let [shortest, _] = params.election_timeout;
@@ -247,40 +291,6 @@ impl Protocol for Raft {
         self.draw(picture, |tile, entry| tile.note(&entry.payload));
     }
 
-    fn invariants(_: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        metrics::milestones()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        metrics::measures()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        seedbed_common::parts::leader::selectors()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
-    }
-
-    /// A majority must be up, and disks must keep synced data. A committed entry might be on just a
-    /// bare majority of hosts. If one of those hosts silently loses the entry, a candidate without
-    /// the entry can win. Detected corruption is tolerated like a crash, because the host stays
-    /// down. Safety depends on clocks only with leases (section 5.6).
-    fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
-        let minority = hosts.saturating_sub(1) / 2;
-        Tolerance {
-            crashes: minority,
-            damaged_copies: minority,
-            clocks: params.reads == Reads::Index,
-            ..Tolerance::default()
-        }
-    }
-
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         Some(storage::checked_ranges(&world.durable(host)))
     }
@@ -300,63 +310,49 @@ impl Protocol for Raft {
         Some(core)
     }
 
-    /// Safety needs neither accurate clocks (section 5.6) nor a running majority. If disks lose
-    /// data or messages are corrupted, two leaders may share a term, and only host-local invariants
-    /// still hold.
-    fn holds_beyond_tolerance(
-        params: &RaftParams,
-        fault_class: FaultClass,
-        property: &str,
-    ) -> bool {
-        match fault_class {
-            FaultClass::Crashes => true,
-            FaultClass::Clocks => {
-                let needs_lease = ["lease-disjoint", "log-consistent"].contains(&property);
-                let needs_clocks = params.reads == Reads::Lease && needs_lease;
-                !needs_clocks && property != CLIENTS_FINISHED
-            }
-            FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot => {
-                ["commit-rule", "leader-append-only", "persist-before-send"].contains(&property)
-            }
-            FaultClass::Corruption | FaultClass::Misdirection => {
-                ["leader-append-only", "one-vote"].contains(&property)
-            }
-        }
-    }
-
-    /// Ten times the longest election timeout. An election takes one or two timeouts. It takes a
-    /// few more after a split vote, or if partitioned hosts raised their terms. Followers use the
-    /// remaining time to catch up, at one round trip per `batch_max` entries. A longer backlog
-    /// extends the run while it shrinks.
-    fn liveness_bound(params: &RaftParams, _: usize) -> Duration {
-        params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.all_nodes().flat_map(|(_, node)| node.follower_backlogs()).collect()
-    }
-
-    /// One lost heartbeat must not start an election.
-    fn check_usual_params(params: &RaftParams) -> Result<(), OptionsError> {
-        let [shortest, _] = params.election_timeout;
-        check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
-    }
-
-    /// Without `pre_vote` and `check_quorum`, a follower that was cut off deposes the leader when
-    /// it returns (thesis, sections 9.6 and 4.2.3).
-    fn guarantees(params: &RaftParams) -> Vec<&'static str> {
-        let mut all = vec!["log-consistent", DURABLE_TERM, STEADY_TRAFFIC];
-        if params.pre_vote && params.check_quorum {
-            all.push(STABLE_LEADER);
-        }
-        // Without the no-op, a new leader serves no read until a client has written.
-        if params.noop {
-            all.push(OPERATIONS_RESUME);
-        }
-        all
     }
 
     fn generated_fields(params: &RaftParams) -> Declaration {
         generated::log_fields(params)
     }
+}
+
+/// A majority must be up, and disks must keep synced data. A committed entry might be on just a
+/// bare majority of hosts. If one of those hosts silently loses the entry, a candidate without
+/// the entry can win. Detected corruption is tolerated like a crash, because the host stays
+/// down. Safety depends on clocks only with leases (section 5.6).
+fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
+    let minority = hosts.saturating_sub(1) / 2;
+    Tolerance {
+        crashes: minority,
+        damaged_copies: minority,
+        clocks: if params.reads == Reads::Index {
+            ClockTolerance::ANY
+        } else {
+            ClockTolerance::HEALTHY
+        },
+        ..Tolerance::default()
+    }
+}
+
+/// Without `pre_vote` and `check_quorum`, a follower that was cut off deposes the leader when
+/// it returns (thesis, sections 9.6 and 4.2.3).
+fn guarantees(params: &RaftParams) -> Vec<&'static str> {
+    let mut all = vec!["log-consistent", DURABLE_TERM, STEADY_TRAFFIC];
+    if params.pre_vote && params.check_quorum {
+        all.push(STABLE_LEADER);
+    }
+    // Without the no-op, a new leader serves no read until a client has written.
+    if params.noop {
+        all.push(OPERATIONS_RESUME);
+    }
+    all
+}
+
+/// One lost heartbeat must not start an election.
+fn check_suitable_options(params: &RaftParams) -> Result<(), OptionsError> {
+    let [shortest, _] = params.election_timeout;
+    check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
 }

@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, RandomKind, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Measure, OptionsError, Protocol, RunTotals, Schema, Status, Tolerance};
-use seedbed_sim::{Invariant, Observation, View, Watch};
+use seedbed_common::{
+    ClockTolerance, Contract, Guarantee, Measure, OptionsError, Properties, Protocol, ProtocolInfo,
+    RunTotals, Status, Tolerance, default_contract,
+};
+use seedbed_sim::{Observation, View, Watch};
 
 use crate::checks;
 use crate::host::{MaelstromHost, SERVICES};
@@ -24,13 +27,46 @@ const DISK_FAULTS: [RandomKind; 6] = [
 ];
 
 impl Protocol for MaelstromHost {
-    const NAME: &'static str = "maelstrom";
-    const ABOUT: &'static str = "a program in any language that speaks Maelstrom's JSON lines";
-    const OPTIONS: fn() -> Schema = MaelstromParams::schema;
-    const AUXILIARY_ROLES: &'static [&'static str] = &[SERVICES];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: MaelstromParams::schema,
+        roles: &[
+            ("node", "runs the program"),
+            (SERVICES, "provides lin-kv, seq-kv, lww-kv and lin-tso"),
+        ],
+        auxiliary_roles: &[SERVICES],
+        ..ProtocolInfo::new(
+            "maelstrom",
+            "a program in any language that speaks Maelstrom's JSON lines",
+        )
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[("node", "runs the program"), (SERVICES, "provides lin-kv, seq-kv, lww-kv and lin-tso")]
+    fn properties(_: &MaelstromParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![
+                reported(WELL_FORMED, "each line of standard output is a valid message"),
+                reported(KEEPS_RUNNING, "a program does not exit by itself"),
+                reported(INITIALIZES, "a program answers `init` and `topology` within 10 s"),
+            ],
+            measures: vec![Box::new(ServerMessages)],
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &MaelstromParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: tolerance(params, hosts),
+            guarantees: Guarantee::all(checks::guarantees(
+                params.workload,
+                &params.consistency_models,
+            )),
+            convergence_time: if params.workload.has_final_reads() {
+                params.recovery.duration()
+            } else {
+                Duration::ZERO
+            },
+            completion_time: completion_time(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_roles(params: &MaelstromParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -60,18 +96,6 @@ impl Protocol for MaelstromHost {
         Vec::from_iter(params.command.first().cloned())
     }
 
-    fn invariants(_: &MaelstromParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![
-            reported(WELL_FORMED, "each line of standard output is a valid message"),
-            reported(KEEPS_RUNNING, "a program does not exit by itself"),
-            reported(INITIALIZES, "a program answers `init` and `topology` within 10 s"),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![Box::new(ServerMessages)]
-    }
-
     fn status(&self) -> Status {
         match self {
             MaelstromHost::Program(program) if program.node_id == "n0" => {
@@ -79,29 +103,6 @@ impl Protocol for MaelstromHost {
             }
             _ => Status::default(),
         }
-    }
-
-    fn guarantees(params: &MaelstromParams) -> Vec<&'static str> {
-        checks::guarantees(params.workload, &params.consistency_models)
-    }
-
-    fn tolerance(params: &MaelstromParams, hosts: usize) -> Tolerance {
-        let survives_crashes = params.tolerates.contains(&ExtraFault::Crashes);
-        Tolerance {
-            crashes: if survives_crashes { hosts } else { 0 },
-            lacks_recovery: !survives_crashes,
-            clocks: params.tolerates.contains(&ExtraFault::Clocks),
-            ..Tolerance::default()
-        }
-    }
-
-    fn convergence_bound(params: &MaelstromParams, _: usize) -> Duration {
-        if params.workload.has_final_reads() { params.recovery.duration() } else { Duration::ZERO }
-    }
-
-    fn liveness_bound(_: &MaelstromParams, _: usize) -> Duration {
-        // A client may have to wait for one timeout of 5 s before its final reads.
-        Duration::from_secs(6)
     }
 
     fn generated_fields(params: &MaelstromParams) -> Declaration {
@@ -131,6 +132,25 @@ impl Protocol for MaelstromHost {
         }
         fields
     }
+}
+
+fn tolerance(params: &MaelstromParams, hosts: usize) -> Tolerance {
+    let survives_crashes = params.tolerates.contains(&ExtraFault::Crashes);
+    Tolerance {
+        crashes: if survives_crashes { hosts } else { 0 },
+        lacks_recovery: !survives_crashes,
+        clocks: if params.tolerates.contains(&ExtraFault::Clocks) {
+            ClockTolerance::ANY
+        } else {
+            ClockTolerance::HEALTHY
+        },
+        ..Tolerance::default()
+    }
+}
+
+fn completion_time() -> Duration {
+    // A client may have to wait for one timeout of 5 s before its final reads.
+    Duration::from_secs(6)
 }
 
 /// Maelstrom's `:net :servers :msgs-per-op`.

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::path::Path;
 
 use seedbed_common::generate::{Declaration, Json, between, json, maybe, one_of, some_of};
-use seedbed_common::{Protocol, entry};
+use seedbed_common::{Properties, Protocol, ProtocolInfo, entry};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Errors, LoadedScenario, load_text};
 use seedbed_services::kv::{Kv, generated_load};
@@ -36,14 +36,16 @@ impl Node for Stub {
 }
 
 impl Protocol for Stub {
-    const NAME: &'static str = "stub";
+    const INFO: ProtocolInfo = ProtocolInfo {
+        roles: &[("server", "stores values"), ("witness", "only votes")],
+        ..ProtocolInfo::new("stub", "")
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[("server", "stores values"), ("witness", "only votes")]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported("all-settled", "no work is left")]
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![Milestone::reported("all-settled", "no work is left")],
+            ..Properties::default()
+        }
     }
 
     fn generated_fields(_: &Params) -> Declaration {

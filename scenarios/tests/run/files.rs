@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use seedbed_common::Protocol;
+use seedbed_common::{Properties, Protocol, ProtocolInfo};
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
@@ -95,19 +95,22 @@ impl Node for Counter {
 }
 
 impl Protocol for Counter {
-    const NAME: &'static str = "counter";
-    const ABOUT: &'static str = "counts in a file";
+    const INFO: ProtocolInfo = ProtocolInfo::new("counter", "counts in a file");
 
-    fn invariants(_: &CounterParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut highest = 0;
-        vec![invariant("monotonic", "the count never falls", Watch::SENT, move |seen, _| {
-            let Observation::Sent { message: &Announcement(count), .. } = *seen else {
-                return Ok(());
-            };
-            highest = count.max(highest);
-            ensure(count == highest, || format!("{count} follows {highest}"))
-        })]
+    fn properties(_: &CounterParams) -> Properties<Self> {
+        Properties { invariants: invariants(), ..Properties::default() }
     }
+}
+
+fn invariants() -> Vec<Box<dyn Invariant<Counter>>> {
+    let mut highest = 0;
+    vec![invariant("monotonic", "the count never falls", Watch::SENT, move |seen, _| {
+        let Observation::Sent { message: &Announcement(count), .. } = *seen else {
+            return Ok(());
+        };
+        highest = count.max(highest);
+        ensure(count == highest, || format!("{count} follows {highest}"))
+    })]
 }
 
 fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {

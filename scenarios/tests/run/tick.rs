@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    Backlog, CheckKind, FaultClass, HistoryRecord, OptionsError, Protocol, Selector,
-    TestableService, Tolerance, WorkloadKind, WorkloadPlan, checker_history, parse_options,
+    Backlog, CheckKind, Contract, HistoryRecord, OptionsError, Properties, Protocol, ProtocolInfo,
+    Selector, TestableService, Tolerance, WorkloadKind, WorkloadPlan, checker_history,
+    default_contract, parse_options,
 };
 use seedbed_services::ordered::{Position, applied_in_order};
 use seedbed_sim::{
@@ -242,8 +243,25 @@ fn calm(ticks: u64) -> Box<dyn Invariant<Tick>> {
 }
 
 impl Protocol for Tick {
-    const NAME: &'static str = "tick";
-    const ABOUT: &'static str = "hosts that tick";
+    const INFO: ProtocolInfo = ProtocolInfo::new("tick", "hosts that tick");
+
+    fn properties(params: &Params) -> Properties<Self> {
+        Properties {
+            invariants: invariants(params),
+            milestones: milestones(),
+            selectors: selectors(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance { crashes: params.tolerates, ..Tolerance::default() },
+            // TODO fault_class != FaultClass::Crashes || !params.unpromised.iter().any(|name| name == property)
+            completion_time: Duration::from_secs(2),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn status(&self) -> seedbed_interface::Status {
         let is_senior = self.params.senior.is_some_and(|ticks| self.ticks >= ticks);
@@ -251,56 +269,8 @@ impl Protocol for Tick {
         seedbed_interface::Status { name, epoch: self.params.term, ..Default::default() }
     }
 
-    fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![calm(params.calm.unwrap_or(u64::MAX))];
-        // Other tests lose additions, which `tick` does not resend.
-        if params.skips.is_some() {
-            all.push(applied_in_order(|added: &Added| Position::Operation(added.index)));
-        }
-        all
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("seasoned", "a host has received `seasoned` ticks"),
-            Milestone::anywhere("heard", "a host has heard a tick", |_, _, node: &Tick| {
-                node.heard > 0
-            }),
-            Milestone::anywhere("never", "cannot happen", |_, _, _| false),
-            Milestone::each_host("heard-ten", "the host has heard ten", |_, _, node: &Tick| {
-                node.heard >= 10
-            }),
-        ]
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        vec![
-            Selector::new("leader", "the first host that is up", |world: &View<'_, Tick>| {
-                let rival = world.nodes().any(|(_, node)| node.params.rival);
-                let up = world.nodes().map(|(host, _)| host);
-                up.take(if rival { 2 } else { 1 }).collect()
-            }),
-            Selector::new("seasoned", "hosts that have heard enough", |world: &View<'_, Tick>| {
-                let seasoned = |node: &Tick| node.params.seasoned.is_some_and(|n| node.heard >= n);
-                world.nodes().filter(|(_, node)| seasoned(node)).map(|(host, _)| host).collect()
-            }),
-        ]
-    }
-
-    fn tolerance(params: &Params, _: usize) -> Tolerance {
-        Tolerance { crashes: params.tolerates, ..Tolerance::default() }
-    }
-
     fn liveness_core(params: &Params, _: &[(NodeId, &str)], _: &mut Rng) -> Option<Vec<NodeId>> {
         Some(params.core.iter().map(|number| NodeId::host(number - 1)).collect())
-    }
-
-    fn holds_beyond_tolerance(params: &Params, fault_class: FaultClass, property: &str) -> bool {
-        fault_class != FaultClass::Crashes || !params.unpromised.iter().any(|name| name == property)
-    }
-
-    fn liveness_bound(_: &Params, _: usize) -> Duration {
-        Duration::from_secs(2)
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
@@ -313,4 +283,38 @@ impl Protocol for Tick {
         });
         backlogs.collect()
     }
+}
+
+fn invariants(params: &Params) -> Vec<Box<dyn Invariant<Tick>>> {
+    let mut all = vec![calm(params.calm.unwrap_or(u64::MAX))];
+    // Other tests lose additions, which `tick` does not resend.
+    if params.skips.is_some() {
+        all.push(applied_in_order(|added: &Added| Position::Operation(added.index)));
+    }
+    all
+}
+
+fn milestones() -> Vec<Milestone<Tick>> {
+    vec![
+        Milestone::reported("seasoned", "a host has received `seasoned` ticks"),
+        Milestone::anywhere("heard", "a host has heard a tick", |_, _, node: &Tick| node.heard > 0),
+        Milestone::anywhere("never", "cannot happen", |_, _, _| false),
+        Milestone::each_host("heard-ten", "the host has heard ten", |_, _, node: &Tick| {
+            node.heard >= 10
+        }),
+    ]
+}
+
+fn selectors() -> Vec<Selector<Tick>> {
+    vec![
+        Selector::new("leader", "the first host that is up", |world: &View<'_, Tick>| {
+            let rival = world.nodes().any(|(_, node)| node.params.rival);
+            let up = world.nodes().map(|(host, _)| host);
+            up.take(if rival { 2 } else { 1 }).collect()
+        }),
+        Selector::new("seasoned", "hosts that have heard enough", |world: &View<'_, Tick>| {
+            let seasoned = |node: &Tick| node.params.seasoned.is_some_and(|n| node.heard >= n);
+            world.nodes().filter(|(_, node)| seasoned(node)).map(|(host, _)| host).collect()
+        }),
+    ]
 }

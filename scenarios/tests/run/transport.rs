@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use seedbed_common::Protocol;
+use seedbed_common::{Protocol, ProtocolInfo};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel};
@@ -48,8 +48,7 @@ impl Node for Greeter {
 }
 
 impl Protocol for Greeter {
-    const NAME: &'static str = "greeter";
-    const ABOUT: &'static str = "greets its peers";
+    const INFO: ProtocolInfo = ProtocolInfo::new("greeter", "greets its peers");
 }
 
 /// Runs a scenario with these top-level fields, or returns its errors.

@@ -37,7 +37,7 @@ impl Node for Greeter {
 }
 
 impl Protocol for Greeter {
-    const NAME: &'static str = "greeter";
+    const INFO: ProtocolInfo = ProtocolInfo::new("greeter", "");
 }
 
 fn scenario() -> serde_json::Value {
@@ -106,7 +106,7 @@ impl Node for Cheat {
 }
 
 impl Protocol for Cheat {
-    const NAME: &'static str = "cheat";
+    const INFO: ProtocolInfo = ProtocolInfo::new("cheat", "");
 }
 
 #[test]

@@ -19,14 +19,13 @@ mod primary;
 mod store;
 
 use std::cmp::Reverse;
-use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Exemption, FaultClass, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status,
-    Tolerance, options,
+    BeyondTolerance, Contract, Exemption, OptionsError, Picture, Properties, PropertySet, Protocol,
+    ProtocolInfo, RoleKind, Selector, Status, Tolerance, default_contract, options,
 };
 use seedbed_services::kv::{generated_load, with_all_operations};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -70,45 +69,31 @@ const CAUSES_OF_SUSPICION: [RandomKind; 14] = [
 ];
 
 impl Protocol for PrimaryBackup {
-    const NAME: &'static str = "primary-backup";
-    const ABOUT: &'static str = "baseline: primary-backup replication without quorums";
-    const OPTIONS: fn() -> Schema = PrimaryBackupParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: PrimaryBackupParams::schema,
+        ..ProtocolInfo::new(
+            "primary-backup",
+            "baseline: primary-backup replication without quorums",
+        )
+    };
+
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties { milestones: milestones(), selectors: selectors(), ..Properties::default() }
+    }
+
+    fn contract(params: &PrimaryBackupParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance::of_memory(hosts),
+            // A partition can leave two primaries, and a crash can lose acknowledged writes.
+            guarantees: Vec::new(),
+            beyond_tolerance: BeyondTolerance::always(PropertySet::NONE),
+            completion_time: params.timeout.duration() * 10,
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &PrimaryBackupParams) -> Result<(), OptionsError> {
         check_interval("heartbeat", params.heartbeat, "`timeout`", params.timeout)
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let taken_over = Milestone::anywhere(
-            "backup-took-over",
-            "a backup has become the primary",
-            |_, _, node: &Self| node.epoch.number > 0 && node.is_primary(),
-        );
-        let split_brain = Milestone::anywhere(
-            "two-primaries",
-            "two hosts both act as the primary",
-            |world, host, node: &Self| {
-                let mut others = world.nodes().filter(|(other, _)| *other != host);
-                node.is_primary() && others.any(|(_, other)| other.is_primary())
-            },
-        );
-        let replicated = Milestone::anywhere(
-            "backups-agree",
-            "all running hosts have the primary's epoch and store",
-            |world, _, primary: &Self| {
-                let Some(store) = primary.store.as_ref().filter(|_| primary.is_primary()) else {
-                    return false;
-                };
-                world.nodes().all(|(_, node)| {
-                    let has_store = node
-                        .store
-                        .as_ref()
-                        .is_some_and(|own| own.applied == store.applied && own.keys == store.keys);
-                    node.epoch == primary.epoch && has_store
-                })
-            },
-        );
-        vec![taken_over, split_brain, replicated]
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -132,24 +117,6 @@ impl Protocol for PrimaryBackup {
         }
     }
 
-    fn selectors() -> Vec<Selector<Self>> {
-        let primaries = |world: &View<'_, Self>| {
-            let mut primaries: Vec<_> =
-                world.nodes().filter(|(_, node)| node.is_primary()).collect();
-            primaries.sort_by_key(|(_, node)| Reverse(node.epoch));
-            primaries.into_iter().map(|(host, _)| host).collect()
-        };
-        vec![Selector::new("leader", "the primary with the latest epoch", primaries)]
-    }
-
-    fn tolerance(_: &PrimaryBackupParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn holds_beyond_tolerance(_: &PrimaryBackupParams, _: FaultClass, _: &str) -> bool {
-        false
-    }
-
     /// All hosts but one.
     fn liveness_core(
         _: &PrimaryBackupParams,
@@ -161,15 +128,6 @@ impl Protocol for PrimaryBackup {
             core.remove(rng.below(core.len() as u64) as usize);
         }
         Some(core)
-    }
-
-    fn liveness_bound(params: &PrimaryBackupParams, _: usize) -> Duration {
-        params.timeout.duration() * 10
-    }
-
-    /// A partition can leave two primaries, and a crash can lose acknowledged writes.
-    fn guarantees(_: &PrimaryBackupParams) -> Vec<&'static str> {
-        Vec::new()
     }
 
     /// If the only host with the state crashes while the others recover, they all wait for ever.
@@ -198,4 +156,46 @@ impl Protocol for PrimaryBackup {
             .without_faults(CAUSES_OF_SUSPICION);
         Declaration::one_of([usual.clone(), usual, calm])
     }
+}
+
+fn milestones() -> Vec<Milestone<PrimaryBackup>> {
+    let taken_over = Milestone::anywhere(
+        "backup-took-over",
+        "a backup has become the primary",
+        |_, _, node: &PrimaryBackup| node.epoch.number > 0 && node.is_primary(),
+    );
+    let split_brain = Milestone::anywhere(
+        "two-primaries",
+        "two hosts both act as the primary",
+        |world, host, node: &PrimaryBackup| {
+            let mut others = world.nodes().filter(|(other, _)| *other != host);
+            node.is_primary() && others.any(|(_, other)| other.is_primary())
+        },
+    );
+    let replicated = Milestone::anywhere(
+        "backups-agree",
+        "all running hosts have the primary's epoch and store",
+        |world, _, primary: &PrimaryBackup| {
+            let Some(store) = primary.store.as_ref().filter(|_| primary.is_primary()) else {
+                return false;
+            };
+            world.nodes().all(|(_, node)| {
+                let has_store = node
+                    .store
+                    .as_ref()
+                    .is_some_and(|own| own.applied == store.applied && own.keys == store.keys);
+                node.epoch == primary.epoch && has_store
+            })
+        },
+    );
+    vec![taken_over, split_brain, replicated]
+}
+
+fn selectors() -> Vec<Selector<PrimaryBackup>> {
+    let primaries = |world: &View<'_, PrimaryBackup>| {
+        let mut primaries: Vec<_> = world.nodes().filter(|(_, node)| node.is_primary()).collect();
+        primaries.sort_by_key(|(_, node)| Reverse(node.epoch));
+        primaries.into_iter().map(|(host, _)| host).collect()
+    };
+    vec![Selector::new("leader", "the primary with the latest epoch", primaries)]
 }

@@ -52,15 +52,13 @@ mod message;
 mod node;
 mod stripe;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
-    Status, TestableService, Tolerance, options,
+    Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError, Properties, Protocol,
+    ProtocolInfo, Selector, Status, TestableService, default_contract, options,
 };
 use seedbed_services::files::{Files, StorageCosts, StoredPiece, cost_measures};
 use seedbed_sim::{Context, Invariant, Milestone, NodeId, View, lift};
@@ -102,31 +100,42 @@ options! {
 }
 
 impl Protocol for Colossus {
-    const NAME: &'static str = "colossus";
-    const ABOUT: &'static str = "files with Reed-Solomon codes, and their metadata in Bigtable";
-    const OPTIONS: fn() -> Schema = ColossusParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ColossusParams::schema,
+        bugs: BUGS,
+        roles: const {
+            let [gfs_master, node, chunkserver, chubby, master, tablet_server] = bigtable::ROLES;
+            let d_server = (D_SERVER, "stores fragments");
+            &[gfs_master, node, chunkserver, chubby, master, tablet_server, d_server]
+        },
+        ..ProtocolInfo::new(
+            "colossus",
+            "files with Reed-Solomon codes, and their metadata in Bigtable",
+        )
+    };
 
-    fn invariants(params: &ColossusParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![invariants::fragments_durable()];
-        for invariant in Bigtable::invariants(&params.bigtable) {
-            all.push(lift(invariant, BIGTABLE, Self::bigtable));
+    fn properties(params: &ColossusParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(params),
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: cost_measures(),
+            ..Properties::default()
         }
-        all
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut all = vec![
-            Milestone::reported("decoded", "a read has used a parity fragment"),
-            Milestone::reported(
-                "rebuilt",
-                "the custodian has replaced the lost fragments of a file",
-            ),
-            Milestone::reported("all-rebuilt", "a scan has found nothing left to rebuild"),
-        ];
-        for milestone in Bigtable::milestones() {
-            all.push(milestone.lift(BIGTABLE, Self::bigtable));
+    fn contract(params: &ColossusParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Bigtable::contract(&params.bigtable, hosts).tolerance,
+            guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
+            suitable_options: Bigtable::contract(&params.bigtable, hosts)
+                .suitable_options
+                .map_err(|error| error.inside("bigtable")),
+            convergence_time: Bigtable::contract(&params.bigtable, hosts).convergence_time,
+            completion_time: Bigtable::contract(&params.bigtable, hosts).completion_time
+                + 10 * params.retry.duration(),
+            ..default_contract::<Self>(hosts)
         }
-        all
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -135,29 +144,8 @@ impl Protocol for Colossus {
         all
     }
 
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        cost_measures()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let selectors = Bigtable::selectors().into_iter();
-        selectors.map(|selector| selector.lift(BIGTABLE, Self::bigtable)).collect()
-    }
-
     fn status(&self) -> Status {
         self.bigtable.status()
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        const {
-            let [gfs_master, node, chunkserver, chubby, master, tablet_server] = bigtable::ROLES;
-            let d_server = (D_SERVER, "stores fragments");
-            &[gfs_master, node, chunkserver, chubby, master, tablet_server, d_server]
-        }
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
     }
 
     fn check_params(params: &ColossusParams) -> Result<(), OptionsError> {
@@ -174,22 +162,6 @@ impl Protocol for Colossus {
         Bigtable::check_roles(&params.bigtable, count)?;
         let enough = require_hosts(count, D_SERVER, (params.data + params.parity).into());
         enough.map_err(|problem| problem + ", or lower `data` and `parity`")
-    }
-
-    fn guarantees(_: &ColossusParams) -> Vec<&'static str> {
-        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
-    }
-
-    fn tolerance(params: &ColossusParams, hosts: usize) -> Tolerance {
-        Bigtable::tolerance(&params.bigtable, hosts)
-    }
-
-    fn convergence_bound(params: &ColossusParams, hosts: usize) -> Duration {
-        Bigtable::convergence_bound(&params.bigtable, hosts)
-    }
-
-    fn liveness_bound(params: &ColossusParams, hosts: usize) -> Duration {
-        Bigtable::liveness_bound(&params.bigtable, hosts) + 10 * params.retry.duration()
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
@@ -214,10 +186,31 @@ impl Protocol for Colossus {
             .network(json!({ "priorities": null }))
             .nodes(nodes)
     }
+}
 
-    fn check_usual_params(params: &ColossusParams) -> Result<(), OptionsError> {
-        Bigtable::check_usual_params(&params.bigtable).map_err(|error| error.inside("bigtable"))
+fn invariants(params: &ColossusParams) -> Vec<Box<dyn Invariant<Colossus>>> {
+    let mut all = vec![invariants::fragments_durable()];
+    for invariant in Bigtable::properties(&params.bigtable).invariants {
+        all.push(lift(invariant, BIGTABLE, Colossus::bigtable));
     }
+    all
+}
+
+fn milestones() -> Vec<Milestone<Colossus>> {
+    let mut all = vec![
+        Milestone::reported("decoded", "a read has used a parity fragment"),
+        Milestone::reported("rebuilt", "the custodian has replaced the lost fragments of a file"),
+        Milestone::reported("all-rebuilt", "a scan has found nothing left to rebuild"),
+    ];
+    for milestone in Bigtable::properties(&Default::default()).milestones {
+        all.push(milestone.lift(BIGTABLE, Colossus::bigtable));
+    }
+    all
+}
+
+fn selectors() -> Vec<Selector<Colossus>> {
+    let selectors = Bigtable::properties(&Default::default()).selectors.into_iter();
+    selectors.map(|selector| selector.lift(BIGTABLE, Colossus::bigtable)).collect()
 }
 
 impl StorageCosts for Colossus {

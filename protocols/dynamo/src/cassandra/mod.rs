@@ -58,12 +58,11 @@ mod read;
 mod row;
 mod write;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Exemption, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, words,
+    ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture, Properties, Protocol,
+    ProtocolInfo, Tile, Tolerance, default_contract, words,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::Consistency;
@@ -79,40 +78,38 @@ pub use row::Columns;
 use crate::replica;
 
 impl Protocol for Cassandra {
-    const NAME: &'static str = "cassandra";
-    const ABOUT: &'static str = "Cassandra: timestamps, tunable consistency and Paxos on a ring";
-    const OPTIONS: fn() -> Schema = CassandraParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: CassandraParams::schema,
+        bugs: bugs::BUGS,
+        roles: replica::ROLES,
+        ..ProtocolInfo::new(
+            "cassandra",
+            "Cassandra: timestamps, tunable consistency and Paxos on a ring",
+        )
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        replica::ROLES
-    }
-
-    fn invariants(params: &CassandraParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![replica::distinct_homes(), invariants::reply_quorum()];
-
-        // A periodic commit log loses acknowledged writes by design. A short grace period purges
-        // acknowledged tombstones during the run.
-        let syncs_each_write = params.sync_period.is_none();
-        let keeps_tombstones = params.grace >= CassandraParams::default().grace;
-        if syncs_each_write && keeps_tombstones {
-            all.push(replica::acked_rows_kept());
+    fn properties(params: &CassandraParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(params),
+            milestones: milestones(),
+            measures: replica::measures(),
+            ..Properties::default()
         }
-        all
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut all = replica::milestones();
-        let about = "a host has finished another's proposal";
-        all.push(Milestone::reported("proposal-finished", about));
-        all
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        replica::measures()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
+    fn contract(params: &CassandraParams, hosts: usize) -> Contract {
+        Contract {
+            // Wrong clocks reorder writes, but the replicas still converge.
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(params.ring.guarantees()),
+            convergence_time: params.ring.convergence_bound(hosts),
+            completion_time: params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_params(params: &CassandraParams) -> Result<(), OptionsError> {
@@ -129,23 +126,6 @@ impl Protocol for Cassandra {
             Exemption::not_offered(&["transfer", "scan"], "each row has its own replicas"),
             Exemption::not_offered(&["configure"], "the ring assigns the rows"),
         ]
-    }
-
-    fn guarantees(params: &CassandraParams) -> Vec<&'static str> {
-        params.ring.guarantees()
-    }
-
-    /// Wrong clocks reorder writes, but the replicas still converge.
-    fn tolerance(_: &CassandraParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
-    }
-
-    fn convergence_bound(params: &CassandraParams, hosts: usize) -> Duration {
-        params.ring.convergence_bound(hosts)
-    }
-
-    fn liveness_bound(params: &CassandraParams, hosts: usize) -> Duration {
-        params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
     }
 
     fn generated_fields(params: &CassandraParams) -> Declaration {
@@ -196,6 +176,26 @@ impl Protocol for Cassandra {
             Tile::new(words::list(row.keys().map(|key| row.value(key)))).note(row)
         });
     }
+}
+
+fn invariants(params: &CassandraParams) -> Vec<Box<dyn Invariant<Cassandra>>> {
+    let mut all = vec![replica::distinct_homes(), invariants::reply_quorum()];
+
+    // A periodic commit log loses acknowledged writes by design. A short grace period purges
+    // acknowledged tombstones during the run.
+    let syncs_each_write = params.sync_period.is_none();
+    let keeps_tombstones = params.grace >= CassandraParams::default().grace;
+    if syncs_each_write && keeps_tombstones {
+        all.push(replica::acked_rows_kept());
+    }
+    all
+}
+
+fn milestones() -> Vec<Milestone<Cassandra>> {
+    let mut all = replica::milestones();
+    let about = "a host has finished another's proposal";
+    all.push(Milestone::reported("proposal-finished", about));
+    all
 }
 
 /// A workload with each plain operation, at any consistency level.

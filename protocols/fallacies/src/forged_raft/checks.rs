@@ -12,9 +12,18 @@ use super::{ForgedRaft, ForgedRaftParams, RAFT};
 use crate::prelude::*;
 
 impl Protocol for ForgedRaft {
-    const NAME: &'static str = "forged-raft";
-    const ABOUT: &'static str = "Raft with a host that forges heartbeats";
-    const OPTIONS: fn() -> Schema = ForgedRaftParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ForgedRaftParams::schema,
+        ..ProtocolInfo::new("forged-raft", "Raft with a host that forges heartbeats")
+    };
+
+    fn properties(_: &ForgedRaftParams) -> Properties<Self> {
+        Properties { invariants: invariants(), milestones: milestones(), ..Properties::default() }
+    }
+
+    fn contract(_: &ForgedRaftParams, hosts: usize) -> Contract {
+        Contract { tolerance: tolerance(hosts), ..default_contract::<Self>(hosts) }
+    }
 
     fn status(&self) -> Status {
         self.raft.status()
@@ -22,16 +31,6 @@ impl Protocol for ForgedRaft {
 
     fn view(&self, picture: &mut Picture) {
         self.raft.view(picture);
-    }
-
-    fn tolerance(_: &ForgedRaftParams, hosts: usize) -> Tolerance {
-        let crashes = Raft::tolerance(&RaftParams::default(), hosts).crashes;
-        Tolerance { crashes, ..Tolerance::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let inner = Raft::milestones().into_iter();
-        inner.map(|milestone| milestone.lift(RAFT, |node: &Self| &*node.raft)).collect()
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -53,40 +52,6 @@ impl Protocol for ForgedRaft {
         ]
     }
 
-    fn invariants(_: &ForgedRaftParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let about = "a host accepts append-entries only from the elected leader of the term";
-        // Every term and host that has won an election.
-        let mut elected = VecSet::new();
-        let watches = Watch::HANDLED | Watch::SENT;
-        let elected_leader =
-            invariant::<Self>("elected-leader", about, watches, move |seen, _| match *seen {
-                Observation::Handled { host, node } => {
-                    if let Some(term) = leader::leading_term(node) {
-                        elected.insert((term, host));
-                    }
-                    Ok(())
-                }
-                Observation::Sent { from, to, message: &AppendReply { term, outcome, .. } } => {
-                    let is_accepted = matches!(outcome, AppendOutcome::Matched { .. });
-                    ensure(!is_accepted || elected.contains(&(term, to)), || {
-                        format!(
-                            "{from} obeys a forged heartbeat from {to}, \
-                         which was not elected in term {term}"
-                        )
-                    })
-                }
-                _ => Ok(()),
-            });
-        // The forger forges no replies, so Raft's own quorums must still be complete.
-        let mut all = vec![elected_leader];
-        for inner in Raft::invariants(&RaftParams::default()) {
-            if inner.name().ends_with("-quorum") {
-                all.push(lift(inner, RAFT, |node: &Self| &*node.raft));
-            }
-        }
-        all
-    }
-
     /// A forger shows what happens without authentication.
     fn generated_fields(_: &ForgedRaftParams) -> Declaration {
         let mut clients = generated_clients();
@@ -96,4 +61,48 @@ impl Protocol for ForgedRaft {
             .workloads([clients, maybe(generated_operator())])
             .checks(["promised"])
     }
+}
+
+fn invariants() -> Vec<Box<dyn Invariant<ForgedRaft>>> {
+    let about = "a host accepts append-entries only from the elected leader of the term";
+    // Every term and host that has won an election.
+    let mut elected = VecSet::new();
+    let watches = Watch::HANDLED | Watch::SENT;
+    let elected_leader =
+        invariant::<ForgedRaft>("elected-leader", about, watches, move |seen, _| match *seen {
+            Observation::Handled { host, node } => {
+                if let Some(term) = leader::leading_term(node) {
+                    elected.insert((term, host));
+                }
+                Ok(())
+            }
+            Observation::Sent { from, to, message: &AppendReply { term, outcome, .. } } => {
+                let is_accepted = matches!(outcome, AppendOutcome::Matched { .. });
+                ensure(!is_accepted || elected.contains(&(term, to)), || {
+                    format!(
+                        "{from} obeys a forged heartbeat from {to}, \
+                     which was not elected in term {term}"
+                    )
+                })
+            }
+            _ => Ok(()),
+        });
+    // The forger forges no replies, so Raft's own quorums must still be complete.
+    let mut all = vec![elected_leader];
+    for inner in Raft::properties(&RaftParams::default()).invariants {
+        if inner.name().ends_with("-quorum") {
+            all.push(lift(inner, RAFT, |node: &ForgedRaft| &*node.raft));
+        }
+    }
+    all
+}
+
+fn milestones() -> Vec<Milestone<ForgedRaft>> {
+    let inner = Raft::properties(&Default::default()).milestones.into_iter();
+    inner.map(|milestone| milestone.lift(RAFT, |node: &ForgedRaft| &*node.raft)).collect()
+}
+
+fn tolerance(hosts: usize) -> Tolerance {
+    let crashes = Raft::contract(&RaftParams::default(), hosts).tolerance.crashes;
+    Tolerance { crashes, ..Tolerance::default() }
 }

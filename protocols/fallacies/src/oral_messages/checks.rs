@@ -6,43 +6,39 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_sim::Milestone;
 
 impl Protocol for General {
-    const NAME: &'static str = "oral-messages";
-    const ABOUT: &'static str = "Byzantine agreement without signatures (Lamport et al. 1982)";
-    const OPTIONS: fn() -> Schema = GeneralParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: GeneralParams::schema,
+        ..ProtocolInfo::new(
+            "oral-messages",
+            "Byzantine agreement without signatures (Lamport et al. 1982)",
+        )
+    };
 
-    fn tolerance(_: &GeneralParams, _: usize) -> Tolerance {
-        Tolerance { needs_synchrony: true, ..Tolerance::default() }
+    fn properties(_: &GeneralParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(),
+            milestones: vec![Milestone::anywhere(
+                "all-decided",
+                "all generals have decided",
+                |world, _, _: &Self| world.nodes().all(|(_, node)| node.decision.is_some()),
+            )],
+            measures: vec![at_end::<Self>(
+                "disagreement",
+                "1 if loyal generals disagree, otherwise 0",
+                |world| {
+                    let have_decided = world.nodes().all(|(_, node)| node.decision.is_some());
+                    have_decided.then(|| if disagreement(world).is_some() { 1.0 } else { 0.0 })
+                },
+            )],
+            ..Properties::default()
+        }
     }
 
-    fn invariants(_: &GeneralParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let about = "all loyal generals decide alike, including a loyal commander";
-        vec![state_invariant::<Self>("loyal-agreement", about, |_, _, world| {
-            let Some(Disagreement { attacker, retreater }) = disagreement(world) else {
-                return Ok(());
-            };
-            let traitors = world.nodes().filter(|(_, node)| node.params.traitor);
-            violation(format!(
-                "loyal {attacker} attacks, but loyal {retreater} retreats; traitors among the {} \
-                 generals: {}",
-                world.members().len(),
-                words::list(traitors.map(|(host, _)| host))
-            ))
-        })]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![at_end::<Self>("disagreement", "1 if loyal generals disagree, otherwise 0", |world| {
-            let have_decided = world.nodes().all(|(_, node)| node.decision.is_some());
-            have_decided.then(|| if disagreement(world).is_some() { 1.0 } else { 0.0 })
-        })]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::anywhere(
-            "all-decided",
-            "all generals have decided",
-            |world, _, _: &Self| world.nodes().all(|(_, node)| node.decision.is_some()),
-        )]
+    fn contract(_: &GeneralParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance { needs_synchrony: true, ..Tolerance::default() },
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     /// `traitor` is for single hosts. OM(m) tolerates m traitors among more than 3m generals.
@@ -63,6 +59,22 @@ impl Protocol for General {
             .hosts([json!({ "select": traitors, "params": { "traitor": true } })]);
         Declaration::one_of([loyal, betrayed.clone(), betrayed])
     }
+}
+
+fn invariants() -> Vec<Box<dyn Invariant<General>>> {
+    let about = "all loyal generals decide alike, including a loyal commander";
+    vec![state_invariant::<General>("loyal-agreement", about, |_, _, world| {
+        let Some(Disagreement { attacker, retreater }) = disagreement(world) else {
+            return Ok(());
+        };
+        let traitors = world.nodes().filter(|(_, node)| node.params.traitor);
+        violation(format!(
+            "loyal {attacker} attacks, but loyal {retreater} retreats; traitors among the {} \
+             generals: {}",
+            world.members().len(),
+            words::list(traitors.map(|(host, _)| host))
+        ))
+    })]
 }
 
 /// A loyal general that attacks, and one that retreats.

@@ -8,65 +8,30 @@ use super::{Bank, Payer, TransferId, TransferParams, Transfers};
 use crate::prelude::*;
 
 impl Protocol for Transfers {
-    const NAME: &'static str = "transfers";
-    const ABOUT: &'static str = "bank transfers with one attempt, retries, or retries and ids";
-    const OPTIONS: fn() -> Schema = TransferParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: TransferParams::schema,
+        roles: &[("bank", "executes transfers"), ("payer", "sends transfers")],
+        ..ProtocolInfo::new(
+            "transfers",
+            "bank transfers with one attempt, retries, or retries and ids",
+        )
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[("bank", "executes transfers"), ("payer", "sends transfers")]
+    fn properties(_: &TransferParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(),
+            milestones: milestones(),
+            measures: measures(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(_: &TransferParams, hosts: usize) -> Contract {
+        Contract { tolerance: Tolerance::default(), ..default_contract::<Self>(hosts) }
     }
 
     fn check_roles(_: &TransferParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         require_one(count, "bank").and(require_one(count, "payer"))
-    }
-
-    fn tolerance(_: &TransferParams, _: usize) -> Tolerance {
-        Tolerance::default()
-    }
-
-    fn invariants(_: &TransferParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let about = "the bank has executed each finished transfer exactly once";
-        vec![state_invariant::<Self>("exactly-once", about, |_, _, world| {
-            let (Some(payer), Some(bank)) = (payer_of(world), bank_of(world)) else {
-                return Ok(());
-            };
-            // A step can affect only two transfers. A delayed request can repeat any earlier one,
-            // and the payer may just have finished one.
-            if let Some(requested) = bank.latest_request
-                && requested < payer.current()
-            {
-                check_finished(payer, bank, requested)?;
-            }
-            match payer.current().checked_sub(1) {
-                Some(last_finished) => check_finished(payer, bank, last_finished),
-                None => Ok(()),
-            }
-        })]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let is_done = |world: &View<'_, Self>, host, node: &Self| {
-            world.role_of(host) == "payer" && node.payer.current() == node.params.transfers
-        };
-        vec![
-            Milestone::anywhere("all-finished", "the payer has finished all transfers", is_done)
-                .marks_convergence(),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![
-            at_end("missing", "the share of transfers that the bank never executed", |world| {
-                share(world, |times| times == 0)
-            }),
-            at_end("doubled", "the share of transfers that the bank repeated", |world| {
-                share(world, |times| times > 1)
-            }),
-            at_end::<Self>("unconfirmed", "the share of transfers without a receipt", |world| {
-                let payer = payer_of(world).filter(|payer| payer.current() > 0)?;
-                Some(f64::from(payer.current() - payer.confirmed) / f64::from(payer.current()))
-            }),
-        ]
     }
 
     /// The other settings show how transfers get lost or repeated.
@@ -94,6 +59,51 @@ impl Protocol for Transfers {
             Some(if count == 1 { Tile::new(count).done() } else { Tile::new(count).failed() })
         });
     }
+}
+
+fn invariants() -> Vec<Box<dyn Invariant<Transfers>>> {
+    let about = "the bank has executed each finished transfer exactly once";
+    vec![state_invariant::<Transfers>("exactly-once", about, |_, _, world| {
+        let (Some(payer), Some(bank)) = (payer_of(world), bank_of(world)) else {
+            return Ok(());
+        };
+        // A step can affect only two transfers. A delayed request can repeat any earlier one,
+        // and the payer may just have finished one.
+        if let Some(requested) = bank.latest_request
+            && requested < payer.current()
+        {
+            check_finished(payer, bank, requested)?;
+        }
+        match payer.current().checked_sub(1) {
+            Some(last_finished) => check_finished(payer, bank, last_finished),
+            None => Ok(()),
+        }
+    })]
+}
+
+fn milestones() -> Vec<Milestone<Transfers>> {
+    let is_done = |world: &View<'_, Transfers>, host, node: &Transfers| {
+        world.role_of(host) == "payer" && node.payer.current() == node.params.transfers
+    };
+    vec![
+        Milestone::anywhere("all-finished", "the payer has finished all transfers", is_done)
+            .marks_convergence(),
+    ]
+}
+
+fn measures() -> Vec<Box<dyn Measure<Transfers>>> {
+    vec![
+        at_end("missing", "the share of transfers that the bank never executed", |world| {
+            share(world, |times| times == 0)
+        }),
+        at_end("doubled", "the share of transfers that the bank repeated", |world| {
+            share(world, |times| times > 1)
+        }),
+        at_end::<Transfers>("unconfirmed", "the share of transfers without a receipt", |world| {
+            let payer = payer_of(world).filter(|payer| payer.current() > 0)?;
+            Some(f64::from(payer.current() - payer.confirmed) / f64::from(payer.current()))
+        }),
+    ]
 }
 
 fn payer_of<'a>(world: &View<'a, Transfers>) -> Option<&'a Payer> {

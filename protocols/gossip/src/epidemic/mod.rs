@@ -58,12 +58,15 @@ mod view;
 
 use std::time::Duration;
 
-use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
-use seedbed_common::{FaultClass, Measure, Picture, Protocol, Schema, Tolerance};
+use seedbed_common::{
+    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
+    Waiver, default_contract,
+};
+use seedbed_common::{Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use message::{EpidemicMessage, RumorFeedback, Update};
@@ -79,68 +82,45 @@ impl GossipNode for Epidemic {
 }
 
 impl Protocol for Epidemic {
-    const NAME: &'static str = "epidemic";
-    const ABOUT: &'static str = "rumor mongering, anti-entropy and direct mail (Demers et al.)";
-    const OPTIONS: fn() -> Schema = EpidemicParams::schema;
-    /// A host that has dropped a withdrawn value and its certificate can learn the value again.
-    const EXEMPT_FROM: &'static [&'static str] = &["delivered-once"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: EpidemicParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new(
+            "epidemic",
+            "rumor mongering, anti-entropy and direct mail (Demers et al.)",
+        )
+    };
 
-    fn invariants(_: &EpidemicParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![invariants::withdrawn_not_known()]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            first_value("rumor-heard"),
-            Milestone::everywhere(
-                "rumor-everywhere",
-                "every host that is up knows a value",
-                |_, _, node: &Self| node.knows_anything(),
-            ),
-            state_converged(),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
-    /// State is in memory. A restarted host recovers it through anti-entropy, if enabled.
-    fn tolerance(_: &EpidemicParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn holds_beyond_tolerance(_: &EpidemicParams, fault_class: FaultClass, _: &str) -> bool {
-        holds_despite(fault_class)
-    }
-
-    /// Only anti-entropy guarantees convergence.
-    fn convergence_bound(params: &EpidemicParams, hosts: usize) -> Duration {
-        let Some(anti_entropy) = params.anti_entropy else { return Duration::ZERO };
-        let mut exchanges = 4 + 3 * logarithm::rounds(hosts) as u32;
-        if params.nearness.is_some() {
-            // A value may have to travel around the ring one host at a time.
-            exchanges += hosts as u32 / 2;
+    fn properties(_: &EpidemicParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![invariants::withdrawn_not_known()],
+            milestones: milestones(),
+            measures: measures::all(),
+            ..Properties::default()
         }
-        anti_entropy.every.duration() * exchanges
     }
 
-    /// Hosts reply immediately, but a client needs time to query one host after another.
-    fn liveness_bound(params: &EpidemicParams, hosts: usize) -> Duration {
-        params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32
-    }
-
-    /// A crash loses the values that only one host knows, and rumors alone may miss a host.
-    fn guarantees(_: &EpidemicParams) -> Vec<&'static str> {
-        vec!["reads-sound", STEADY_TRAFFIC]
-    }
-
-    fn guarantees_without_crashes(params: &EpidemicParams) -> Vec<&'static str> {
-        if params.anti_entropy.is_some() { vec!["nothing-lost"] } else { Vec::new() }
+    fn contract(params: &EpidemicParams, hosts: usize) -> Contract {
+        Contract {
+            // State is in memory. A restarted host recovers it through anti-entropy, if enabled.
+            tolerance: Tolerance::of_memory(hosts),
+            // A crash loses the values that only one host knows, and rumors alone may miss a host.
+            guarantees: Guarantee::all(["reads-sound", STEADY_TRAFFIC]),
+            // TODO guarantees_without_crashes: if params.anti_entropy.is_some() { vec!["nothing-lost"] } else { Vec::new() }
+            waivers: vec![Waiver::new(
+                "delivered-once",
+                "a host that has dropped a withdrawn value and its certificate can \
+learn the value again",
+            )],
+            beyond_tolerance: BeyondTolerance {
+                clocks: PropertySet::ALL,
+                ..BeyondTolerance::default()
+            },
+            convergence_time: convergence_time(params, hosts),
+            // Hosts reply immediately, but a client needs time to query one host after another.
+            completion_time: params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn generated_fields(params: &EpidemicParams) -> Declaration {
@@ -150,4 +130,27 @@ impl Protocol for Epidemic {
     fn view(&self, picture: &mut Picture) {
         view::draw(self, picture);
     }
+}
+
+fn milestones() -> Vec<Milestone<Epidemic>> {
+    vec![
+        first_value("rumor-heard"),
+        Milestone::everywhere(
+            "rumor-everywhere",
+            "every host that is up knows a value",
+            |_, _, node: &Epidemic| node.knows_anything(),
+        ),
+        state_converged(),
+    ]
+}
+
+/// Only anti-entropy guarantees convergence.
+fn convergence_time(params: &EpidemicParams, hosts: usize) -> Duration {
+    let Some(anti_entropy) = params.anti_entropy else { return Duration::ZERO };
+    let mut exchanges = 4 + 3 * logarithm::rounds(hosts) as u32;
+    if params.nearness.is_some() {
+        // A value may have to travel around the ring one host at a time.
+        exchanges += hosts as u32 / 2;
+    }
+    anti_entropy.every.duration() * exchanges
 }

@@ -46,10 +46,13 @@ mod views;
 
 use std::time::Duration;
 
-use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
-use seedbed_common::{Exemption, FaultClass, Measure, Protocol, Schema, Tolerance};
+use seedbed_common::{
+    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
+    default_contract,
+};
+use seedbed_common::{Exemption, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::Milestone;
 
@@ -67,74 +70,65 @@ impl GossipNode for Plumtree {
 }
 
 impl Protocol for Plumtree {
-    const NAME: &'static str = "plumtree";
-    const ABOUT: &'static str = "self-repairing broadcast trees (Plumtree on HyParView)";
-    const OPTIONS: fn() -> Schema = PlumtreeParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: PlumtreeParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new("plumtree", "self-repairing broadcast trees (Plumtree on HyParView)")
+    };
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            first_value("value-heard"),
-            state_converged(),
-            Milestone::reported("grafted", "a host has requested a value that the tree missed"),
-        ]
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![
+                first_value("value-heard"),
+                state_converged(),
+                Milestone::reported("grafted", "a host has requested a value that the tree missed"),
+            ],
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
-    /// State is in memory. A restarted host recovers it from its peers.
-    fn tolerance(_: &PlumtreeParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn holds_beyond_tolerance(_: &PlumtreeParams, fault_class: FaultClass, _: &str) -> bool {
-        holds_despite(fault_class)
-    }
-
-    /// The time to rebuild the overlay, plus one repair round per hop of the longest path.
-    fn convergence_bound(params: &PlumtreeParams, hosts: usize) -> Duration {
-        let Some(repair) = params.repair else { return params.graft_after.duration() * 10 };
-        let hops = match params.overlay {
-            Overlay::Line => hosts as u32,
-            Overlay::Grid => 2 * hosts.isqrt() as u32,
-            Overlay::Total | Overlay::Tree(_) | Overlay::Hyparview(_) => {
-                2 * logarithm::rounds(hosts) as u32
-            }
-        };
-        let rebuild_time = match params.overlay {
-            Overlay::Hyparview(views) => {
-                views.shuffle.duration() * 5 + views.reconnect.unwrap_or_default().duration()
-            }
-            _ => Duration::ZERO,
-        };
-        rebuild_time + repair.duration() * (hops + 4)
-    }
-
-    fn liveness_bound(_: &PlumtreeParams, hosts: usize) -> Duration {
-        Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32
-    }
-
-    /// A crash loses the values that only one host knows.
-    fn guarantees(_: &PlumtreeParams) -> Vec<&'static str> {
-        vec!["reads-sound", STEADY_TRAFFIC]
+    fn contract(params: &PlumtreeParams, hosts: usize) -> Contract {
+        Contract {
+            // State is in memory. A restarted host recovers it from its peers.
+            tolerance: Tolerance::of_memory(hosts),
+            // A crash loses the values that only one host knows.
+            guarantees: Guarantee::all(["reads-sound", STEADY_TRAFFIC]),
+            // TODO guarantees_without_crashes: let can_stay_split = matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none()); if params.repair.is_none() || can_stay_split { Vec::new() } else { vec!["nothing-lost"] }
+            beyond_tolerance: BeyondTolerance {
+                clocks: PropertySet::ALL,
+                ..BeyondTolerance::default()
+            },
+            convergence_time: convergence_time(params, hosts),
+            completion_time: Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
         vec![Exemption::not_offered(&["Withdraw"], "Plumtree has no death certificates")]
     }
 
-    fn guarantees_without_crashes(params: &PlumtreeParams) -> Vec<&'static str> {
-        let can_stay_split =
-            matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
-        if params.repair.is_none() || can_stay_split { Vec::new() } else { vec!["nothing-lost"] }
-    }
-
     fn generated_fields(params: &PlumtreeParams) -> Declaration {
         generated::fields(params)
     }
+}
+
+/// The time to rebuild the overlay, plus one repair round per hop of the longest path.
+fn convergence_time(params: &PlumtreeParams, hosts: usize) -> Duration {
+    let Some(repair) = params.repair else { return params.graft_after.duration() * 10 };
+    let hops = match params.overlay {
+        Overlay::Line => hosts as u32,
+        Overlay::Grid => 2 * hosts.isqrt() as u32,
+        Overlay::Total | Overlay::Tree(_) | Overlay::Hyparview(_) => {
+            2 * logarithm::rounds(hosts) as u32
+        }
+    };
+    let rebuild_time = match params.overlay {
+        Overlay::Hyparview(views) => {
+            views.shuffle.duration() * 5 + views.reconnect.unwrap_or_default().duration()
+        }
+        _ => Duration::ZERO,
+    };
+    rebuild_time + repair.duration() * (hops + 4)
 }

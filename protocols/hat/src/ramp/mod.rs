@@ -43,9 +43,12 @@ mod partition;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
-use seedbed_common::{Exemption, Measure, OPERATIONS_RESUME, Protocol, Schema, Tolerance, options};
+use seedbed_common::{
+    ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
+    ProtocolInfo, Tolerance, default_contract, options,
+};
 use seedbed_services::kv::Text;
-use seedbed_sim::{Context, Invariant, Milestone};
+use seedbed_sim::{Context, Milestone};
 use serde::{Deserialize, Serialize};
 
 use crate::Stamp;
@@ -100,45 +103,36 @@ impl StampedStore for Ramp {
 }
 
 impl Protocol for Ramp {
-    const NAME: &'static str = "ramp";
-    const ABOUT: &'static str = "read atomic transactions over partitions, without locks";
-    const OPTIONS: fn() -> Schema = RampParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: RampParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new("ramp", "read atomic transactions over partitions, without locks")
+    };
 
-    fn invariants(_: &RampParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![writes_kept(), stamps_ordered()]
+    fn properties(_: &RampParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![writes_kept(), stamps_ordered()],
+            milestones: milestones(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("second-round", "a reader has asked for versions by their stamps"),
-            Milestone::reported("terminated", "the partitions have decided a stalled write"),
-            Milestone::everywhere(
-                "all-decided",
-                "no write is only prepared",
-                |_, _, ramp: &Ramp| ramp.partition.is_decided(),
-            ),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
+    fn contract(_: &RampParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(["read-atomic", OPERATIONS_RESUME]),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
         let interactive = ["begin", "do", "commit", "abort"];
         vec![Exemption::not_offered(&interactive, "RAMP needs the whole read set at once")]
-    }
-
-    fn guarantees(_: &RampParams) -> Vec<&'static str> {
-        vec!["read-atomic", OPERATIONS_RESUME]
-    }
-
-    fn tolerance(_: &RampParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
     }
 
     /// RAMP rejects interactive transactions.
@@ -160,4 +154,14 @@ impl Protocol for Ramp {
         let bound = json!({ "read_rounds": { "at_most": rounds } });
         with_calm_runs(usual, params.retry, json!({ "transactions": alone }), bound)
     }
+}
+
+fn milestones() -> Vec<Milestone<Ramp>> {
+    vec![
+        Milestone::reported("second-round", "a reader has asked for versions by their stamps"),
+        Milestone::reported("terminated", "the partitions have decided a stalled write"),
+        Milestone::everywhere("all-decided", "no write is only prepared", |_, _, ramp: &Ramp| {
+            ramp.partition.is_decided()
+        }),
+    ]
 }

@@ -34,14 +34,16 @@ mod params;
 
 use std::time::Duration;
 
-use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
-use seedbed_common::{FaultClass, OptionsError, Picture, Protocol, Schema, Tolerance};
+use seedbed_common::{
+    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
+    default_contract,
+};
+use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use message::{Beat, HeartbeatMessage};
@@ -52,70 +54,43 @@ pub use seedbed_common::parts::detector::{Detector, Phi};
 use crate::{declared_dead, membership_agrees};
 
 impl Protocol for Heartbeat {
-    const NAME: &'static str = "heartbeat";
-    const ABOUT: &'static str = "failure detection with gossiped heartbeats (van Renesse et al.)";
-    const OPTIONS: fn() -> Schema = HeartbeatParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: HeartbeatParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new(
+            "heartbeat",
+            "failure detection with gossiped heartbeats (van Renesse et al.)",
+        )
+    };
+
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![membership_agrees(), declared_dead()],
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &HeartbeatParams, hosts: usize) -> Contract {
+        Contract {
+            // State is in memory. A restarted member rejoins.
+            tolerance: Tolerance::of_memory(hosts),
+            guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
+            beyond_tolerance: BeyondTolerance {
+                clocks: PropertySet::ALL,
+                ..BeyondTolerance::default()
+            },
+            suitable_options: check_suitable_options(params),
+            convergence_time: convergence_time(params, hosts),
+            completion_time: params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &HeartbeatParams) -> Result<(), OptionsError> {
         match params.detector {
             Detector::After(timeout) => check_interval("period", params.period, "`after`", timeout),
             Detector::Phi(_) | Detector::ExponentialPhi(_) => Ok(()),
         }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![membership_agrees(), declared_dead()]
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
-    }
-
-    /// State is in memory. A restarted member rejoins.
-    fn tolerance(_: &HeartbeatParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn holds_beyond_tolerance(_: &HeartbeatParams, fault_class: FaultClass, _: &str) -> bool {
-        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
-    }
-
-    /// The time to detect a silent member, plus the rounds to reconnect and spread the counters.
-    fn convergence_bound(params: &HeartbeatParams, hosts: usize) -> Duration {
-        let rounds = logarithm::rounds(hosts) as u32;
-        let silence = match params.detector {
-            Detector::After(time) => time.duration(),
-            Detector::Phi(_) => params.period.duration() * 10,
-            Detector::ExponentialPhi(Phi(threshold)) => params.period.duration() * 5 * threshold,
-        };
-        let reconnect = params.reconnect.map_or(Duration::ZERO, |every| every.duration());
-        silence + (reconnect + params.period.duration() * 2) * rounds
-    }
-
-    fn liveness_bound(params: &HeartbeatParams, hosts: usize) -> Duration {
-        params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32
-    }
-
-    fn guarantees(_: &HeartbeatParams) -> Vec<&'static str> {
-        vec!["rolls-agree", STEADY_TRAFFIC]
-    }
-
-    fn check_usual_params(params: &HeartbeatParams) -> Result<(), OptionsError> {
-        if params.reconnect.is_none() {
-            return Err(OptionsError::new("reconnect", "with `null`, members never meet"));
-        }
-        if let Detector::ExponentialPhi(phi) = params.detector
-            && params.forget_after.0 / params.period.0 < 7 * u64::from(phi.0)
-        {
-            let message = "stale gossip can revive a dead member: use at least 7 * phi periods";
-            return Err(OptionsError::new("forget_after", message));
-        }
-        let Detector::After(timeout) = params.detector else { return Ok(()) };
-        if timeout.0 < 20 * params.period.0 {
-            let message = "a counter needs many periods to reach all members: use at least 20";
-            return Err(OptionsError::new("detector.after", message));
-        }
-        check_margin("detector.after", timeout, "`forget_after`", params.forget_after)
     }
 
     fn generated_fields(params: &HeartbeatParams) -> Declaration {
@@ -125,4 +100,34 @@ impl Protocol for Heartbeat {
     fn view(&self, picture: &mut Picture) {
         self.draw(picture);
     }
+}
+
+fn check_suitable_options(params: &HeartbeatParams) -> Result<(), OptionsError> {
+    if params.reconnect.is_none() {
+        return Err(OptionsError::new("reconnect", "with `null`, members never meet"));
+    }
+    if let Detector::ExponentialPhi(phi) = params.detector
+        && params.forget_after.0 / params.period.0 < 7 * u64::from(phi.0)
+    {
+        let message = "stale gossip can revive a dead member: use at least 7 * phi periods";
+        return Err(OptionsError::new("forget_after", message));
+    }
+    let Detector::After(timeout) = params.detector else { return Ok(()) };
+    if timeout.0 < 20 * params.period.0 {
+        let message = "a counter needs many periods to reach all members: use at least 20";
+        return Err(OptionsError::new("detector.after", message));
+    }
+    check_margin("detector.after", timeout, "`forget_after`", params.forget_after)
+}
+
+/// The time to detect a silent member, plus the rounds to reconnect and spread the counters.
+fn convergence_time(params: &HeartbeatParams, hosts: usize) -> Duration {
+    let rounds = logarithm::rounds(hosts) as u32;
+    let silence = match params.detector {
+        Detector::After(time) => time.duration(),
+        Detector::Phi(_) => params.period.duration() * 10,
+        Detector::ExponentialPhi(Phi(threshold)) => params.period.duration() * 5 * threshold,
+    };
+    let reconnect = params.reconnect.map_or(Duration::ZERO, |every| every.duration());
+    silence + (reconnect + params.period.duration() * 2) * rounds
 }

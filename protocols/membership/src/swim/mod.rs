@@ -74,13 +74,16 @@ mod updates;
 
 use std::time::Duration;
 
-use seedbed_common::STEADY_TRAFFIC;
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::logarithm;
-use seedbed_common::{FaultClass, Measure, OptionsError, Picture, Protocol, Schema, Tolerance};
+use seedbed_common::{
+    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
+    default_contract,
+};
+use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services_extra::membership::MemberStatus;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
 pub use members::Claim;
@@ -91,28 +94,34 @@ pub use params::{Gossip, Lifeguard, SuspicionTimeout, SwimParams};
 use crate::{declared_dead, membership_agrees};
 
 impl Protocol for Swim {
-    const NAME: &'static str = "swim";
-    const ABOUT: &'static str = "group membership with probes and gossip (SWIM with Lifeguard)";
-    const OPTIONS: fn() -> Schema = SwimParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: SwimParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new("swim", "group membership with probes and gossip (SWIM with Lifeguard)")
+    };
 
-    fn invariants(params: &SwimParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
+    fn properties(params: &SwimParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(params),
+            milestones: milestones(),
+            measures: vec![Box::new(measures::FailedProbes::default())],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let about = "the host lists a member as dead";
-        let death_noticed = Milestone::each_host("death-noticed", about, |_, _, node: &Self| {
-            node.members.claims().any(|(_, claim)| claim.status == MemberStatus::Dead)
-        });
-        vec![death_noticed, membership_agrees(), declared_dead()]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![Box::new(measures::FailedProbes::default())]
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
+    fn contract(params: &SwimParams, hosts: usize) -> Contract {
+        Contract {
+            // State is in memory. A restarted member rejoins.
+            tolerance: Tolerance::of_memory(hosts),
+            guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
+            beyond_tolerance: BeyondTolerance {
+                clocks: PropertySet::ALL,
+                ..BeyondTolerance::default()
+            },
+            convergence_time: convergence_time(params, hosts),
+            completion_time: params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_params(params: &SwimParams) -> Result<(), OptionsError> {
@@ -124,32 +133,6 @@ impl Protocol for Swim {
             return Err(OptionsError::new("ping_timeout", message));
         }
         Ok(())
-    }
-
-    /// State is in memory. A restarted member rejoins.
-    fn tolerance(_: &SwimParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn holds_beyond_tolerance(_: &SwimParams, fault_class: FaultClass, _: &str) -> bool {
-        matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
-    }
-
-    /// The time to resolve all suspicions, reconnect, and spread the resulting updates.
-    fn convergence_bound(params: &SwimParams, hosts: usize) -> Duration {
-        let period = params.period.duration();
-        let suspicion = params.shortest_suspicion(hosts) * params.suspicion_factor();
-        let reconnect = params.reconnect.map_or(Duration::ZERO, |every| every.duration());
-        let rounds = logarithm::rounds(hosts) as u32;
-        suspicion + reconnect * rounds + period * rounds * 4
-    }
-
-    fn liveness_bound(params: &SwimParams, hosts: usize) -> Duration {
-        params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32
-    }
-
-    fn guarantees(_: &SwimParams) -> Vec<&'static str> {
-        vec!["rolls-agree", STEADY_TRAFFIC]
     }
 
     fn generated_fields(params: &SwimParams) -> Declaration {
@@ -172,4 +155,21 @@ impl Protocol for Swim {
             .map(|(member, claim)| (member, claim.status.tile().note(claim.incarnation)));
         picture.table("members: status and incarnation", tiles);
     }
+}
+
+fn milestones() -> Vec<Milestone<Swim>> {
+    let about = "the host lists a member as dead";
+    let death_noticed = Milestone::each_host("death-noticed", about, |_, _, node: &Swim| {
+        node.members.claims().any(|(_, claim)| claim.status == MemberStatus::Dead)
+    });
+    vec![death_noticed, membership_agrees(), declared_dead()]
+}
+
+/// The time to resolve all suspicions, reconnect, and spread the resulting updates.
+fn convergence_time(params: &SwimParams, hosts: usize) -> Duration {
+    let period = params.period.duration();
+    let suspicion = params.shortest_suspicion(hosts) * params.suspicion_factor();
+    let reconnect = params.reconnect.map_or(Duration::ZERO, |every| every.duration());
+    let rounds = logarithm::rounds(hosts) as u32;
+    suspicion + reconnect * rounds + period * rounds * 4
 }

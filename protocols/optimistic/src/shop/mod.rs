@@ -28,10 +28,11 @@ mod message;
 mod node;
 mod service;
 
-use std::time::Duration;
-
 use seedbed_common::units::Nanos;
-use seedbed_common::{OPERATIONS_RESUME, Protocol, Schema, Tolerance, options};
+use seedbed_common::{
+    ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Properties, Protocol, ProtocolInfo,
+    Tolerance, default_contract, options,
+};
 use seedbed_sim::{Context, Milestone};
 
 pub use bugs::{BUGS, Bug};
@@ -61,32 +62,36 @@ options! {
 }
 
 impl Protocol for Shop {
-    const NAME: &'static str = "shop";
-    const ABOUT: &'static str =
-        "a shop that sells during partitions, and apologizes or uses escrow";
-    const OPTIONS: fn() -> Schema = ShopParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ShopParams::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new(
+            "shop",
+            "a shop that sells during partitions, and apologizes or uses escrow",
+        )
+    };
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("sold-out", "a host has refused an order"),
-            Milestone::reported("apologized", "a host has refunded an oversold order"),
-        ]
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![
+                Milestone::reported("sold-out", "a host has refused an order"),
+                Milestone::reported("apologized", "a host has refunded an oversold order"),
+            ],
+            ..Properties::default()
+        }
     }
 
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
-    }
-
-    fn guarantees(_: &ShopParams) -> Vec<&'static str> {
-        vec!["promises-kept", OPERATIONS_RESUME]
-    }
-
-    fn tolerance(_: &ShopParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
-    }
-
-    /// The sales must spread, and then the apologies.
-    fn convergence_bound(params: &ShopParams, _: usize) -> Duration {
-        params.exchange.duration() * 30
+    fn contract(params: &ShopParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(["promises-kept", OPERATIONS_RESUME]),
+            // The sales must spread, and then the apologies.
+            convergence_time: params.exchange.duration() * 30,
+            ..default_contract::<Self>(hosts)
+        }
     }
 }

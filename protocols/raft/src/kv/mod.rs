@@ -50,16 +50,16 @@ mod params;
 mod snapshots;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
-use std::time::Duration;
 
 use seedbed_common::parts::failover;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    Backlog, Exemption, FaultClass, FileRange, Measure, OPERATIONS_RESUME, OptionsError, Picture,
-    Protocol, STABLE_LEADER, STEADY_TRAFFIC, Schema, Selector, Status, Tolerance,
+    Backlog, Contract, Exemption, FileRange, Guarantee, Measure, OPERATIONS_RESUME, OptionsError,
+    Picture, Properties, Protocol, ProtocolInfo, STABLE_LEADER, STEADY_TRAFFIC, Status,
+    default_contract,
 };
 use seedbed_services::kv::with_all_operations;
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
+use seedbed_sim::{Milestone, NodeId, Rng, View};
 
 use crate::metrics::log_progress;
 use crate::{Raft, generated};
@@ -72,10 +72,36 @@ pub use node::Kv;
 pub use params::{KvParams, ReadPath};
 
 impl Protocol for Kv {
-    const NAME: &'static str = "kv";
-    const ABOUT: &'static str = "a key/value store on Raft, with sessions";
-    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
-    const OPTIONS: fn() -> Schema = KvParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: KvParams::schema,
+        bugs: BUGS,
+        main_measures: Some(failover::MEASURES),
+        ..ProtocolInfo::new("kv", "a key/value store on Raft, with sessions")
+    };
+
+    fn properties(_: &KvParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: milestones(),
+            selectors: leader::selectors(),
+            measures: measures(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &KvParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Raft::contract(&params.raft, hosts).tolerance,
+            guarantees: Guarantee::all(guarantees(params)),
+            // All of the store's guarantees derive from Raft's.
+            // TODO Raft::holds_beyond_tolerance(&params.raft, fault_class, property)
+            suitable_options: Raft::contract(&params.raft, hosts)
+                .suitable_options
+                .map_err(|error| error.inside("raft")),
+            completion_time: Raft::contract(&params.raft, hosts).completion_time,
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &KvParams) -> Result<(), OptionsError> {
         Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
@@ -95,45 +121,11 @@ impl Protocol for Kv {
         self.machine.keys.draw(picture);
     }
 
-    fn invariants(_: &KvParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let inner = Raft::milestones().into_iter();
-        inner.map(|milestone| milestone.lift(RAFT, Kv::raft)).collect()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        leader::selectors()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        let mut measures = failover::measures(|node: &Kv| log_progress(node.raft()));
-        measures.extend([leader::leaderless_time(), leader::elections()]);
-        measures
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
-    }
-
-    fn guarantees(params: &KvParams) -> Vec<&'static str> {
-        let mut all = Raft::guarantees(&params.raft);
-        all.retain(|name| [STABLE_LEADER, STEADY_TRAFFIC, OPERATIONS_RESUME].contains(name));
-        all.insert(0, "linearizable");
-        all
-    }
-
     fn exemptions() -> Vec<Exemption> {
         vec![
             Exemption::unused_part(&["members-changed"], "the store cannot change its members"),
             Exemption::not_offered(&["configure"], "the store has no shards"),
         ]
-    }
-
-    fn tolerance(params: &KvParams, hosts: usize) -> Tolerance {
-        Raft::tolerance(&params.raft, hosts)
     }
 
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
@@ -149,21 +141,8 @@ impl Protocol for Kv {
         Raft::liveness_core(&params.raft, hosts, rng)
     }
 
-    /// All of the store's guarantees derive from Raft's.
-    fn holds_beyond_tolerance(params: &KvParams, fault_class: FaultClass, property: &str) -> bool {
-        Raft::holds_beyond_tolerance(&params.raft, fault_class, property)
-    }
-
-    fn liveness_bound(params: &KvParams, hosts: usize) -> Duration {
-        Raft::liveness_bound(&params.raft, hosts)
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.project(RAFT, Kv::raft, Raft::backlogs)
-    }
-
-    fn check_usual_params(params: &KvParams) -> Result<(), OptionsError> {
-        Raft::check_usual_params(&params.raft).map_err(|error| error.inside("raft"))
     }
 
     fn generated_fields(params: &KvParams) -> Declaration {
@@ -176,4 +155,22 @@ impl Protocol for Kv {
         let alternatives = generated::heals(usual, &params.raft);
         generated::with_drift(Declaration::one_of(alternatives), &params.raft)
     }
+}
+
+fn milestones() -> Vec<Milestone<Kv>> {
+    let inner = Raft::properties(&Default::default()).milestones.into_iter();
+    inner.map(|milestone| milestone.lift(RAFT, Kv::raft)).collect()
+}
+
+fn measures() -> Vec<Box<dyn Measure<Kv>>> {
+    let mut measures = failover::measures(|node: &Kv| log_progress(node.raft()));
+    measures.extend([leader::leaderless_time(), leader::elections()]);
+    measures
+}
+
+fn guarantees(params: &KvParams) -> Vec<&'static str> {
+    let mut all = Raft::contract(&params.raft, 3).guaranteed_despite_crashes();
+    all.retain(|name| [STABLE_LEADER, STEADY_TRAFFIC, OPERATIONS_RESUME].contains(name));
+    all.insert(0, "linearizable");
+    all
 }

@@ -124,7 +124,7 @@ fn each_bug_breaks_the_property_that_its_row_names() {
 
 #[test]
 fn every_invariant_has_a_bug_that_breaks_it() {
-    for invariant in Raft::invariants(&RaftParams::default()) {
+    for invariant in Raft::properties(&RaftParams::default()).invariants {
         let name = invariant.name();
         assert!(BUGS.iter().any(|row| row.property == name), "no bug violates {name}");
     }

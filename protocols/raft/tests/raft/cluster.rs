@@ -80,14 +80,14 @@ impl Cluster {
         }
         let transcript = Transcript::default();
         let requests = Requests::default();
-        let mut invariants = Raft::invariants(&params);
+        let mut invariants = Raft::properties(&params).invariants;
         invariants.push(Box::new(Recorder {
             transcript: transcript.clone(),
             requests: requests.clone(),
         }));
         let mut sim = Sim::new(config, params.clone());
         sim.set_invariants(invariants);
-        sim.set_milestones(Raft::milestones());
+        sim.set_milestones(Raft::properties(&Default::default()).milestones);
         sim.set_tracer(Box::new(EventRecorder(transcript.clone())));
         let hosts = (0..members + spare).map(NodeId::host).collect();
         Cluster { sim, transcript, requests, hosts, faults: Vec::new() }

@@ -142,10 +142,10 @@ impl Run {
             link.reorder = Probability::from_ratio(1, 20);
         }
         let mut sim = Sim::new(config, plan.params.clone());
-        let mut invariants = Raft::invariants(&plan.params);
+        let mut invariants = Raft::properties(&plan.params).invariants;
         invariants.extend(further);
         sim.set_invariants(invariants);
-        sim.set_milestones(Raft::milestones());
+        sim.set_milestones(Raft::properties(&Default::default()).milestones);
         let options = LogOptions {
             clients: plan.clients,
             timeout: plan.client_timeout,
@@ -189,7 +189,10 @@ impl Run {
 
     fn inject_random_fault(&mut self, plan: &Plan) {
         let hosts = self.sim.members().to_vec();
-        let leader = Raft::selectors()[0].resolve(&self.sim.view()).first().copied();
+        let leader = Raft::properties(&Default::default()).selectors[0]
+            .resolve(&self.sim.view())
+            .first()
+            .copied();
         let any = hosts[self.rng.below(hosts.len() as u64) as usize];
         let target = leader.filter(|_| self.rng.below(2) == 0).unwrap_or(any);
         let span = self.rng.duration(Duration::from_millis(20), Duration::from_millis(1200));
@@ -226,7 +229,7 @@ impl Run {
             self.cleanup.iter().flat_map(|cleanup| cleanup(&hosts)).collect();
         final_operations.extend(Log::final_operations(&hosts));
         self.sim.finish_clients(final_operations);
-        let mut bound = Raft::liveness_bound(&plan.params, plan.hosts as usize);
+        let mut bound = Raft::contract(&plan.params, plan.hosts as usize).completion_time;
         // Pending operations must finish first, and clients detect lost messages only by timeout.
         bound += plan.client_timeout.duration() * (1 + plan.hosts);
         let end = after(self.sim.now(), bound);

@@ -81,17 +81,23 @@ fn inner(wrapper: &Wrapper) -> &Raft {
 
 fn cluster(params: RaftParams) -> Sim<Wrapper> {
     let mut sim = Sim::new(Config::new(3, 3), params.clone());
-    let lifted =
-        Raft::invariants(&params).into_iter().map(|invariant| lift(invariant, "raft", inner));
+    let lifted = Raft::properties(&params)
+        .invariants
+        .into_iter()
+        .map(|invariant| lift(invariant, "raft", inner));
     sim.set_invariants(lifted.collect());
     sim.set_milestones(
-        Raft::milestones().into_iter().map(|milestone| milestone.lift("raft", inner)).collect(),
+        Raft::properties(&Default::default())
+            .milestones
+            .into_iter()
+            .map(|milestone| milestone.lift("raft", inner))
+            .collect(),
     );
     sim
 }
 
 fn leader(sim: &Sim<Wrapper>) -> Option<NodeId> {
-    let selector = Raft::selectors().remove(0).lift("raft", inner);
+    let selector = Raft::properties(&Default::default()).selectors.remove(0).lift("raft", inner);
     selector.resolve(&sim.view()).first().copied()
 }
 

@@ -1,18 +1,17 @@
 //! A key/value store on top of any replicated log.
 
 use std::fmt;
-use std::time::Duration;
 
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    Backlog, BugInfo, FaultClass, FileRange, OptionsError, Picture, Properties, Protocol, Schema,
-    Selector, Status, Tolerance,
+    Backlog, Contract, FileRange, OptionsError, Picture, Properties, Protocol, ProtocolInfo,
+    Status, default_contract,
 };
 use seedbed_sim::{
     Answer, ConnectionEvent, ConnectionId, Context, DiskError, DiskResult, Embedded,
-    EmbeddedOutput, Embeds, Invariant, Milestone, Node, NodeId, OpId, Rng, SyncToken,
-    TransportNeeds, VecMap, VecSet, View, codec, lift,
+    EmbeddedOutput, Embeds, Invariant, Node, NodeId, OpId, Rng, SyncToken, TransportNeeds, VecMap,
+    VecSet, View, codec, lift,
 };
 use serde::{Deserialize, Serialize};
 
@@ -229,31 +228,48 @@ const fn prefixed(name: &str) -> [u8; NAME_MAX] {
 }
 
 impl<L: Protocol<Service = Log>> KvOnLog<L> {
-    const NAME_BYTES: &'static [u8] = &prefixed(L::NAME);
+    const NAME_BYTES: &'static [u8] = &prefixed(L::INFO.name);
 }
 
 impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
-    const NAME: &'static str = {
-        let (name, _) = Self::NAME_BYTES.split_at(NAME_PREFIX.len() + L::NAME.len());
-        match std::str::from_utf8(name) {
-            Ok(name) => name,
-            Err(_) => unreachable!(),
-        }
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: L::INFO.options,
+        bugs: L::INFO.bugs,
+        roles: L::INFO.roles,
+        ..ProtocolInfo::new(
+            {
+                let (name, _) = Self::NAME_BYTES.split_at(NAME_PREFIX.len() + L::INFO.name.len());
+                match std::str::from_utf8(name) {
+                    Ok(name) => name,
+                    Err(_) => unreachable!(),
+                }
+            },
+            "a key/value store with sessions, on a replicated log",
+        )
     };
-    const ABOUT: &'static str = "a key/value store with sessions, on a replicated log";
-    const OPTIONS: fn() -> Schema = L::OPTIONS;
 
-    fn invariants(params: &L::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let inner = Properties::<L>::of_protocol(params).invariants.into_iter();
-        inner.map(|invariant| lift(invariant, LOG, Self::log)).collect()
+    fn properties(params: &L::Params) -> Properties<Self> {
+        Properties {
+            invariants: Self::invariants(params),
+            milestones: L::properties(&Default::default())
+                .milestones
+                .into_iter()
+                .map(|milestone| milestone.lift(LOG, Self::log))
+                .collect(),
+            selectors: leader::selectors(),
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        L::milestones().into_iter().map(|milestone| milestone.lift(LOG, Self::log)).collect()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        leader::selectors()
+    fn contract(params: &L::Params, hosts: usize) -> Contract {
+        Contract {
+            tolerance: L::contract(params, hosts).tolerance,
+            // TODO L::holds_beyond_tolerance(params, fault_class, property)
+            suitable_options: L::contract(params, hosts).suitable_options,
+            convergence_time: L::contract(params, hosts).convergence_time,
+            completion_time: L::contract(params, hosts).completion_time,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {
@@ -263,14 +279,6 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
     fn view(&self, picture: &mut Picture) {
         self.log.view(picture);
         self.keys.draw(picture);
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        L::roles()
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        L::bugs()
     }
 
     fn liveness_core(
@@ -285,10 +293,6 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
         L::check_params(params)
     }
 
-    fn check_usual_params(params: &L::Params) -> Result<(), OptionsError> {
-        L::check_usual_params(params)
-    }
-
     fn check_roles(params: &L::Params, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         L::check_roles(params, count)
     }
@@ -297,28 +301,19 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
         L::generated_fields(params).without_workloads_and_checks()
     }
 
-    fn tolerance(params: &L::Params, hosts: usize) -> Tolerance {
-        L::tolerance(params, hosts)
-    }
-
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let ranges = world.project(LOG, Self::log, |log| L::checked_ranges(log, host))?;
         Some(ranges.into_iter().map(|(file, range)| (format!("{LOG}/{file}"), range)).collect())
     }
 
-    fn holds_beyond_tolerance(params: &L::Params, fault_class: FaultClass, property: &str) -> bool {
-        L::holds_beyond_tolerance(params, fault_class, property)
-    }
-
-    fn convergence_bound(params: &L::Params, hosts: usize) -> Duration {
-        L::convergence_bound(params, hosts)
-    }
-
-    fn liveness_bound(params: &L::Params, hosts: usize) -> Duration {
-        L::liveness_bound(params, hosts)
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.project(LOG, Self::log, L::backlogs)
+    }
+}
+
+impl<L: Protocol<Service = Log>> KvOnLog<L> {
+    fn invariants(params: &L::Params) -> Vec<Box<dyn Invariant<Self>>> {
+        let inner = Properties::<L>::of_protocol(params).invariants.into_iter();
+        inner.map(|invariant| lift(invariant, LOG, Self::log)).collect()
     }
 }

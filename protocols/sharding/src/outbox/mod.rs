@@ -39,17 +39,15 @@ mod message;
 mod node;
 mod session;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
-    Status, Tolerance, options,
+    Backlog, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
+    Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_sim::{Context, Invariant, Milestone, View};
+use seedbed_sim::{Context, Milestone, View};
 
 use crate::generated::{PROMPT, calm, prompt_checks};
 pub use bugs::{BUGS, Bug};
@@ -76,75 +74,60 @@ options! {
 }
 
 impl Protocol for Outbox {
-    const NAME: &'static str = "outbox";
-    const ABOUT: &'static str = "reservations and messages instead of two-phase commit (Helland)";
-    const OPTIONS: fn() -> Schema = OutboxParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: OutboxParams::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new(
+            "outbox",
+            "reservations and messages instead of two-phase commit (Helland)",
+        )
+    };
+
+    fn properties(_: &OutboxParams) -> Properties<Self> {
+        Properties {
+            invariants: vec![
+                raft_safety(),
+                invariants::activities_advance(),
+                invariants::no_write_skew(),
+            ],
+            milestones: milestones(),
+            selectors: multi::selectors(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &OutboxParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: params.groups.minority(hosts),
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(["cursor-stability"]),
+            suitable_options: Raft::contract(&params.groups.raft, hosts)
+                .suitable_options
+                .map_err(|error| error.inside("groups.raft")),
+            convergence_time: Raft::contract(&params.groups.raft, hosts).completion_time
+                + params.timeout.duration(),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &OutboxParams) -> Result<(), OptionsError> {
         Raft::check_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
-    }
-
-    fn invariants(_: &OutboxParams) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![raft_safety(), invariants::activities_advance(), invariants::no_write_skew()]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let own = [
-            Milestone::reported(
-                "duplicate-reserve",
-                "an entity has received a duplicate `reserve`",
-            ),
-            Milestone::reported("cancel-first", "a `cancel` has overtaken its `reserve`"),
-            Milestone::reported("timed-out", "an origin has cancelled after its timeout"),
-            Milestone::everywhere(
-                "all-settled",
-                "every reservation is confirmed or cancelled, and all outboxes are empty",
-                |_, _, node: &Outbox| {
-                    node.groups.replicas().values().all(|replica| replica.machine.is_settled())
-                },
-            ),
-        ];
-        own.into_iter().chain(reported_milestones()).collect()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        multi::selectors()
     }
 
     fn status(&self) -> Status {
         multi::status(self)
     }
 
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
-    }
-
     fn exemptions() -> Vec<Exemption> {
         crate::raft_exemptions()
     }
 
-    fn guarantees(_: &OutboxParams) -> Vec<&'static str> {
-        vec!["cursor-stability"]
-    }
-
-    fn tolerance(params: &OutboxParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: params.groups.minority(hosts), clocks: true, ..Tolerance::default() }
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         multi::backlogs(world)
-    }
-
-    fn convergence_bound(params: &OutboxParams, hosts: usize) -> Duration {
-        Raft::liveness_bound(&params.groups.raft, hosts) + params.timeout.duration()
-    }
-
-    fn check_usual_params(params: &OutboxParams) -> Result<(), OptionsError> {
-        Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
     fn generated_fields(params: &OutboxParams) -> Declaration {
@@ -169,4 +152,20 @@ impl Protocol for Outbox {
         }
         Declaration::one_of(alternatives)
     }
+}
+
+fn milestones() -> Vec<Milestone<Outbox>> {
+    let own = [
+        Milestone::reported("duplicate-reserve", "an entity has received a duplicate `reserve`"),
+        Milestone::reported("cancel-first", "a `cancel` has overtaken its `reserve`"),
+        Milestone::reported("timed-out", "an origin has cancelled after its timeout"),
+        Milestone::everywhere(
+            "all-settled",
+            "every reservation is confirmed or cancelled, and all outboxes are empty",
+            |_, _, node: &Outbox| {
+                node.groups.replicas().values().all(|replica| replica.machine.is_settled())
+            },
+        ),
+    ];
+    own.into_iter().chain(reported_milestones()).collect()
 }

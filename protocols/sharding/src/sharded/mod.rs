@@ -50,14 +50,12 @@ mod message;
 mod node;
 mod router;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::parts::repeats::repeated_requests;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
-    Status, Tolerance, options,
+    Backlog, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
+    Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, options,
 };
 use seedbed_raft::multi::{self, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
@@ -94,45 +92,45 @@ options! {
 }
 
 impl Protocol for ShardedKv {
-    const NAME: &'static str = "sharded-kv";
-    const ABOUT: &'static str = "a key/value store whose shards move between Raft groups";
-    const OPTIONS: fn() -> Schema = ShardedParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ShardedParams::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("sharded-kv", "a key/value store whose shards move between Raft groups")
+    };
 
-    fn invariants(_: &ShardedParams) -> Vec<Box<dyn Invariant<Self>>> {
-        use invariants::{fewest_moves, one_owner, shards_kept};
-        vec![raft_safety(), fewest_moves(), shards_kept(), one_owner()]
+    fn properties(_: &ShardedParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(),
+            milestones: milestones(),
+            selectors: multi::selectors(),
+            measures: vec![repeated_requests(|message| {
+                let ShardedMessage::ToGroup(envelope) = message else { return false };
+                matches!(envelope.request, ShardRequest::Call(_))
+            })],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let own = [
-            Milestone::reported("shard-moved", "an old owner has deleted a shard"),
-            Milestone::reported("wrong-group", "a group has refused a key that it does not serve"),
-            Milestone::everywhere(
-                "shards-settled",
-                "every group has completed the latest configuration",
-                |world, _, node: &ShardedKv| invariants::is_settled(node, world),
-            ),
-        ];
-        own.into_iter().chain(reported_milestones()).collect()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        vec![repeated_requests(|message| {
-            let ShardedMessage::ToGroup(envelope) = message else { return false };
-            matches!(envelope.request, ShardRequest::Call(_))
-        })]
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        multi::selectors()
+    fn contract(params: &ShardedParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: params.groups.minority(hosts),
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(["linearizable", OPERATIONS_RESUME]),
+            suitable_options: Raft::contract(&params.groups.raft, hosts)
+                .suitable_options
+                .map_err(|error| error.inside("groups.raft")),
+            // The time for elections. It does not cover a backlog of many configurations, or shards that
+            // take seconds to transfer.
+            convergence_time: Raft::contract(&params.groups.raft, hosts).completion_time,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {
         multi::status(self)
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
     }
 
     fn check_params(params: &ShardedParams) -> Result<(), OptionsError> {
@@ -152,26 +150,8 @@ impl Protocol for ShardedKv {
         all
     }
 
-    fn guarantees(_: &ShardedParams) -> Vec<&'static str> {
-        vec!["linearizable", OPERATIONS_RESUME]
-    }
-
-    fn tolerance(params: &ShardedParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: params.groups.minority(hosts), clocks: true, ..Tolerance::default() }
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         multi::backlogs(world)
-    }
-
-    /// The time for elections. It does not cover a backlog of many configurations, or shards that
-    /// take seconds to transfer.
-    fn convergence_bound(params: &ShardedParams, hosts: usize) -> Duration {
-        Raft::liveness_bound(&params.groups.raft, hosts)
-    }
-
-    fn check_usual_params(params: &ShardedParams) -> Result<(), OptionsError> {
-        Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
     fn generated_fields(params: &ShardedParams) -> Declaration {
@@ -210,6 +190,24 @@ impl Protocol for ShardedKv {
         }
         Declaration::one_of(alternatives)
     }
+}
+
+fn invariants() -> Vec<Box<dyn Invariant<ShardedKv>>> {
+    use invariants::{fewest_moves, one_owner, shards_kept};
+    vec![raft_safety(), fewest_moves(), shards_kept(), one_owner()]
+}
+
+fn milestones() -> Vec<Milestone<ShardedKv>> {
+    let own = [
+        Milestone::reported("shard-moved", "an old owner has deleted a shard"),
+        Milestone::reported("wrong-group", "a group has refused a key that it does not serve"),
+        Milestone::everywhere(
+            "shards-settled",
+            "every group has completed the latest configuration",
+            |world, _, node: &ShardedKv| invariants::is_settled(node, world),
+        ),
+    ];
+    own.into_iter().chain(reported_milestones()).collect()
 }
 
 /// With a longer `retry`, the moves of a few configurations can outlast an operator's timeout.

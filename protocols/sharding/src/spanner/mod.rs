@@ -91,12 +91,12 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Exemption, FaultClass, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema,
-    Selector, Status, Tolerance, options,
+    Backlog, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
+    Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, options,
 };
 use seedbed_raft::multi::{self, GroupParams};
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_sim::{Context, Invariant, Milestone, View};
+use seedbed_sim::{Context, Milestone, View};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -163,44 +163,52 @@ pub enum ReadReplica {
 }
 
 impl Protocol for Spanner {
-    const NAME: &'static str = "spanner";
-    const ABOUT: &'static str = "two-phase commit over Raft groups, with TrueTime (Corbett et al.)";
-    const OPTIONS: fn() -> Schema = SpannerParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: SpannerParams::schema,
+        bugs: bugs::BUGS,
+        ..ProtocolInfo::new(
+            "spanner",
+            "two-phase commit over Raft groups, with TrueTime (Corbett et al.)",
+        )
+    };
 
-    fn invariants(params: &SpannerParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
+    fn properties(params: &SpannerParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(params),
+            milestones: milestones(),
+            selectors: multi::selectors(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        let own = [
-            Milestone::reported("wounded", "an older transaction has aborted a younger one"),
-            Milestone::reported("resumed", "a new leader has found a prepared transaction"),
-            Milestone::reported("lease-awaited", "a leader has waited for its predecessor's lease"),
-            Milestone::reported("read-held-back", "a prepared transaction has delayed a snapshot"),
-            Milestone::reported("follower-read", "a follower has served a snapshot"),
-            Milestone::everywhere(
-                "all-resolved",
-                "no replica has a prepared transaction",
-                |_, _, node: &Spanner| node.tablets().all(|tablet| tablet.prepared.is_empty()),
-            ),
-        ];
-        own.into_iter().chain(reported_milestones()).collect()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        multi::selectors()
+    fn contract(params: &SpannerParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: params.groups.minority(hosts),
+                // TrueTime needs clocks that stay within their declared intervals.
+                clocks: if !params.true_time {
+                    ClockTolerance::ANY
+                } else {
+                    ClockTolerance::HEALTHY
+                },
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(guarantees(params)),
+            // Wrong clocks can reorder transactions, but cannot break their isolation.
+            // TODO let need_no_clocks = ["raft-safety", "outcomes-agree", "snapshots-exact", "serializable"];
+            // TODO fault_class == FaultClass::Crashes
+            // TODO || (fault_class == FaultClass::Clocks && need_no_clocks.contains(&property))
+            suitable_options: Raft::contract(&params.groups.raft, hosts)
+                .suitable_options
+                .map_err(|error| error.inside("groups.raft")),
+            convergence_time: convergence_time(params, hosts),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {
         multi::status(self)
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
     }
 
     fn check_params(params: &SpannerParams) -> Result<(), OptionsError> {
@@ -226,49 +234,45 @@ impl Protocol for Spanner {
         crate::raft_exemptions()
     }
 
-    fn guarantees(params: &SpannerParams) -> Vec<&'static str> {
-        let is_stale = params.staleness > Nanos::ZERO;
-        let mut all = vec![if is_stale { "serializable" } else { "strict-serializable" }];
-        // With the other rules, conflicting transactions can abort each other for ever.
-        if params.conflicts == ConflictRule::WoundWait {
-            all.push(OPERATIONS_RESUME);
-        }
-        all
-    }
-
-    fn tolerance(params: &SpannerParams, hosts: usize) -> Tolerance {
-        Tolerance {
-            crashes: params.groups.minority(hosts),
-            // TrueTime needs clocks that stay within their declared intervals.
-            clocks: !params.true_time,
-            ..Tolerance::default()
-        }
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         multi::backlogs(world)
-    }
-
-    /// Wrong clocks can reorder transactions, but cannot break their isolation.
-    fn holds_beyond_tolerance(_: &SpannerParams, fault_class: FaultClass, property: &str) -> bool {
-        let need_no_clocks = ["raft-safety", "outcomes-agree", "snapshots-exact", "serializable"];
-        fault_class == FaultClass::Crashes
-            || (fault_class == FaultClass::Clocks && need_no_clocks.contains(&property))
-    }
-
-    /// A group needs a leader, a lease, the end of abandoned locks, and a few retries.
-    fn convergence_bound(params: &SpannerParams, hosts: usize) -> Duration {
-        let lease = if params.true_time { params.lease } else { Nanos::ZERO };
-        let election = Raft::liveness_bound(&params.groups.raft, hosts);
-        let retries = params.retry.duration() * (params.groups.replicas + 2);
-        election + lease.duration() + params.lock_timeout.duration() + retries
-    }
-
-    fn check_usual_params(params: &SpannerParams) -> Result<(), OptionsError> {
-        Raft::check_usual_params(&params.groups.raft).map_err(|error| error.inside("groups.raft"))
     }
 
     fn generated_fields(params: &SpannerParams) -> Declaration {
         generated::declaration(params)
     }
+}
+
+fn milestones() -> Vec<Milestone<Spanner>> {
+    let own = [
+        Milestone::reported("wounded", "an older transaction has aborted a younger one"),
+        Milestone::reported("resumed", "a new leader has found a prepared transaction"),
+        Milestone::reported("lease-awaited", "a leader has waited for its predecessor's lease"),
+        Milestone::reported("read-held-back", "a prepared transaction has delayed a snapshot"),
+        Milestone::reported("follower-read", "a follower has served a snapshot"),
+        Milestone::everywhere(
+            "all-resolved",
+            "no replica has a prepared transaction",
+            |_, _, node: &Spanner| node.tablets().all(|tablet| tablet.prepared.is_empty()),
+        ),
+    ];
+    own.into_iter().chain(reported_milestones()).collect()
+}
+
+fn guarantees(params: &SpannerParams) -> Vec<&'static str> {
+    let is_stale = params.staleness > Nanos::ZERO;
+    let mut all = vec![if is_stale { "serializable" } else { "strict-serializable" }];
+    // With the other rules, conflicting transactions can abort each other for ever.
+    if params.conflicts == ConflictRule::WoundWait {
+        all.push(OPERATIONS_RESUME);
+    }
+    all
+}
+
+/// A group needs a leader, a lease, the end of abandoned locks, and a few retries.
+fn convergence_time(params: &SpannerParams, hosts: usize) -> Duration {
+    let lease = if params.true_time { params.lease } else { Nanos::ZERO };
+    let election = Raft::contract(&params.groups.raft, hosts).completion_time;
+    let retries = params.retry.duration() * (params.groups.replicas + 2);
+    election + lease.duration() + params.lock_timeout.duration() + retries
 }

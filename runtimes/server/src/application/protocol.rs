@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status, Tile, Tolerance,
+    ClockTolerance, Contract, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
+    Selector, Status, Tile, Tolerance, default_contract,
 };
 use seedbed_process::exits::{CHILD_INVARIANT, KEEPS_RUNNING};
 use seedbed_sim::{ASSERTIONS_INVARIANT, Milestone, RECOVERS, TEST_COMPLETE};
@@ -36,16 +37,35 @@ pub(super) const UNCLEAR_EXIT: &str = "unclear-exit";
 pub(super) const UNTESTED: &str = "untested";
 
 impl Protocol for ServiceHost {
-    const NAME: &'static str = "application";
-    const ABOUT: &'static str = "the unmodified services of an application, as in a Compose file";
-    const OPTIONS: fn() -> Schema = ApplicationParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ApplicationParams::schema,
+        roles: &[("node", "runs the service that has its name")],
+        ..ProtocolInfo::new(
+            "application",
+            "the unmodified services of an application, as in a Compose file",
+        )
+    };
+
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties { milestones: milestones(), selectors: selectors(), ..Properties::default() }
+    }
+
+    fn contract(_: &ApplicationParams, hosts: usize) -> Contract {
+        Contract {
+            // No default has faults of the clock, so a scenario that names one expects to survive it.
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            // The orchestrator has its own limits.
+            completion_time: Duration::ZERO,
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn check_params(params: &ApplicationParams) -> Result<(), OptionsError> {
         validate::check(params)
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[("node", "runs the service that has its name")]
     }
 
     fn check_roles(params: &ApplicationParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -65,34 +85,6 @@ impl Protocol for ServiceHost {
         programs.sort();
         programs.dedup();
         programs
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            milestone("services-up", "all services but the drivers are up", |run| {
-                run.phase > Phase::Starting
-            }),
-            milestone("setup-reported", "a program reports that setup is complete", |run| {
-                run.is_setup_reported
-            }),
-            milestone("setup-complete", "faults may begin", |run| run.phase >= Phase::Faults),
-            milestone("restarted", "a service exits, and its policy restarts it", |run| {
-                run.services.values().any(|state| state.restarts > 0)
-            }),
-            milestone("drivers-done", "all drivers have ended", |run| {
-                run.phase >= Phase::Faults && run.are_drivers_done()
-            }),
-            Milestone::<Self>::everywhere(TEST_COMPLETE, "all checks have run", |_, _, host| {
-                host.is_done
-            }),
-        ]
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let about = "the services whose program runs, except those that only test the others";
-        vec![Selector::<Self>::new("running", about, |world| {
-            world.nodes().filter(|(_, node)| node.is_under_test()).map(|(host, _)| host).collect()
-        })]
     }
 
     fn status(&self) -> Status {
@@ -116,16 +108,34 @@ impl Protocol for ServiceHost {
             picture.badge("restarts", Tile::new(state.restarts).note(&exit.reason));
         }
     }
+}
 
-    /// No default has faults of the clock, so a scenario that names one expects to survive it.
-    fn tolerance(_: &ApplicationParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
-    }
+fn milestones() -> Vec<Milestone<ServiceHost>> {
+    vec![
+        milestone("services-up", "all services but the drivers are up", |run| {
+            run.phase > Phase::Starting
+        }),
+        milestone("setup-reported", "a program reports that setup is complete", |run| {
+            run.is_setup_reported
+        }),
+        milestone("setup-complete", "faults may begin", |run| run.phase >= Phase::Faults),
+        milestone("restarted", "a service exits, and its policy restarts it", |run| {
+            run.services.values().any(|state| state.restarts > 0)
+        }),
+        milestone("drivers-done", "all drivers have ended", |run| {
+            run.phase >= Phase::Faults && run.are_drivers_done()
+        }),
+        Milestone::<ServiceHost>::everywhere(TEST_COMPLETE, "all checks have run", |_, _, host| {
+            host.is_done
+        }),
+    ]
+}
 
-    /// The orchestrator has its own limits.
-    fn liveness_bound(_: &ApplicationParams, _: usize) -> Duration {
-        Duration::ZERO
-    }
+fn selectors() -> Vec<Selector<ServiceHost>> {
+    let about = "the services whose program runs, except those that only test the others";
+    vec![Selector::<ServiceHost>::new("running", about, |world| {
+        world.nodes().filter(|(_, node)| node.is_under_test()).map(|(host, _)| host).collect()
+    })]
 }
 
 impl ServiceHost {

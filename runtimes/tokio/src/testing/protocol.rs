@@ -10,7 +10,9 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use seedbed_checkers::linearizable::NAME as LINEARIZABLE;
 use seedbed_common::units::Nanos;
-use seedbed_common::{FaultClass, Protocol};
+use seedbed_common::{
+    BeyondTolerance, Contract, Properties, PropertySet, Protocol, ProtocolInfo, default_contract,
+};
 use seedbed_interface::RunnerCommand;
 use seedbed_sim::{Invariant, Milestone, NodeId, Watch, invariant};
 use serde::{Deserialize, Serialize};
@@ -51,27 +53,38 @@ pub(super) struct TestParams {
 crate::hosted!(TestProgram, params = TestParams);
 
 impl Protocol for TestProgram {
-    const NAME: &'static str = "test";
+    const INFO: ProtocolInfo = ProtocolInfo::new("test", "");
 
-    /// The hosts report these violations themselves. The entries only declare the names.
-    fn invariants(_: &TestParams) -> Vec<Box<dyn Invariant<TestProgram>>> {
-        let properties = [
-            (ALWAYS, "each `always!` holds"),
-            (RETURNS_OK, "the body, and each client that it does not await, returns no error"),
-            (FINISHES, "the body and its clients return within the limit"),
-            (LINEARIZABLE, "each recorded history is linearizable"),
-        ];
-        let declare = |(name, about)| invariant::<Self>(name, about, Watch::empty(), |_, _| Ok(()));
-        properties.map(declare).into()
+    fn properties(_: &TestParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(),
+            milestones: vec![Milestone::reported(
+                TEST_DONE,
+                "the body and its clients have returned",
+            )],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<TestProgram>> {
-        vec![Milestone::reported(TEST_DONE, "the body and its clients have returned")]
+    fn contract(_: &TestParams, hosts: usize) -> Contract {
+        Contract {
+            beyond_tolerance: BeyondTolerance::always(PropertySet::ALL),
+            ..default_contract::<Self>(hosts)
+        }
     }
+}
 
-    fn holds_beyond_tolerance(_: &TestParams, _: FaultClass, _: &str) -> bool {
-        true
-    }
+/// The hosts report these violations themselves. The entries only declare the names.
+fn invariants() -> Vec<Box<dyn Invariant<TestProgram>>> {
+    let properties = [
+        (ALWAYS, "each `always!` holds"),
+        (RETURNS_OK, "the body, and each client that it does not await, returns no error"),
+        (FINISHES, "the body and its clients return within the limit"),
+        (LINEARIZABLE, "each recorded history is linearizable"),
+    ];
+    let declare =
+        |(name, about)| invariant::<TestProgram>(name, about, Watch::empty(), |_, _| Ok(()));
+    properties.map(declare).into()
 }
 
 impl Program for TestProgram {

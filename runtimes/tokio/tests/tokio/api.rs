@@ -114,17 +114,28 @@ async fn save(keys: &Keys, params: &StoreParams) -> Result {
 }
 
 impl Protocol for FileStore {
-    const NAME: &'static str = "file-store";
-    const OPTIONS: fn() -> Schema = StoreParams::schema;
+    const INFO: ProtocolInfo =
+        ProtocolInfo { options: StoreParams::schema, ..ProtocolInfo::new("file-store", "") };
+
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            selectors: vec![Selector::<FileStore>::new(
+                "loaded",
+                "hosts that have read their file",
+                |world| {
+                    world
+                        .nodes()
+                        .filter(|(_, node)| node.has_loaded)
+                        .map(|(host, _)| host)
+                        .collect()
+                },
+            )],
+            ..Properties::default()
+        }
+    }
 
     fn generated_fields(_: &StoreParams) -> Declaration {
         Declaration::new().nodes(1).params(json!({ "skips_directory_sync": false }))
-    }
-
-    fn selectors() -> Vec<Selector<FileStore>> {
-        vec![Selector::<FileStore>::new("loaded", "hosts that have read their file", |world| {
-            world.nodes().filter(|(_, node)| node.has_loaded).map(|(host, _)| host).collect()
-        })]
     }
 }
 

@@ -57,10 +57,10 @@ impl Program for Probe {
 }
 
 impl Protocol for Probe {
-    const NAME: &'static str = "probe";
+    const INFO: ProtocolInfo = ProtocolInfo::new("probe", "");
 
-    fn liveness_bound(_: &ProbeParams, _: usize) -> Duration {
-        Duration::ZERO
+    fn contract(_: &ProbeParams, hosts: usize) -> Contract {
+        Contract { completion_time: Duration::ZERO, ..default_contract::<Self>(hosts) }
     }
 }
 
@@ -68,10 +68,10 @@ impl Protocol for Probe {
 pub fn run<P: Protocol>(mut scenario: Value, seed: u64, options: &RunOptions) -> RunOutput {
     scenario["format_version"] = json!(1);
     scenario["name"] = json!("test");
-    scenario["protocol"] = json!(P::NAME);
+    scenario["protocol"] = json!(P::INFO.name);
     let registry = seedbed_scenarios::Registry::new().with(seedbed_common::entry::<P>());
     let runner = RegistryRunner::new(registry);
-    runner.run(&runner.prepare(&scenario, P::NAME).expect("a valid scenario"), seed, options)
+    runner.run(&runner.prepare(&scenario, P::INFO.name).expect("a valid scenario"), seed, options)
 }
 
 /// A run of one case. By default it has one host, no faults, and lasts for a minute.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use seedbed_common::{Picture, Protocol, ShapeKind, Tile, TileState};
+use seedbed_common::{Picture, Protocol, ProtocolInfo, ShapeKind, Tile, TileState};
 use seedbed_play::{Launch, PlayRequest, Playground, Source};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::load::{RegistryRunner, Runner};
@@ -136,7 +136,7 @@ impl Node for Excessive {
 }
 
 impl Protocol for Excessive {
-    const NAME: &'static str = "excessive";
+    const INFO: ProtocolInfo = ProtocolInfo::new("excessive", "");
 
     fn view(&self, picture: &mut Picture) {
         picture.row("row", 0..u64::MAX, |index| Some(Tile::new(index)));

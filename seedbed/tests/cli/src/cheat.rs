@@ -9,8 +9,10 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-use seedbed::prelude::{Protocol, Tolerance};
-use seedbed::sim::{Context, Invariant, Message, Node, NodeId, Op, OpId};
+use seedbed::prelude::{
+    ClockTolerance, Contract, Protocol, ProtocolInfo, Tolerance, default_contract,
+};
+use seedbed::sim::{Context, Message, Node, NodeId, Op, OpId};
 use serde::{Deserialize, Serialize};
 
 /// A source of non-determinism.
@@ -105,25 +107,21 @@ impl Node for Cheat {
 }
 
 impl Protocol for Cheat {
-    const NAME: &'static str = "cheat";
-    const ABOUT: &'static str = "sends a value that does not depend on the seed";
+    const INFO: ProtocolInfo =
+        ProtocolInfo::new("cheat", "sends a value that does not depend on the seed");
 
-    fn invariants(_: &CheatParams) -> Vec<Box<dyn Invariant<Self>>> {
-        Vec::new()
-    }
-
-    fn tolerance(_: &CheatParams, hosts: usize) -> Tolerance {
-        Tolerance {
-            crashes: hosts,
-            amnesia: true,
-            lost_copies: hosts,
-            damaged_copies: hosts,
-            clocks: true,
-            ..Tolerance::default()
+    fn contract(_: &CheatParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                amnesia: true,
+                lost_copies: hosts,
+                damaged_copies: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            completion_time: Duration::from_millis(10),
+            ..default_contract::<Self>(hosts)
         }
-    }
-
-    fn liveness_bound(_: &CheatParams, _: usize) -> Duration {
-        Duration::from_millis(10)
     }
 }

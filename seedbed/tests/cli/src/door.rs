@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use seedbed::prelude::{Protocol, Status, Tolerance};
-use seedbed::sim::{Context, Invariant, Message, Milestone, Node, NodeId, Op, OpId};
+use seedbed::prelude::{
+    Contract, Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract,
+};
+use seedbed::sim::{Context, Message, Milestone, Node, NodeId, Op, OpId};
 use serde::{Deserialize, Serialize};
 
 /// A door, or a guest that sends it messages. A knock opens the door.
@@ -72,30 +74,27 @@ impl Node for Door {
 }
 
 impl Protocol for Door {
-    const NAME: &'static str = "door";
-    const ABOUT: &'static str = "a guest knocks and rings";
+    const INFO: ProtocolInfo = ProtocolInfo {
+        roles: &[("door", "opens after a knock"), ("guest", "follows a plan")],
+        ..ProtocolInfo::new("door", "a guest knocks and rings")
+    };
 
-    fn invariants(_: &DoorParams) -> Vec<Box<dyn Invariant<Self>>> {
-        Vec::new()
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![Milestone::reported("rang", "the bell has rung")],
+            ..Properties::default()
+        }
     }
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported("rang", "the bell has rung")]
+    fn contract(_: &DoorParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance::of_memory(hosts),
+            completion_time: PAUSE,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {
         Status { name: self.status.into(), ..Status::default() }
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[("door", "opens after a knock"), ("guest", "follows a plan")]
-    }
-
-    fn tolerance(_: &DoorParams, hosts: usize) -> Tolerance {
-        Tolerance::of_memory(hosts)
-    }
-
-    fn liveness_bound(_: &DoorParams, _: usize) -> Duration {
-        PAUSE
     }
 }

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use seedbed::prelude::{Protocol, Tolerance};
+use seedbed::prelude::{
+    ClockTolerance, Contract, Properties, Protocol, ProtocolInfo, Tolerance, default_contract,
+};
 use seedbed::sim::{
-    Context, Invariant, Message, Milestone, Node, NodeId, Observation, Op, OpId, Watch, ensure,
-    invariant,
+    Context, Invariant, Message, Node, NodeId, Observation, Op, OpId, Watch, ensure, invariant,
 };
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -101,36 +102,41 @@ fn no_99() -> Box<dyn Invariant<Tiny>> {
 }
 
 impl Protocol for Tiny {
-    const NAME: &'static str = "tiny";
-    const ABOUT: &'static str = "each host broadcasts the numbers 1 to 5";
-    const TAKES_INPUTS: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        takes_inputs: true,
+        ..ProtocolInfo::new("tiny", "each host broadcasts the numbers 1 to 5")
+    };
 
-    fn invariants(params: &TinyParams) -> Vec<Box<dyn Invariant<Self>>> {
-        assert!(!params.panic_outside, "told to panic");
-        vec![no_99()]
+    fn properties(params: &TinyParams) -> Properties<Self> {
+        Properties { invariants: invariants(params), ..Properties::default() }
+    }
+
+    fn contract(params: &TinyParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                amnesia: true,
+                lost_copies: hosts,
+                damaged_copies: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            completion_time: completion_time(params),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn programs(params: &TinyParams) -> Vec<String> {
         params.programs.clone()
     }
+}
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        Vec::new()
-    }
+fn invariants(params: &TinyParams) -> Vec<Box<dyn Invariant<Tiny>>> {
+    assert!(!params.panic_outside, "told to panic");
+    vec![no_99()]
+}
 
-    fn tolerance(_: &TinyParams, hosts: usize) -> Tolerance {
-        Tolerance {
-            crashes: hosts,
-            amnesia: true,
-            lost_copies: hosts,
-            damaged_copies: hosts,
-            clocks: true,
-            ..Tolerance::default()
-        }
-    }
-
-    fn liveness_bound(params: &TinyParams, _: usize) -> Duration {
-        assert!(!params.panic_in_check, "told to panic");
-        Duration::from_millis(10)
-    }
+fn completion_time(params: &TinyParams) -> Duration {
+    assert!(!params.panic_in_check, "told to panic");
+    Duration::from_millis(10)
 }

@@ -99,11 +99,14 @@ impl Host {
 }
 
 impl Protocol for Host {
-    const NAME: &'static str = "first";
+    const INFO: ProtocolInfo = ProtocolInfo::new("first", "");
 
-    /// The storage is in memory, so a host must not restart.
-    fn tolerance(_: &(), _: usize) -> Tolerance {
-        Tolerance { lacks_recovery: true, ..Tolerance::default() }
+    fn contract(_: &(), hosts: usize) -> Contract {
+        Contract {
+            // The storage is in memory, so a host must not restart.
+            tolerance: Tolerance { lacks_recovery: true, ..Tolerance::default() },
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     /// The crate needs several hosts, and links that keep the order of messages.

@@ -267,21 +267,23 @@ impl FocaMember {
 }
 
 impl Protocol for FocaMember {
-    const NAME: &'static str = "foca";
-    const ABOUT: &'static str = "the crate foca 2.0.0, which implements SWIM";
-    const OPTIONS: fn() -> Schema = FocaParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: FocaParams::schema,
+        ..ProtocolInfo::new("foca", "the crate foca 2.0.0, which implements SWIM")
+    };
+
+    fn contract(params: &FocaParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance { clocks: ClockTolerance::ANY, ..Tolerance::of_memory(hosts) },
+            // Four rounds of the slower task that repairs the lists.
+            convergence_time: Duration::from_secs(20)
+                + 4 * params.announce.max(params.announce_to_down).duration(),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn generated_fields(_: &FocaParams) -> Declaration {
         // An identity that cannot renew needs an operator after each long partition.
         Declaration::new().nodes(between(2, 8)).params(json!({ "renew": true }))
-    }
-
-    fn tolerance(_: &FocaParams, hosts: usize) -> Tolerance {
-        Tolerance { clocks: true, ..Tolerance::of_memory(hosts) }
-    }
-
-    /// Four rounds of the slower task that repairs the lists.
-    fn convergence_bound(params: &FocaParams, _: usize) -> Duration {
-        Duration::from_secs(20) + 4 * params.announce.max(params.announce_to_down).duration()
     }
 }

@@ -131,16 +131,17 @@ fn store_sum(sum: i64) -> std::io::Result<()> {
 }
 
 impl Protocol for ChitchatCounter {
-    const NAME: &'static str = "chitchat";
-    const ABOUT: &'static str = "a counter on the crate chitchat 0.13.0";
-    const OPTIONS: fn() -> Schema = GossipParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: GossipParams::schema,
+        ..ProtocolInfo::new("chitchat", "a counter on the crate chitchat 0.13.0")
+    };
 
-    /// A read during a fold or a reset may see only a part of a host's keys.
-    fn guarantees(_: &GossipParams) -> Vec<&'static str> {
-        vec!["all-counted", "replicas-equal"]
-    }
-
-    fn convergence_bound(params: &GossipParams, _: usize) -> Duration {
-        30 * params.interval.duration()
+    fn contract(params: &GossipParams, hosts: usize) -> Contract {
+        Contract {
+            // A read during a fold or a reset may see only a part of a host's keys.
+            guarantees: Guarantee::all(["all-counted", "replicas-equal"]),
+            convergence_time: 30 * params.interval.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 }

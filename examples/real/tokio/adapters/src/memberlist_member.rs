@@ -187,33 +187,43 @@ async fn execute(
 }
 
 impl Protocol for MemberlistMember {
-    const NAME: &'static str = "memberlist";
-    const ABOUT: &'static str = "the crate memberlist 0.8.5, which implements SWIM and Lifeguard";
-    const OPTIONS: fn() -> Schema = MemberlistParams::schema;
-    /// The crate does not show its incarnation numbers.
-    const EXEMPT_FROM: &'static [&'static str] = &["no-resurrection"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: MemberlistParams::schema,
+        ..ProtocolInfo::new(
+            "memberlist",
+            "the crate memberlist 0.8.5, which implements SWIM and Lifeguard",
+        )
+    };
 
-    fn invariants(_: &MemberlistParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let about = "the events of the crate report each change of its list";
-        vec![state_invariant("events-match-list", about, |host, state: &Self, _| {
-            let Some(member) = state.online.symmetric_difference(&state.notified).next() else {
-                return Ok(());
-            };
-            let event = if state.online.contains(member) { "join" } else { "leave" };
-            violation(format!("{host} has missed the {event} event of {member}"))
-        })]
+    fn properties(_: &MemberlistParams) -> Properties<Self> {
+        Properties { invariants: invariants(), ..Properties::default() }
+    }
+
+    fn contract(_: &MemberlistParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance { clocks: ClockTolerance::ANY, ..Tolerance::of_memory(hosts) },
+            waivers: vec![Waiver::new(
+                "no-resurrection",
+                "the crate does not show its incarnation numbers",
+            )],
+            // Two rounds of the crate's exchange of full states, and time for the joins.
+            convergence_time: Duration::from_secs(60) + 4 * REJOIN_PERIOD,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn generated_fields(_: &MemberlistParams) -> Declaration {
         Declaration::new().nodes(between(2, 6))
     }
+}
 
-    fn tolerance(_: &MemberlistParams, hosts: usize) -> Tolerance {
-        Tolerance { clocks: true, ..Tolerance::of_memory(hosts) }
-    }
-
-    /// Two rounds of the crate's exchange of full states, and time for the joins.
-    fn convergence_bound(_: &MemberlistParams, _: usize) -> Duration {
-        Duration::from_secs(60) + 4 * REJOIN_PERIOD
-    }
+fn invariants() -> Vec<Box<dyn Invariant<MemberlistMember>>> {
+    let about = "the events of the crate report each change of its list";
+    vec![state_invariant("events-match-list", about, |host, state: &MemberlistMember, _| {
+        let Some(member) = state.online.symmetric_difference(&state.notified).next() else {
+            return Ok(());
+        };
+        let event = if state.online.contains(member) { "join" } else { "leave" };
+        violation(format!("{host} has missed the {event} event of {member}"))
+    })]
 }

@@ -206,31 +206,37 @@ impl Machine for KvMachine {
 }
 
 impl Protocol for OpenraftStore {
-    const NAME: &'static str = "openraft";
-    const ABOUT: &'static str = "the crate openraft 0.9.26, with files and TCP";
-    const OPTIONS: fn() -> Schema = StoreParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: StoreParams::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("openraft", "the crate openraft 0.9.26, with files and TCP")
+    };
+
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            selectors: vec![Selector::<Self>::new(
+                "leader",
+                "the leader with the highest term",
+                |world| {
+                    let leaders =
+                        world.nodes().filter(|(_, node)| node.status.kind == RoleKind::Leader);
+                    let latest = leaders.max_by_key(|(_, node)| node.status.epoch);
+                    latest.map(|(host, _)| host).into_iter().collect()
+                },
+            )],
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &StoreParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance { crashes: (hosts - 1) / 2, ..Tolerance::default() },
+            completion_time: 60 * params.heartbeat.duration(),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn status(&self) -> Status {
         self.status.clone()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        vec![Selector::<Self>::new("leader", "the leader with the highest term", |world| {
-            let leaders = world.nodes().filter(|(_, node)| node.status.kind == RoleKind::Leader);
-            let latest = leaders.max_by_key(|(_, node)| node.status.epoch);
-            latest.map(|(host, _)| host).into_iter().collect()
-        })]
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
-    }
-
-    fn tolerance(_: &StoreParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: (hosts - 1) / 2, ..Tolerance::default() }
-    }
-
-    fn liveness_bound(params: &StoreParams, _: usize) -> Duration {
-        60 * params.heartbeat.duration()
     }
 }

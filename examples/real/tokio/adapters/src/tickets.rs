@@ -103,13 +103,12 @@ async fn run_grpc_client(host: &Host<TicketHost>) -> Result {
 }
 
 impl Protocol for TicketHost {
-    const NAME: &'static str = "tickets";
-    const ABOUT: &'static str = "a durable counter behind axum or tonic, with real clients";
-    const OPTIONS: fn() -> Schema = TicketParams::schema;
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[(SERVER, "keeps the counter"), (CLIENT, "passes requests to the client library")]
-    }
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: TicketParams::schema,
+        bugs: BUGS,
+        roles: &[(SERVER, "keeps the counter"), (CLIENT, "passes requests to the client library")],
+        ..ProtocolInfo::new("tickets", "a durable counter behind axum or tonic, with real clients")
+    };
 
     fn check_roles(
         _: &TicketParams,
@@ -119,10 +118,6 @@ impl Protocol for TicketHost {
             return Ok(());
         }
         Err("use exactly one server".to_owned())
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 
     fn generated_fields(_: &TicketParams) -> Declaration {

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::time::Duration;
 use std::{env, io, thread};
 
-use seedbed_common::Protocol;
+use seedbed_common::{Contract, Properties, Protocol, ProtocolInfo, default_contract};
 use seedbed_sim::Milestone;
 use seedbed_tokio::{Host, Program, hosted};
 use serde::{Deserialize, Serialize};
@@ -114,13 +114,16 @@ impl Program for HostedJob {
 }
 
 impl Protocol for HostedJob {
-    const NAME: &'static str = "hosted-job";
+    const INFO: ProtocolInfo = ProtocolInfo::new("hosted-job", "");
 
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported(FINISHED, FINISHED_LINE)]
+    fn properties(_: &Self::Params) -> Properties<Self> {
+        Properties {
+            milestones: vec![Milestone::reported(FINISHED, FINISHED_LINE)],
+            ..Properties::default()
+        }
     }
 
-    fn liveness_bound(_: &Job, _: usize) -> Duration {
-        Duration::ZERO
+    fn contract(_: &Job, hosts: usize) -> Contract {
+        Contract { completion_time: Duration::ZERO, ..default_contract::<Self>(hosts) }
     }
 }

@@ -79,7 +79,7 @@ impl Trial {
         let (name, protocol) = match self.runtime {
             Runtime::Tokio => {
                 scenario["params"] = json!(self.job);
-                (HostedJob::NAME, seedbed_common::entry::<HostedJob>())
+                (HostedJob::INFO.name, seedbed_common::entry::<HostedJob>())
             }
             Runtime::Process => {
                 let params = &mut scenario["params"];

@@ -228,30 +228,20 @@ impl AutomergeSet {
 }
 
 impl Protocol for AutomergeSet {
-    const NAME: &'static str = "automerge";
-    const ABOUT: &'static str = "a set on the crate automerge 0.12.0";
-    const OPTIONS: fn() -> Schema = AutomergeParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: AutomergeParams::schema,
+        ..ProtocolInfo::new("automerge", "a set on the crate automerge 0.12.0")
+    };
 
-    fn invariants(_: &AutomergeParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut first_seen = BTreeMap::new();
-        let same = "documents with the same heads have the same content";
-        let view = "the patches turn the previous content into the current one";
-        let length = "the length of a list is the number of its values";
-        vec![
-            state_invariant("same-content", same, move |host, node: &Self, _| {
-                let (other, content) =
-                    first_seen.entry(node.heads).or_insert_with(|| (host, node.content.clone()));
-                ensure(*content == node.content, || {
-                    format!("the same heads\n{other} {content}\n{host} {}", node.content)
-                })
-            }),
-            state_invariant("patches-fit", view, |_, node: &Self, _| {
-                ensure(node.view_error.is_none(), || node.view_error.clone().unwrap())
-            }),
-            state_invariant("length-fits", length, |_, node: &Self, _| {
-                ensure(node.length_error.is_none(), || node.length_error.clone().unwrap())
-            }),
-        ]
+    fn properties(_: &AutomergeParams) -> Properties<Self> {
+        Properties { invariants: invariants(), ..Properties::default() }
+    }
+
+    fn contract(params: &AutomergeParams, hosts: usize) -> Contract {
+        Contract {
+            convergence_time: 10 * params.sync.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn generated_fields(_: &AutomergeParams) -> Declaration {
@@ -260,8 +250,26 @@ impl Protocol for AutomergeSet {
             .params(json!({ "durable": true }))
             .network(json!({ "transport": "stream" }))
     }
+}
 
-    fn convergence_bound(params: &AutomergeParams, _: usize) -> Duration {
-        10 * params.sync.duration()
-    }
+fn invariants() -> Vec<Box<dyn Invariant<AutomergeSet>>> {
+    let mut first_seen = BTreeMap::new();
+    let same = "documents with the same heads have the same content";
+    let view = "the patches turn the previous content into the current one";
+    let length = "the length of a list is the number of its values";
+    vec![
+        state_invariant("same-content", same, move |host, node: &AutomergeSet, _| {
+            let (other, content) =
+                first_seen.entry(node.heads).or_insert_with(|| (host, node.content.clone()));
+            ensure(*content == node.content, || {
+                format!("the same heads\n{other} {content}\n{host} {}", node.content)
+            })
+        }),
+        state_invariant("patches-fit", view, |_, node: &AutomergeSet, _| {
+            ensure(node.view_error.is_none(), || node.view_error.clone().unwrap())
+        }),
+        state_invariant("length-fits", length, |_, node: &AutomergeSet, _| {
+            ensure(node.length_error.is_none(), || node.length_error.clone().unwrap())
+        }),
+    ]
 }

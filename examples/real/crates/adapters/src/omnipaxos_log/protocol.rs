@@ -77,9 +77,23 @@ impl Message for Packet {
 }
 
 impl Protocol for OmniPaxosLog {
-    const NAME: &'static str = "omnipaxos";
-    const ABOUT: &'static str = "the crate omnipaxos 0.2.4";
-    const OPTIONS: fn() -> Schema = PaxosParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: PaxosParams::schema,
+        ..ProtocolInfo::new("omnipaxos", "the crate omnipaxos 0.2.4")
+    };
+
+    fn contract(params: &PaxosParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: (hosts - 1) / 2,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            suitable_options: check_suitable_options(params),
+            completion_time: 30 * params.election_timeout.duration(),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn status(&self) -> Status {
         let Some(paxos) = &self.paxos else { return Status::default() };
@@ -94,13 +108,6 @@ impl Protocol for OmniPaxosLog {
         Status { name: name.into(), epoch: Some(round * 1_000 + ballot.pid), kind }
     }
 
-    fn check_usual_params(params: &PaxosParams) -> Result<(), OptionsError> {
-        if params.election_timeout < params.tick {
-            return Err(OptionsError::new("election_timeout", "allow at least one tick"));
-        }
-        Ok(())
-    }
-
     fn generated_fields(_: &PaxosParams) -> Declaration {
         generated_with_operator()
             // The crate needs at least two hosts.
@@ -108,14 +115,13 @@ impl Protocol for OmniPaxosLog {
             // The paper assumes links that keep the order of messages (Ng et al. 2023, section 3).
             .network(json!({ "transport": "stream" }))
     }
+}
 
-    fn tolerance(_: &PaxosParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: (hosts - 1) / 2, clocks: true, ..Tolerance::default() }
+fn check_suitable_options(params: &PaxosParams) -> Result<(), OptionsError> {
+    if params.election_timeout < params.tick {
+        return Err(OptionsError::new("election_timeout", "allow at least one tick"));
     }
-
-    fn liveness_bound(params: &PaxosParams, _: usize) -> Duration {
-        30 * params.election_timeout.duration()
-    }
+    Ok(())
 }
 
 /// The state that pages show. `OmniPaxos` has neither `Serialize` nor `Debug`.

@@ -73,9 +73,28 @@ impl RaftParams {
 }
 
 impl Protocol for RaftRs {
-    const NAME: &'static str = "raft-rs";
-    const ABOUT: &'static str = "the crate raft 0.7.0, of TiKV";
-    const OPTIONS: fn() -> Schema = RaftParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: RaftParams::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("raft-rs", "the crate raft 0.7.0, of TiKV")
+    };
+
+    fn contract(params: &RaftParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: (hosts - 1) / 2,
+                clocks: if !params.lease_reads {
+                    ClockTolerance::ANY
+                } else {
+                    ClockTolerance::HEALTHY
+                },
+                ..Tolerance::default()
+            },
+            suitable_options: check_suitable_options(params),
+            completion_time: 30 * params.election_timeout.duration(),
+            ..default_contract::<Self>(hosts)
+        }
+    }
 
     fn status(&self) -> Status {
         let Some(node) = &self.node else { return Status::default() };
@@ -88,19 +107,8 @@ impl Protocol for RaftRs {
         Status { name: name.into(), epoch: Some(node.raft.term), kind }
     }
 
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
-    }
-
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
         params.config(1).validate().map_err(|error| OptionsError::new("", error.to_string()))
-    }
-
-    fn check_usual_params(params: &RaftParams) -> Result<(), OptionsError> {
-        if params.election_timeout.0 < 3 * params.heartbeat.0 {
-            return Err(OptionsError::new("election_timeout", "allow at least three heartbeats"));
-        }
-        Ok(())
     }
 
     fn generated_fields(params: &RaftParams) -> Declaration {
@@ -111,14 +119,13 @@ impl Protocol for RaftRs {
         }
         fields
     }
+}
 
-    fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: (hosts - 1) / 2, clocks: !params.lease_reads, ..Tolerance::default() }
+fn check_suitable_options(params: &RaftParams) -> Result<(), OptionsError> {
+    if params.election_timeout.0 < 3 * params.heartbeat.0 {
+        return Err(OptionsError::new("election_timeout", "allow at least three heartbeats"));
     }
-
-    fn liveness_bound(params: &RaftParams, _: usize) -> Duration {
-        30 * params.election_timeout.duration()
-    }
+    Ok(())
 }
 
 /// The state that pages show. `RawNode` has neither `Serialize` nor `Debug`.

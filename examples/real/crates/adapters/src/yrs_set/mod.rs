@@ -213,19 +213,20 @@ impl YrsSet {
 }
 
 impl Protocol for YrsSet {
-    const NAME: &'static str = "yrs";
-    const ABOUT: &'static str = "a set on the crate yrs 0.28.2, the Rust port of Yjs";
-    const OPTIONS: fn() -> Schema = YrsParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: YrsParams::schema,
+        ..ProtocolInfo::new("yrs", "a set on the crate yrs 0.28.2, the Rust port of Yjs")
+    };
 
-    fn invariants(_: &YrsParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut first_seen = BTreeMap::new();
-        let about = "documents that have integrated the same updates have the same content";
-        vec![state_invariant("same-content", about, move |host, node: &Self, _| {
-            let (other, content) = *first_seen.entry(node.version).or_insert((host, node.content));
-            ensure(content == node.content, || {
-                format!("{host} has the same updates as {other} had, but another content")
-            })
-        })]
+    fn properties(_: &YrsParams) -> Properties<Self> {
+        Properties { invariants: invariants(), ..Properties::default() }
+    }
+
+    fn contract(params: &YrsParams, hosts: usize) -> Contract {
+        Contract {
+            convergence_time: 10 * params.sync.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn generated_fields(_: &YrsParams) -> Declaration {
@@ -233,8 +234,15 @@ impl Protocol for YrsSet {
             .nodes(between(2, 5))
             .params(json!({ "durable": true, "check_clock": true }))
     }
+}
 
-    fn convergence_bound(params: &YrsParams, _: usize) -> Duration {
-        10 * params.sync.duration()
-    }
+fn invariants() -> Vec<Box<dyn Invariant<YrsSet>>> {
+    let mut first_seen = BTreeMap::new();
+    let about = "documents that have integrated the same updates have the same content";
+    vec![state_invariant("same-content", about, move |host, node: &YrsSet, _| {
+        let (other, content) = *first_seen.entry(node.version).or_insert((host, node.content));
+        ensure(content == node.content, || {
+            format!("{host} has the same updates as {other} had, but another content")
+        })
+    })]
 }
