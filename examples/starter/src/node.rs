@@ -195,8 +195,19 @@ impl Protocol for Replica {
     };
 
     fn properties(_: &Params) -> Properties<Self> {
+        let about = "a host acknowledges only versions that would survive its crash";
+        let acked = invariant::<Self>("acked-is-durable", about, Watch::SENT, |seen, world| {
+            let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
+                return Ok(());
+            };
+            let log: Vec<Record> = journal::inspect(&world.durable(from), LOG);
+            let durable = log.last().map_or(0, |record| record.version);
+            ensure(version <= durable, || {
+                format!("{from} acknowledged version {version}, but its disk has version {durable}")
+            })
+        });
         Properties {
-            invariants: invariants(),
+            invariants: vec![acked],
             milestones: vec![Milestone::reported("resent", "the primary sent a version again")],
             ..Properties::default()
         }
@@ -209,18 +220,4 @@ impl Protocol for Replica {
             Status { name: "backup".into(), epoch: None, kind: RoleKind::Follower }
         }
     }
-}
-
-fn invariants() -> Vec<Box<dyn Invariant<Replica>>> {
-    let about = "a host acknowledges only versions that would survive its crash";
-    vec![invariant::<Replica>("acked-is-durable", about, Watch::SENT, |seen, world| {
-        let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
-            return Ok(());
-        };
-        let log: Vec<Record> = journal::inspect(&world.durable(from), LOG);
-        let durable = log.last().map_or(0, |record| record.version);
-        ensure(version <= durable, || {
-            format!("{from} acknowledged version {version}, but its disk has version {durable}")
-        })
-    })]
 }

@@ -8,7 +8,7 @@ use seedbed_common::{
     default_contract, options,
 };
 use seedbed_labs::raft::Report;
-use seedbed_labs::raft::service::{RaftEvent, generated_servers};
+use seedbed_labs::raft::service::{DISK_FAILURES, RaftEvent, generated_servers};
 use seedbed_process::exits::CHILD_INVARIANT;
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken};
@@ -196,6 +196,7 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
                 } else {
                     ClockTolerance::HEALTHY
                 },
+                excluded: DISK_FAILURES,
                 ..Tolerance::default()
             },
             ..default_contract::<Self>(hosts)

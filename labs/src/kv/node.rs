@@ -3,7 +3,9 @@
 use std::fmt;
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Picture, Protocol, ProtocolInfo, Status};
+use seedbed_common::{
+    Contract, Picture, Protocol, ProtocolInfo, Status, Tolerance, default_contract,
+};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
@@ -11,7 +13,9 @@ use super::service::KeyValues;
 use super::{Operation, Reply, Store};
 use crate::raft::Raft;
 use crate::raft::runner::RaftRunner;
-use crate::raft::service::{Applied, LabParams, RaftEvent, TakenSnapshot, generated_servers};
+use crate::raft::service::{
+    Applied, DISK_FAILURES, LabParams, RaftEvent, TakenSnapshot, generated_servers,
+};
 
 /// A store's access to its Raft and to the clients.
 pub struct StoreContext<'a>(&'a mut dyn StoreCalls);
@@ -142,6 +146,12 @@ impl<R: Raft, S: Store> Protocol for KvLab<R, S> {
         options: LabParams::schema,
         ..ProtocolInfo::new("kv-lab", "a solution of the key/value lab")
     };
+
+    fn contract(_: &LabParams, hosts: usize) -> Contract {
+        let tolerance =
+            Tolerance { crashes: hosts, excluded: DISK_FAILURES, ..Tolerance::default() };
+        Contract { tolerance, ..default_contract::<Self>(hosts) }
+    }
 
     fn status(&self) -> Status {
         self.raft.report().status()

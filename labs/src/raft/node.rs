@@ -9,7 +9,9 @@ use serde::Serialize;
 
 use super::Raft;
 use super::runner::RaftRunner;
-use super::service::{CommandLog, LabParams, TakenSnapshot, Tester, generated_servers};
+use super::service::{
+    CommandLog, DISK_FAILURES, LabParams, TakenSnapshot, Tester, generated_servers,
+};
 
 /// The protocol `raft-lab`: a student's Raft below the lab's state machine.
 #[derive(Serialize)]
@@ -72,6 +74,7 @@ impl<R: Raft> Protocol for RaftLab<R> {
             tolerance: Tolerance {
                 crashes: hosts,
                 clocks: ClockTolerance::ANY,
+                excluded: DISK_FAILURES,
                 ..Tolerance::default()
             },
             ..default_contract::<Self>(hosts)

@@ -182,7 +182,16 @@ pub(crate) fn raft_properties<P: Protocol<Service: Service<Item = RaftEvent>>>()
     Properties { invariants, selectors: leader::selectors(), ..Properties::default() }
 }
 
-/// The fields of generated scenarios. The handout promises working disks and a fast network.
+/// The faults that a solution need not tolerate, because the handout promises working disks.
+pub const DISK_FAILURES: &[RandomKind] = &[
+    RandomKind::DiskStuck,
+    RandomKind::DiskFull,
+    RandomKind::ReadErrors,
+    RandomKind::WriteErrors,
+    RandomKind::FailedSync,
+];
+
+/// The fields of generated scenarios. The handout promises a fast network.
 pub fn generated_servers() -> Declaration {
     Declaration::new()
         .nodes(one_of([3, 3, 4, 5]))
@@ -192,11 +201,6 @@ pub fn generated_servers() -> Declaration {
             RandomKind::ClockDrift,
             RandomKind::ClockStrobe,
             RandomKind::ClockFreeze,
-            RandomKind::DiskStuck,
-            RandomKind::DiskFull,
-            RandomKind::ReadErrors,
-            RandomKind::WriteErrors,
-            RandomKind::FailedSync,
         ])
 }
 

@@ -16,8 +16,9 @@ use std::fmt;
 
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    BeyondTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Picture, Properties,
-    PropertySet, Protocol, ProtocolInfo, Tolerance, default_contract, options, words,
+    BeyondTolerance, Circumstance, ClockTolerance, Contract, Exemption, Guarantee,
+    OPERATIONS_RESUME, Picture, Properties, PropertySet, Protocol, ProtocolInfo, Tolerance, Waiver,
+    default_contract, options, words,
 };
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet, Text, VersionedValue, with_all_operations};
 use seedbed_sim::{Context, Milestone, Node, NodeId, OpId, VecMap};
@@ -219,9 +220,15 @@ impl Protocol for LastWriterWins {
     }
 
     fn contract(params: &LastWriterWinsParams, hosts: usize) -> Contract {
+        let reason = "a crash loses the writes that only one host knows";
+        let crashes = Circumstance::Faults(&[RandomKind::Crash]);
         Contract {
-            tolerance: Tolerance::of_memory(hosts),
+            tolerance: Tolerance {
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::of_memory(hosts)
+            },
             guarantees: Guarantee::all(["eventual-convergence", OPERATIONS_RESUME]),
+            waivers: vec![Waiver::new("eventual-convergence", reason).when(crashes)],
             beyond_tolerance: BeyondTolerance::always(PropertySet::NONE),
             completion_time: params.exchange.duration() * 20,
             ..default_contract::<Self>(hosts)
@@ -232,7 +239,7 @@ impl Protocol for LastWriterWins {
         vec![Exemption::not_offered(&["configure"], "the store has no shards")]
     }
 
-    /// A crash loses the writes that only one host knows.
+    /// With a crash, the contract would leave no history check.
     fn generated_fields(_: &LastWriterWinsParams) -> Declaration {
         let all_operations = with_all_operations(Declaration::new()).checks(["promised"]);
         Declaration::one_of([Declaration::new(), all_operations])

@@ -91,8 +91,6 @@ mod router;
 mod server;
 mod sstable;
 
-use std::time::Duration;
-
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::parts::roles::{NODE, require_hosts};
@@ -100,7 +98,7 @@ use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Backlog, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile,
     InputFile, OPERATIONS_RESUME, OptionsError, Properties, Protocol, ProtocolInfo, RoleKind,
-    Selector, Status, default_contract, entry, options,
+    Selector, Status, entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
@@ -213,14 +211,18 @@ impl Protocol for Bigtable {
     }
 
     fn contract(params: &BigtableParams, hosts: usize) -> Contract {
+        let gfs = Gfs::contract(&params.gfs, hosts);
+        let chubby = Chubby::contract(&params.chubby, hosts);
+        let of_gfs = gfs.suitable_options.map_err(|error| error.inside("gfs"));
+        let of_chubby = chubby.suitable_options.map_err(|error| error.inside("chubby"));
+        let level = params.gfs.lease.duration() + 2 * params.poll.duration();
         Contract {
-            tolerance: Chubby::contract(&params.chubby, hosts).tolerance,
             guarantees: Guarantee::all(["linearizable", OPERATIONS_RESUME]),
-            suitable_options: check_suitable_options(params, hosts),
-            convergence_time: convergence_time(params, hosts),
-            completion_time: Gfs::contract(&params.gfs, hosts).completion_time
-                + 10 * params.retry.duration(),
-            ..default_contract::<Self>(hosts)
+            suitable_options: of_gfs.and(of_chubby),
+            // The sessions of dead servers must end, and the three levels recover in turn.
+            convergence_time: chubby.convergence_time + 3 * level,
+            completion_time: gfs.completion_time + 10 * params.retry.duration(),
+            ..chubby
         }
     }
 
@@ -357,17 +359,6 @@ fn selectors() -> Vec<Selector<Bigtable>> {
             node.chubby.status().kind == RoleKind::Leader
         }),
     ]
-}
-
-fn check_suitable_options(params: &BigtableParams, hosts: usize) -> Result<(), OptionsError> {
-    Gfs::contract(&params.gfs, hosts).suitable_options.map_err(|error| error.inside("gfs"))?;
-    Chubby::contract(&params.chubby, hosts).suitable_options.map_err(|error| error.inside("chubby"))
-}
-
-/// The sessions of dead servers must end, and the three levels recover one after the other.
-fn convergence_time(params: &BigtableParams, hosts: usize) -> Duration {
-    let level = params.gfs.lease.duration() + 2 * params.poll.duration();
-    Chubby::contract(&params.chubby, hosts).convergence_time + 3 * level
 }
 
 /// The parts of GFS and Chubby that Bigtable does not reach. `prefix` precedes the kinds of its

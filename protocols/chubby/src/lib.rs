@@ -67,6 +67,7 @@ mod store;
 use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
+use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
@@ -178,7 +179,7 @@ impl Protocol for Chubby {
     fn contract(params: &ChubbyParams, hosts: usize) -> Contract {
         Contract {
             // Any number of hosts may crash. The cell stops while it has no majority.
-            tolerance: Tolerance { crashes: hosts, ..Tolerance::default() },
+            tolerance: Tolerance { crashes: hosts, clocks: LEASE_CLOCKS, ..Tolerance::default() },
             guarantees: Guarantee::all([
                 "mutual-exclusion",
                 "fencing",

@@ -53,8 +53,9 @@ use std::time::Duration;
 
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    AnyProtocol, BeyondTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Properties,
-    PropertySet, Protocol, ProtocolInfo, default_contract, entry,
+    AnyProtocol, BeyondTolerance, ClockTolerance, Contract, Exemption, Guarantee,
+    OPERATIONS_RESUME, Properties, PropertySet, Protocol, ProtocolInfo, Tolerance,
+    default_contract, entry,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::Milestone;
@@ -103,6 +104,11 @@ impl<C: Crdt> Protocol for Replicated<C> {
 
     fn contract(params: &Params, hosts: usize) -> Contract {
         Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::default()
+            },
             guarantees: Guarantee::all([C::guarantees(), vec![OPERATIONS_RESUME]].concat()),
             // Correctness does not depend on clocks.
             beyond_tolerance: BeyondTolerance {

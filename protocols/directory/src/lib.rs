@@ -25,8 +25,9 @@ use std::time::Duration;
 
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile, InputFile,
-    OPERATIONS_RESUME, Protocol, ProtocolInfo, TestableService, default_contract, entry, options,
+    AnyProtocol, ClockTolerance, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile,
+    InputFile, OPERATIONS_RESUME, Protocol, ProtocolInfo, TestableService, Tolerance,
+    default_contract, entry, options,
 };
 use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, View, codec};
@@ -270,6 +271,11 @@ impl Protocol for Directory {
 
     fn contract(params: &DirectoryParams, hosts: usize) -> Contract {
         Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::default()
+            },
             guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
             completion_time: Duration::from_secs(2) + 20 * params.retry.duration(),
             ..default_contract::<Self>(hosts)

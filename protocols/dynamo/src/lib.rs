@@ -179,7 +179,7 @@ impl Protocol for Dynamo {
             .workloads([load_of(&["get", "delete", "put_empty"])])
             .checks(["promised", "nothing-to-repair"]);
         // While a host joins, the quorums of the old and the new ring need not overlap.
-        if Dynamo::contract(params, 3).guaranteed_despite_crashes().contains(&"no-stale-reads") {
+        if guarantees(params).contains(&"no-stale-reads") {
             fields = fields.spare(0);
         }
         // `no-stale-reads` cannot judge these operations.
@@ -221,12 +221,12 @@ fn milestones() -> Vec<Milestone<Dynamo>> {
 
 /// A blank disk is outside the contract, because W of them lose a write.
 fn tolerance(params: &DynamoParams, hosts: usize) -> Tolerance {
-    let ignores_clocks = params.reconcile == Reconcile::Siblings;
-    Tolerance {
-        crashes: hosts,
-        clocks: if ignores_clocks { ClockTolerance::ANY } else { ClockTolerance::HEALTHY },
-        ..Tolerance::default()
-    }
+    let clocks = match params.reconcile {
+        Reconcile::Siblings => ClockTolerance::ANY,
+        // Wrong clocks reorder writes, but the replicas still converge.
+        Reconcile::LastWriteWins => ClockTolerance::TIMEOUTS_ONLY,
+    };
+    Tolerance { crashes: hosts, clocks, ..Tolerance::default() }
 }
 
 fn guarantees(params: &DynamoParams) -> Vec<&'static str> {

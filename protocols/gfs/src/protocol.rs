@@ -6,6 +6,7 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
+use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::{
     Content, Contract, Exemption, FileRange, Guarantee, HostInfo, InitialFile, InputFile,
     OPERATIONS_RESUME, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
@@ -213,7 +214,7 @@ fn tolerance(params: &GfsParams, hosts: usize) -> Tolerance {
     // once could therefore corrupt every replica of a chunk that is short of replicas.
     let expendable = (params.replicas as usize).saturating_sub(SPARED_REPLICAS);
     let damaged_copies = expendable.min(SPARED_REPLICAS);
-    Tolerance { crashes: hosts, damaged_copies, ..Tolerance::default() }
+    Tolerance { crashes: hosts, damaged_copies, clocks: LEASE_CLOCKS, ..Tolerance::default() }
 }
 
 fn check_suitable_options(params: &GfsParams) -> Result<(), OptionsError> {

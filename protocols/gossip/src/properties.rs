@@ -1,6 +1,5 @@
 //! The milestones and guarantees that all gossip protocols share.
 
-use seedbed_common::FaultClass;
 use seedbed_sim::{Milestone, Node};
 
 /// A node that collects broadcast values.
@@ -20,10 +19,4 @@ pub(crate) fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
 pub(crate) fn state_converged<N: GossipNode>() -> Milestone<N> {
     let about = "all hosts know the same non-empty set of values";
     Milestone::converged("state-converged", about, N::values_digest, |_, _| true)
-}
-
-/// Whether the properties hold under any number of these faults. Wrong clocks and crashes only
-/// slow gossip down.
-pub(crate) fn holds_despite(fault_class: FaultClass) -> bool {
-    matches!(fault_class, FaultClass::Clocks | FaultClass::Crashes)
 }

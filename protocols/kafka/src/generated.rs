@@ -25,8 +25,8 @@ const PROMPT: Nanos = Nanos::from_millis(8);
 /// refuses writes below the minimum. No follower can start an election, and the leader never
 /// resigns. Raft's `check_quorum` has no counterpart, so only an operator can end such an outage.
 ///
-/// Only the seeds that heal just a core omit these faults, because there they could last for ever.
-const PARTIAL_FAILURES: [RandomKind; 10] = [
+/// They last for ever only if the heal reaches just a core. The contract then waives progress.
+pub(crate) const PARTIAL_FAILURES: [RandomKind; 10] = [
     RandomKind::Partition,
     RandomKind::PartialPartition,
     RandomKind::Clog,
@@ -130,8 +130,8 @@ fn checks(params: &KafkaParams) -> Vec<&'static str> {
     if params.cleanup_policy == CleanupPolicy::Delete {
         cleaning_time += params.log_retention.duration();
     }
-    if cleaning_time <= Kafka::contract(params, params.replication_factor as usize).completion_time
-    {
+    let contract = Kafka::contract(params, params.replication_factor as usize);
+    if cleaning_time <= contract.completion_time {
         checks.push("logs-clean");
     }
     checks
@@ -204,8 +204,7 @@ fn workloads(params: &KafkaParams) -> [Json; 4] {
     let consume = json!({ "consume": { "clients": between(1, 2) } });
     // A transaction hangs for ever if a partition loses its marker, or gets a write after the
     // marker (KIP-890).
-    let has_transactions =
-        Kafka::contract(params, 3).guaranteed_despite_crashes().contains(&"atomic-transactions");
+    let has_transactions = Kafka::contract(params, 1).guarantee("atomic-transactions").is_some();
     let transactions = maybe(has_transactions.then(|| producers("100%")));
     [producers("0%"), transactions, maybe(poll), maybe(consume)]
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
-    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Selector, Status, Tolerance,
-    default_contract,
+    Backlog, BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
+    Guarantee, OPERATIONS_RESUME, OptionsError, Picture, Properties, PropertySet, Protocol,
+    ProtocolInfo, RoleKind, Selector, Status, Tolerance, Waiver, default_contract,
 };
 use seedbed_raft::{Raft, multi, reported_milestones};
 use seedbed_sim::{Milestone, NodeId, Rng, VecSet, View};
@@ -64,17 +64,15 @@ impl Protocol for Kafka {
     }
 
     fn contract(params: &KafkaParams, hosts: usize) -> Contract {
+        let reason = "a leader that reaches the controller but not its followers never resigns";
+        let partial_failures = Waiver::new(CLIENTS_FINISHED, reason)
+            .when(Circumstance::CoreOnly)
+            .when(Circumstance::Faults(&generated::PARTIAL_FAILURES));
         Contract {
             tolerance: tolerance(params, hosts),
             guarantees: Guarantee::all(guarantees(params)),
-            // Lost records can also block readers: a transaction whose marker is lost never ends.
-            // TODO let survives_lost_records = ["raft-safety", "fencing"].contains(&property);
-            // TODO match class {
-            // TODO FaultClass::Crashes => params.always_syncs() || survives_lost_records,
-            // TODO // A wrong clock only removes records early, which the check `nothing-lost` reports.
-            // TODO FaultClass::Clocks => true,
-            // TODO _ => false,
-            // TODO }
+            waivers: vec![partial_failures],
+            beyond_tolerance: beyond_tolerance(params),
             suitable_options: check_suitable_options(params),
             convergence_time: convergence_time(params, hosts),
             completion_time: completion_time(params),
@@ -147,6 +145,17 @@ impl Protocol for Kafka {
     }
 }
 
+fn beyond_tolerance(params: &KafkaParams) -> BeyondTolerance {
+    // Lost records can also block readers: a transaction whose marker is lost never ends.
+    let despite_lost_records = PropertySet::Only(vec!["raft-safety", "fencing"]);
+    BeyondTolerance {
+        crashes: if params.always_syncs() { PropertySet::ALL } else { despite_lost_records },
+        // A wrong clock only removes records early, which the check `nothing-lost` reports.
+        clocks: PropertySet::ALL,
+        ..BeyondTolerance::default()
+    }
+}
+
 fn milestones() -> Vec<Milestone<Kafka>> {
     let mut all = Vec::new();
     for (name, about) in REPORTED_MILESTONES {
@@ -193,12 +202,9 @@ fn tolerance(params: &KafkaParams, hosts: usize) -> Tolerance {
     let copies = params.min_insync_replicas.min(params.replication_factor) as usize;
     let crashes = if params.always_syncs() { hosts } else { copies.min(hosts).saturating_sub(1) };
     // Retention trusts the wall clock. If that jumps ahead, the cleaner removes young records.
-    let clocks = params.cleanup_policy != CleanupPolicy::Delete;
-    Tolerance {
-        crashes,
-        clocks: if clocks { ClockTolerance::ANY } else { ClockTolerance::HEALTHY },
-        ..Tolerance::default()
-    }
+    let has_retention = params.cleanup_policy == CleanupPolicy::Delete;
+    let clocks = if has_retention { ClockTolerance::HEALTHY } else { ClockTolerance::ANY };
+    Tolerance { crashes, clocks, ..Tolerance::default() }
 }
 
 fn guarantees(params: &KafkaParams) -> Vec<&'static str> {

@@ -11,7 +11,7 @@ use seedbed_common::{
     Picture, Properties, Protocol, ProtocolInfo, RoleKind, Status, default_contract,
 };
 use seedbed_services::files::{self, FileSystem};
-use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
+use seedbed_sim::{Milestone, NodeId, View};
 
 use crate::bugs::BUGS;
 use crate::coordinator::Coordinator;
@@ -42,25 +42,42 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     };
 
     fn properties(params: &Self::Params) -> Properties<Self> {
+        let file_params = F::embedded_params(&params.files, COORDINATOR);
+        let files = F::properties(&file_params).lift(FILES, MapReduce::files);
+        let mut invariants = invariants::all();
+        invariants.extend(files.invariants);
+        let mut milestones = vec![
+            Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
+            Milestone::reported("backup-started", "a slow task has got a backup attempt"),
+            Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
+        ];
+        milestones.extend(files.milestones);
+        let flows = vec![
+            Flow { name: "input", moved: |host: &Self| host.transferred().input },
+            Flow { name: "shuffle", moved: |host: &Self| host.transferred().shuffle },
+            Flow { name: "output", moved: |host: &Self| host.transferred().output },
+        ];
         Properties {
-            invariants: Self::invariants(params),
-            milestones: Self::milestones(),
+            invariants,
+            milestones,
             measures: measures::all(),
-            flows: vec![
-                Flow { name: "input", moved: |host| host.transferred().input },
-                Flow { name: "shuffle", moved: |host| host.transferred().shuffle },
-                Flow { name: "output", moved: |host| host.transferred().output },
-            ],
+            flows,
             ..Properties::default()
         }
     }
 
     fn contract(params: &Self::Params, hosts: usize) -> Contract {
+        let files = F::contract(&params.files, hosts);
+        let margin =
+            check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout);
+        let detection = 2 * params.worker_timeout.duration();
         Contract {
-            tolerance: F::contract(&params.files, hosts).tolerance,
-            // TODO F::holds_beyond_tolerance(&params.files, fault_class, property)
-            suitable_options: Self::check_suitable_options(params, hosts),
-            completion_time: Self::completion_time(params, hosts),
+            tolerance: files.tolerance,
+            beyond_tolerance: files.beyond_tolerance,
+            suitable_options: margin
+                .and(files.suitable_options.map_err(|error| error.inside("files"))),
+            // The time to detect failed workers and run the whole job again.
+            completion_time: files.completion_time + detection + JOB_TIME,
             ..default_contract::<Self>(hosts)
         }
     }
@@ -132,40 +149,6 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             .nodes(json!({ COORDINATOR: 1, WORKER: between(3, 5) }))
             .checks(["promised"]);
         generated::with_jobs(&cluster)
-    }
-}
-
-impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
-    fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
-        for invariant in F::properties(&F::embedded_params(&params.files, COORDINATOR)).invariants {
-            all.push(lift(invariant, FILES, MapReduce::files));
-        }
-        all
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut milestones = vec![
-            Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
-            Milestone::reported("backup-started", "a slow task has got a backup attempt"),
-            Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
-            invariants::output_compared(),
-        ];
-        for milestone in F::properties(&Default::default()).milestones {
-            milestones.push(milestone.lift(FILES, MapReduce::files));
-        }
-        milestones
-    }
-
-    fn check_suitable_options(params: &Self::Params, hosts: usize) -> Result<(), OptionsError> {
-        check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
-        F::contract(&params.files, hosts).suitable_options.map_err(|error| error.inside("files"))
-    }
-
-    /// The time to detect failed workers and run the whole job again.
-    fn completion_time(params: &Self::Params, hosts: usize) -> Duration {
-        let detection = 2 * params.worker_timeout.duration();
-        F::contract(&params.files, hosts).completion_time + detection + JOB_TIME
     }
 }
 

@@ -7,10 +7,12 @@ pub mod swim;
 pub use heartbeat::Heartbeat;
 pub use swim::Swim;
 
-use seedbed_common::Protocol;
+use std::time::Duration;
+
 use seedbed_common::generate::{Declaration, RandomKind, between, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{AnyProtocol, entry};
+use seedbed_common::{Circumstance, Protocol, Waiver};
 use seedbed_services_extra::membership::{MemberStatus, member_digest};
 use seedbed_sim::{HostValue, Milestone, NodeId, View};
 
@@ -45,37 +47,47 @@ fn declared_dead<N: GroupMember>() -> Milestone<N> {
     Milestone::reported("declared-dead", "a member has declared another one dead")
 }
 
-/// The clusters of generated scenarios, for members with these options.
-fn generated_fields<P: Protocol>(
-    params: &P::Params,
-    period: Nanos,
-    forget_after: Nanos,
-) -> Declaration {
-    // No generated fault delays a message by more than the time in which the largest cluster
-    // recovers.
-    let longest_delay =
-        P::contract(params, 9).convergence_time + P::contract(params, 9).completion_time;
+/// The most hosts of a generated scenario.
+const GENERATED_HOSTS_MAX: usize = 9;
+
+/// The faults that can keep a message from arriving for a long time.
+const DELAYS: &[RandomKind] = &[
+    RandomKind::Reorder,
+    RandomKind::Delay,
+    RandomKind::Pause,
+    RandomKind::Clog,
+    RandomKind::SwizzleClog,
+    RandomKind::Bandwidth,
+];
+
+/// The faults that can revive a dead member after the others have forgotten it. `recovery_time` is
+/// that of [`GENERATED_HOSTS_MAX`] hosts: no generated fault delays a message by more.
+fn waivers(period: Nanos, forget_after: Nanos, recovery_time: Duration) -> Vec<Waiver> {
+    let waiver =
+        |kinds, reason| Waiver::new("no-resurrection", reason).when(Circumstance::Faults(kinds));
     let periods = forget_after.0 / period.0;
-    // A slow host has a backlog, which also delays its timeouts.
-    let mut without = vec![RandomKind::Slow];
-    // A message that outlasts `forget_after` revives a dead member.
-    if periods < 300 || forget_after.duration() < longest_delay {
-        without.extend([
-            RandomKind::Reorder,
-            RandomKind::Delay,
-            RandomKind::Pause,
-            RandomKind::Clog,
-            RandomKind::SwizzleClog,
-            RandomKind::Bandwidth,
-        ]);
+    let reason = "a slow host has a backlog, which can outlast `forget_after`";
+    let mut all = vec![waiver(&[RandomKind::Slow][..], reason)];
+    if periods < 300 || forget_after.duration() < recovery_time {
+        all.push(waiver(DELAYS, "a delayed message can outlast this `forget_after`"));
     }
-    // So does a peer that has not yet noticed the crash.
     if periods < 60 {
-        without.push(RandomKind::Crash);
+        let reason = "with this `forget_after`, a peer may notice a crash too late";
+        all.push(waiver(&[RandomKind::Crash], reason));
     }
-    Declaration::new()
+    all
+}
+
+/// The clusters of generated scenarios. They omit the faults that would waive an invariant.
+fn generated_fields<P: Protocol>(params: &P::Params) -> Declaration {
+    let mut fields = Declaration::new()
         .nodes(between(2, 8))
         .spare(one_of([0, 0, 1]))
-        .without_faults(without)
-        .checks(["promised", "membership-agrees"])
+        .checks(["promised", "membership-agrees"]);
+    for waiver in P::contract(params, GENERATED_HOSTS_MAX).waivers {
+        if let [Circumstance::Faults(kinds)] = waiver.circumstances[..] {
+            fields = fields.without_faults(kinds);
+        }
+    }
+    fields
 }

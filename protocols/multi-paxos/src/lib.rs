@@ -109,9 +109,9 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, ClockTolerance, Contract, Exemption, Guarantee, Measure, OptionsError,
-    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Status, Tolerance, Waiver,
-    default_contract, entry, options,
+    AnyProtocol, Backlog, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
+    Guarantee, Measure, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
+    Status, Tolerance, Waiver, default_contract, entry, options,
 };
 use seedbed_common::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -234,11 +234,15 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
                 STEADY_TRAFFIC,
                 OPERATIONS_RESUME,
             ]),
-            waivers: vec![Waiver::new(
-                "election-safety",
-                "the status shows the round of a ballot. Several hosts may lead in one \
-round, in turn",
-            )],
+            waivers: vec![
+                Waiver::new("election-safety", "several hosts may lead in one round, in turn"),
+                Waiver::new(
+                    CLIENTS_FINISHED,
+                    "a leader outside of the core may not reach all of it",
+                )
+                .when(Circumstance::CoreOnly)
+                .when(Circumstance::Faults(&machine::FAULTS_OF_LINKS)),
+            ],
             suitable_options: Self::check_suitable_options(params),
             completion_time: params.longest_timeout() * TIMEOUTS_UNTIL_LIVE,
             ..default_contract::<Self>(hosts)
@@ -348,12 +352,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// The protocol does not claim to tolerate lost disks: data is lost if a majority loses theirs.
     fn tolerance(params: &Params, hosts: usize) -> Tolerance {
         // Leases need clocks with a bounded drift. Without them, safety depends on no clock.
-        let clocks = params.reads == ReadPath::Log;
-        Tolerance {
-            crashes: hosts.saturating_sub(1) / 2,
-            clocks: if clocks { ClockTolerance::ANY } else { ClockTolerance::HEALTHY },
-            ..Tolerance::default()
-        }
+        let clocks = if params.reads == ReadPath::Log {
+            ClockTolerance::ANY
+        } else {
+            ClockTolerance::monotonic(ClockTolerance::HEALTHY_PPM)
+        };
+        Tolerance { crashes: hosts.saturating_sub(1) / 2, clocks, ..Tolerance::default() }
     }
 
     fn check_suitable_options(params: &Params) -> Result<(), OptionsError> {

@@ -279,8 +279,7 @@ impl Protocol for SharedMemory {
                 lacks_recovery: true,
                 ..Tolerance::default()
             },
-            guarantees: Guarantee::all(guarantees(params)),
-            // TODO NEEDS_STICKY_CLIENTS: true
+            guarantees: guarantees(params),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -309,11 +308,11 @@ impl Protocol for SharedMemory {
     }
 }
 
-fn guarantees(params: &MemoryParams) -> Vec<&'static str> {
+fn guarantees(params: &MemoryParams) -> Vec<Guarantee> {
     let model = match params.delivery {
         Delivery::Total => "sequential",
         Delivery::Causal => "causal-memory",
         Delivery::Fifo => "pram",
     };
-    vec![model, OPERATIONS_RESUME]
+    vec![Guarantee::new(model).for_sticky_clients(), Guarantee::new(OPERATIONS_RESUME)]
 }

@@ -1,6 +1,5 @@
 //! The declarations for the generated scenarios of Raft and of the store.
 
-use seedbed_common::CLIENTS_FINISHED;
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_services::log::{generated_clients, generated_operator};
 
@@ -31,15 +30,13 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
         one_of([1, 2, 4, 10].map(|count| format!("{count}/{}ns", 2 * timeout)));
     // Without `noop`, a new leader serves no read and no change until a client has written. The
     // final reads may then wait for ever, so the history needs earlier ones.
-    let mut checks = vec![json!("promised")];
     if !params.noop {
-        checks.push(json!({ "without": [CLIENTS_FINISHED] }));
         clients["log"]["reads"] = json!("50%");
     }
     let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
     let usual =
-        Declaration::new().params(options(&noop)).workloads([clients.clone()]).checks(checks);
-    // Bit rot stops a host for ever, and the operator may make the cluster depend on that host.
+        Declaration::new().params(options(&noop)).workloads([clients.clone()]).checks(["promised"]);
+    // With both an operator and bit rot, the contract would waive the progress of clients.
     let with_operator =
         usual.clone().without_faults([RandomKind::BitRot]).workloads([clients, operator]);
     let mut alternatives = heals(usual, params);
@@ -70,15 +67,14 @@ pub(crate) fn options(noop: &Json) -> Json {
 /// `usual` with a heal of all hosts, and with a heal of only a core if the options allow that.
 pub(crate) fn heals(usual: Declaration, params: &RaftParams) -> Vec<Declaration> {
     let mut alternatives = vec![usual.clone()];
-    // Without these two, a host outside of the core can disturb it for ever.
+    // Such a heal tests progress. The contract waives that without these two, or with bit rot.
     if params.pre_vote && params.check_quorum {
-        // Bit rot stops a host for ever, and the core needs all its hosts.
         alternatives.push(usual.without_faults([RandomKind::BitRot]).core_only());
     }
     alternatives
 }
 
-/// Leases tolerate no clock faults, so the clocks get the largest drift that the options allow.
+/// Seeds give leases no clock faults, so the clocks get the largest drift that the options allow.
 pub(crate) fn with_drift(declaration: Declaration, params: &RaftParams) -> Declaration {
     if params.reads != Reads::Lease {
         return declaration;

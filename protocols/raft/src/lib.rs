@@ -164,6 +164,7 @@ mod backlog;
 mod bugs;
 mod clients;
 mod compaction;
+mod contract;
 mod election;
 mod generated;
 pub mod invariants;
@@ -189,13 +190,13 @@ use seedbed_common::generate::Declaration;
 use seedbed_common::parts::failover;
 
 use seedbed_common::parts::heartbeat::check_interval;
-use seedbed_common::parts::heartbeat::check_margin;
+
+use seedbed_common::Picture;
 use seedbed_common::{
-    AnyProtocol, Backlog, ClockTolerance, Contract, FileRange, Guarantee, OptionsError, Properties,
-    Protocol, ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry,
+    AnyProtocol, Backlog, Contract, FileRange, OptionsError, Properties, Protocol, ProtocolInfo,
+    RoleKind, Status, entry,
 };
-use seedbed_common::{OPERATIONS_RESUME, Picture, STABLE_LEADER, STEADY_TRAFFIC};
-use seedbed_services::log::DURABLE_TERM;
+
 use seedbed_sim::{NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};
@@ -213,9 +214,6 @@ pub use pipelining::{Batch, Flow, Install, Progress};
 pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
     vec![entry::<Raft>(), entry::<kv::Kv>()]
 }
-
-/// The liveness bound, in multiples of the longest election timeout.
-const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
 
 impl Protocol for Raft {
     const INFO: ProtocolInfo = ProtocolInfo {
@@ -239,34 +237,7 @@ impl Protocol for Raft {
     }
 
     fn contract(params: &RaftParams, hosts: usize) -> Contract {
-        Contract {
-            tolerance: tolerance(params, hosts),
-            guarantees: Guarantee::all(guarantees(params)),
-            // Safety needs neither accurate clocks (section 5.6) nor a running majority. If disks lose
-            // data or messages are corrupted, two leaders may share a term, and only host-local invariants
-            // still hold.
-            // TODO match fault_class {
-            // TODO FaultClass::Crashes => true,
-            // TODO FaultClass::Clocks => {
-            // TODO let needs_lease = ["lease-disjoint", "log-consistent"].contains(&property);
-            // TODO let needs_clocks = params.reads == Reads::Lease && needs_lease;
-            // TODO !needs_clocks && property != CLIENTS_FINISHED
-            // TODO }
-            // TODO FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot => {
-            // TODO ["commit-rule", "leader-append-only", "persist-before-send"].contains(&property)
-            // TODO }
-            // TODO FaultClass::Corruption | FaultClass::Misdirection => {
-            // TODO ["leader-append-only", "one-vote"].contains(&property)
-            // TODO }
-            // TODO }
-            suitable_options: check_suitable_options(params),
-            // Ten times the longest election timeout. An election takes one or two timeouts. It takes a
-            // few more after a split vote, or if partitioned hosts raised their terms. Followers use the
-            // remaining time to catch up, at one round trip per `batch_max` entries. A longer backlog
-            // extends the run while it shrinks.
-            completion_time: params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE,
-            ..default_contract::<Self>(hosts)
-        }
+        contract::contract(params, hosts)
     }
 
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
@@ -317,42 +288,4 @@ impl Protocol for Raft {
     fn generated_fields(params: &RaftParams) -> Declaration {
         generated::log_fields(params)
     }
-}
-
-/// A majority must be up, and disks must keep synced data. A committed entry might be on just a
-/// bare majority of hosts. If one of those hosts silently loses the entry, a candidate without
-/// the entry can win. Detected corruption is tolerated like a crash, because the host stays
-/// down. Safety depends on clocks only with leases (section 5.6).
-fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
-    let minority = hosts.saturating_sub(1) / 2;
-    Tolerance {
-        crashes: minority,
-        damaged_copies: minority,
-        clocks: if params.reads == Reads::Index {
-            ClockTolerance::ANY
-        } else {
-            ClockTolerance::HEALTHY
-        },
-        ..Tolerance::default()
-    }
-}
-
-/// Without `pre_vote` and `check_quorum`, a follower that was cut off deposes the leader when
-/// it returns (thesis, sections 9.6 and 4.2.3).
-fn guarantees(params: &RaftParams) -> Vec<&'static str> {
-    let mut all = vec!["log-consistent", DURABLE_TERM, STEADY_TRAFFIC];
-    if params.pre_vote && params.check_quorum {
-        all.push(STABLE_LEADER);
-    }
-    // Without the no-op, a new leader serves no read until a client has written.
-    if params.noop {
-        all.push(OPERATIONS_RESUME);
-    }
-    all
-}
-
-/// One lost heartbeat must not start an election.
-fn check_suitable_options(params: &RaftParams) -> Result<(), OptionsError> {
-    let [shortest, _] = params.election_timeout;
-    check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
 }

@@ -64,7 +64,8 @@ impl Protocol for MaelstromHost {
             } else {
                 Duration::ZERO
             },
-            completion_time: completion_time(),
+            // A client may have to wait for one timeout of 5 s before its final reads.
+            completion_time: Duration::from_secs(6),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -126,15 +127,14 @@ impl Protocol for MaelstromHost {
             .warm_up(Nanos::from_millis(200))
             .without_faults(DISK_FAULTS);
         if !params.tolerates.contains(&ExtraFault::Duplicates) {
-            fields = fields
-                .without_faults([RandomKind::Duplicate])
-                .network(json!({ "duplicate": "0%" }));
+            fields = fields.network(json!({ "duplicate": "0%" }));
         }
         fields
     }
 }
 
 fn tolerance(params: &MaelstromParams, hosts: usize) -> Tolerance {
+    let survives_duplicates = params.tolerates.contains(&ExtraFault::Duplicates);
     let survives_crashes = params.tolerates.contains(&ExtraFault::Crashes);
     Tolerance {
         crashes: if survives_crashes { hosts } else { 0 },
@@ -144,13 +144,9 @@ fn tolerance(params: &MaelstromParams, hosts: usize) -> Tolerance {
         } else {
             ClockTolerance::HEALTHY
         },
+        excluded: if survives_duplicates { &[] } else { &[RandomKind::Duplicate] },
         ..Tolerance::default()
     }
-}
-
-fn completion_time() -> Duration {
-    // A client may have to wait for one timeout of 5 s before its final reads.
-    Duration::from_secs(6)
 }
 
 /// Maelstrom's `:net :servers :msgs-per-op`.

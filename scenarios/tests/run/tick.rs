@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    Backlog, CheckKind, Contract, HistoryRecord, OptionsError, Properties, Protocol, ProtocolInfo,
-    Selector, TestableService, Tolerance, WorkloadKind, WorkloadPlan, checker_history,
-    default_contract, parse_options,
+    Backlog, BeyondTolerance, CLIENTS_FINISHED, CheckKind, Contract, HistoryRecord, OptionsError,
+    Properties, PropertySet, Protocol, ProtocolInfo, Selector, TestableService, Tolerance,
+    WorkloadKind, WorkloadPlan, checker_history, default_contract, parse_options,
 };
 use seedbed_services::ordered::{Position, applied_in_order};
 use seedbed_sim::{
@@ -255,9 +255,14 @@ impl Protocol for Tick {
     }
 
     fn contract(params: &Params, hosts: usize) -> Contract {
+        let mut unpromised = vec!["calm", CLIENTS_FINISHED];
+        unpromised.retain(|name| params.unpromised.iter().any(|own| own == name));
         Contract {
             tolerance: Tolerance { crashes: params.tolerates, ..Tolerance::default() },
-            // TODO fault_class != FaultClass::Crashes || !params.unpromised.iter().any(|name| name == property)
+            beyond_tolerance: BeyondTolerance {
+                crashes: PropertySet::AllBut(unpromised),
+                ..BeyondTolerance::default()
+            },
             completion_time: Duration::from_secs(2),
             ..default_contract::<Self>(hosts)
         }

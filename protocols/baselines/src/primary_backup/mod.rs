@@ -24,8 +24,9 @@ use seedbed_common::generate::{Declaration, RandomKind, json};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    BeyondTolerance, Contract, Exemption, OptionsError, Picture, Properties, PropertySet, Protocol,
-    ProtocolInfo, RoleKind, Selector, Status, Tolerance, default_contract, options,
+    BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
+    OptionsError, Picture, Properties, PropertySet, Protocol, ProtocolInfo, RoleKind, Selector,
+    Status, Tolerance, Waiver, default_contract, options,
 };
 use seedbed_services::kv::{generated_load, with_all_operations};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -52,8 +53,8 @@ const HEARTBEATS_WITH_MARGIN: u64 = 4;
 
 /// The faults that can keep a heartbeat from arriving in time.
 const CAUSES_OF_SUSPICION: [RandomKind; 14] = [
-    RandomKind::Crash,
     RandomKind::Pause,
+    RandomKind::Crash,
     RandomKind::Slow,
     RandomKind::Partition,
     RandomKind::PartialPartition,
@@ -67,6 +68,9 @@ const CAUSES_OF_SUSPICION: [RandomKind; 14] = [
     RandomKind::WriteErrors,
     RandomKind::FailedSync,
 ];
+
+/// All of them but the first.
+const SUSPICIONS_WITHOUT_PAUSE: &[RandomKind] = CAUSES_OF_SUSPICION.split_at(1).1;
 
 impl Protocol for PrimaryBackup {
     const INFO: ProtocolInfo = ProtocolInfo {
@@ -83,9 +87,13 @@ impl Protocol for PrimaryBackup {
 
     fn contract(params: &PrimaryBackupParams, hosts: usize) -> Contract {
         Contract {
-            tolerance: Tolerance::of_memory(hosts),
+            tolerance: Tolerance {
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::of_memory(hosts)
+            },
             // A partition can leave two primaries, and a crash can lose acknowledged writes.
             guarantees: Vec::new(),
+            waivers: waivers(),
             beyond_tolerance: BeyondTolerance::always(PropertySet::NONE),
             completion_time: params.timeout.duration() * 10,
             ..default_contract::<Self>(hosts)
@@ -130,18 +138,16 @@ impl Protocol for PrimaryBackup {
         Some(core)
     }
 
-    /// If the only host with the state crashes while the others recover, they all wait for ever.
+    /// These scenarios omit the faults for which the contract waives progress.
     fn generated_fields(params: &PrimaryBackupParams) -> Declaration {
         let all_healed = with_all_operations(Declaration::new())
             .checks(["backups-agree"])
             .without_faults([RandomKind::Crash]);
         // Only a primary that never returns shows whether a backup takes over.
-        let mut others = CAUSES_OF_SUSPICION.to_vec();
-        others.retain(|kind| *kind != RandomKind::Pause);
         let one_paused = Declaration::new()
             .workloads([generated_load(&["get", "append"])])
             .checks(json!([]))
-            .without_faults(others)
+            .without_faults(SUSPICIONS_WITHOUT_PAUSE)
             .core_only();
         let usual = Declaration::one_of([all_healed, one_paused]);
         let has_margin = params.timeout.0 >= HEARTBEATS_WITH_MARGIN * params.heartbeat.0;
@@ -156,6 +162,17 @@ impl Protocol for PrimaryBackup {
             .without_faults(CAUSES_OF_SUSPICION);
         Declaration::one_of([usual.clone(), usual, calm])
     }
+}
+
+fn waivers() -> Vec<Waiver> {
+    let lost_state = "if the only host with the state crashes, the others wait for ever";
+    let split = "a primary outside of the core can keep the core from taking over";
+    vec![
+        Waiver::new(CLIENTS_FINISHED, lost_state).when(Circumstance::Faults(&[RandomKind::Crash])),
+        Waiver::new(CLIENTS_FINISHED, split)
+            .when(Circumstance::CoreOnly)
+            .when(Circumstance::Faults(SUSPICIONS_WITHOUT_PAUSE)),
+    ]
 }
 
 fn milestones() -> Vec<Milestone<PrimaryBackup>> {

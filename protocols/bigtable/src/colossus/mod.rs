@@ -58,7 +58,7 @@ use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError, Properties, Protocol,
-    ProtocolInfo, Selector, Status, TestableService, default_contract, options,
+    ProtocolInfo, Selector, Status, TestableService, options,
 };
 use seedbed_services::files::{Files, StorageCosts, StoredPiece, cost_measures};
 use seedbed_sim::{Context, Invariant, Milestone, NodeId, View, lift};
@@ -125,16 +125,12 @@ impl Protocol for Colossus {
     }
 
     fn contract(params: &ColossusParams, hosts: usize) -> Contract {
+        let bigtable = Bigtable::contract(&params.bigtable, hosts);
         Contract {
-            tolerance: Bigtable::contract(&params.bigtable, hosts).tolerance,
             guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
-            suitable_options: Bigtable::contract(&params.bigtable, hosts)
-                .suitable_options
-                .map_err(|error| error.inside("bigtable")),
-            convergence_time: Bigtable::contract(&params.bigtable, hosts).convergence_time,
-            completion_time: Bigtable::contract(&params.bigtable, hosts).completion_time
-                + 10 * params.retry.duration(),
-            ..default_contract::<Self>(hosts)
+            suitable_options: bigtable.suitable_options.map_err(|error| error.inside("bigtable")),
+            completion_time: bigtable.completion_time + 10 * params.retry.duration(),
+            ..bigtable
         }
     }
 

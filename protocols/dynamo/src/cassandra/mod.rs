@@ -61,8 +61,8 @@ mod write;
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture, Properties, Protocol,
-    ProtocolInfo, Tile, Tolerance, default_contract, words,
+    Circumstance, ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture,
+    Properties, Protocol, ProtocolInfo, Tile, Tolerance, Waiver, default_contract, words,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::Consistency;
@@ -98,6 +98,12 @@ impl Protocol for Cassandra {
     }
 
     fn contract(params: &CassandraParams, hosts: usize) -> Contract {
+        let mut waivers = Vec::new();
+        if params.sync_period.is_some() {
+            let reason = "with `sync_period`, a crash loses acknowledged writes";
+            let crashes = Circumstance::Faults(&[RandomKind::Crash]);
+            waivers.push(Waiver::new("eventual-convergence", reason).when(crashes));
+        }
         Contract {
             // Wrong clocks reorder writes, but the replicas still converge.
             tolerance: Tolerance {
@@ -106,6 +112,7 @@ impl Protocol for Cassandra {
                 ..Tolerance::default()
             },
             guarantees: Guarantee::all(params.ring.guarantees()),
+            waivers,
             convergence_time: params.ring.convergence_bound(hosts),
             completion_time: params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32,
             ..default_contract::<Self>(hosts)
@@ -136,7 +143,7 @@ impl Protocol for Cassandra {
                 let zones = json!({ "east": "n1..n3", "west": "n4..n5" });
                 fields = fields.nodes(5).zones(zones).spare(0);
             }
-            // With a periodic commit log, a crash loses acknowledged writes.
+            // With a periodic commit log and a crash, the contract would leave no history check.
             if params.sync_period.is_some() {
                 fields = fields.without_faults([RandomKind::Crash]);
             }

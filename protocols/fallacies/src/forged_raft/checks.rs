@@ -98,7 +98,7 @@ fn invariants() -> Vec<Box<dyn Invariant<ForgedRaft>>> {
 }
 
 fn milestones() -> Vec<Milestone<ForgedRaft>> {
-    let inner = Raft::properties(&Default::default()).milestones.into_iter();
+    let inner = Raft::properties(&RaftParams::default()).milestones.into_iter();
     inner.map(|milestone| milestone.lift(RAFT, |node: &ForgedRaft| &*node.raft)).collect()
 }
 

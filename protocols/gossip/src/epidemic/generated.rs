@@ -62,9 +62,9 @@ fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
 /// certificate must have the time to reach all hosts.
 fn are_withdrawals_final(params: &EpidemicParams) -> bool {
     let options = params.withdrawals;
-    let spread_time = Epidemic::contract(params, HOSTS_MAX).convergence_time;
-    let run_time =
-        (spread_time + Epidemic::contract(params, HOSTS_MAX).completion_time) * RUN_BOUNDS_MAX;
+    let contract = Epidemic::contract(params, HOSTS_MAX);
+    let spread_time = contract.convergence_time;
+    let run_time = contract.recovery_time() * RUN_BOUNDS_MAX;
     let has_keepers = options.keepers > 0 && options.dormant_for.duration() >= run_time;
     options.keep_for.duration() >= if has_keepers { spread_time } else { run_time }
 }

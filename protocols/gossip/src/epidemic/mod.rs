@@ -61,8 +61,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
-    Waiver, default_contract,
+    BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
+    STEADY_TRAFFIC, Waiver, default_contract,
 };
 use seedbed_common::{Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -73,7 +73,7 @@ pub use message::{EpidemicMessage, RumorFeedback, Update};
 pub use node::Epidemic;
 pub use params::{AntiEntropy, EpidemicParams, Exchange, Rumors, StopRule, Withdrawals};
 
-use crate::properties::{GossipNode, first_value, holds_despite, state_converged};
+use crate::properties::{GossipNode, first_value, state_converged};
 
 impl GossipNode for Epidemic {
     fn values_digest(&self) -> Option<u64> {
@@ -101,17 +101,23 @@ impl Protocol for Epidemic {
     }
 
     fn contract(params: &EpidemicParams, hosts: usize) -> Contract {
+        let mut guarantees = Guarantee::all(["reads-sound", STEADY_TRAFFIC]);
+        // A crash loses the values that only one host knows, and rumors alone may miss a host.
+        if params.anti_entropy.is_some() {
+            guarantees.push(Guarantee::new("nothing-lost").without_crashes());
+        }
         Contract {
             // State is in memory. A restarted host recovers it through anti-entropy, if enabled.
-            tolerance: Tolerance::of_memory(hosts),
-            // A crash loses the values that only one host knows, and rumors alone may miss a host.
-            guarantees: Guarantee::all(["reads-sound", STEADY_TRAFFIC]),
-            // TODO guarantees_without_crashes: if params.anti_entropy.is_some() { vec!["nothing-lost"] } else { Vec::new() }
+            tolerance: Tolerance {
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::of_memory(hosts)
+            },
+            guarantees,
             waivers: vec![Waiver::new(
                 "delivered-once",
-                "a host that has dropped a withdrawn value and its certificate can \
-learn the value again",
+                "a host that has dropped a withdrawn value can learn it again",
             )],
+            // Wrong clocks only slow gossip down.
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
                 ..BeyondTolerance::default()

@@ -31,7 +31,7 @@ pub(super) fn fields(params: &PlumtreeParams) -> Declaration {
 }
 
 fn faults_and_checks(params: &PlumtreeParams) -> Declaration {
-    if Plumtree::guarantees_without_crashes(params).is_empty() {
+    if Plumtree::contract(params, 1).guarantee("nothing-lost").is_none() {
         return Declaration::new().checks(["promised"]);
     }
     // A crash can lose a value, but the hosts still converge.

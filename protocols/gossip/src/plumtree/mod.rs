@@ -49,8 +49,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
-    default_contract,
+    BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
+    STEADY_TRAFFIC, default_contract,
 };
 use seedbed_common::{Exemption, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -61,7 +61,7 @@ pub use message::{PlumtreeMessage, ViewMessage};
 pub use node::Plumtree;
 pub use params::{HyParView, Overlay, PlumtreeParams, Spread};
 
-use crate::properties::{GossipNode, first_value, holds_despite, state_converged};
+use crate::properties::{GossipNode, first_value, state_converged};
 
 impl GossipNode for Plumtree {
     fn values_digest(&self) -> Option<u64> {
@@ -89,12 +89,21 @@ impl Protocol for Plumtree {
     }
 
     fn contract(params: &PlumtreeParams, hosts: usize) -> Contract {
+        let mut guarantees = Guarantee::all(["reads-sound", STEADY_TRAFFIC]);
+        let can_stay_split =
+            matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
+        // A crash loses the values that only one host knows.
+        if params.repair.is_some() && !can_stay_split {
+            guarantees.push(Guarantee::new("nothing-lost").without_crashes());
+        }
         Contract {
             // State is in memory. A restarted host recovers it from its peers.
-            tolerance: Tolerance::of_memory(hosts),
-            // A crash loses the values that only one host knows.
-            guarantees: Guarantee::all(["reads-sound", STEADY_TRAFFIC]),
-            // TODO guarantees_without_crashes: let can_stay_split = matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none()); if params.repair.is_none() || can_stay_split { Vec::new() } else { vec!["nothing-lost"] }
+            tolerance: Tolerance {
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::of_memory(hosts)
+            },
+            guarantees,
+            // Wrong clocks only slow gossip down.
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
                 ..BeyondTolerance::default()

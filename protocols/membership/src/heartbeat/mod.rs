@@ -39,8 +39,8 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
-    default_contract,
+    BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
+    STEADY_TRAFFIC, default_contract,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -71,17 +71,25 @@ impl Protocol for Heartbeat {
     }
 
     fn contract(params: &HeartbeatParams, hosts: usize) -> Contract {
+        let completion_time =
+            |hosts: usize| params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32;
+        let largest = crate::GENERATED_HOSTS_MAX;
+        let recovery_time = convergence_time(params, largest) + completion_time(largest);
         Contract {
             // State is in memory. A restarted member rejoins.
-            tolerance: Tolerance::of_memory(hosts),
+            tolerance: Tolerance {
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::of_memory(hosts)
+            },
             guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
+            waivers: crate::waivers(params.period, params.forget_after, recovery_time),
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
                 ..BeyondTolerance::default()
             },
             suitable_options: check_suitable_options(params),
             convergence_time: convergence_time(params, hosts),
-            completion_time: params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32,
+            completion_time: completion_time(hosts),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -94,7 +102,7 @@ impl Protocol for Heartbeat {
     }
 
     fn generated_fields(params: &HeartbeatParams) -> Declaration {
-        crate::generated_fields::<Self>(params, params.period, params.forget_after)
+        crate::generated_fields::<Self>(params)
     }
 
     fn view(&self, picture: &mut Picture) {

@@ -77,8 +77,8 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    BeyondTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo, STEADY_TRAFFIC,
-    default_contract,
+    BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
+    STEADY_TRAFFIC, default_contract,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -110,16 +110,24 @@ impl Protocol for Swim {
     }
 
     fn contract(params: &SwimParams, hosts: usize) -> Contract {
+        let completion_time =
+            |hosts: usize| params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32;
+        let largest = crate::GENERATED_HOSTS_MAX;
+        let recovery_time = convergence_time(params, largest) + completion_time(largest);
         Contract {
             // State is in memory. A restarted member rejoins.
-            tolerance: Tolerance::of_memory(hosts),
+            tolerance: Tolerance {
+                clocks: ClockTolerance::TIMEOUTS_ONLY,
+                ..Tolerance::of_memory(hosts)
+            },
             guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
+            waivers: crate::waivers(params.period, params.forget_after, recovery_time),
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
                 ..BeyondTolerance::default()
             },
             convergence_time: convergence_time(params, hosts),
-            completion_time: params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32,
+            completion_time: completion_time(hosts),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -136,8 +144,7 @@ impl Protocol for Swim {
     }
 
     fn generated_fields(params: &SwimParams) -> Declaration {
-        let mut fields =
-            crate::generated_fields::<Self>(params, params.period, params.forget_after);
+        let mut fields = crate::generated_fields::<Self>(params);
         // With `null`, the sides of a partition never merge, or a lost update stays lost.
         let period = between("1s", "30s");
         fields = fields.params(json!({ "reconnect": period, "compare": period }));

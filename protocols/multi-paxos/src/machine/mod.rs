@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::entries::Entries;
+pub(crate) use self::store::FAULTS_OF_LINKS;
 pub use self::store::Store;
 use crate::bugs::Bug;
 use crate::message::{Command, Slot};

@@ -18,7 +18,7 @@ use crate::message::{Command, Slot};
 /// This stall is by design. Acceptors ignore scouts while they hear from a leader, as under the
 /// master lease of Paxos Made Live (section 5.2). Otherwise the two hosts would preempt each other
 /// for ever. Our Raft escapes by a transfer of leadership, which neither paper of Multi-Paxos has.
-const FAULTS_OF_LINKS: [RandomKind; 7] = [
+pub(crate) const FAULTS_OF_LINKS: [RandomKind; 7] = [
     RandomKind::Partition,
     RandomKind::PartialPartition,
     RandomKind::Clog,

@@ -56,7 +56,6 @@ use seedbed_common::parts::leader;
 use seedbed_common::{
     Backlog, Contract, Exemption, FileRange, Guarantee, Measure, OPERATIONS_RESUME, OptionsError,
     Picture, Properties, Protocol, ProtocolInfo, STABLE_LEADER, STEADY_TRAFFIC, Status,
-    default_contract,
 };
 use seedbed_services::kv::with_all_operations;
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -89,18 +88,15 @@ impl Protocol for Kv {
         }
     }
 
+    /// All of the store's guarantees derive from Raft's.
     fn contract(params: &KvParams, hosts: usize) -> Contract {
-        Contract {
-            tolerance: Raft::contract(&params.raft, hosts).tolerance,
-            guarantees: Guarantee::all(guarantees(params)),
-            // All of the store's guarantees derive from Raft's.
-            // TODO Raft::holds_beyond_tolerance(&params.raft, fault_class, property)
-            suitable_options: Raft::contract(&params.raft, hosts)
-                .suitable_options
-                .map_err(|error| error.inside("raft")),
-            completion_time: Raft::contract(&params.raft, hosts).completion_time,
-            ..default_contract::<Self>(hosts)
+        let raft = Raft::contract(&params.raft, hosts);
+        let mut guarantees = vec![Guarantee::new("linearizable")];
+        for quality in [STEADY_TRAFFIC, STABLE_LEADER, OPERATIONS_RESUME] {
+            guarantees.extend(raft.guarantee(quality));
         }
+        let suitable_options = raft.suitable_options.map_err(|error| error.inside("raft"));
+        Contract { guarantees, suitable_options, ..raft }
     }
 
     fn check_params(params: &KvParams) -> Result<(), OptionsError> {
@@ -158,7 +154,7 @@ impl Protocol for Kv {
 }
 
 fn milestones() -> Vec<Milestone<Kv>> {
-    let inner = Raft::properties(&Default::default()).milestones.into_iter();
+    let inner = crate::metrics::milestones().into_iter();
     inner.map(|milestone| milestone.lift(RAFT, Kv::raft)).collect()
 }
 
@@ -166,11 +162,4 @@ fn measures() -> Vec<Box<dyn Measure<Kv>>> {
     let mut measures = failover::measures(|node: &Kv| log_progress(node.raft()));
     measures.extend([leader::leaderless_time(), leader::elections()]);
     measures
-}
-
-fn guarantees(params: &KvParams) -> Vec<&'static str> {
-    let mut all = Raft::contract(&params.raft, 3).guaranteed_despite_crashes();
-    all.retain(|name| [STABLE_LEADER, STEADY_TRAFFIC, OPERATIONS_RESUME].contains(name));
-    all.insert(0, "linearizable");
-    all
 }

@@ -87,7 +87,7 @@ impl Cluster {
         }));
         let mut sim = Sim::new(config, params.clone());
         sim.set_invariants(invariants);
-        sim.set_milestones(Raft::properties(&Default::default()).milestones);
+        sim.set_milestones(Raft::properties(&RaftParams::default()).milestones);
         sim.set_tracer(Box::new(EventRecorder(transcript.clone())));
         let hosts = (0..members + spare).map(NodeId::host).collect();
         Cluster { sim, transcript, requests, hosts, faults: Vec::new() }

@@ -145,7 +145,7 @@ impl Run {
         let mut invariants = Raft::properties(&plan.params).invariants;
         invariants.extend(further);
         sim.set_invariants(invariants);
-        sim.set_milestones(Raft::properties(&Default::default()).milestones);
+        sim.set_milestones(Raft::properties(&RaftParams::default()).milestones);
         let options = LogOptions {
             clients: plan.clients,
             timeout: plan.client_timeout,
@@ -189,7 +189,7 @@ impl Run {
 
     fn inject_random_fault(&mut self, plan: &Plan) {
         let hosts = self.sim.members().to_vec();
-        let leader = Raft::properties(&Default::default()).selectors[0]
+        let leader = Raft::properties(&RaftParams::default()).selectors[0]
             .resolve(&self.sim.view())
             .first()
             .copied();

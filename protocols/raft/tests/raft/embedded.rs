@@ -87,7 +87,7 @@ fn cluster(params: RaftParams) -> Sim<Wrapper> {
         .map(|invariant| lift(invariant, "raft", inner));
     sim.set_invariants(lifted.collect());
     sim.set_milestones(
-        Raft::properties(&Default::default())
+        Raft::properties(&RaftParams::default())
             .milestones
             .into_iter()
             .map(|milestone| milestone.lift("raft", inner))
@@ -97,7 +97,7 @@ fn cluster(params: RaftParams) -> Sim<Wrapper> {
 }
 
 fn leader(sim: &Sim<Wrapper>) -> Option<NodeId> {
-    let selector = Raft::properties(&Default::default()).selectors.remove(0).lift("raft", inner);
+    let selector = Raft::properties(&RaftParams::default()).selectors.remove(0).lift("raft", inner);
     selector.resolve(&sim.view()).first().copied()
 }
 

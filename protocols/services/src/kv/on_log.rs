@@ -5,13 +5,13 @@ use std::fmt;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::leader;
 use seedbed_common::{
-    Backlog, Contract, FileRange, OptionsError, Picture, Properties, Protocol, ProtocolInfo,
-    Status, default_contract,
+    Backlog, Contract, FileRange, Guarantee, OptionsError, Picture, Properties, Protocol,
+    ProtocolInfo, Status, TestableService,
 };
 use seedbed_sim::{
     Answer, ConnectionEvent, ConnectionId, Context, DiskError, DiskResult, Embedded,
-    EmbeddedOutput, Embeds, Invariant, Node, NodeId, OpId, Rng, SyncToken, TransportNeeds, VecMap,
-    VecSet, View, codec, lift,
+    EmbeddedOutput, Embeds, Node, NodeId, OpId, Rng, SyncToken, TransportNeeds, VecMap, VecSet,
+    View, codec,
 };
 use serde::{Deserialize, Serialize};
 
@@ -229,6 +229,13 @@ const fn prefixed(name: &str) -> [u8; NAME_MAX] {
 
 impl<L: Protocol<Service = Log>> KvOnLog<L> {
     const NAME_BYTES: &'static [u8] = &prefixed(L::INFO.name);
+    const NAME: &'static str = {
+        let (name, _) = Self::NAME_BYTES.split_at(NAME_PREFIX.len() + L::INFO.name.len());
+        match std::str::from_utf8(name) {
+            Ok(name) => name,
+            Err(_) => unreachable!(),
+        }
+    };
 }
 
 impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
@@ -236,40 +243,20 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
         options: L::INFO.options,
         bugs: L::INFO.bugs,
         roles: L::INFO.roles,
-        ..ProtocolInfo::new(
-            {
-                let (name, _) = Self::NAME_BYTES.split_at(NAME_PREFIX.len() + L::INFO.name.len());
-                match std::str::from_utf8(name) {
-                    Ok(name) => name,
-                    Err(_) => unreachable!(),
-                }
-            },
-            "a key/value store with sessions, on a replicated log",
-        )
+        ..ProtocolInfo::new(Self::NAME, "a key/value store with sessions, on a replicated log")
     };
 
     fn properties(params: &L::Params) -> Properties<Self> {
         Properties {
-            invariants: Self::invariants(params),
-            milestones: L::properties(&Default::default())
-                .milestones
-                .into_iter()
-                .map(|milestone| milestone.lift(LOG, Self::log))
-                .collect(),
+            // These include the invariants of the service `log`.
+            invariants: Properties::<L>::of_protocol(params).lift(LOG, Self::log).invariants,
             selectors: leader::selectors(),
-            ..Properties::default()
+            ..L::properties(params).lift(LOG, Self::log)
         }
     }
 
     fn contract(params: &L::Params, hosts: usize) -> Contract {
-        Contract {
-            tolerance: L::contract(params, hosts).tolerance,
-            // TODO L::holds_beyond_tolerance(params, fault_class, property)
-            suitable_options: L::contract(params, hosts).suitable_options,
-            convergence_time: L::contract(params, hosts).convergence_time,
-            completion_time: L::contract(params, hosts).completion_time,
-            ..default_contract::<Self>(hosts)
-        }
+        Contract { guarantees: Guarantee::all(Kv::guarantees()), ..L::contract(params, hosts) }
     }
 
     fn status(&self) -> Status {
@@ -308,12 +295,5 @@ impl<L: Protocol<Service = Log>> Protocol for KvOnLog<L> {
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.project(LOG, Self::log, L::backlogs)
-    }
-}
-
-impl<L: Protocol<Service = Log>> KvOnLog<L> {
-    fn invariants(params: &L::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let inner = Properties::<L>::of_protocol(params).invariants.into_iter();
-        inner.map(|invariant| lift(invariant, LOG, Self::log)).collect()
     }
 }

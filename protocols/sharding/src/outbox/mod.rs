@@ -98,6 +98,7 @@ impl Protocol for Outbox {
     }
 
     fn contract(params: &OutboxParams, hosts: usize) -> Contract {
+        let raft = Raft::contract(&params.groups.raft, hosts);
         Contract {
             tolerance: Tolerance {
                 crashes: params.groups.minority(hosts),
@@ -105,11 +106,8 @@ impl Protocol for Outbox {
                 ..Tolerance::default()
             },
             guarantees: Guarantee::all(["cursor-stability"]),
-            suitable_options: Raft::contract(&params.groups.raft, hosts)
-                .suitable_options
-                .map_err(|error| error.inside("groups.raft")),
-            convergence_time: Raft::contract(&params.groups.raft, hosts).completion_time
-                + params.timeout.duration(),
+            suitable_options: raft.suitable_options.map_err(|error| error.inside("groups.raft")),
+            convergence_time: raft.completion_time + params.timeout.duration(),
             ..default_contract::<Self>(hosts)
         }
     }

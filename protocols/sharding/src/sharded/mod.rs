@@ -112,6 +112,7 @@ impl Protocol for ShardedKv {
     }
 
     fn contract(params: &ShardedParams, hosts: usize) -> Contract {
+        let raft = Raft::contract(&params.groups.raft, hosts);
         Contract {
             tolerance: Tolerance {
                 crashes: params.groups.minority(hosts),
@@ -119,12 +120,10 @@ impl Protocol for ShardedKv {
                 ..Tolerance::default()
             },
             guarantees: Guarantee::all(["linearizable", OPERATIONS_RESUME]),
-            suitable_options: Raft::contract(&params.groups.raft, hosts)
-                .suitable_options
-                .map_err(|error| error.inside("groups.raft")),
-            // The time for elections. It does not cover a backlog of many configurations, or shards that
-            // take seconds to transfer.
-            convergence_time: Raft::contract(&params.groups.raft, hosts).completion_time,
+            suitable_options: raft.suitable_options.map_err(|error| error.inside("groups.raft")),
+            // The time for elections. It does not cover a backlog of many configurations, or
+            // shards that take seconds to transfer.
+            convergence_time: raft.completion_time,
             ..default_contract::<Self>(hosts)
         }
     }

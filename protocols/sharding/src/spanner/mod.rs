@@ -91,8 +91,9 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
-    Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, options,
+    Backlog, BeyondTolerance, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME,
+    OptionsError, Properties, PropertySet, Protocol, ProtocolInfo, Status, Tolerance,
+    default_contract, options,
 };
 use seedbed_raft::multi::{self, GroupParams};
 use seedbed_raft::{Raft, reported_milestones};
@@ -183,25 +184,27 @@ impl Protocol for Spanner {
     }
 
     fn contract(params: &SpannerParams, hosts: usize) -> Contract {
+        let raft = Raft::contract(&params.groups.raft, hosts);
+        let need_no_clocks =
+            vec!["raft-safety", "outcomes-agree", "snapshots-exact", "serializable"];
         Contract {
             tolerance: Tolerance {
                 crashes: params.groups.minority(hosts),
                 // TrueTime needs clocks that stay within their declared intervals.
-                clocks: if !params.true_time {
-                    ClockTolerance::ANY
-                } else {
+                clocks: if params.true_time {
                     ClockTolerance::HEALTHY
+                } else {
+                    ClockTolerance::ANY
                 },
                 ..Tolerance::default()
             },
             guarantees: Guarantee::all(guarantees(params)),
             // Wrong clocks can reorder transactions, but cannot break their isolation.
-            // TODO let need_no_clocks = ["raft-safety", "outcomes-agree", "snapshots-exact", "serializable"];
-            // TODO fault_class == FaultClass::Crashes
-            // TODO || (fault_class == FaultClass::Clocks && need_no_clocks.contains(&property))
-            suitable_options: Raft::contract(&params.groups.raft, hosts)
-                .suitable_options
-                .map_err(|error| error.inside("groups.raft")),
+            beyond_tolerance: BeyondTolerance {
+                clocks: PropertySet::Only(need_no_clocks),
+                ..BeyondTolerance::default()
+            },
+            suitable_options: raft.suitable_options.map_err(|error| error.inside("groups.raft")),
             convergence_time: convergence_time(params, hosts),
             ..default_contract::<Self>(hosts)
         }

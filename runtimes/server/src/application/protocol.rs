@@ -52,7 +52,7 @@ impl Protocol for ServiceHost {
 
     fn contract(_: &ApplicationParams, hosts: usize) -> Contract {
         Contract {
-            // No default has faults of the clock, so a scenario that names one expects to survive it.
+            // No default has clock faults, so a scenario that names one expects to survive it.
             tolerance: Tolerance {
                 crashes: hosts,
                 clocks: ClockTolerance::ANY,

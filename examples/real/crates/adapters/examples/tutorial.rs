@@ -99,7 +99,7 @@ impl Host {
 }
 
 impl Protocol for Host {
-    const INFO: ProtocolInfo = ProtocolInfo::new("first", "");
+    const INFO: ProtocolInfo = ProtocolInfo::new("first", "a first adapter");
 
     fn contract(_: &(), hosts: usize) -> Contract {
         Contract {

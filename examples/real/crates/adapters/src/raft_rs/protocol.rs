@@ -80,16 +80,15 @@ impl Protocol for RaftRs {
     };
 
     fn contract(params: &RaftParams, hosts: usize) -> Contract {
+        let mut tolerance = Tolerance { crashes: (hosts - 1) / 2, ..Tolerance::default() };
+        if params.lease_reads {
+            // A lease counts ticks. A host that pauses or is slow misses some, like a slow clock.
+            tolerance.excluded = &[RandomKind::Pause, RandomKind::Slow];
+        } else {
+            tolerance.clocks = ClockTolerance::ANY;
+        }
         Contract {
-            tolerance: Tolerance {
-                crashes: (hosts - 1) / 2,
-                clocks: if !params.lease_reads {
-                    ClockTolerance::ANY
-                } else {
-                    ClockTolerance::HEALTHY
-                },
-                ..Tolerance::default()
-            },
+            tolerance,
             suitable_options: check_suitable_options(params),
             completion_time: 30 * params.election_timeout.duration(),
             ..default_contract::<Self>(hosts)
@@ -111,13 +110,8 @@ impl Protocol for RaftRs {
         params.config(1).validate().map_err(|error| OptionsError::new("", error.to_string()))
     }
 
-    fn generated_fields(params: &RaftParams) -> Declaration {
-        let mut fields = generated_with_operator();
-        // A lease counts ticks. A host that pauses or is slow misses some, like a slow clock.
-        if params.lease_reads {
-            fields = fields.without_faults([RandomKind::Pause, RandomKind::Slow]);
-        }
-        fields
+    fn generated_fields(_: &RaftParams) -> Declaration {
+        generated_with_operator()
     }
 }
 

@@ -1,0 +1,98 @@
+//! The faults that Raft tolerates, and what it then guarantees.
+
+use seedbed_common::generate::RandomKind;
+use seedbed_common::parts::heartbeat::check_margin;
+use seedbed_common::{
+    BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Guarantee,
+    OPERATIONS_RESUME, OptionsError, PropertySet, STABLE_LEADER, STEADY_TRAFFIC, Tolerance, Waiver,
+    default_contract,
+};
+use seedbed_services::log::DURABLE_TERM;
+
+use crate::Raft;
+use crate::params::{RaftParams, Reads};
+
+/// An election takes one or two timeouts. It takes a few more after a split vote, or if partitioned
+/// hosts raised their terms. Followers use the remaining time to catch up.
+const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
+
+pub(crate) fn contract(params: &RaftParams, hosts: usize) -> Contract {
+    Contract {
+        tolerance: tolerance(params, hosts),
+        guarantees: guarantees(params),
+        waivers: waivers(params),
+        beyond_tolerance: beyond_tolerance(),
+        suitable_options: check_suitable_options(params),
+        completion_time: params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE,
+        ..default_contract::<Raft>(hosts)
+    }
+}
+
+/// A majority must be up, and disks must keep synced data. A committed entry might be on just a
+/// bare majority of hosts. If one of those hosts silently loses the entry, a candidate without
+/// the entry can win. Detected corruption is tolerated like a crash, because the host stays
+/// down. Safety depends on clocks only with leases (section 5.6).
+fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
+    let minority = hosts.saturating_sub(1) / 2;
+    let clocks = match params.reads {
+        Reads::Index => ClockTolerance::ANY,
+        Reads::Lease => ClockTolerance::monotonic(params.clock_drift_ppm),
+    };
+    Tolerance { crashes: minority, damaged_copies: minority, clocks, ..Tolerance::default() }
+}
+
+fn guarantees(params: &RaftParams) -> Vec<Guarantee> {
+    let mut all = Guarantee::all(["log-consistent", DURABLE_TERM, STEADY_TRAFFIC]);
+    // Without these two, a follower that was cut off deposes the leader when it returns (thesis,
+    // sections 9.6 and 4.2.3).
+    if params.pre_vote && params.check_quorum {
+        all.push(Guarantee::new(STABLE_LEADER));
+    }
+    if params.noop {
+        all.push(Guarantee::new(OPERATIONS_RESUME));
+    }
+    all
+}
+
+/// The cases in which Raft stays safe, but clients may wait for ever.
+fn waivers(params: &RaftParams) -> Vec<Waiver> {
+    let mut all = Vec::new();
+    if !params.noop {
+        let reason = "without `noop`, a new leader serves no read until a client has written";
+        all.push(Waiver::new(CLIENTS_FINISHED, reason));
+    }
+    if !(params.pre_vote && params.check_quorum) {
+        let reason = "without `pre_vote` and `check_quorum`, a host outside of the core can \
+                      disturb it for ever";
+        all.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly));
+    }
+    let reason = "bit rot stops a host for ever, and the remaining majority may need that host";
+    let stopped_host =
+        Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Faults(&[RandomKind::BitRot]));
+    all.push(stopped_host.clone().when(Circumstance::CoreOnly));
+    all.push(stopped_host.when(Circumstance::Workload("operator")));
+    all
+}
+
+/// Safety needs no running majority. Clocks can exceed the tolerance only with leases, and then
+/// break the reads of the log, and those of a store on top of it. If disks lose data or messages
+/// are corrupted, two leaders may share a term, and only host-local invariants still hold.
+fn beyond_tolerance() -> BeyondTolerance {
+    BeyondTolerance {
+        crashes: PropertySet::ALL,
+        clocks: PropertySet::AllBut(vec![
+            "lease-disjoint",
+            "log-consistent",
+            "linearizable",
+            CLIENTS_FINISHED,
+        ]),
+        disks: PropertySet::Only(vec!["commit-rule", "leader-append-only", "persist-before-send"]),
+        messages: PropertySet::Only(vec!["leader-append-only", "one-vote"]),
+    }
+}
+
+/// One lost heartbeat must not start an election.
+fn check_suitable_options(params: &RaftParams) -> Result<(), OptionsError> {
+    let [shortest, _] = params.election_timeout;
+    check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
+}
