@@ -188,13 +188,15 @@ impl Replica {
 }
 
 impl Protocol for Replica {
-    const NAME: &'static str = "starter";
-    const ABOUT: &'static str = "a register with a fixed primary";
-    const OPTIONS: fn() -> Schema = Params::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: Params::schema,
+        bugs: BUGS,
+        ..ProtocolInfo::new("starter", "a register with a fixed primary")
+    };
 
-    fn invariants(_: &Params) -> Vec<Box<dyn Invariant<Self>>> {
+    fn properties(_: &Params) -> Properties<Self> {
         let about = "a host acknowledges only versions that would survive its crash";
-        vec![invariant::<Self>("acked-is-durable", about, Watch::SENT, |seen, world| {
+        let acked = invariant::<Self>("acked-is-durable", about, Watch::SENT, |seen, world| {
             let Observation::Sent { from, message: &Msg::Ack { version }, .. } = *seen else {
                 return Ok(());
             };
@@ -203,11 +205,12 @@ impl Protocol for Replica {
             ensure(version <= durable, || {
                 format!("{from} acknowledged version {version}, but its disk has version {durable}")
             })
-        })]
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![Milestone::reported("resent", "the primary sent a version again")]
+        });
+        Properties {
+            invariants: vec![acked],
+            milestones: vec![Milestone::reported("resent", "the primary sent a version again")],
+            ..Properties::default()
+        }
     }
 
     fn status(&self) -> Status {
@@ -216,9 +219,5 @@ impl Protocol for Replica {
         } else {
             Status { name: "backup".into(), epoch: None, kind: RoleKind::Follower }
         }
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 }

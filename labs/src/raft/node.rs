@@ -1,13 +1,17 @@
 //! The protocol `raft-lab`.
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::{Picture, Protocol, Schema, Status, Tolerance};
+use seedbed_common::{
+    ClockTolerance, Contract, Picture, Protocol, ProtocolInfo, Status, Tolerance, default_contract,
+};
 use seedbed_sim::{Context, Node, NodeId, OpId};
 use serde::Serialize;
 
 use super::Raft;
 use super::runner::RaftRunner;
-use super::service::{CommandLog, LabParams, TakenSnapshot, Tester, generated_servers};
+use super::service::{
+    CommandLog, DISK_FAILURES, LabParams, TakenSnapshot, Tester, generated_servers,
+};
 
 /// The protocol `raft-lab`: a student's Raft below the lab's state machine.
 #[derive(Serialize)]
@@ -59,13 +63,22 @@ impl<R: Raft> Node for RaftLab<R> {
 }
 
 impl<R: Raft> Protocol for RaftLab<R> {
-    const NAME: &'static str = "raft-lab";
-    const ABOUT: &'static str = "a solution of the Raft lab";
-    const OPTIONS: fn() -> Schema = LabParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: LabParams::schema,
+        ..ProtocolInfo::new("raft-lab", "a solution of the Raft lab")
+    };
 
-    /// The edge tests slow clocks down, to choose the server whose timer fires.
-    fn tolerance(_: &LabParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
+    fn contract(_: &LabParams, hosts: usize) -> Contract {
+        Contract {
+            // The edge tests slow clocks down, to choose the server whose timer fires.
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                excluded: DISK_FAILURES,
+                ..Tolerance::default()
+            },
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {

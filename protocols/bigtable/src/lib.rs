@@ -46,10 +46,10 @@
 //! |---|---|
 //! | `key.rs`, `metadata.rs`, `cell.rs`, `message.rs` | the data types |
 //! | `node.rs`, `calls.rs` | the dispatch of events, and procedures that wait for GFS or Chubby |
-//! | `router/` | how a request finds its tablet |
+//! | `router.rs` | how a request finds its tablet |
 //! | `server/`, `sstable.rs` | reads, writes, the commit log, loads, compactions and splits |
 //! | `master/` | startup, assignment, and the recovery of a dead server |
-//! | each `invariants.rs` | the checks |
+//! | `invariants.rs` | the checks |
 //!
 //! # Differences from the paper
 //!
@@ -91,21 +91,19 @@ mod router;
 mod server;
 mod sstable;
 
-use std::time::Duration;
-
 use seedbed_chubby::{self as chubby, Chubby, ChubbyParams};
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
-    AnyProtocol, Backlog, Content, Exemption, HostInfo, InitialFile, InputFile, Measure,
-    OPERATIONS_RESUME, OptionsError, Protocol, RoleKind, Schema, Selector, Status, Tolerance,
-    entry, options,
+    AnyProtocol, Backlog, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile,
+    InputFile, OPERATIONS_RESUME, OptionsError, Properties, Protocol, ProtocolInfo, RoleKind,
+    Selector, Status, entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Context, Invariant, Milestone, View, lift};
+use seedbed_sim::{Context, Milestone, View};
 
 pub use bugs::Bug;
 pub use message::BigtableMessage;
@@ -176,10 +174,6 @@ options! {
         /// The options of the file system. `gfs.chunk` must be at least 64KiB.
         #[nested(GfsParams::schema)]
         pub gfs: GfsParams = GfsParams::default(),
-        /// Whether the run also checks the rules of the master, the tablet servers and the routers,
-        /// and in Colossus those of requests and repairs. A bug then fails at its first wrong step,
-        /// even if a retry would hide it. It does not change the hosts' behaviour.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -199,49 +193,44 @@ impl BigtableParams {
 }
 
 impl Protocol for Bigtable {
-    const NAME: &'static str = "bigtable";
-    const ABOUT: &'static str = "tablets of sorted rows, on GFS and Chubby (Chang et al.)";
-    const OPTIONS: fn() -> Schema = BigtableParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: BigtableParams::schema,
+        bugs: bugs::BUGS,
+        roles: &ROLES,
+        ..ProtocolInfo::new("bigtable", "tablets of sorted rows, on GFS and Chubby (Chang et al.)")
+    };
 
-    fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all(params);
-        // The sweeps of Chubby and GFS check their rules. Here they would only cost time.
-        let chubby = ChubbyParams { check_rules: false, ..params.chubby.clone() };
-        for invariant in Chubby::invariants(&chubby) {
-            all.push(lift(invariant, CHUBBY, Self::chubby));
-        }
-        for invariant in Gfs::invariants(&GfsParams { check_rules: false, ..params.gfs.clone() }) {
-            all.push(lift(invariant, GFS, Self::gfs));
+    fn properties(params: &BigtableParams) -> Properties<Self> {
+        let mut all = Properties {
+            invariants: invariants::all(),
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: measures::all(),
+            ..Properties::default()
+        };
+        let chubby = Chubby::properties(&params.chubby).lift(CHUBBY, Bigtable::chubby);
+        let gfs = Gfs::properties(&params.gfs).lift(GFS, Bigtable::gfs);
+        for embedded in [chubby, gfs] {
+            all.invariants.extend(embedded.invariants);
+            all.milestones.extend(embedded.milestones);
         }
         all
     }
 
-    fn params_with_all_invariants() -> BigtableParams {
-        BigtableParams { check_rules: true, ..BigtableParams::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let own = [
-            ("merged", "a merging compaction has kept the oldest SSTable"),
-            ("major-compaction", "a compaction has replaced all SSTables of a tablet"),
-            ("split", "a tablet has split"),
-            ("split-discovered", "a load has failed, because the master has missed a split"),
-            ("moved", "a server has given up a tablet for the master to move"),
-            ("lock-in-doubt", "a server has refused a request, because its lease has ended"),
-            ("lock-seized", "the master has acquired the lock of a silent server"),
-            ("log-sorted", "the master has sealed and sorted a log"),
-            ("append-fenced", "a server has found its log sealed"),
-            ("tablet-recovered", "a server has loaded a tablet of a dead server"),
-            ("all-recovered", "the master has seen all tablets of dead servers served again"),
-        ];
-        let mut all = Vec::from(own.map(|(name, about)| Milestone::reported(name, about)));
-        for milestone in Chubby::milestones() {
-            all.push(milestone.lift(CHUBBY, Self::chubby));
+    fn contract(params: &BigtableParams, hosts: usize) -> Contract {
+        let gfs = Gfs::contract(&params.gfs, hosts);
+        let chubby = Chubby::contract(&params.chubby, hosts);
+        let of_gfs = gfs.suitable_options.map_err(|error| error.inside("gfs"));
+        let of_chubby = chubby.suitable_options.map_err(|error| error.inside("chubby"));
+        let level = params.gfs.lease.duration() + 2 * params.poll.duration();
+        Contract {
+            guarantees: Guarantee::all(["linearizable", OPERATIONS_RESUME]),
+            suitable_options: of_gfs.and(of_chubby),
+            // The sessions of dead servers must end, and the three levels recover in turn.
+            convergence_time: chubby.convergence_time + 3 * level,
+            completion_time: gfs.completion_time + 10 * params.retry.duration(),
+            ..chubby
         }
-        for milestone in Gfs::milestones() {
-            all.push(milestone.lift(GFS, Self::gfs));
-        }
-        all
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -253,39 +242,9 @@ impl Protocol for Bigtable {
         all
     }
 
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let hosts = |name, about, has: fn(&Bigtable) -> bool| {
-            Selector::<Self>::new(name, about, move |world| {
-                world.nodes().filter(|(_, node)| has(node)).map(|(host, _)| host).collect()
-            })
-        };
-        vec![
-            hosts("leader", "hosts that consider themselves the master", Bigtable::is_master),
-            hosts("serving", "hosts that serve a tablet of the user", |node| {
-                let mut rows = node.server.iter().flat_map(|server| server.loaded_rows());
-                rows.any(|row| !row.is_metadata())
-            }),
-            hosts("chubby-master", "hosts that lead the lock service", |node| {
-                node.chubby.status().kind == RoleKind::Leader
-            }),
-        ]
-    }
-
     fn status(&self) -> Status {
         let master = Status { name: MASTER.into(), epoch: None, kind: RoleKind::Leader };
         if self.is_master() { master } else { Status::default() }
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &ROLES
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
     }
 
     fn place_inputs(
@@ -324,24 +283,6 @@ impl Protocol for Bigtable {
         Ok(())
     }
 
-    fn guarantees(_: &BigtableParams) -> Vec<&'static str> {
-        vec!["linearizable", OPERATIONS_RESUME]
-    }
-
-    fn tolerance(params: &BigtableParams, hosts: usize) -> Tolerance {
-        Chubby::tolerance(&params.chubby, hosts)
-    }
-
-    /// The sessions of dead servers must end, and the three levels recover one after the other.
-    fn convergence_bound(params: &BigtableParams, hosts: usize) -> Duration {
-        let level = params.gfs.lease.duration() + 2 * params.poll.duration();
-        Chubby::convergence_bound(&params.chubby, hosts) + 3 * level
-    }
-
-    fn liveness_bound(params: &BigtableParams, hosts: usize) -> Duration {
-        Gfs::liveness_bound(&params.gfs, hosts) + 10 * params.retry.duration()
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.project(CHUBBY, Self::chubby, Chubby::backlogs)
     }
@@ -372,11 +313,41 @@ impl Protocol for Bigtable {
         alternatives.push(common.params(params).workloads([large]));
         Declaration::one_of(alternatives)
     }
+}
 
-    fn check_usual_params(params: &BigtableParams) -> Result<(), OptionsError> {
-        Gfs::check_usual_params(&params.gfs).map_err(|error| error.inside("gfs"))?;
-        Chubby::check_usual_params(&params.chubby).map_err(|error| error.inside("chubby"))
-    }
+fn milestones() -> Vec<Milestone<Bigtable>> {
+    let own = [
+        ("merged", "a merging compaction has kept the oldest SSTable"),
+        ("major-compaction", "a compaction has replaced all SSTables of a tablet"),
+        ("split", "a tablet has split"),
+        ("split-discovered", "a load has failed, because the master has missed a split"),
+        ("moved", "a server has given up a tablet for the master to move"),
+        ("lock-in-doubt", "a server has refused a request, because its lease has ended"),
+        ("lock-seized", "the master has acquired the lock of a silent server"),
+        ("log-sorted", "the master has sealed and sorted a log"),
+        ("append-fenced", "a server has found its log sealed"),
+        ("tablet-recovered", "a server has loaded a tablet of a dead server"),
+        ("all-recovered", "the master has seen all tablets of dead servers served again"),
+    ];
+    own.map(|(name, about)| Milestone::reported(name, about)).into()
+}
+
+fn selectors() -> Vec<Selector<Bigtable>> {
+    let hosts = |name, about, has: fn(&Bigtable) -> bool| {
+        Selector::<Bigtable>::new(name, about, move |world| {
+            world.nodes().filter(|(_, node)| has(node)).map(|(host, _)| host).collect()
+        })
+    };
+    vec![
+        hosts("leader", "hosts that consider themselves the master", Bigtable::is_master),
+        hosts("serving", "hosts that serve a tablet of the user", |node| {
+            let mut rows = node.server.iter().flat_map(|server| server.loaded_rows());
+            rows.any(|row| !row.is_metadata())
+        }),
+        hosts("chubby-master", "hosts that lead the lock service", |node| {
+            node.chubby.status().kind == RoleKind::Leader
+        }),
+    ]
 }
 
 /// The parts of GFS and Chubby that Bigtable does not reach. `prefix` precedes the kinds of its
@@ -396,7 +367,6 @@ fn unused_parts(prefix: &str) -> Vec<Exemption> {
 /// Options of generated scenarios that leave most limits to the seed.
 fn relaxed_params() -> Json {
     json!({
-        "check_rules": true,
         // Each tablet and each chunk has its own traffic.
         "tablets": between(1, 4),
         "gfs": { "replicas": between(2, 3), "lease": between("2s", "5s") },

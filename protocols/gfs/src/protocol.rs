@@ -1,31 +1,29 @@
 //! GFS as the simulator sees it: its checks, roles, fault tolerance, inputs and outputs.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::journal;
+use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::{
-    BugInfo, Content, Exemption, FaultClass, FileRange, HostInfo, InitialFile, InputFile, Measure,
-    OPERATIONS_RESUME, OptionsError, Picture, Protocol, RoleKind, Schema, Selector, Status,
-    TestableService, Tolerance,
+    Content, Contract, Exemption, FileRange, Guarantee, HostInfo, InitialFile, InputFile,
+    OPERATIONS_RESUME, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
+    Selector, Status, TestableService, Tolerance, default_contract,
 };
 use seedbed_directory::extents::{self, Extents, Integrity};
 use seedbed_services::files::{self, FileSystem, Files, INPUT, StorageCosts, StoredPiece};
-use seedbed_sim::{Invariant, Milestone, NodeId, VecMap, VecSet, View};
+use seedbed_sim::{Milestone, NodeId, VecMap, VecSet, View};
 
 use crate::bugs::BUGS;
-use crate::chunkserver::{CHUNK_PREFIX, chunk_at, path_of};
-use crate::client::invariants::{master_spared, reads_exact, reads_rerouted};
+use crate::chunkserver::{CHUNK_PREFIX, Chunkserver, chunk_at, path_of};
 use crate::invariants;
-use crate::master::invariants::is_garbage_collected;
+use crate::master::Master;
 use crate::master::log::CHECKPOINT_PREFIX;
 use crate::master::placement::{self, Candidate};
-use crate::master::{self, Master};
 use crate::message::GfsMessage;
-use crate::namespace::{ChunkId, LogRecord, Namespace, Version};
+use crate::namespace::{ChunkId, LogRecord, NO_VERSION, Namespace, Version};
 use crate::node::Gfs;
 use crate::params::{self, GfsParams, GfsRole};
 
@@ -37,46 +35,40 @@ const INPUT_VERSION: Version = 1;
 const SPARED_REPLICAS: usize = 2;
 
 impl Protocol for Gfs {
-    const NAME: &'static str = "gfs";
-    const ABOUT: &'static str = "the Google File System: replicated chunks with a single master";
-    const OPTIONS: fn() -> Schema = GfsParams::schema;
-    const TAKES_INPUTS: bool = true;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: GfsParams::schema,
+        bugs: BUGS,
+        roles: &[
+            (params::MASTER, "manages files and chunk locations; exactly one host"),
+            (params::SHADOW, "follows the master and serves reads while it is down"),
+            (params::CHUNKSERVER, "stores chunks"),
+            (params::CLIENT, "accepts client requests; without this role, all hosts do"),
+        ],
+        takes_inputs: true,
+        ..ProtocolInfo::new("gfs", "the Google File System: replicated chunks with a single master")
+    };
 
-    fn invariants(params: &GfsParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
-        if params.check_rules {
-            all.extend(master::invariants::all());
-            all.extend([reads_exact(params), reads_rerouted(), master_spared()]);
+    fn properties(_: &GfsParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: milestones(),
+            selectors: selectors(),
+            measures: files::cost_measures(),
+            ..Properties::default()
         }
-        all
     }
 
-    fn params_with_all_invariants() -> GfsParams {
-        GfsParams { check_rules: true, ..GfsParams::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::anywhere(
-                "fully-replicated",
-                "every chunk in use has the configured number of replicas",
-                |_, _, node: &Gfs| node.master().is_some_and(Master::is_fully_replicated),
-            )
-            .marks_convergence(),
-            Milestone::anywhere(
-                "garbage-collected",
-                "the master and its shadows have the same log, and list every stored replica",
-                |world, _, node: &Gfs| {
-                    node.master().is_some_and(|master| is_garbage_collected(world, master))
-                },
-            ),
-            Milestone::reported("chunkserver-lost", "the master has declared a chunkserver dead"),
-            Milestone::reported("chunks-repaired", "a clone has replaced the last missing replica"),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        files::cost_measures()
+    fn contract(params: &GfsParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: tolerance(params, hosts),
+            guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
+            suitable_options: check_suitable_options(params),
+            // The time for client caches to expire and for lost replicas to be replaced.
+            convergence_time: params.cache.duration() + 2 * params.dead_after.duration(),
+            // The longest time without a primary, plus some retries.
+            completion_time: 2 * params.lease.duration() + 20 * params.retry.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn status(&self) -> Status {
@@ -91,29 +83,6 @@ impl Protocol for Gfs {
         if let Some(chunkserver) = self.chunkserver() {
             chunkserver.draw(picture);
         }
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
-            let is_primary = |(host, node): &(NodeId, &Gfs)| {
-                let now = world.monotonic_clock(*host);
-                node.chunkserver().is_some_and(|chunkserver| chunkserver.is_any_primary(now))
-            };
-            world.nodes().filter(is_primary).map(|(host, _)| host).collect()
-        })]
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
-            (params::MASTER, "manages files and chunk locations; exactly one host"),
-            (params::SHADOW, "follows the master and serves reads while it is down"),
-            (params::CHUNKSERVER, "stores chunks"),
-            (params::CLIENT, "accepts client requests; without this role, all hosts do"),
-        ]
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 
     /// Splits the input files into chunks and places them as the master would.
@@ -153,20 +122,6 @@ impl Protocol for Gfs {
         check_interval("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)
     }
 
-    fn guarantees(_: &GfsParams) -> Vec<&'static str> {
-        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
-    }
-
-    /// All hosts may crash if their disks survive. Bit rot must spare `SPARED_REPLICAS` of each
-    /// chunk.
-    fn tolerance(params: &GfsParams, hosts: usize) -> Tolerance {
-        // `checked_ranges` judges each host alone. A fault on more than `SPARED_REPLICAS` hosts at
-        // once could therefore corrupt every replica of a chunk that is short of replicas.
-        let expendable = (params.replicas as usize).saturating_sub(SPARED_REPLICAS);
-        let damaged_copies = expendable.min(SPARED_REPLICAS);
-        Tolerance { crashes: hosts, damaged_copies, ..Tolerance::default() }
-    }
-
     /// Allows bit rot only in chunks, because GFS cannot repair other files from replicas.
     ///
     /// The limit on damaged hosts is not enough: a host that has deleted its corrupt replica no
@@ -181,25 +136,6 @@ impl Protocol for Gfs {
         Some(disk.list(CHUNK_PREFIX).filter(can_rot).filter_map(whole_file).collect())
     }
 
-    fn holds_beyond_tolerance(_: &GfsParams, fault_class: FaultClass, _: &str) -> bool {
-        fault_class == FaultClass::Crashes
-    }
-
-    /// The time for client caches to expire and for lost replicas to be replaced.
-    fn convergence_bound(params: &GfsParams, _: usize) -> Duration {
-        params.cache.duration() + 2 * params.dead_after.duration()
-    }
-
-    /// The longest time without a primary, plus some retries.
-    fn liveness_bound(params: &GfsParams, _: usize) -> Duration {
-        2 * params.lease.duration() + 20 * params.retry.duration()
-    }
-
-    fn check_usual_params(params: &GfsParams) -> Result<(), OptionsError> {
-        check_margin("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)?;
-        check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
-    }
-
     fn generated_fields(params: &GfsParams) -> Declaration {
         let replicas = params.replicas;
         // With the default size, each file has only one chunk.
@@ -209,7 +145,6 @@ impl Protocol for Gfs {
                 "chunk": one_of([small_chunk.clone(), small_chunk, json!("64MiB")]),
                 // Most records and regions are smaller than the usual pieces.
                 "push_piece": one_of([json!(null), json!(null), between("20B", "200B")]),
-                "check_rules": true,
             }))
             // After a crash of the master, no write succeeds for this long.
             .warm_up(params.lease)
@@ -230,7 +165,7 @@ impl Protocol for Gfs {
         }));
         // Clients cannot see whether lost replicas are replaced, and needless ones deleted.
         let repaired = declaration.checks(["fully-replicated", "garbage-collected"]);
-        // Regions of two sizes leave holes in their file. Only `reads-exact` can judge that file.
+        // Regions of two sizes leave holes in their file. No history check can judge that file.
         let small_regions = json!({ "writes": { "region": between("24B", "64B") } });
         let large_regions = json!({ "writes": { "region": between("256B", "1KiB") } });
         let sparse = repaired.clone().workloads([small_regions, large_regions]);
@@ -240,6 +175,70 @@ impl Protocol for Gfs {
         alternatives.push(Declaration::one_of([repaired.clone(), repaired, sparse, at_limit]));
         Declaration::one_of(alternatives)
     }
+}
+
+fn milestones() -> Vec<Milestone<Gfs>> {
+    vec![
+        Milestone::anywhere(
+            "fully-replicated",
+            "every chunk in use has the configured number of replicas",
+            |_, _, node: &Gfs| node.master().is_some_and(Master::is_fully_replicated),
+        )
+        .marks_convergence(),
+        Milestone::anywhere(
+            "garbage-collected",
+            "the master and its shadows have the same log, and list every stored replica",
+            |world, _, node: &Gfs| {
+                node.master().is_some_and(|master| is_garbage_collected(world, master))
+            },
+        ),
+        Milestone::reported("chunkserver-lost", "the master has declared a chunkserver dead"),
+        Milestone::reported("chunks-repaired", "a clone has replaced the last missing replica"),
+    ]
+}
+
+fn selectors() -> Vec<Selector<Gfs>> {
+    vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
+        let is_primary = |(host, node): &(NodeId, &Gfs)| {
+            let now = world.monotonic_clock(*host);
+            node.chunkserver().is_some_and(|chunkserver| chunkserver.is_any_primary(now))
+        };
+        world.nodes().filter(is_primary).map(|(host, _)| host).collect()
+    })]
+}
+
+/// All hosts may crash if their disks survive. Bit rot must spare `SPARED_REPLICAS` of each
+/// chunk.
+fn tolerance(params: &GfsParams, hosts: usize) -> Tolerance {
+    // `checked_ranges` judges each host alone. A fault on more than `SPARED_REPLICAS` hosts at
+    // once could therefore corrupt every replica of a chunk that is short of replicas.
+    let expendable = (params.replicas as usize).saturating_sub(SPARED_REPLICAS);
+    let damaged_copies = expendable.min(SPARED_REPLICAS);
+    Tolerance { crashes: hosts, damaged_copies, clocks: LEASE_CLOCKS, ..Tolerance::default() }
+}
+
+fn check_suitable_options(params: &GfsParams) -> Result<(), OptionsError> {
+    check_margin("heartbeat", params.heartbeat, "`dead_after`", params.dead_after)?;
+    check_margin("heartbeat", params.heartbeat, "`lease`", params.lease)
+}
+
+/// Whether all hosts are up, the shadows have the whole log, and each stored replica is listed by
+/// the master and the shadows. No orphaned, stale or discarded replica is then left (section 4.4).
+fn is_garbage_collected(world: &View<'_, Gfs>, master: &Master) -> bool {
+    let lists_all = |other: &Master, holder: NodeId, chunkserver: &Chunkserver| {
+        chunkserver.replicas.keys().all(|&chunk| {
+            let is_new = other.namespace.chunk(chunk).is_some_and(|own| own.version == NO_VERSION);
+            is_new || other.replicas_of(chunk).contains(&holder)
+        })
+    };
+    let is_informed = |other: &Master| {
+        other.namespace.position() == master.namespace.position()
+            && world.nodes().all(|(holder, node)| {
+                node.chunkserver().is_none_or(|chunkserver| lists_all(other, holder, chunkserver))
+            })
+    };
+    world.nodes().count() == world.members().len()
+        && world.nodes().filter_map(|(_, node)| node.master_or_shadow()).all(is_informed)
 }
 
 /// The number of good replicas on other hosts than `host` that have the chunk's newest version.
@@ -311,7 +310,7 @@ impl FileSystem for Gfs {
         ("mapreduce-gfs", "MapReduce over the Google File System, on the same hosts");
 
     fn embedded_params(params: &GfsParams, first: &'static str) -> GfsParams {
-        GfsParams { master: Some(first), check_rules: false, ..params.clone() }
+        GfsParams { master: Some(first), ..params.clone() }
     }
 
     fn embedded_exemptions(directory: &str) -> Vec<Exemption> {

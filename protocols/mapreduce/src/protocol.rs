@@ -7,11 +7,11 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, BugInfo, Exemption, FaultClass, FileRange, Flow, HostInfo, InitialFile, InputFile,
-    Measure, OptionsError, Picture, Protocol, RoleKind, Schema, Status, Tolerance,
+    Backlog, Contract, Exemption, FileRange, Flow, HostInfo, InitialFile, InputFile, OptionsError,
+    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Status, default_contract,
 };
 use seedbed_services::files::{self, FileSystem};
-use seedbed_sim::{Invariant, Milestone, NodeId, View, lift};
+use seedbed_sim::{Milestone, NodeId, View};
 
 use crate::bugs::BUGS;
 use crate::coordinator::Coordinator;
@@ -26,49 +26,64 @@ use crate::{generated, invariants, measures};
 const JOB_TIME: Duration = Duration::from_secs(40);
 
 impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
-    const NAME: &'static str = F::MAPREDUCE.0;
-    const ABOUT: &'static str = F::MAPREDUCE.1;
-    const OPTIONS: fn() -> Schema = || {
-        let mut schema = MapReduceParams::<()>::schema();
-        schema["properties"]["files"]["properties"] = F::OPTIONS()["properties"].take();
-        schema
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: || {
+            let mut schema = MapReduceParams::<()>::schema();
+            schema["properties"]["files"]["properties"] = (F::INFO.options)()["properties"].take();
+            schema
+        },
+        bugs: BUGS,
+        roles: &[
+            (COORDINATOR, "assigns tasks; exactly one host"),
+            (WORKER, "runs tasks and stores map output"),
+        ],
+        takes_inputs: true,
+        ..ProtocolInfo::new(F::MAPREDUCE.0, F::MAPREDUCE.1)
     };
-    const TAKES_INPUTS: bool = true;
 
-    fn invariants(params: &Self::Params) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all();
-        for invariant in F::invariants(&F::embedded_params(&params.files, COORDINATOR)) {
-            all.push(lift(invariant, FILES, MapReduce::files));
-        }
-        all
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
+    fn properties(params: &Self::Params) -> Properties<Self> {
+        let file_params = F::embedded_params(&params.files, COORDINATOR);
+        let files = F::properties(&file_params).lift(FILES, MapReduce::files);
+        let mut invariants = invariants::all();
+        invariants.extend(files.invariants);
         let mut milestones = vec![
             Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
             Milestone::reported("backup-started", "a slow task has got a backup attempt"),
             Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
         ];
-        for milestone in F::milestones() {
-            milestones.push(milestone.lift(FILES, MapReduce::files));
+        milestones.extend(files.milestones);
+        let flows = vec![
+            Flow { name: "input", moved: |host: &Self| host.transferred().input },
+            Flow { name: "shuffle", moved: |host: &Self| host.transferred().shuffle },
+            Flow { name: "output", moved: |host: &Self| host.transferred().output },
+        ];
+        Properties {
+            invariants,
+            milestones,
+            measures: measures::all(),
+            flows,
+            ..Properties::default()
         }
-        milestones
+    }
+
+    fn contract(params: &Self::Params, hosts: usize) -> Contract {
+        let files = F::contract(&params.files, hosts);
+        let margin =
+            check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout);
+        let detection = 2 * params.worker_timeout.duration();
+        Contract {
+            tolerance: files.tolerance,
+            beyond_tolerance: files.beyond_tolerance,
+            suitable_options: margin
+                .and(files.suitable_options.map_err(|error| error.inside("files"))),
+            // The time to detect failed workers and run the whole job again.
+            completion_time: files.completion_time + detection + JOB_TIME,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn exemptions() -> Vec<Exemption> {
         F::embedded_exemptions(FILES)
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn flows() -> Vec<Flow<Self>> {
-        vec![
-            Flow { name: "input", moved: |host| host.transferred().input },
-            Flow { name: "shuffle", moved: |host| host.transferred().shuffle },
-            Flow { name: "output", moved: |host| host.transferred().output },
-        ]
     }
 
     fn status(&self) -> Status {
@@ -87,17 +102,6 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         if let Some(worker) = self.worker() {
             worker.draw(picture);
         }
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
-            (COORDINATOR, "assigns tasks; exactly one host"),
-            (WORKER, "runs tasks and stores map output"),
-        ]
-    }
-
-    fn bugs() -> &'static [BugInfo] {
-        BUGS
     }
 
     fn place_inputs(
@@ -119,38 +123,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         F::check_params(&params.files).map_err(|error| error.inside("files"))
     }
 
-    fn tolerance(params: &Self::Params, hosts: usize) -> Tolerance {
-        F::tolerance(&params.files, hosts)
-    }
-
     /// Allows bit rot only where the file system does. The coordinator's journal has no other copy.
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let ranges = world.project(FILES, MapReduce::files, |inner| F::checked_ranges(inner, host));
         Some(ranges?.into_iter().map(|(path, range)| (format!("{FILES}/{path}"), range)).collect())
     }
 
-    fn holds_beyond_tolerance(
-        params: &Self::Params,
-        fault_class: FaultClass,
-        property: &str,
-    ) -> bool {
-        F::holds_beyond_tolerance(&params.files, fault_class, property)
-    }
-
-    /// The time to detect failed workers and run the whole job again.
-    fn liveness_bound(params: &Self::Params, hosts: usize) -> Duration {
-        let detection = 2 * params.worker_timeout.duration();
-        F::liveness_bound(&params.files, hosts) + detection + JOB_TIME
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
         coordinators.flat_map(Coordinator::backlogs).collect()
-    }
-
-    fn check_usual_params(params: &Self::Params) -> Result<(), OptionsError> {
-        check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
-        F::check_usual_params(&params.files).map_err(|error| error.inside("files"))
     }
 
     fn generated_fields(_: &Self::Params) -> Declaration {

@@ -54,11 +54,11 @@ use std::time::Duration;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Exemption, Measure, OPERATIONS_RESUME, Picture, Protocol, Schema, Tolerance,
-    entry, options,
+    AnyProtocol, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Picture,
+    Properties, Protocol, ProtocolInfo, Tolerance, default_contract, entry, options,
 };
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Invariant, Milestone};
+use seedbed_sim::Milestone;
 use serde::{Deserialize, Serialize};
 
 pub use bugs::{BUGS, Bug};
@@ -103,9 +103,6 @@ options! {
         /// How often a database sends new and unacknowledged changes to replicas and caches.
         #[range("1ms..1000h", usual = "10ms..10s")]
         pub batch_interval: Nanos = Nanos::from_millis(50),
-        /// Whether the run also checks the rules for hits, leases, expiry, failover and markers. A
-        /// bug then fails even if it only adds load to the database.
-        pub check_rules: bool = false,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }
@@ -124,43 +121,47 @@ pub enum Failover {
 }
 
 impl Protocol for Memcache {
-    const NAME: &'static str = "memcache";
-    const ABOUT: &'static str = "memcache in front of a database: leases, gutter and regions";
-    const OPTIONS: fn() -> Schema = MemcacheParams::schema;
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        &[
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: MemcacheParams::schema,
+        bugs: BUGS,
+        roles: &[
             (WEB, "serves clients from the cache and the database"),
             (MEMCACHED, "caches a share of the keys for its zone"),
             (GUTTER, "stands in for silent cache servers of its zone"),
             (DATABASE, "the first is the master, and the others are its replicas"),
-        ]
+        ],
+        ..ProtocolInfo::new(
+            "memcache",
+            "memcache in front of a database: leases, gutter and regions",
+        )
+    };
+
+    fn properties(params: &MemcacheParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(params),
+            milestones: milestones(),
+            measures: measures::all(),
+            ..Properties::default()
+        }
     }
 
-    fn invariants(params: &MemcacheParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all(params)
-    }
-
-    fn params_with_all_invariants() -> MemcacheParams {
-        MemcacheParams { check_rules: true, ..MemcacheParams::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        vec![
-            Milestone::reported("set-refused", "a cache server has refused a void lease"),
-            Milestone::reported("lease-withheld", "a reader has missed without getting a lease"),
-            Milestone::reported("failed-over", "a reader has given up on a cache server"),
-            Milestone::reported("marker-followed", "a marker has sent a query to the master"),
-            Milestone::reported("held-off", "a cold cluster has refused a copy"),
-        ]
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        measures::all()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
+    fn contract(params: &MemcacheParams, hosts: usize) -> Contract {
+        Contract {
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            // Without leases, a stale set can stay in the cache for ever.
+            guarantees: Guarantee::all(if params.leases {
+                vec!["eventual-convergence", OPERATIONS_RESUME]
+            } else {
+                vec![OPERATIONS_RESUME]
+            }),
+            // A change takes two hops, and each may need several attempts.
+            convergence_time: Duration::from_secs(1) + 20 * params.batch_interval.duration(),
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_roles(_: &MemcacheParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
@@ -176,29 +177,10 @@ impl Protocol for Memcache {
         vec![Exemption::not_offered(&["configure"], "the database has no shards")]
     }
 
-    /// Without leases, a stale set can stay in the cache for ever.
-    fn guarantees(params: &MemcacheParams) -> Vec<&'static str> {
-        if params.leases {
-            vec!["eventual-convergence", OPERATIONS_RESUME]
-        } else {
-            vec![OPERATIONS_RESUME]
-        }
-    }
-
-    fn tolerance(_: &MemcacheParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
-    }
-
-    /// A change takes two hops, and each may need several attempts.
-    fn convergence_bound(params: &MemcacheParams, _: usize) -> Duration {
-        Duration::from_secs(1) + 20 * params.batch_interval.duration()
-    }
-
     fn generated_fields(params: &MemcacheParams) -> Declaration {
         let checks: &[&str] = if params.leases { &["promised"] } else { &[] };
         let one_region = Declaration::new()
             .params(json!({
-                "check_rules": true,
                 // This option is for the hosts of one zone.
                 "cold": false,
                 // Section 3.3: after a rehash, the first server returns with stale values.
@@ -250,6 +232,16 @@ impl Protocol for Memcache {
         self.database.draw(picture);
         self.cache.draw(picture);
     }
+}
+
+fn milestones() -> Vec<Milestone<Memcache>> {
+    vec![
+        Milestone::reported("set-refused", "a cache server has refused a void lease"),
+        Milestone::reported("lease-withheld", "a reader has missed without getting a lease"),
+        Milestone::reported("failed-over", "a reader has given up on a cache server"),
+        Milestone::reported("marker-followed", "a marker has sent a query to the master"),
+        Milestone::reported("held-off", "a cold cluster has refused a copy"),
+    ]
 }
 
 /// The operations of the workload `kv` that send a `get` to the cache.

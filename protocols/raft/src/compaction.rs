@@ -94,6 +94,7 @@ pub(crate) struct IncomingSnapshot {
 /// Taking a snapshot. Section 7: each host does this on its own, without the leader.
 impl Raft {
     /// Whether the log has reached the `snapshot_entries` or `snapshot_size` threshold.
+    #[inline(always)]
     pub fn is_snapshot_due(&self) -> bool {
         let new_entries = self.commit - self.snapshot.index;
         if new_entries == 0 || self.pending_snapshot.is_some() || self.has_disk_failed {
@@ -133,6 +134,7 @@ impl Raft {
 
     fn take_snapshot(&mut self, ctx: &mut Ctx<'_>, index: Index, content: Content) {
         assert!(self.pending_snapshot.is_none(), "a host takes one snapshot at a time");
+        assert!(index > self.snapshot.index, "a new snapshot covers more than the previous one");
         // Section 7: the snapshot keeps its last term for the next consistency check. It also keeps
         // the configuration as of its last index; a later one may still be truncated.
         let term = self.log.term_at(index).unwrap_or_default();
@@ -193,6 +195,8 @@ impl Raft {
         self.snapshot = snapshot;
         planted!(self, InstallRollsBack if sender.is_some() => bugs::roll_back(self, index));
         self.advance_commit(ctx, index);
+        assert!(self.commit >= index, "the commit index covers the snapshot");
+        assert!(self.log.contains(self.snapshot.last_entry()), "the log continues the snapshot");
 
         let Some(sender) = sender else { return };
         self.note(ctx, || format!("loads a snapshot up to index {index} from {sender}"));
@@ -241,8 +245,10 @@ impl Raft {
     /// Sends the next chunk, if the follower is receiving a snapshot and no chunk is in flight.
     pub(crate) fn send_chunk(&mut self, ctx: &mut Ctx<'_>, slot: usize) {
         let term = self.term;
-        let chunk_size = self.params.snapshot_chunk.0;
-        let progress = &mut self.leader_mut().progress[slot];
+        let Role::Leader(leader) = &mut self.role else {
+            unreachable!("only a leader sends chunks")
+        };
+        let progress = &mut leader.progress[slot];
         let Flow::Install(install) = &mut progress.flow else { return };
         if install.is_in_flight {
             return;
@@ -250,7 +256,8 @@ impl Raft {
         install.is_in_flight = true;
         let offset = install.received;
         let size = install.bytes.len() as u64;
-        let end = size.min(offset.saturating_add(chunk_size));
+        let end = size.min(offset + self.params.snapshot_chunk.0.min(progress.throttle.limit()));
+        assert!(offset <= end, "a chunk lies within the snapshot");
         let chunk = SnapshotChunk {
             term,
             index: install.last.index,
@@ -259,6 +266,7 @@ impl Raft {
             size,
             bytes: install.bytes[offset as usize..end as usize].to_vec(),
         };
+        progress.record_chunk(offset..end, leader.rounds.current(), ctx.monotonic_clock());
         ctx.send(progress.host, Message::InstallSnapshot(chunk));
     }
 
@@ -269,9 +277,11 @@ impl Raft {
         index: Index,
         received: u64,
     ) {
+        let timeout = self.params.election_timeout_min();
         let leader = self.leader_mut();
         let Some(slot) = leader.slot_of(follower) else { return };
-        let Flow::Install(install) = &mut leader.progress[slot].flow else { return };
+        let progress = &mut leader.progress[slot];
+        let Flow::Install(install) = &mut progress.flow else { return };
         if index != install.last.index || received > install.bytes.len() as u64 {
             return;
         }
@@ -281,6 +291,11 @@ impl Raft {
         if received > install.received || received == 0 {
             install.received = received;
             install.is_in_flight = false;
+            if received == 0 {
+                progress.throttle.restart();
+            } else {
+                progress.throttle.record_ack(received, ctx.monotonic_clock(), timeout);
+            }
             self.send_chunk(ctx, slot);
         }
     }
@@ -303,6 +318,7 @@ impl Raft {
     }
 
     fn accept_chunk(&mut self, ctx: &mut Ctx<'_>, leader: NodeId, chunk: &SnapshotChunk) {
+        assert_eq!(self.leader(), Some(leader), "a snapshot comes from the current leader");
         let term = self.term;
         let index = chunk.index;
         // The leader repeats the last chunk until the snapshot is durable and acknowledged.

@@ -1,6 +1,9 @@
 //! Leader election (sections 5.2 and 5.4.1) with pre-vote (thesis, section 9.6).
 
+use std::time::Duration;
+
 use seedbed_common::planted;
+use seedbed_common::units::Nanos;
 use seedbed_sim::{NodeId, VecSet};
 
 use crate::bugs::{self, Bug};
@@ -24,20 +27,23 @@ impl Raft {
             return;
         }
         // Section 5.2: the timeout is random, so one host usually wins before the others time out.
-        let shortest = self.params.election_timeout_min();
-        let mut timeout = ctx.rng().duration(shortest, self.params.election_timeout_max());
+        let [Nanos(shortest), Nanos(longest)] = self.params.election_timeout;
+        let mut timeout = ctx.rng().range(shortest..longest.max(shortest) + 1);
         // The shortest timeout provokes a split vote when several hosts choose it.
         if ctx.buggify("shortest-election-timeout") {
             timeout = shortest;
         }
-        ctx.set_timer(Timer::Election, timeout);
+        ctx.set_timer(Timer::Election, Duration::from_nanos(timeout));
     }
 
     /// Whether this host may start elections. Learners, removed hosts and spare hosts may not.
+    #[inline(always)]
     pub(crate) fn may_campaign(&self, me: NodeId) -> bool {
-        if self.members().is_voter(me) {
-            return true;
-        }
+        self.members().is_voter(me) || self.is_removal_pending(me)
+    }
+
+    #[cold]
+    fn is_removal_pending(&self, me: NodeId) -> bool {
         planted!(self, RemovedTooEarly => return false);
         // Thesis, section 4.2.2 and figure 4.6: a host campaigns until its removal commits, because
         // it might be the only host with the removal entry. Its own vote then does not count.
@@ -70,6 +76,8 @@ impl Raft {
     /// Thesis, section 9.6: asks the voters whether they would elect this host. The host keeps its
     /// term until a majority agrees. A host that cannot win therefore does not disrupt the cluster.
     fn start_pre_vote(&mut self, ctx: &mut Ctx<'_>) {
+        assert!(!self.is_leader(), "a leader has no election timer");
+        assert!(self.may_campaign(ctx.me()), "only a voter campaigns");
         // These hosts had a leader at the last attempt, and this host still has not heard from it.
         let hosts_with_leader = match &mut self.role {
             Role::Follower(follower) => std::mem::take(&mut follower.hosts_with_leader),
@@ -152,6 +160,7 @@ impl Raft {
     fn become_leader(&mut self, ctx: &mut Ctx<'_>) {
         assert!(matches!(self.role, Role::Candidate(_)), "only a candidate can become leader");
         assert_eq!(self.voted_for, Some(ctx.me()), "a leader must have voted for itself");
+        assert!(self.term > 0, "an election starts a new term");
         self.note(ctx, || format!("leads term {}", self.term));
         self.role = Role::Leader(Leader::new(ctx.monotonic_clock()));
         planted!(self, ProgressSurvivesLeadership => bugs::restore_progress(self));
@@ -208,6 +217,7 @@ impl Raft {
     }
 
     fn grant_vote(&mut self, ctx: &mut Ctx<'_>, candidate: NodeId) {
+        assert!(matches!(self.role, Role::Follower(_)), "only a follower votes for another host");
         if self.voted_for.is_none() {
             self.voted_for = Some(candidate);
             self.save_term_and_vote(ctx);

@@ -24,6 +24,7 @@
 //! | `compaction.rs` | snapshots | 5 |
 //! | `clients.rs` | client writes, reads and leases | 6 |
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
+//! | `throttle.rs` | congestion control on thin links | |
 //!
 //! The other modules support the algorithm: `params` (options), `storage` (file formats),
 //! [`invariants`], `metrics` (milestones, selectors and measures), `generated`, `backlog` and
@@ -31,6 +32,10 @@
 //!
 //! Skip every `planted!` line when reading. It is the hook for a planted bug, and does nothing
 //! unless a scenario selects that bug.
+//!
+//! Assertions check the node's own logic, so they hold under every fault. They never check the
+//! content of a message or a file. A few obvious ones are missing, such as "a leader never
+//! truncates its log". Those are promises of the paper, and [`invariants`] checks them.
 //!
 //! # The log
 //!
@@ -142,6 +147,7 @@
 //!   [`RaftParams`]. Without pre-vote, check-quorum and the no-op, and with a window of 1, this is
 //!   the Raft of figure 2.
 //! - A leader that cannot reach a voter transfers leadership to a follower that can.
+//! - The leader adapts the size of batches and snapshot chunks to each follower's link.
 //! - With leases, a restarted host ignores candidates as if it had just heard from a leader. The
 //!   thesis does not cover this case.
 //!
@@ -150,11 +156,15 @@
 //! A host with a corrupt log stays down until the log is readable again; other replicas do not
 //! repair it. Members are identified only by name. A host that returns with a blank disk needs a
 //! new name, or it may vote twice.
+//!
+//! An entry is never split. The links to a majority must carry the largest entry well within an
+//! election timeout (section 5.6).
 
 mod backlog;
 mod bugs;
 mod clients;
 mod compaction;
+mod contract;
 mod election;
 mod generated;
 pub mod invariants;
@@ -173,21 +183,21 @@ mod pipelining;
 mod replication;
 mod storage;
 mod terms;
+mod throttle;
 mod view;
 
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::failover;
-use std::time::Duration;
 
 use seedbed_common::parts::heartbeat::check_interval;
-use seedbed_common::parts::heartbeat::check_margin;
+
+use seedbed_common::Picture;
 use seedbed_common::{
-    AnyProtocol, Backlog, CLIENTS_FINISHED, FaultClass, FileRange, Measure, OptionsError, Protocol,
-    RoleKind, Schema, Selector, Status, Tolerance, entry,
+    AnyProtocol, Backlog, Contract, FileRange, OptionsError, Properties, Protocol, ProtocolInfo,
+    RoleKind, Status, entry,
 };
-use seedbed_common::{OPERATIONS_RESUME, Picture, STABLE_LEADER, STEADY_TRAFFIC};
-use seedbed_services::log::DURABLE_TERM;
-use seedbed_sim::{Invariant, Milestone, NodeId, Rng, View};
+
+use seedbed_sim::{NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};
 pub use compaction::{Content, Snapshot};
@@ -197,7 +207,7 @@ pub use message::{Append, AppendOutcome, Message, ReadId, SnapshotChunk};
 pub use metrics::reported_milestones;
 pub use node::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use params::{Membership, RaftParams, Reads};
-pub use pipelining::{Flow, Install, Progress};
+pub use pipelining::{Batch, Flow, Install, Progress};
 
 /// The protocols of this package, for the registry.
 #[must_use]
@@ -205,15 +215,30 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
     vec![entry::<Raft>(), entry::<kv::Kv>()]
 }
 
-/// The liveness bound, in multiples of the longest election timeout.
-const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
-
 impl Protocol for Raft {
-    const NAME: &'static str = "raft";
-    const ABOUT: &'static str =
-        "a replicated log with a strong leader (Ongaro and Ousterhout 2014)";
-    const MAIN_MEASURES: &'static [&'static str] = failover::MEASURES;
-    const OPTIONS: fn() -> Schema = RaftParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: RaftParams::schema,
+        bugs: BUGS,
+        main_measures: Some(failover::MEASURES),
+        ..ProtocolInfo::new(
+            "raft",
+            "a replicated log with a strong leader (Ongaro and Ousterhout 2014)",
+        )
+    };
+
+    fn properties(_: &RaftParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants::all(),
+            milestones: metrics::milestones(),
+            selectors: seedbed_common::parts::leader::selectors(),
+            measures: metrics::measures(),
+            ..Properties::default()
+        }
+    }
+
+    fn contract(params: &RaftParams, hosts: usize) -> Contract {
+        contract::contract(params, hosts)
+    }
 
     fn check_params(params: &RaftParams) -> Result<(), OptionsError> {
         let [shortest, _] = params.election_timeout;
@@ -237,44 +262,6 @@ impl Protocol for Raft {
         self.draw(picture, |tile, entry| tile.note(&entry.payload));
     }
 
-    fn invariants(params: &RaftParams) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::enabled(params)
-    }
-
-    fn params_with_all_invariants() -> RaftParams {
-        RaftParams { check_rules: true, ..RaftParams::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        metrics::milestones()
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        metrics::measures()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        seedbed_common::parts::leader::selectors()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
-    }
-
-    /// A majority must be up, and disks must keep synced data. A committed entry might be on just a
-    /// bare majority of hosts. If one of those hosts silently loses the entry, a candidate without
-    /// the entry can win. Detected corruption is tolerated like a crash, because the host stays
-    /// down. Safety depends on clocks only with leases (section 5.6).
-    fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
-        let minority = hosts.saturating_sub(1) / 2;
-        Tolerance {
-            crashes: minority,
-            damaged_copies: minority,
-            clocks: params.reads == Reads::Index,
-            ..Tolerance::default()
-        }
-    }
-
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         Some(storage::checked_ranges(&world.durable(host)))
     }
@@ -294,62 +281,8 @@ impl Protocol for Raft {
         Some(core)
     }
 
-    /// Safety needs neither accurate clocks (section 5.6) nor a running majority. If disks lose
-    /// data or messages are corrupted, two leaders may share a term, and only host-local invariants
-    /// still hold.
-    fn holds_beyond_tolerance(
-        params: &RaftParams,
-        fault_class: FaultClass,
-        property: &str,
-    ) -> bool {
-        match fault_class {
-            FaultClass::Crashes => true,
-            FaultClass::Clocks => {
-                let needs_lease =
-                    ["lease-disjoint", "lease-quorum", "read-confirmed", "log-consistent"]
-                        .contains(&property);
-                let needs_clocks = params.reads == Reads::Lease && needs_lease;
-                !needs_clocks && property != CLIENTS_FINISHED
-            }
-            FaultClass::Amnesia | FaultClass::Disks | FaultClass::Rot => {
-                ["commit-rule", "leader-append-only", "persist-before-send"].contains(&property)
-            }
-            FaultClass::Corruption | FaultClass::Misdirection => {
-                ["leader-append-only", "one-vote"].contains(&property)
-            }
-        }
-    }
-
-    /// Ten times the longest election timeout. An election takes one or two timeouts. It takes a
-    /// few more after a split vote, or if partitioned hosts raised their terms. Followers use the
-    /// remaining time to catch up, at one round trip per `batch_max` entries. A longer backlog
-    /// extends the run while it shrinks.
-    fn liveness_bound(params: &RaftParams, _: usize) -> Duration {
-        params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE
-    }
-
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         world.all_nodes().flat_map(|(_, node)| node.follower_backlogs()).collect()
-    }
-
-    /// One lost heartbeat must not start an election.
-    fn check_usual_params(params: &RaftParams) -> Result<(), OptionsError> {
-        let [shortest, _] = params.election_timeout;
-        check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
-    }
-
-    /// Without `pre_vote` and `check_quorum`, a follower that was cut off deposes the leader when
-    /// it returns (thesis, sections 9.6 and 4.2.3).
-    fn guarantees(params: &RaftParams) -> Vec<&'static str> {
-        let mut all = vec!["log-consistent", DURABLE_TERM, STEADY_TRAFFIC];
-        if params.pre_vote && params.check_quorum {
-            all.push(STABLE_LEADER);
-        }
-        // Without the no-op, a new leader serves no read until a client has written.
-        if params.noop {
-            all.push(OPERATIONS_RESUME);
-        }
-        all
     }
 
     fn generated_fields(params: &RaftParams) -> Declaration {

@@ -3,6 +3,8 @@
 use std::fmt;
 
 use seedbed_services::log::Command;
+use seedbed_sim::codec;
+use seedbed_sim::digest::Digest;
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -49,6 +51,13 @@ pub struct Entry {
     pub payload: Payload,
 }
 
+/// The term of an entry, and a hash of its payload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EntryDigest {
+    pub(crate) term: Term,
+    pub(crate) payload: u64,
+}
+
 /// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -75,6 +84,27 @@ impl Entry {
     /// Creates an entry with a client's command.
     pub fn command(term: Term, command: Command) -> Self {
         Entry { term, payload: Payload::Command(command) }
+    }
+
+    /// The approximate size in a message, in bytes.
+    pub(crate) fn size(&self) -> u64 {
+        const SMALLEST: u64 = 4;
+        match &self.payload {
+            Payload::Command(Command::Text(text)) => SMALLEST + text.len() as u64,
+            Payload::Command(Command::Bytes(bytes)) => SMALLEST + bytes.len() as u64,
+            Payload::Command(Command::Number(_)) | Payload::Noop | Payload::Members(_) => SMALLEST,
+        }
+    }
+
+    /// Identifies the entry's content, for invariants.
+    pub(crate) fn digest(&self) -> EntryDigest {
+        let mut digest = Digest::new();
+        match &self.payload {
+            Payload::Command(Command::Number(number)) => digest.fold(*number),
+            Payload::Command(Command::Bytes(bytes)) => digest.fold_bytes(bytes),
+            payload => digest.fold(codec::digest_of(payload)),
+        }
+        EntryDigest { term: self.term, payload: digest.value() }
     }
 
     /// The client's command, if the entry has one.
@@ -121,6 +151,13 @@ pub struct LogCursor {
     incarnation: u32,
     version: u64,
     last_index: Index,
+}
+
+impl LogCursor {
+    /// The log's last index at the latest read.
+    pub(crate) fn last_index(&self) -> Index {
+        self.last_index
+    }
 }
 
 /// Reading.
@@ -212,16 +249,20 @@ impl Log {
     /// Removes the entry at `index` and all that follow.
     pub(crate) fn truncate_from(&mut self, index: Index) {
         assert!(index > self.base.index, "compacted entries are committed and cannot conflict");
+        assert!(index <= self.last_index() + 1, "a truncation leaves no gap");
         self.record_truncation(index);
         self.entries.truncate((index - self.base.index) as usize - 1);
+        assert_eq!(self.last_index() + 1, index, "the log ends before the removed entries");
     }
 
     /// Discards the entries up to `index`, which a snapshot covers. Cursors stay valid.
     pub(crate) fn compact(&mut self, index: Index) {
         if let Some(entry) = self.get(index) {
             let new_base = EntryId { index, term: entry.term };
+            let last = self.last();
             self.entries.drain(..(index - self.base.index) as usize);
             self.base = new_base;
+            assert_eq!(self.last(), last, "compaction keeps the end of the log");
         }
     }
 
@@ -262,12 +303,12 @@ impl Log {
             return 1;
         }
         let first_unread = cursor.last_index + 1;
+        if self.truncations.last().is_none_or(|latest| latest.version <= cursor.version) {
+            return first_unread;
+        }
         // Of the truncations that the reader has not seen, the oldest has the lowest index.
         let seen_count = self.truncations.partition_point(|past| past.version <= cursor.version);
-        match self.truncations.get(seen_count) {
-            Some(truncation) => truncation.index.min(first_unread),
-            None => first_unread,
-        }
+        self.truncations[seen_count].index.min(first_unread)
     }
 
     fn record_truncation(&mut self, index: Index) {

@@ -32,7 +32,7 @@
 //! | `library.rs`, `custodian.rs` | the steps of file operations, and of repairs |
 //! | `job.rs` | how these steps wait for Bigtable and for D servers |
 //! | `d_server.rs` | the storage of fragments |
-//! | `invariants/` | the checks |
+//! | `invariants.rs` | the checks |
 //!
 //! # Left out
 //!
@@ -52,18 +52,16 @@ mod message;
 mod node;
 mod stripe;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::journal;
 use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Backlog, Exemption, Measure, OPERATIONS_RESUME, OptionsError, Protocol, Schema, Selector,
-    Status, TestableService, Tolerance, options,
+    Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError, Properties, Protocol,
+    ProtocolInfo, Status, TestableService, options,
 };
 use seedbed_services::files::{Files, StorageCosts, StoredPiece, cost_measures};
-use seedbed_sim::{Context, Invariant, Milestone, NodeId, View, lift};
+use seedbed_sim::{Context, Milestone, NodeId, View};
 
 use crate::{self as bigtable, Bigtable, BigtableParams};
 pub use bugs::{BUGS, Bug};
@@ -102,25 +100,25 @@ options! {
 }
 
 impl Protocol for Colossus {
-    const NAME: &'static str = "colossus";
-    const ABOUT: &'static str = "files with Reed-Solomon codes, and their metadata in Bigtable";
-    const OPTIONS: fn() -> Schema = ColossusParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: ColossusParams::schema,
+        bugs: BUGS,
+        roles: const {
+            let [gfs_master, node, chunkserver, chubby, master, tablet_server] = bigtable::ROLES;
+            let d_server = (D_SERVER, "stores fragments");
+            &[gfs_master, node, chunkserver, chubby, master, tablet_server, d_server]
+        },
+        ..ProtocolInfo::new(
+            "colossus",
+            "files with Reed-Solomon codes, and their metadata in Bigtable",
+        )
+    };
 
-    fn invariants(params: &ColossusParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = invariants::all(params);
-        for invariant in Bigtable::invariants(&params.bigtable) {
-            all.push(lift(invariant, BIGTABLE, Self::bigtable));
-        }
-        all
-    }
-
-    fn params_with_all_invariants() -> ColossusParams {
-        let bigtable = Bigtable::params_with_all_invariants();
-        ColossusParams { bigtable, ..ColossusParams::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut all = vec![
+    fn properties(params: &ColossusParams) -> Properties<Self> {
+        let bigtable = Bigtable::properties(&params.bigtable).lift(BIGTABLE, Colossus::bigtable);
+        let mut invariants = vec![invariants::fragments_durable()];
+        invariants.extend(bigtable.invariants);
+        let mut milestones = vec![
             Milestone::reported("decoded", "a read has used a parity fragment"),
             Milestone::reported(
                 "rebuilt",
@@ -128,10 +126,18 @@ impl Protocol for Colossus {
             ),
             Milestone::reported("all-rebuilt", "a scan has found nothing left to rebuild"),
         ];
-        for milestone in Bigtable::milestones() {
-            all.push(milestone.lift(BIGTABLE, Self::bigtable));
+        milestones.extend(bigtable.milestones);
+        Properties { invariants, milestones, measures: cost_measures(), ..bigtable }
+    }
+
+    fn contract(params: &ColossusParams, hosts: usize) -> Contract {
+        let bigtable = Bigtable::contract(&params.bigtable, hosts);
+        Contract {
+            guarantees: Guarantee::all([Files::guarantees(), vec![OPERATIONS_RESUME]].concat()),
+            suitable_options: bigtable.suitable_options.map_err(|error| error.inside("bigtable")),
+            completion_time: bigtable.completion_time + 10 * params.retry.duration(),
+            ..bigtable
         }
-        all
     }
 
     fn exemptions() -> Vec<Exemption> {
@@ -140,29 +146,8 @@ impl Protocol for Colossus {
         all
     }
 
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        cost_measures()
-    }
-
-    fn selectors() -> Vec<Selector<Self>> {
-        let selectors = Bigtable::selectors().into_iter();
-        selectors.map(|selector| selector.lift(BIGTABLE, Self::bigtable)).collect()
-    }
-
     fn status(&self) -> Status {
         self.bigtable.status()
-    }
-
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        const {
-            let [gfs_master, node, chunkserver, chubby, master, tablet_server] = bigtable::ROLES;
-            let d_server = (D_SERVER, "stores fragments");
-            &[gfs_master, node, chunkserver, chubby, master, tablet_server, d_server]
-        }
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        BUGS
     }
 
     fn check_params(params: &ColossusParams) -> Result<(), OptionsError> {
@@ -179,22 +164,6 @@ impl Protocol for Colossus {
         Bigtable::check_roles(&params.bigtable, count)?;
         let enough = require_hosts(count, D_SERVER, (params.data + params.parity).into());
         enough.map_err(|problem| problem + ", or lower `data` and `parity`")
-    }
-
-    fn guarantees(_: &ColossusParams) -> Vec<&'static str> {
-        [Files::guarantees(), vec![OPERATIONS_RESUME]].concat()
-    }
-
-    fn tolerance(params: &ColossusParams, hosts: usize) -> Tolerance {
-        Bigtable::tolerance(&params.bigtable, hosts)
-    }
-
-    fn convergence_bound(params: &ColossusParams, hosts: usize) -> Duration {
-        Bigtable::convergence_bound(&params.bigtable, hosts)
-    }
-
-    fn liveness_bound(params: &ColossusParams, hosts: usize) -> Duration {
-        Bigtable::liveness_bound(&params.bigtable, hosts) + 10 * params.retry.duration()
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
@@ -218,10 +187,6 @@ impl Protocol for Colossus {
             // Priorities ignore the warm-up. The stack then starts too late for any checked write.
             .network(json!({ "priorities": null }))
             .nodes(nodes)
-    }
-
-    fn check_usual_params(params: &ColossusParams) -> Result<(), OptionsError> {
-        Bigtable::check_usual_params(&params.bigtable).map_err(|error| error.inside("bigtable"))
     }
 }
 

@@ -58,12 +58,11 @@ mod read;
 mod row;
 mod write;
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    Exemption, Measure, OptionsError, Picture, Protocol, Schema, Tile, Tolerance, words,
+    Circumstance, ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture,
+    Properties, Protocol, ProtocolInfo, Tile, Tolerance, Waiver, default_contract, words,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_services::kv::Consistency;
@@ -79,48 +78,45 @@ pub use row::Columns;
 use crate::replica;
 
 impl Protocol for Cassandra {
-    const NAME: &'static str = "cassandra";
-    const ABOUT: &'static str = "Cassandra: timestamps, tunable consistency and Paxos on a ring";
-    const OPTIONS: fn() -> Schema = CassandraParams::schema;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        options: CassandraParams::schema,
+        bugs: bugs::BUGS,
+        roles: replica::ROLES,
+        ..ProtocolInfo::new(
+            "cassandra",
+            "Cassandra: timestamps, tunable consistency and Paxos on a ring",
+        )
+    };
 
-    fn roles() -> &'static [(&'static str, &'static str)] {
-        replica::ROLES
-    }
-
-    fn invariants(params: &CassandraParams) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut all = vec![replica::distinct_homes(), invariants::reply_quorum()];
-
-        // A periodic commit log loses acknowledged writes by design. A short grace period purges
-        // acknowledged tombstones during the run.
-        let syncs_each_write = params.sync_period.is_none();
-        let keeps_tombstones = params.grace >= CassandraParams::default().grace;
-        if syncs_each_write && keeps_tombstones {
-            all.push(replica::acked_rows_kept());
+    fn properties(params: &CassandraParams) -> Properties<Self> {
+        Properties {
+            invariants: invariants(params),
+            milestones: milestones(),
+            measures: replica::measures(),
+            ..Properties::default()
         }
-        if params.ring.check_rules {
-            all.extend([replica::failures_detected(), invariants::hints_stored()]);
+    }
+
+    fn contract(params: &CassandraParams, hosts: usize) -> Contract {
+        let mut waivers = Vec::new();
+        if params.sync_period.is_some() {
+            let reason = "with `sync_period`, a crash loses acknowledged writes";
+            let crashes = Circumstance::Faults(&[RandomKind::Crash]);
+            waivers.push(Waiver::new("eventual-convergence", reason).when(crashes));
         }
-        all
-    }
-
-    fn params_with_all_invariants() -> CassandraParams {
-        let ring = replica::RingParams { check_rules: true, ..Default::default() };
-        CassandraParams { ring, ..CassandraParams::default() }
-    }
-
-    fn milestones() -> Vec<Milestone<Self>> {
-        let mut all = replica::milestones();
-        let about = "a host has finished another's proposal";
-        all.push(Milestone::reported("proposal-finished", about));
-        all
-    }
-
-    fn measures() -> Vec<Box<dyn Measure<Self>>> {
-        replica::measures()
-    }
-
-    fn bugs() -> &'static [seedbed_common::BugInfo] {
-        bugs::BUGS
+        Contract {
+            // Wrong clocks reorder writes, but the replicas still converge.
+            tolerance: Tolerance {
+                crashes: hosts,
+                clocks: ClockTolerance::ANY,
+                ..Tolerance::default()
+            },
+            guarantees: Guarantee::all(params.ring.guarantees()),
+            waivers,
+            convergence_time: params.ring.convergence_bound(hosts),
+            completion_time: params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32,
+            ..default_contract::<Self>(hosts)
+        }
     }
 
     fn check_params(params: &CassandraParams) -> Result<(), OptionsError> {
@@ -139,23 +135,6 @@ impl Protocol for Cassandra {
         ]
     }
 
-    fn guarantees(params: &CassandraParams) -> Vec<&'static str> {
-        params.ring.guarantees()
-    }
-
-    /// Wrong clocks reorder writes, but the replicas still converge.
-    fn tolerance(_: &CassandraParams, hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, clocks: true, ..Tolerance::default() }
-    }
-
-    fn convergence_bound(params: &CassandraParams, hosts: usize) -> Duration {
-        params.ring.convergence_bound(hosts)
-    }
-
-    fn liveness_bound(params: &CassandraParams, hosts: usize) -> Duration {
-        params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32
-    }
-
     fn generated_fields(params: &CassandraParams) -> Declaration {
         let with = |workloads: Json, checks: &[&str]| {
             let mut fields = params.ring.generated_fields().workloads(workloads).checks(checks);
@@ -164,7 +143,7 @@ impl Protocol for Cassandra {
                 let zones = json!({ "east": "n1..n3", "west": "n4..n5" });
                 fields = fields.nodes(5).zones(zones).spare(0);
             }
-            // With a periodic commit log, a crash loses acknowledged writes.
+            // With a periodic commit log and a crash, the contract would leave no history check.
             if params.sync_period.is_some() {
                 fields = fields.without_faults([RandomKind::Crash]);
             }
@@ -204,6 +183,26 @@ impl Protocol for Cassandra {
             Tile::new(words::list(row.keys().map(|key| row.value(key)))).note(row)
         });
     }
+}
+
+fn invariants(params: &CassandraParams) -> Vec<Box<dyn Invariant<Cassandra>>> {
+    let mut all = vec![replica::distinct_homes(), invariants::reply_quorum()];
+
+    // A periodic commit log loses acknowledged writes by design. A short grace period purges
+    // acknowledged tombstones during the run.
+    let syncs_each_write = params.sync_period.is_none();
+    let keeps_tombstones = params.grace >= CassandraParams::default().grace;
+    if syncs_each_write && keeps_tombstones {
+        all.push(replica::acked_rows_kept());
+    }
+    all
+}
+
+fn milestones() -> Vec<Milestone<Cassandra>> {
+    let mut all = replica::milestones();
+    let about = "a host has finished another's proposal";
+    all.push(Milestone::reported("proposal-finished", about));
+    all
 }
 
 /// A workload with each plain operation, at any consistency level.

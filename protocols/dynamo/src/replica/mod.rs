@@ -6,6 +6,7 @@
 //! | `storage.rs` | a replica merges each write into its row, and syncs it | 4.5 |
 //! | `handoff.rs` | hints and moved rows go to their home hosts | 4.6, 4.9 |
 //! | `repair.rs`, `merkle.rs` | two hosts compare Merkle trees and exchange differing rows | 4.7 |
+//! | `stream.rs` | handoff and repair send their rows in batches, at a limited rate | |
 //! | `gossip.rs` | hosts exchange the ring and their heartbeats | 4.8 |
 //! | `scan.rs` | `read-all` reads each key from one home host | |
 //!
@@ -39,6 +40,7 @@ mod ring;
 mod scan;
 mod sent_replies;
 mod storage;
+mod stream;
 mod view;
 
 use std::fmt::{Debug, Display};
@@ -49,7 +51,7 @@ use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub(crate) use invariants::{acked_rows_kept, distinct_homes, failures_detected};
+pub(crate) use invariants::{acked_rows_kept, distinct_homes};
 pub(crate) use measures::measures;
 pub use message::{RingMessage, StoreTimer};
 pub(crate) use milestones::milestones;

@@ -11,7 +11,7 @@ use seedbed_sim::{DiskHandle, DiskResult, NodeId};
 use super::{RecoveryError, read_words, with_one_bit_flipped};
 use crate::log::Term;
 
-pub(crate) const STATE: &str = "state";
+pub(super) const STATE: &str = "state";
 
 /// The offset of the second slot: one sector after the first.
 const SLOT_BYTES: u64 = 512;
@@ -43,6 +43,7 @@ pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<State>, Recove
 /// Overwrites the older slot.
 pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
     let State { sequence, term, voted_for } = state;
+    assert!(sequence > 0, "a slot with the number 0 counts as blank");
     // On disk, 0 means no vote, and hosts count from 1.
     let vote = voted_for.map_or(0, |host| u64::from(host.number()) + 1);
     let words = [sequence, term, vote, checksum_of(sequence, term, vote)];
@@ -54,7 +55,7 @@ pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
 }
 
 /// The newest valid slot.
-pub(crate) fn read_state(bytes: &[u8]) -> Option<State> {
+pub(super) fn read_state(bytes: &[u8]) -> Option<State> {
     slots(bytes).filter_map(read_slot).max_by_key(|state| state.sequence)
 }
 

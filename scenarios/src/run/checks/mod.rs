@@ -3,6 +3,7 @@
 pub(super) mod growing;
 pub(super) mod plan;
 pub(super) mod report;
+pub(crate) mod terms;
 
 use seedbed_interface::{ClientHistory, Verdict};
 use seedbed_sim::{ClientRecord, HistoryEvent, Subject, Value};
