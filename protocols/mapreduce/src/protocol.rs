@@ -22,9 +22,6 @@ use crate::params::MapReduceParams;
 use crate::worker::BytesTransferred;
 use crate::{generated, invariants, measures};
 
-/// The longest time that a job in the scenario library takes without faults.
-const JOB_TIME: Duration = Duration::from_secs(40);
-
 impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: || {
@@ -76,8 +73,8 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             beyond_tolerance: files.beyond_tolerance,
             suitable_options: margin
                 .and(files.suitable_options.map_err(|error| error.inside("files"))),
-            // The time to detect failed workers and run the whole job again.
-            completion_time: files.completion_time + detection + JOB_TIME,
+            // The time to detect failed workers. The tasks report their own progress.
+            completion_time: files.completion_time + detection,
             ..default_contract::<Self>(hosts)
         }
     }

@@ -36,9 +36,6 @@ pub fn options_of<T: DeserializeOwned>() -> OptionsCheck {
     OptionsCheck::new(move |document, path, value| document.errors_at(path, value, &read))
 }
 
-/// Computes the liveness bound from `params` and the number of hosts.
-pub type BoundOf = dyn Fn(&Value, u64) -> Option<Nanos> + Send + Sync;
-
 /// The tolerance of a protocol, for its `params` and a number of hosts.
 pub type ToleranceOf = dyn Fn(&Value, u64) -> Tolerance + Send + Sync;
 
@@ -168,8 +165,6 @@ pub struct ProtocolEntry {
     pub check_roles: Option<Callback<RolesCheck>>,
     /// Whether it defines cores, which `core_only` requires.
     pub names_cores: bool,
-    /// Its liveness bound, from its `params` and the number of hosts.
-    pub liveness_bound: Option<Callback<BoundOf>>,
     /// Generates the fields that a scenario leaves to the seed.
     pub completion: Option<Callback<Completion>>,
 }

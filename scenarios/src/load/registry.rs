@@ -307,7 +307,7 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
     let read = move |given: &Value| {
         protocol.params(given).ok().filter(|_| invalid(given, &schema).is_empty())
     };
-    let (read_for_roles, read_for_bound) = (read.clone(), read.clone());
+    let read_for_roles = read.clone();
     let generator = LazyLock::new(move || Generator::new(protocol));
     ProtocolEntry {
         tolerance: Some(Callback(Arc::new(move |given, hosts| {
@@ -316,10 +316,6 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
         }))),
         check_roles: Some(Callback(Arc::new(move |given, count| {
             read_for_roles(given)?.check_roles(count).err()
-        }))),
-        liveness_bound: Some(Callback(Arc::new(move |given, hosts| {
-            let bound = contract_of(&*read_for_bound(given)?, hosts).recovery_time();
-            u64::try_from(bound.as_nanos()).ok().map(Nanos)
         }))),
         completion: Some(Callback(Arc::new(
             move |scenario: &mut Value, request: &GenerateRequest<'_>| {

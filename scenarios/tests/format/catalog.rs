@@ -53,12 +53,6 @@ fn entries(names: &[&str]) -> Vec<Entry> {
     names.iter().map(|name| Entry::new(*name, "")).collect()
 }
 
-fn raft_liveness_bound(params: &Value, _: u64) -> Option<Nanos> {
-    let longest = params.get("election_timeout").and_then(|range| range.get(1));
-    let longest = longest.and_then(Value::as_str).and_then(|text| Nanos::parse(text).ok());
-    Some(Nanos(longest.unwrap_or(Nanos::from_millis(300)).0.saturating_mul(10)))
-}
-
 fn raft() -> ProtocolEntry {
     ProtocolEntry {
         about: "Raft".to_owned(),
@@ -77,7 +71,6 @@ fn raft() -> ProtocolEntry {
         }))),
         names_cores: true,
         takes_inputs: true,
-        liveness_bound: Some(Callback(Arc::new(raft_liveness_bound))),
         ..ProtocolEntry::default()
     }
 }

@@ -75,7 +75,6 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
     let entry = &catalog.protocols[protocol];
     let count = |role: &str| if ["worker", "chunkserver"].contains(&role) { 3 } else { 1 };
     let roles: Value = entry.roles.iter().map(|role| (&role.name, count(&role.name))).collect();
-    let bound = entry.liveness_bound.as_ref().and_then(|of| (of.0)(params, 6));
     let events =
         std::env::var("BOUNDARY_EVENTS").map_or(2_000, |text| text.parse().expect("a number"));
     let input = entry.takes_inputs.then(|| json!({ "random_text": { "size": "1KiB" } }));
@@ -85,7 +84,7 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
         "inputs": Vec::from_iter(input), "workloads": Vec::from_iter(workload.as_object()),
         "contract": "beyond",
         "faults": [{ "crash": { "at": "1s", "select": "n2", "for": "3s" } }],
-        "end": { "heal_at": "5s", "settle": bound.unwrap_or(Nanos::ZERO) },
+        "end": { "heal_at": "5s" },
         "limits": { "events": events, "memory": "64MiB" },
     })
 }

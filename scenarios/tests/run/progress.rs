@@ -150,7 +150,8 @@ fn a_limit_in_the_second_stage_gives_unknown() {
 
 #[test]
 fn options_that_prevent_all_progress_are_named_and_no_bug() {
-    let params = json!({ "election_timeout": ["1ms", "2ms"], "heartbeat": "1s", "disk_timeout": "1ns" });
+    let params =
+        json!({ "election_timeout": ["1ms", "2ms"], "heartbeat": "1s", "disk_timeout": "1ns" });
     let record = raft(json!({ "params": params })).record;
     assert_ne!(record.verdict, Verdict::Fail, "{:?}", record.message);
 }

@@ -108,7 +108,7 @@ impl Testbed {
     /// Reads a scenario file with settings `path=value`.
     pub fn load(&self, path: &Path, settings: &[String]) -> Result<LoadedScenario, Errors> {
         let load = || self.accept(load_from(&self.files, path, settings, &self.bench.catalog)?);
-        // Validation calls protocol code, such as `liveness_bound`, which may panic.
+        // Validation calls protocol code, such as `contract`, which may panic.
         catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
             let message = format!("checking this scenario panicked: {}", panic_message(&*payload));
             let document = Document::read(&self.files, path, settings)?;
@@ -185,7 +185,7 @@ impl Testbed {
         }
         expect_kind(&path, FileKind::Scenario)?;
         let loaded = self.load(&path, settings)?;
-        console.print_stderr(&describe_dropped(&loaded));
+        console.print_stderr(&describe_warnings(&loaded));
         console.print_stderr(&describe_unmatched_inputs(&loaded));
         let units = units_of(loaded, point_of(settings)?)?;
         self.require_consent(&units)?;
@@ -252,7 +252,7 @@ impl Testbed {
 }
 
 /// The warnings about the parts of a file that the scenario runs without. Empty if there are none.
-pub fn describe_dropped(loaded: &LoadedScenario) -> String {
+pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     let mut text: String =
         loaded.removed.iter().map(|warning| format!("warning: {warning}\n")).collect();
     if !loaded.dropped.is_empty() {

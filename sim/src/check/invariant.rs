@@ -37,7 +37,6 @@ pub trait Invariant<N: Node> {
 
     /// Merges the next invariant into this one if both belong to the same embedded protocol. Each
     /// observation then needs only one conversion to that protocol's types. See [`crate::lift`].
-    /// The monitors of a group merge in the same way.
     #[doc(hidden)]
     fn join(&mut self, _next: &mut dyn Invariant<N>) -> bool {
         false
@@ -86,9 +85,8 @@ impl InvariantError {
 
     /// Combines the violations of invariants that [`Invariant::join`] merged. Panics if there are
     /// none. The merged invariant must stop checking the violated ones itself.
-    #[doc(hidden)]
     #[cold]
-    pub fn of_joined(violations: Vec<(&'static str, InvariantError)>) -> InvariantError {
+    pub(crate) fn of_joined(violations: Vec<(&'static str, InvariantError)>) -> InvariantError {
         let first = violations[0].1.clone();
         InvariantError { lifted: violations, ..first }
     }

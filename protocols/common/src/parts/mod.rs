@@ -9,7 +9,6 @@
 //! | hosts | [`roles`], [`host_map`], [`host_set`] |
 //! | failure detection | [`detector`], [`heartbeat`] |
 //! | selectors and measures | [`leader`], [`failover`], [`repeats`], [`tally`] |
-//! | invariants | [`monitor`] and [`host_rule`] (the steps of each host), [`step_events`] |
 //! | arithmetic without floats | [`logarithm`] |
 
 pub mod causality;
@@ -17,7 +16,6 @@ pub mod detector;
 pub mod failover;
 pub mod heartbeat;
 pub mod host_map;
-pub mod host_rule;
 pub mod host_set;
 pub mod journal;
 pub mod key_cursor;
@@ -25,14 +23,9 @@ pub mod leader;
 pub mod lease;
 pub mod logarithm;
 pub mod lsm;
-pub mod monitor;
-mod monitor_group;
 pub mod numbering;
 pub mod pacing;
 pub mod repeats;
 pub mod roles;
-#[cfg(test)]
-mod rule_tests;
 pub mod sstable;
-pub mod step_events;
 pub mod tally;

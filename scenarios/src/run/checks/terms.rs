@@ -1,6 +1,6 @@
 //! Applies the contract of a protocol to one scenario.
 
-use seedbed_interface::{AnyProtocol, Contract, FaultClass, Waiver};
+use seedbed_interface::{AnyProtocol, Contract, FaultClass, OptionsError, Waiver};
 use seedbed_sim::VecSet;
 
 use crate::format::{ContractMode, Expect, Scenario};
@@ -65,6 +65,11 @@ impl<'a> Terms<'a> {
             }
         }
         waivers
+    }
+
+    /// The first option of any host that does not suit the others.
+    pub(crate) fn unsuitable_options(&self) -> Option<OptionsError> {
+        self.contracts().find_map(|contract| contract.suitable_options.clone().err())
     }
 
     /// The reason why a run does not check a property, if there is one.

@@ -65,9 +65,9 @@ pub(super) fn run_to_end<'a>(
     ready: ReadyRun<'a>,
     properties: &[Box<dyn Property>],
 ) -> FinishedRun<'a> {
-    let ReadyRun { request, mut world, injector, mut search, ledger, liveness_bound, .. } = ready;
+    let ReadyRun { request, mut world, injector, mut search, ledger, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
-    let progress = Progress::new(liveness_bound);
+    let progress = Progress::new(ready.estimate, ready.unsuitable_options);
     let mut driver = Driver::new(&mut world, injector, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach
     // a kernel limit.

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_interface::CLIENTS_FINISHED;
+use seedbed_interface::{CLIENTS_FINISHED, OptionsError};
 use seedbed_sim::Kernel;
 
 use self::build::{RunSetup, build};
@@ -31,8 +31,10 @@ pub(super) struct ReadyRun<'a> {
     /// The planned schedule, if the scenario has a search.
     pub(super) search: Option<Search>,
     pub(super) ledger: Rc<RefCell<Ledger>>,
-    /// The time after the heal within which clients should finish.
-    pub(super) liveness_bound: Duration,
+    /// The time that the protocol expects to need from the heal until its clients have finished.
+    pub(super) estimate: Duration,
+    /// The reason why the options of a host may prevent all progress.
+    pub(super) unsuitable_options: Option<OptionsError>,
     /// Whether the protocol promises that they finish.
     pub(super) checks_liveness: bool,
 }
@@ -101,14 +103,22 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
     world.recorder = recorder;
-    let liveness_bound = terms.contract.recovery_time();
     world.check_plan = plan;
     let without_liveness = terms.why_unchecked(CLIENTS_FINISHED);
     if let Some(reason) = without_liveness {
         world.check_plan.skip(CLIENTS_FINISHED, reason);
     }
     let checks_liveness = without_liveness.is_none();
-    ReadyRun { request, world, injector, search, ledger, liveness_bound, checks_liveness }
+    ReadyRun {
+        request,
+        world,
+        injector,
+        search,
+        ledger,
+        estimate: terms.contract.recovery_time(),
+        unsuitable_options: terms.unsuitable_options(),
+        checks_liveness,
+    }
 }
 
 fn apply_options(kernel: &mut Kernel, options: &RunOptions) {

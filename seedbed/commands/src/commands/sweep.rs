@@ -35,7 +35,7 @@ use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::testbed::{
-    describe_dropped, describe_skip, describe_unmatched_inputs, read_settings, require_unique_name,
+    describe_skip, describe_unmatched_inputs, describe_warnings, read_settings, require_unique_name,
 };
 use crate::{
     CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, junit, regressions,
@@ -533,7 +533,7 @@ fn load_all(
         let load = |point: &Point| {
             let loaded = testbed.load(file, &settings_at(point, variants))?;
             require_unique_name(&loaded, file, &mut names)?;
-            warnings.insert(describe_dropped(&loaded));
+            warnings.insert(describe_warnings(&loaded));
             warnings.insert(describe_unmatched_inputs(&loaded));
             let json = loaded.scenario.given.locate(loaded.document.value());
             Ok((point.clone(), loaded.scenario, json))

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_scenarios::format::{input_warnings, unusual_values, zone_warnings};
+use seedbed_scenarios::format::{unusual_values, zone_warnings};
 use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ use super::validate_hosts::HostTable;
 use crate::error::{list, render};
 use crate::files::{Files, find_files};
 use crate::flags::{ScenarioOverrides, Selection};
-use crate::testbed::{describe_dropped, describe_skip, require_unique_name};
+use crate::testbed::{describe_skip, describe_warnings, require_unique_name};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `validate`.
@@ -43,10 +43,9 @@ impl ValidateArgs {
                     skipped += 1;
                 }
                 Ok(loaded) => {
-                    console.print_stderr(&describe_dropped(&loaded));
+                    console.print_stderr(&describe_warnings(&loaded));
                     warnings.extend(unusual_values(&loaded, &testbed.bench.catalog));
                     warnings.extend(zone_warnings(&loaded));
-                    warnings.extend(input_warnings(&loaded));
                     if named.contains(file) && loaded.scenario.template.is_none() {
                         warnings.extend(testbed.trial_warnings(&loaded));
                         hosts.push(HostTable::of(&loaded.scenario));
