@@ -1,8 +1,6 @@
 //! MapReduce as the simulator sees it: its checks, roles, fault tolerance, inputs and outputs. Most
 //! of these come from the embedded file system.
 
-use std::time::Duration;
-
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;

@@ -14,7 +14,6 @@ use super::error::Error;
 use super::generate::Completion;
 use super::names::suggest;
 use super::path::Path;
-use super::units::Nanos;
 
 /// Validates the raw JSON options of a workload, check, verb or `params`. Returns errors with their
 /// source locations.

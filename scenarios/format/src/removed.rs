@@ -11,7 +11,77 @@ use crate::{Document, Path, Segment};
 const OPTIONS: &[&str] = &["check_rules"];
 
 /// These invariants demanded the exact behaviour of one implementation.
-const INVARIANTS: &[&str] = &["REMOVED"];
+const INVARIANTS: &[&str] = &[
+    // Raft and the store
+    "vote-rule",
+    "campaign-rule",
+    "lease-quorum",
+    "read-confirmed",
+    "requests-answered",
+    "step-down-rule",
+    "flow-control",
+    "recovery-complete",
+    "damage-detected",
+    "log-bounded",
+    "snapshot-transfer",
+    "session-rule",
+    "read-path",
+    // gossip and Plumtree
+    "certificate-lifetime",
+    "differences-resolved",
+    "contacts-follow-options",
+    "rumor-lifetime",
+    "partners-random",
+    "overlay-shape",
+    "values-forwarded",
+    "tree-repaired",
+    "views-maintained",
+    "walks-complete",
+    // MapReduce
+    "attempts-justified",
+    "orders-obeyed",
+    // SWIM and heartbeats
+    "news-ends",
+    "suspicion-ends",
+    "probes-decide",
+    "news-spreads",
+    "counts-decide",
+    // GFS
+    "timeouts-kept",
+    "work-started",
+    "clones-limited",
+    "replicas-known",
+    "lease-rule",
+    "shadow-rule",
+    "reads-exact",
+    "reads-rerouted",
+    "master-spared",
+    // Chubby, Bigtable and Colossus
+    "sessions-timed",
+    "caches-tracked",
+    "watchers-told",
+    "master-rule",
+    "tablet-rule",
+    "router-rule",
+    "requests-paced",
+    "repair-rule",
+    // Multi-Paxos
+    "lower-ballot-yields",
+    "leader-progress",
+    "lease-used",
+    "gaps-closed",
+    "snapshots-on-schedule",
+    // Kafka and Spanner
+    "handover",
+    "transaction-timeout",
+    "leases-timed",
+    // Dynamo, Cassandra and memcache
+    "failures-detected",
+    "coordinator-rule",
+    "hints-stored",
+    "cache-serves",
+    "requests-routed",
+];
 
 /// Drops the first removed name that one of the `errors` is about. Returns the warning for it.
 pub(crate) fn drop_one(document: &mut Document, errors: &Errors) -> Option<ErrorReport> {

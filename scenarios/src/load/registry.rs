@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::format;
 use crate::format::generate::GenerateRequest;
 use crate::format::{
-    Band, Callback, Catalog, Document, Entry, Nanos, OptionsCheck, PROMISED, Path, ProtocolEntry,
+    Band, Callback, Catalog, Document, Entry, OptionsCheck, PROMISED, Path, ProtocolEntry,
     Scenario, ServiceEntry,
 };
 use crate::generate::Generator;

@@ -186,7 +186,6 @@ impl Testbed {
         expect_kind(&path, FileKind::Scenario)?;
         let loaded = self.load(&path, settings)?;
         console.print_stderr(&describe_warnings(&loaded));
-        console.print_stderr(&describe_unmatched_inputs(&loaded));
         let units = units_of(loaded, point_of(settings)?)?;
         self.require_consent(&units)?;
         Ok(units)
@@ -251,10 +250,12 @@ impl Testbed {
     }
 }
 
-/// The warnings about the parts of a file that the scenario runs without. Empty if there are none.
+/// The warnings that every command prints about a scenario file. Empty if there are none.
 pub fn describe_warnings(loaded: &LoadedScenario) -> String {
-    let mut text: String =
-        loaded.removed.iter().map(|warning| format!("warning: {warning}\n")).collect();
+    let mut text = String::new();
+    for warning in loaded.removed.iter().chain(&input_warnings(loaded)) {
+        text += &format!("warning: {warning}\n");
+    }
     if !loaded.dropped.is_empty() {
         let (name, protocol) = (&loaded.scenario.name, loaded.scenario.protocol.0.join(", "));
         let dropped = loaded.dropped.join(", ");
@@ -263,14 +264,6 @@ pub fn describe_warnings(loaded: &LoadedScenario) -> String {
         );
     }
     text
-}
-
-/// The warnings about jobs that would read no file. Empty if there are none.
-pub fn describe_unmatched_inputs(loaded: &LoadedScenario) -> String {
-    input_warnings(loaded)
-        .iter()
-        .map(|warning| ["warning: ", &warning.to_string(), "\n"].concat())
-        .collect()
 }
 
 /// The line about a scenario that does not apply to the chosen protocol.

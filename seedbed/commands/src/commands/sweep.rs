@@ -34,9 +34,7 @@ use crate::reruns::ReusingRunner;
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
-use crate::testbed::{
-    describe_skip, describe_unmatched_inputs, describe_warnings, read_settings, require_unique_name,
-};
+use crate::testbed::{describe_skip, describe_warnings, read_settings, require_unique_name};
 use crate::{
     CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, junit, regressions,
 };
@@ -534,7 +532,6 @@ fn load_all(
             let loaded = testbed.load(file, &settings_at(point, variants))?;
             require_unique_name(&loaded, file, &mut names)?;
             warnings.insert(describe_warnings(&loaded));
-            warnings.insert(describe_unmatched_inputs(&loaded));
             let json = loaded.scenario.given.locate(loaded.document.value());
             Ok((point.clone(), loaded.scenario, json))
         };
