@@ -7,7 +7,8 @@
 //! | a node that needs streams, or opens connections | [`Node::TRANSPORT`], [`Context::connect`] |
 //! | its name and options | [`Protocol`], [`ProtocolInfo`], [`options!`] |
 //! | the faults that it tolerates, and its guarantees | [`Protocol::contract`], [`Contract`] |
-//! | properties of every moment | [`invariant`], [`state_invariant`], [`Properties`], [`View`], [`ensure`] |
+//! | properties of every moment | [`invariant`], [`state_invariant`], [`View`], [`ensure`] |
+//! | the list of them, and of milestones | [`Protocol::properties`], [`Properties`] |
 //! | a standard client API, with its workloads and checks | [`services`](crate::services) |
 //! | your own client API | [`service!`], [`TestableService`], [`WorkloadKind`] |
 //! | properties of client histories | [`CheckKind`] |

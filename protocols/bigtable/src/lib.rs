@@ -103,7 +103,7 @@ use seedbed_common::{
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Context, Invariant, Milestone, View, lift};
+use seedbed_sim::{Context, Milestone, View};
 
 pub use bugs::Bug;
 pub use message::BigtableMessage;
@@ -201,13 +201,20 @@ impl Protocol for Bigtable {
     };
 
     fn properties(params: &BigtableParams) -> Properties<Self> {
-        Properties {
-            invariants: invariants(params),
+        let mut all = Properties {
+            invariants: invariants::all(),
             milestones: milestones(),
             selectors: selectors(),
             measures: measures::all(),
             ..Properties::default()
+        };
+        let chubby = Chubby::properties(&params.chubby).lift(CHUBBY, Bigtable::chubby);
+        let gfs = Gfs::properties(&params.gfs).lift(GFS, Bigtable::gfs);
+        for embedded in [chubby, gfs] {
+            all.invariants.extend(embedded.invariants);
+            all.milestones.extend(embedded.milestones);
         }
+        all
     }
 
     fn contract(params: &BigtableParams, hosts: usize) -> Contract {
@@ -308,17 +315,6 @@ impl Protocol for Bigtable {
     }
 }
 
-fn invariants(params: &BigtableParams) -> Vec<Box<dyn Invariant<Bigtable>>> {
-    let mut all = invariants::all();
-    for invariant in Chubby::properties(&params.chubby).invariants {
-        all.push(lift(invariant, CHUBBY, Bigtable::chubby));
-    }
-    for invariant in Gfs::properties(&params.gfs).invariants {
-        all.push(lift(invariant, GFS, Bigtable::gfs));
-    }
-    all
-}
-
 fn milestones() -> Vec<Milestone<Bigtable>> {
     let own = [
         ("merged", "a merging compaction has kept the oldest SSTable"),
@@ -333,14 +329,7 @@ fn milestones() -> Vec<Milestone<Bigtable>> {
         ("tablet-recovered", "a server has loaded a tablet of a dead server"),
         ("all-recovered", "the master has seen all tablets of dead servers served again"),
     ];
-    let mut all = Vec::from(own.map(|(name, about)| Milestone::reported(name, about)));
-    for milestone in Chubby::properties(&Default::default()).milestones {
-        all.push(milestone.lift(CHUBBY, Bigtable::chubby));
-    }
-    for milestone in Gfs::properties(&Default::default()).milestones {
-        all.push(milestone.lift(GFS, Bigtable::gfs));
-    }
-    all
+    own.map(|(name, about)| Milestone::reported(name, about)).into()
 }
 
 fn selectors() -> Vec<Selector<Bigtable>> {

@@ -26,7 +26,10 @@ mod prelude {
     pub(crate) use std::time::Duration;
 
     pub(crate) use seedbed_common::units::Nanos;
-    pub(crate) use seedbed_common::{Contract, Measure, Properties, Protocol, ProtocolInfo, Tolerance, default_contract, options, words};
+    pub(crate) use seedbed_common::{
+        Contract, Measure, Properties, Protocol, ProtocolInfo, Tolerance, default_contract,
+        options, words,
+    };
     pub(crate) use seedbed_sim::{
         Context, Invariant, Message, Node, NodeId, VecMap, VecSet, View, ensure, state_invariant,
         violation,

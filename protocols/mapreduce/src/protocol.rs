@@ -50,6 +50,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
             Milestone::reported("backup-started", "a slow task has got a backup attempt"),
             Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
+            invariants::output_compared(),
         ];
         milestones.extend(files.milestones);
         let flows = vec![

@@ -58,10 +58,10 @@ use seedbed_common::parts::roles::require_hosts;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError, Properties, Protocol,
-    ProtocolInfo, Selector, Status, TestableService, options,
+    ProtocolInfo, Status, TestableService, options,
 };
 use seedbed_services::files::{Files, StorageCosts, StoredPiece, cost_measures};
-use seedbed_sim::{Context, Invariant, Milestone, NodeId, View, lift};
+use seedbed_sim::{Context, Milestone, NodeId, View};
 
 use crate::{self as bigtable, Bigtable, BigtableParams};
 pub use bugs::{BUGS, Bug};
@@ -115,13 +115,19 @@ impl Protocol for Colossus {
     };
 
     fn properties(params: &ColossusParams) -> Properties<Self> {
-        Properties {
-            invariants: invariants(params),
-            milestones: milestones(),
-            selectors: selectors(),
-            measures: cost_measures(),
-            ..Properties::default()
-        }
+        let bigtable = Bigtable::properties(&params.bigtable).lift(BIGTABLE, Colossus::bigtable);
+        let mut invariants = vec![invariants::fragments_durable()];
+        invariants.extend(bigtable.invariants);
+        let mut milestones = vec![
+            Milestone::reported("decoded", "a read has used a parity fragment"),
+            Milestone::reported(
+                "rebuilt",
+                "the custodian has replaced the lost fragments of a file",
+            ),
+            Milestone::reported("all-rebuilt", "a scan has found nothing left to rebuild"),
+        ];
+        milestones.extend(bigtable.milestones);
+        Properties { invariants, milestones, measures: cost_measures(), ..bigtable }
     }
 
     fn contract(params: &ColossusParams, hosts: usize) -> Contract {
@@ -182,31 +188,6 @@ impl Protocol for Colossus {
             .network(json!({ "priorities": null }))
             .nodes(nodes)
     }
-}
-
-fn invariants(params: &ColossusParams) -> Vec<Box<dyn Invariant<Colossus>>> {
-    let mut all = vec![invariants::fragments_durable()];
-    for invariant in Bigtable::properties(&params.bigtable).invariants {
-        all.push(lift(invariant, BIGTABLE, Colossus::bigtable));
-    }
-    all
-}
-
-fn milestones() -> Vec<Milestone<Colossus>> {
-    let mut all = vec![
-        Milestone::reported("decoded", "a read has used a parity fragment"),
-        Milestone::reported("rebuilt", "the custodian has replaced the lost fragments of a file"),
-        Milestone::reported("all-rebuilt", "a scan has found nothing left to rebuild"),
-    ];
-    for milestone in Bigtable::properties(&Default::default()).milestones {
-        all.push(milestone.lift(BIGTABLE, Colossus::bigtable));
-    }
-    all
-}
-
-fn selectors() -> Vec<Selector<Colossus>> {
-    let selectors = Bigtable::properties(&Default::default()).selectors.into_iter();
-    selectors.map(|selector| selector.lift(BIGTABLE, Colossus::bigtable)).collect()
 }
 
 impl StorageCosts for Colossus {

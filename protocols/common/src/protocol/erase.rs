@@ -75,7 +75,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             transport: P::TRANSPORT,
             ..Vocabulary::default()
         };
-        let properties = Properties::<P>::of_protocol(&P::params_with_all_invariants());
+        let properties = Properties::<P>::of_protocol(&P::Params::default());
         for selector in properties.selectors {
             words.selectors.push((selector.name, selector.about));
         }

@@ -67,7 +67,7 @@ pub trait Protocol:
     const INFO: ProtocolInfo;
 
     /// The protocol's own invariants, milestones, selectors and measures. Those of the service
-    /// follow them.
+    /// follow them. Scenario files can name only those that it returns for the default options.
     fn properties(params: &Self::Params) -> Properties<Self> {
         let _ = params;
         Properties::default()
@@ -79,12 +79,6 @@ pub trait Protocol:
     fn contract(params: &Self::Params, hosts: usize) -> Contract {
         let _ = params;
         default_contract::<Self>(hosts)
-    }
-
-    /// Options with which [`Protocol::properties`] returns every invariant. Scenario files can
-    /// name only those. Implement it if an invariant is off by default.
-    fn params_with_all_invariants() -> Self::Params {
-        Self::Params::default()
     }
 
     /// The milestones, message kinds and operations that `sweep --require-reached` does not
