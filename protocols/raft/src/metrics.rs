@@ -62,7 +62,9 @@ pub(crate) fn milestones() -> Vec<Milestone<Raft>> {
         Milestone::anywhere(
             "split-vote",
             "all running hosts have voted in the same term, and no candidate has a majority",
-            is_split,
+            |world, _, node: &Raft| {
+                matches!(node.role(), Role::Candidate(_)) && is_split(world, node)
+            },
         ),
         reported(UNCOMMITTED_ENTRY_TRUNCATED),
         reported(COMMIT_AFTER_RESTART),
@@ -95,11 +97,9 @@ fn logs_agree(world: &View<'_, Raft>, _: NodeId, node: &Raft) -> bool {
         && members.all(|(_, other)| is_fully_committed(other))
 }
 
-/// Whether the candidate's election ended in a split vote. False if the node is not a candidate.
-fn is_split(world: &View<'_, Raft>, _: NodeId, candidate: &Raft) -> bool {
-    if !matches!(candidate.role(), Role::Candidate(_)) {
-        return false;
-    }
+/// Whether the candidate's election ended in a split vote.
+#[cold]
+fn is_split(world: &View<'_, Raft>, candidate: &Raft) -> bool {
     let term = candidate.term();
     let members = candidate.members();
     let vote_of = |host: NodeId| world.node(host).filter(|node| node.term() == term)?.voted_for();

@@ -247,8 +247,8 @@ impl Node for Raft {
         // Hash the term first. As a start value, its change could cancel one of the log's version.
         let mut fingerprint = Digest::new();
         fingerprint.fold(self.term);
-        fingerprint.fold2(self.log.version(), self.log.last_index());
-        fingerprint.fold2(self.commit, self.configs.latest_index());
+        // The log's version also covers its length and its configurations.
+        fingerprint.fold2(self.log.version(), self.commit);
         let vote = self.voted_for.map_or(0, |host| u64::from(host.number()) + 1);
         fingerprint.fold2(self.snapshot.index, vote);
         if let Role::Leader(leader) = &self.role {

@@ -88,8 +88,8 @@ impl Throttle {
 
     pub(crate) fn record_sent(&mut self, message: Transmission, now: Duration) {
         match &mut self.timed {
-            // A large message says more about the link than a small one.
-            Some(timed) if timed.message.is_large || !message.is_large => {
+            // Otherwise the new message says more about the link, and replaces the timed one.
+            Some(timed) if timed.message.is_large || message.bytes <= timed.message.bytes => {
                 // A retransmission keeps the start time, because a link with a short queue may drop
                 // every large message.
                 timed.message.end = timed.message.end.min(message.end);

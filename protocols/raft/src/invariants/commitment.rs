@@ -18,7 +18,7 @@ use crate::node::Raft;
 /// made the decision. All others only learn it.
 #[derive(Default)]
 pub(super) struct Decisions {
-    commit: Index,
+    pub(super) commit: Index,
 }
 
 impl Decisions {

@@ -1,7 +1,9 @@
 //! Invariants that check that acknowledged state is durable.
 
+use std::mem::replace;
+
 use seedbed_common::words;
-use seedbed_sim::Observation::{Crashed, Durable, Handled, Sent};
+use seedbed_sim::Observation::{self, Crashed, Durable, Handled, Sent};
 use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, View, Watch, ensure, invariant,
 };
@@ -13,6 +15,7 @@ use crate::members::Members;
 use crate::message::AppendOutcome::Matched;
 use crate::message::Message::{AppendReply, Persisted, VoteReply};
 use crate::node::Raft;
+use crate::storage::stored_state;
 
 /// Persist before you send (figure 2: persistent state is "updated on stable storage before
 /// responding to RPCs").
@@ -30,30 +33,32 @@ pub(super) fn persist_before_send(history: SharedHistory) -> Box<dyn Invariant<R
     let watches = History::WATCHES | Watch::SENT;
     invariant::<Raft>("persist-before-send", about, watches, move |seen, world| match *seen {
         Sent { from, to, message } => match *message {
-            VoteReply { term, granted: true } => check_vote(from, to, term, &history, world),
+            VoteReply { term, granted: true } => check_vote(from, to, term, world),
             AppendReply { term, outcome: Matched { index }, .. } | Persisted { term, index } => {
                 verified.check(from, to, Ack { term, index }, &history, world)
             }
             _ => Ok(()),
         },
         _ => {
-            if let Durable { host } | Crashed { host } = *seen {
-                verified.forget(host);
-            }
+            verified.observe(seen);
             history.borrow_mut().observe(seen);
             Ok(())
         }
     })
 }
 
-/// By the host's index, its last verified acknowledgement since its disk has changed.
+/// By the host's index, its last verified acknowledgement.
 #[derive(Default)]
-struct VerifiedAcks(Vec<Option<Ack>>);
+struct VerifiedAcks(Vec<Ack>);
 
 impl VerifiedAcks {
-    fn forget(&mut self, host: NodeId) {
-        if let Some(ack) = self.0.get_mut(host.index()) {
-            *ack = None;
+    /// A sync may change the durable log. A crash may change the term too.
+    #[inline(always)]
+    fn observe(&mut self, seen: &Observation<'_, Raft>) {
+        match *seen {
+            Durable { host } if host.index() < self.0.len() => self.0[host.index()].index = 0,
+            Crashed { .. } => self.0.clear(),
+            _ => {}
         }
     }
 
@@ -67,18 +72,26 @@ impl VerifiedAcks {
         world: &View<'_, Raft>,
     ) -> InvariantResult {
         if self.0.is_empty() {
-            self.0.resize(world.host_count(), None);
+            self.0.resize(world.host_count(), Ack::default());
         }
-        if self.0[host.index()].replace(ack) == Some(ack) {
+        let previous = replace(&mut self.0[host.index()], ack);
+        if previous == ack {
             return Ok(());
         }
-        let result = check_ack(host, leader, ack, &mut history.borrow_mut(), world);
-        if result.is_err() && world.disk_has_lost_writes(host) { Ok(()) } else { result }
+        let excuse = |error| if world.disk_has_lost_writes(host) { Ok(()) } else { Err(error) };
+        if previous.term != ack.term {
+            check_term(host, ack.term, world).or_else(excuse)?;
+        }
+        check_entries(host, leader, ack, &mut history.borrow_mut(), world).or_else(|error| {
+            // A paused host sends the message long after its sync. A later leader may have replaced
+            // the entries by then, as it may while the message is in flight.
+            if stored_term(host, world) > ack.term { Ok(()) } else { excuse(error) }
+        })
     }
 }
 
 /// A host's claim, made in `term`, that it has the leader's log up to `index` on its disk.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Ack {
     term: Term,
     index: Index,
@@ -89,10 +102,9 @@ fn check_vote(
     host: NodeId,
     candidate: NodeId,
     term: Term,
-    history: &SharedHistory,
     world: &View<'_, Raft>,
 ) -> InvariantResult {
-    let state = history.borrow_mut().durable_state(host, world);
+    let state = stored_state(&world.durable(host));
     // A later durable term also prevents a second vote in this term.
     let is_durable = state.is_some_and(|state| {
         state.term > term || (state.term == term && state.voted_for == Some(candidate))
@@ -104,7 +116,23 @@ fn check_vote(
     })
 }
 
-fn check_ack(
+#[cold]
+fn stored_term(host: NodeId, world: &View<'_, Raft>) -> Term {
+    stored_state(&world.durable(host)).map_or(0, |state| state.term)
+}
+
+#[cold]
+fn check_term(host: NodeId, term: Term, world: &View<'_, Raft>) -> InvariantResult {
+    let stored = stored_term(host, world);
+    ensure(stored >= term, || {
+        let message = format!(
+            "{host} acknowledges entries in term {term}, but only term {stored} is on its disk"
+        );
+        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+    })
+}
+
+fn check_entries(
     host: NodeId,
     leader: NodeId,
     ack: Ack,
@@ -112,19 +140,6 @@ fn check_ack(
     world: &View<'_, Raft>,
 ) -> InvariantResult {
     let Ack { term, index } = ack;
-    let durable_term = history.durable_state(host, world).map_or(0, |state| state.term);
-    ensure(durable_term >= term, move || {
-        let message = format!(
-            "{host} acknowledges entries in term {term}, but only term {durable_term} is on its \
-             disk"
-        );
-        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
-    })?;
-    // A paused host sends the message long after its sync. A later leader may have replaced the
-    // entries by then, as it may while the message is in flight.
-    if durable_term > term {
-        return Ok(());
-    }
     let log = history.durable_log(host, world);
     let len = log.len();
     let copy = log.get(index);

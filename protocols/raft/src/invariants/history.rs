@@ -15,7 +15,7 @@ use crate::compaction::{Content, Snapshot};
 use crate::log::{Entry, EntryDigest, EntryId, Index, LogCursor, Payload, Term};
 use crate::members::{ConfigEntry, Members};
 use crate::node::Raft;
-use crate::storage::{DiskReader, RecordCache, State};
+use crate::storage::{DiskReader, RecordCache};
 
 /// A log entry with a hash that covers this entry and all earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,21 +204,10 @@ impl History {
     /// The log that recovery would read from the durable disk of `host`.
     #[inline(always)]
     pub(super) fn durable_log(&mut self, host: NodeId, world: &View<'_, Raft>) -> &HashedLog {
-        &self.disk(host, world).log
-    }
-
-    /// Term and vote on the durable disk of `host`.
-    #[inline(always)]
-    pub(super) fn durable_state(&mut self, host: NodeId, world: &View<'_, Raft>) -> Option<State> {
-        self.disk(host, world).reader.state
-    }
-
-    #[inline(always)]
-    fn disk(&mut self, host: NodeId, world: &View<'_, Raft>) -> &CachedDisk {
         if !self.disks.get(host.index()).is_some_and(|disk| disk.is_fresh) {
             self.read_disk(host, world);
         }
-        &self.disks[host.index()]
+        &self.disks[host.index()].log
     }
 
     #[inline(never)]

@@ -15,7 +15,7 @@ use crate::members::Members;
 use crate::message::AppendOutcome::Matched;
 use crate::message::Message::{AppendEntries, AppendReply, VoteReply};
 use crate::node::Raft;
-use crate::storage::{DiskReader, RecordCache};
+use crate::storage::stored_state;
 
 /// Election quorum (section 5.2): a candidate wins with the votes of a majority in the same term.
 ///
@@ -58,9 +58,8 @@ fn check_votes(
 ) -> InvariantResult {
     let term = node.term();
     let has_stored_own_vote = || {
-        let mut reader = DiskReader::default();
-        reader.refresh(&world.durable(host), &mut RecordCache::default());
-        reader.state.is_some_and(|state| state.term == term && state.voted_for == Some(host))
+        let state = stored_state(&world.durable(host));
+        state.is_some_and(|state| state.term == term && state.voted_for == Some(host))
     };
     let has_voted =
         |voter| votes.0.contains(&(term, host, voter)) || (voter == host && has_stored_own_vote());
@@ -82,7 +81,10 @@ pub(super) fn commit_quorum() -> Box<dyn Invariant<Raft>> {
     let watches = Watch::SENT | Watch::HANDLED;
     invariant::<Raft>("commit-quorum", about, watches, move |seen, _| match *seen {
         Sent { from, to, message: &AppendReply { term, outcome: Matched { index }, .. } } => {
-            acks.record(term, to, from, index);
+            // Only a later index can take part in a decision.
+            if index > decisions.commit {
+                acks.record(term, to, from, index);
+            }
             Ok(())
         }
         Handled { host, node } => match decisions.record(node) {

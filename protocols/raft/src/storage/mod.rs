@@ -46,11 +46,10 @@ use crate::compaction::Snapshot;
 use crate::log::{Entry, EntryId, Index, Term};
 use segment::{LOG, Segment, first_index_of};
 use snapshot::SNAPSHOT;
-use state::STATE;
+use state::{STATE, State};
 
-pub(crate) use reader::{DiskReader, RecordCache};
+pub(crate) use reader::{DiskReader, RecordCache, stored_state};
 pub(crate) use segment::{RecoveredLog, wipe};
-pub(crate) use state::State;
 
 /// The write positions in the node's files.
 #[derive(Clone, Debug, Default)]

@@ -1,5 +1,7 @@
 //! Reads a host's files from outside, for the invariants. They know nothing about the formats.
 
+use std::mem::replace;
+
 use seedbed_sim::digest::Digest;
 use seedbed_sim::{Cursor, DiskView};
 
@@ -11,26 +13,30 @@ use super::state::{STATE, State, read_state};
 use crate::compaction::Snapshot;
 use crate::log::{EntryDigest, EntryId, Index};
 
-/// The term, vote, snapshot and log that recovery would find on a disk.
+/// The term and the vote that recovery would find on a disk.
+pub(crate) fn stored_state(disk: &DiskView<'_>) -> Option<State> {
+    read_state(&disk.read(STATE).ok()?)
+}
+
+/// The snapshot and the log that recovery would find on a disk.
 ///
-/// Unlike recovery, the reader changes no file. It rereads only the tail of the newest segment,
-/// unless a file is created or removed, or the host crashes.
+/// Unlike recovery, the reader changes no file. It rereads only changed data, usually the tail of
+/// the newest segment.
 #[derive(Debug, Default)]
 pub(crate) struct DiskReader {
-    pub(crate) state: Option<State>,
     pub(crate) snapshot: Snapshot,
     /// The entry before the first of `entries`.
     pub(crate) base: EntryId,
     pub(crate) entries: Vec<EntryDigest>,
     /// The last index up to which the log is unchanged since the previous refresh.
     unchanged: Index,
-    state_cursor: Cursor,
-    /// The length of the file `state` when it was last read.
-    state_len: u64,
-    /// The names of all segments and snapshots.
-    names: Vec<String>,
-    /// The value of [`DiskView::names_version`] when `names` was read.
+    /// The first index of each segment on the disk, sorted.
+    firsts: Vec<Index>,
+    snapshot_names: Vec<String>,
+    /// The value of [`DiskView::names_version`] when those were listed.
     names_version: Option<u64>,
+    /// A crash may change any file. At other times, a node changes only its newest segment.
+    has_crashed: bool,
     /// The segments that form the log, in order.
     segments: Vec<SegmentReader>,
     /// Whether the last full read accepted every segment. A rejected segment may become valid
@@ -52,32 +58,42 @@ impl DiskReader {
     /// Reads the changes since the last call. Returns the last index up to which the log is
     /// unchanged.
     pub(crate) fn refresh(&mut self, disk: &DiskView<'_>, cache: &mut RecordCache) -> Index {
-        self.refresh_state(disk);
         self.unchanged = self.base.index + self.entries.len() as u64;
-        let names = || disk.list(LOG).chain(disk.list(SNAPSHOT));
         let previous_version = self.names_version.replace(disk.names_version());
-        let has_same_files = previous_version == self.names_version
-            || names().eq(self.names.iter().map(String::as_str));
-        if !has_same_files || !self.read_tail(disk, cache) {
-            self.names = names().map(str::to_owned).collect();
+        let is_current = if previous_version == self.names_version && !self.has_crashed {
+            self.read_tail(disk, cache)
+        } else {
+            self.read_new_segments(disk, cache)
+        };
+        if !is_current {
             self.read_all(disk, cache);
         }
         self.unchanged
     }
 
-    /// Makes the next refresh read everything, because a crash may change any file.
+    /// Makes the next refresh examine every file.
     pub(crate) fn on_crash(&mut self) {
-        self.is_whole = false;
+        self.has_crashed = true;
     }
 
-    /// Reads term and vote, if their file has changed.
-    fn refresh_state(&mut self, disk: &DiskView<'_>) {
-        let changes = disk.changed_since(STATE, &mut self.state_cursor);
-        if changes.keep < self.state_len || !changes.new.is_empty() {
-            let bytes = disk.read(STATE).unwrap_or_default();
-            self.state = read_state(&bytes);
-            self.state_len = bytes.len() as u64;
+    /// Lists the files, and reads the end of the log. Returns false if that is not enough.
+    #[cold]
+    fn read_new_segments(&mut self, disk: &DiskView<'_>, cache: &mut RecordCache) -> bool {
+        self.has_crashed = false;
+        let mut firsts: Vec<Index> = disk.list(LOG).filter_map(first_index_of).collect();
+        firsts.sort_unstable();
+        let old_firsts = replace(&mut self.firsts, firsts.clone());
+        let snapshot_names = disk.list(SNAPSHOT).map(str::to_owned).collect();
+        if replace(&mut self.snapshot_names, snapshot_names) != self.snapshot_names {
+            return false;
         }
+        let Some(added) = firsts.strip_prefix(&old_firsts[..]) else { return false };
+        let Some((_, older)) = self.segments.split_last_mut() else { return false };
+        let starts_log = added.iter().any(|first| *first <= self.snapshot.index + 1);
+        !starts_log
+            && older.iter_mut().all(|segment| segment.is_unchanged(disk))
+            && self.read_tail(disk, cache)
+            && added.iter().all(|first| self.read_segment(disk, *first, cache))
     }
 
     /// Reads the changed tail of the last segment. Returns false if that is not enough.
@@ -108,6 +124,7 @@ impl DiskReader {
     }
 
     /// Reads everything, as a recovery does.
+    #[cold]
     fn read_all(&mut self, disk: &DiskView<'_>, cache: &mut RecordCache) {
         let found = disk.list(SNAPSHOT).filter_map(|name| read_snapshot(&disk.read(name).ok()?));
         self.snapshot = found.max_by_key(|snapshot| snapshot.index).unwrap_or_default();
@@ -115,8 +132,7 @@ impl DiskReader {
         self.unchanged = 0;
         self.start_after(covered);
 
-        let mut firsts: Vec<Index> = disk.list(LOG).filter_map(first_index_of).collect();
-        firsts.sort_unstable();
+        let firsts = self.firsts.clone();
         // The log starts with the last segment that leaves no gap after the snapshot.
         self.is_whole = match firsts.iter().rposition(|first| *first <= covered.index + 1) {
             Some(start) => {
@@ -159,6 +175,7 @@ impl DiskReader {
             }
             last.ends.truncate(kept + 1);
             self.entries.truncate((first - self.base.index - 1) as usize);
+            self.unchanged = self.unchanged.min(first - 1);
         } else {
             self.base = EntryId { index: first - 1, term: header.prev_term };
         }
@@ -174,6 +191,11 @@ impl DiskReader {
 impl SegmentReader {
     fn end(&self) -> Record {
         self.ends[self.ends.len() - 1]
+    }
+
+    fn is_unchanged(&mut self, disk: &DiskView<'_>) -> bool {
+        let changes = disk.changed_since(&self.name, &mut self.cursor);
+        changes.new.is_empty() && self.end().end <= changes.keep
     }
 
     /// Reads further records. `bytes` is the file's content from offset `base`.
