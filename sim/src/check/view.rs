@@ -72,9 +72,6 @@ pub(crate) trait NodeTable<N: Node> {
 /// Looks up the disk and clocks of a host.
 pub(crate) trait MachineTable {
     fn machine(&self, host: NodeId) -> &Machine;
-
-    /// Whether a message of `host` waits for a sync.
-    fn has_held_message(&self, host: NodeId) -> bool;
 }
 
 struct InstanceTable<'a, N: Node, S: Node> {
@@ -231,11 +228,5 @@ impl<'a, N: Node> View<'a, N> {
     /// Whether the disk of `host` has writes that are not yet durable, in any directory.
     pub fn disk_has_unsynced_writes(&self, host: NodeId) -> bool {
         self.disk_of(host).has_unsynced_writes()
-    }
-
-    /// Whether a message of `host` waits for a sync on a stream. Later messages wait behind it, so
-    /// even one that needs no sync may leave after the host's next step.
-    pub fn has_blocked_stream(&self, host: NodeId) -> bool {
-        self.shared.has_streams && self.machines.has_held_message(host)
     }
 }

@@ -18,7 +18,7 @@ use crate::kernel::receipts::Receipts;
 use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer, format_truncated};
 use crate::kernel::{Stop, Violation, limits};
 use crate::network::{
-    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Connections, EndId, Links, Network, Shaping, Transport,
+    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Connections, EndId, Links, Network, Shaping,
     TransportNeeds,
 };
 use crate::node::Node;
@@ -287,7 +287,6 @@ impl Core {
         let mut shared = Shared::new(config.seed, config.buggify);
         shared.host_names = config.host_names.clone();
         shared.zones.clone_from(&config.network.zones.hosts);
-        shared.has_streams = config.network.transport == Transport::Stream;
         let mut hosts = Vec::with_capacity(config.hosts.len());
         for host in &config.hosts {
             let id = NodeId::host(hosts.len() as u32);

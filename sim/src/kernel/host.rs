@@ -167,10 +167,6 @@ impl MachineTable for Vec<Host> {
     fn machine(&self, host: NodeId) -> &Machine {
         &self[host.index()].machine
     }
-
-    fn has_held_message(&self, host: NodeId) -> bool {
-        self[host.index()].cold.as_ref().is_some_and(|cold| !cold.outbox.is_empty())
-    }
 }
 
 impl Host {

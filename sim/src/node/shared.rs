@@ -51,8 +51,6 @@ pub(crate) struct Shared {
     /// Whether a fault has affected each host, by index. Empty until the first fault.
     pub(crate) disturbed: Vec<bool>,
     pub(crate) has_healed: bool,
-    /// Whether `ctx.send` uses streams.
-    pub(crate) has_streams: bool,
     /// Whether a datagram equals a message of `ctx.send`. Streams and faults that watch steps tell
     /// them apart.
     pub(crate) has_plain_datagrams: bool,
