@@ -149,7 +149,10 @@ impl Progress {
 
     fn record_transmission(&mut self, message: Transmission, round: u64, now: Duration) {
         self.large_round = self.throttle.is_large(message.bytes).then_some(round);
-        self.throttle.record_sent(message, now);
+        // A follower that was already silent says nothing about a small message.
+        if message.is_large || self.missed_heartbeats <= 1 {
+            self.throttle.record_sent(message, now);
+        }
     }
 
     /// Whether the latest probe or chunk may be sent again. Copies of a large one would pile up on
