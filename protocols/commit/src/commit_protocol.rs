@@ -44,7 +44,7 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     fn generated_cost(params: &Self::Params, n: u32) -> Cost;
 
     /// The tolerated faults. Crashes may block transactions, but every host keeps its log.
-    fn tolerance(hosts: usize) -> Tolerance {
+    fn tolerance(_: &Self::Params, hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts, clocks: ClockTolerance::ANY, ..Tolerance::default() }
     }
 

@@ -48,7 +48,7 @@ impl<P: CommitProtocol> Protocol for Site<P> {
 
     fn contract(params: &P::Params, hosts: usize) -> Contract {
         Contract {
-            tolerance: P::tolerance(hosts),
+            tolerance: P::tolerance(params, hosts),
             guarantees: Guarantee::all(["serializable", OPERATIONS_RESUME]),
             completion_time: P::timeout(params) * TIMEOUTS_UNTIL_LIVE,
             ..default_contract::<Self>(hosts)

@@ -171,8 +171,10 @@ impl CommitProtocol for ThreePhase {
         params.bug
     }
 
-    fn tolerance(hosts: usize) -> Tolerance {
-        Tolerance { crashes: hosts, needs_synchrony: true, ..Tolerance::default() }
+    /// A request and its reply must fit into one timeout.
+    fn tolerance(params: &ThreePhaseParams, hosts: usize) -> Tolerance {
+        let delay_max = Some(params.timeout.duration() / 2);
+        Tolerance { crashes: hosts, delay_max, ..Tolerance::default() }
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Site<Self>>>> {

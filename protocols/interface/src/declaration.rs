@@ -38,6 +38,8 @@ pub struct DeclaredFields {
     pub without_faults: Vec<RandomKind>,
     /// See [`Declaration::warm_up`].
     pub warm_up: Option<Nanos>,
+    /// See [`Declaration::work_time`].
+    pub work_time: Option<Nanos>,
     /// See [`Declaration::core_only`].
     pub core_only: bool,
     /// See [`Declaration::calm`].
@@ -193,6 +195,12 @@ impl Declaration {
     /// hosts, the network, the clients and the times.
     pub fn calm(self, warm_up: Nanos) -> Self {
         self.warm_up(warm_up).edit(&|fields| fields.is_calm = true)
+    }
+
+    /// The time that the declared workloads need, if that is long beside the protocol's timeouts.
+    /// The faults then last longer, and so does the run. No verdict depends on this time.
+    pub fn work_time(self, time: Nanos) -> Self {
+        self.edit(&|fields| fields.work_time = Some(time))
     }
 
     /// Removes the workloads and the checks, for a protocol that offers another service.

@@ -1,5 +1,7 @@
 //! The faults that a protocol claims to tolerate.
 
+use std::time::Duration;
+
 use crate::RandomKind;
 
 /// The faults that a protocol tolerates. Scenarios within the contract do not exceed them, with
@@ -28,9 +30,9 @@ pub struct Tolerance {
     pub corruption: bool,
     /// Whether the protocol detects misdirected messages itself.
     pub misdirection: bool,
-    /// Whether the protocol takes silence for a crash, so that it needs every message to arrive in
-    /// time. It then tolerates crashes and duplicates, but no other fault.
-    pub needs_synchrony: bool,
+    /// The longest time that a message or a sync may take, if the protocol takes silence for a
+    /// crash. It then tolerates crashes and duplicates, but no other fault.
+    pub delay_max: Option<Duration>,
     /// Whether the protocol has no recovery, so that it tolerates no restart at all.
     pub lacks_recovery: bool,
     /// Further kinds of faults that the protocol does not tolerate, although most protocols do.
@@ -42,6 +44,12 @@ impl Tolerance {
     #[must_use]
     pub fn of_memory(hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts.saturating_sub(1), amnesia: true, ..Tolerance::default() }
+    }
+
+    /// Whether every message must arrive in time.
+    #[must_use]
+    pub fn needs_synchrony(&self) -> bool {
+        self.delay_max.is_some()
     }
 
     /// Whether any fault of this class is tolerated. The number of crashes is checked separately.

@@ -1,5 +1,6 @@
 //! The inputs and jobs of generated scenarios.
 
+use seedbed_common::Nanos;
 use seedbed_common::generate::{Declaration, Json, between, json, maybe, one_of};
 
 /// The word on which the job `poison` crashes.
@@ -7,6 +8,9 @@ const POISON: &str = "xyzzy";
 
 /// A line with a word of this length outlasts a map task's first read.
 const LONG_WORD_BYTES: usize = 5_000;
+
+/// The pauses of the longest series of jobs; see [`series_of`].
+const SERIES_TIME: Nanos = Nanos::from_millis(40_000);
 
 /// Adds one kind of input to `cluster`, and the jobs that suit it.
 pub(crate) fn with_jobs(cluster: &Declaration) -> Declaration {
@@ -64,7 +68,7 @@ pub(crate) fn with_jobs(cluster: &Declaration) -> Declaration {
     let mut kinds = vec![plain; 5];
     kinds.extend([tiny_splits, many_maps, long_lines, bad_lines, slow_or_crashing]);
     kinds.extend([blank, partly_blank, without_input]);
-    Declaration::one_of(kinds)
+    Declaration::one_of(kinds).work_time(SERIES_TIME)
 }
 
 fn text_job(split: &Json) -> Json {

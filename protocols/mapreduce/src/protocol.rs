@@ -71,6 +71,8 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             tolerance: files.tolerance,
             beyond_tolerance: files.beyond_tolerance,
             suitable_options: margin
+                .and(check_slots(params.map_slots, "map_slots"))
+                .and(check_slots(params.reduce_slots, "reduce_slots"))
                 .and(files.suitable_options.map_err(|error| error.inside("files"))),
             // The time to detect failed workers. The tasks report their own progress.
             completion_time: files.completion_time + detection,
@@ -152,4 +154,12 @@ impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
     fn transferred(&self) -> BytesTransferred {
         self.worker().map(|worker| worker.transferred).unwrap_or_default()
     }
+}
+
+/// Single workers may lack slots of one kind, but a job needs a worker for each kind.
+fn check_slots(slots: u32, option: &str) -> Result<(), OptionsError> {
+    if slots == 0 {
+        return Err(OptionsError::new(option, "no job ends unless some worker has such a slot"));
+    }
+    Ok(())
 }

@@ -312,7 +312,8 @@ impl<P: Programs> TestableService for Jobs<P> {
     }
 }
 
-const JOB_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// A job may take any time, so its client in effect never gives up. The runner notices a stuck one.
+const JOB_TIMEOUT: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 fn client_config() -> ClientConfig {
     ClientConfig {

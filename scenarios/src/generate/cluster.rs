@@ -129,7 +129,7 @@ impl Draft<'_> {
         let mut rng = self.streams.open("network");
         let slowest = (self.pace.shortest / 10).min(LATENCY_MAX);
         let mean = draw_between(&mut rng, slowest / 10, slowest);
-        let needs_synchrony = self.contract.tolerance.needs_synchrony;
+        let needs_synchrony = self.contract.tolerance.needs_synchrony();
         let is_calm = is_calm || self.declared.is_calm || needs_synchrony;
         let latency = if self.declared.is_calm {
             json!(CALM_NETWORK_LATENCY)

@@ -23,6 +23,7 @@ pub(super) struct ChosenFields {
     pub(super) checks: Option<Vec<Value>>,
     pub(super) without_faults: Vec<RandomKind>,
     pub(super) warm_up: Option<Nanos>,
+    pub(super) work_time: Option<Nanos>,
     pub(super) core_only: bool,
     pub(super) is_calm: bool,
 }
@@ -60,6 +61,7 @@ impl ChosenFields {
                 }
                 self.without_faults.extend(&fields.without_faults);
                 self.warm_up = fields.warm_up.or(self.warm_up);
+                self.work_time = fields.work_time.or(self.work_time);
                 self.core_only |= fields.core_only;
                 self.is_calm |= fields.is_calm;
             }

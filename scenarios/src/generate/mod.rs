@@ -172,8 +172,9 @@ impl Generator {
         let given = GivenFields::read(scenario, request, has_own_nodes);
         let hosts = self.member_names(&scenario["nodes"], given.spare)?;
         let times = self.params.times(&scenario["params"]);
-        let mut pace =
-            Pace::generate(&*params, hosts.len(), &times, given.heal_at, &mut streams.open("pace"));
+        let bound =
+            pace::bound_of(&*params, hosts.len()) + declared.work_time.unwrap_or_default().0;
+        let mut pace = Pace::generate(bound, &times, given.heal_at, &mut streams.open("pace"));
         if given.heal_at.is_none()
             && let Some(warm_up) = declared.warm_up
         {

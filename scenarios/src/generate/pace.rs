@@ -19,7 +19,7 @@ const COST_MAX: u64 = 600;
 /// The times of one scenario, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pace {
-    /// The time that the protocol needs to recover: the sum of its two bounds.
+    /// The time that the protocol needs to recover, and to do the work of its workloads.
     pub(super) bound: u64,
     /// Its shortest period or timeout. Without faults, messages and syncs take much less.
     pub(super) shortest: u64,
@@ -34,13 +34,11 @@ pub(super) struct Pace {
 impl Pace {
     /// `times` are the protocol's options that are times. `heal_at` is that of the scenario.
     pub(super) fn generate(
-        params: &dyn AnyParams,
-        hosts: usize,
+        bound: u64,
         times: &[u64],
         heal_at: Option<Nanos>,
         rng: &mut Rng,
     ) -> Pace {
-        let bound = bound_of(params, hosts);
         let shortest = shortest_of(times, bound);
         let mut scales: Vec<u64> = times.to_vec();
         scales.retain(|time| (shortest..=bound).contains(time));
@@ -57,7 +55,7 @@ impl Pace {
     }
 }
 
-fn bound_of(params: &dyn AnyParams, hosts: usize) -> u64 {
+pub(super) fn bound_of(params: &dyn AnyParams, hosts: usize) -> u64 {
     let bound = params.contract(hosts).recovery_time();
     // The upper limit keeps all multiples of the bound within the range of a duration.
     let bound = u64::try_from(bound.as_nanos()).unwrap_or(u64::MAX);

@@ -8,7 +8,6 @@ use seedbed_scenarios::format::{
 };
 use seedbed_sim::VecMap;
 use serde::Deserialize;
-use serde_json::Value;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

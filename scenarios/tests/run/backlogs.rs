@@ -29,9 +29,9 @@ fn a_slow_catch_up_passes_with_a_warning() {
 }
 
 #[test]
-fn a_long_job_passes_with_a_warning() {
+fn a_long_job_passes() {
     let settings = json!({ "params.map_rate": "70B/s", "faults": [], "sometimes": {} });
-    assert_slow_pass("mapreduce/quickstart", settings, 550);
+    assert!(seconds(&passing("mapreduce/quickstart", settings, 0)) > 550);
 }
 
 #[test]
@@ -44,13 +44,13 @@ fn a_limit_during_the_catch_up_gives_unknown() {
     assert!(message.contains("went on because the bytes of snapshot"), "{message}");
 }
 
-/// The backlog shrinks for 30 s, and then starts again. `tick` is stuck 20 s later.
+/// The backlog shrinks for 30 s, and then starts again. The world becomes fast 20 s later.
 #[test]
 fn a_backlog_that_starts_again_is_a_livelock() {
     let record = run(json!({ "workloads": [{ "adds": { "clients": 2 } }],
         "params": { "mute": true, "backlog": 3000 } }));
     assert!(record.violates("clients-finished"), "{:?}", record.message);
-    assert!((49..=50).contains(&seconds(&record)), "{}", seconds(&record));
+    assert!((949..=955).contains(&seconds(&record)), "{}", seconds(&record));
 }
 
 #[test]
@@ -61,6 +61,6 @@ fn a_backlog_delays_but_does_not_excuse_a_failure_to_converge() {
         assert!(record.violates("eventually-few"), "{:?}", record.message);
         seconds(&record)
     };
-    assert!(failed_after(json!({})) < 30);
-    assert!(failed_after(json!({ "backlog": 3000 })) > 30);
+    assert!(failed_after(json!({})) < 940);
+    assert!(failed_after(json!({ "backlog": 3000 })) > 940);
 }

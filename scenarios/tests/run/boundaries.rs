@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Catalog, Fault, Nanos, load_text, schema};
+use seedbed_scenarios::format::{Catalog, Fault, load_text, schema};
 use seedbed_scenarios::run::RunOptions;
 use serde_json::{Value, json};
 

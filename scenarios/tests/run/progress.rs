@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use seedbed_common::Protocol;
+use seedbed_common::{Protocol, ProtocolInfo};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::Runner;
@@ -69,7 +69,7 @@ impl Node for Sleeper {
 }
 
 impl Protocol for Sleeper {
-    const NAME: &'static str = "sleeper";
+    const INFO: ProtocolInfo = ProtocolInfo::new("sleeper", "a host that stops serving for a time");
 }
 
 fn sleeper(params: Value, checks: Value) -> RunRecord {
@@ -83,17 +83,28 @@ fn sleeper(params: Value, checks: Value) -> RunRecord {
     registry.plans(&scenario).expect("a plan")[0].run(0, &RunOptions::default()).record
 }
 
-/// Raft with clients, and the fields of `changes`.
-fn raft(changes: Value) -> RunOutput {
-    let mut fields = json!({
-        "nodes": 3, "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
-        "end": { "heal_at": "2s" },
-    });
+fn run_changed(protocol: &str, mut fields: Value, changes: &Value) -> RunOutput {
     for (key, value) in changes.as_object().expect("an object") {
         fields[key] = value.clone();
     }
     let runner = runner();
-    runner.run(&unit(&runner, "raft", fields), 0, &RunOptions::default())
+    runner.run(&unit(&runner, protocol, fields), 0, &RunOptions::default())
+}
+
+fn raft(changes: Value) -> RunOutput {
+    let fields = json!({
+        "nodes": 3, "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
+        "end": { "heal_at": "2s" },
+    });
+    run_changed("raft", fields, &changes)
+}
+
+fn mapreduce(changes: Value) -> RunRecord {
+    let fields = json!({
+        "nodes": { "coordinator": 1, "worker": 2 }, "workloads": [{ "job": { "run": "wc" } }],
+        "inputs": [{ "random_text": { "files": 1, "size": "4KiB" } }], "end": { "heal_at": "2s" },
+    });
+    run_changed("mapreduce", fields, &changes).record
 }
 
 #[track_caller]
@@ -108,6 +119,10 @@ fn a_bad_environment_is_too_slow_and_the_verdict_names_its_setting() {
     let on_all = |key: &str, value: Value| json!({ "hosts": [{ "select": "all", key: value }] });
     for (changes, cause) in [
         (json!({ "network": { "latency": "900ms" } }), "`latency`"),
+        (
+            json!({ "network": { "latency": "900ms", "loss": "10%", "port": "10gbit" } }),
+            "`latency`",
+        ),
         (json!({ "network": { "loss": "98%" } }), "`loss`"),
         (json!({ "network": { "bandwidth": "200bit" } }), "`bandwidth`"),
         (on_all("disk", json!({ "latency": "2s" })), "`disk`"),
@@ -149,11 +164,53 @@ fn a_limit_in_the_second_stage_gives_unknown() {
 }
 
 #[test]
-fn options_that_prevent_all_progress_are_named_and_no_bug() {
-    let params =
-        json!({ "election_timeout": ["1ms", "2ms"], "heartbeat": "1s", "disk_timeout": "1ns" });
-    let record = raft(json!({ "params": params })).record;
-    assert_ne!(record.verdict, Verdict::Fail, "{:?}", record.message);
+fn a_cluster_that_cannot_work_in_any_world_does_not_fail() {
+    let leave = |select: Value| json!({ "leave": { "at": "1s", "select": select } });
+    let majority = raft(json!({ "faults": [leave(json!("leader")), leave(json!("follower"))] }));
+    let coordinator = mapreduce(json!({ "faults": [leave(json!("coordinator"))],
+        "params": { "map_rate": "1KB/s" } }));
+    let no_slots = mapreduce(json!({ "params": { "map_slots": 0 } }));
+    for (record, reason) in [
+        (majority.record, "too many hosts have left"),
+        (coordinator, "was the last coordinator"),
+        (no_slots, "params.map_slots"),
+    ] {
+        let message = record.message.unwrap_or_default();
+        assert!(record.verdict == Verdict::Unknown && message.contains(reason), "{message}");
+    }
+}
+
+#[test]
+fn a_job_may_take_any_time() {
+    let record = mapreduce(json!({ "params": { "map_rate": "1B/s" } }));
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    assert!(record.virtual_time_ns > 60 * MINUTE_NS);
+}
+
+#[test]
+fn the_options_of_single_hosts_count_for_the_estimate() {
+    let hosts = json!([{ "select": "all", "params": { "election_timeout": ["20min", "40min"],
+        "heartbeat": "1min" } }]);
+    let record = raft(json!({ "hosts": hosts, "optional_workloads": "no leader comes so soon" }));
+    assert_eq!(record.record.verdict, Verdict::Pass, "{:?}", record.record.message);
+}
+
+#[test]
+fn a_deadline_of_the_clients_holds_without_a_promise_and_despite_a_limit() {
+    let deadline = json!({ "clients_finished_ns": { "at_most": "20s" } });
+    let unpromised = json!([deadline, { "without": ["clients-finished"] }]);
+    assert!(sleeper(json!({ "seconds": 1 }), unpromised).violates("clients_finished_ns"));
+
+    let record = crate::run(json!({ "params": { "mute": true }, "limits": { "events": 100_000 },
+        "workloads": [{ "adds": { "clients": 2 } }], "checks": [deadline] }));
+    assert!(record.violates("clients_finished_ns"), "{:?}", record.message);
+}
+
+#[test]
+fn hosts_that_never_converge_miss_a_bound_on_that_time() {
+    let bound = json!([{ "time_to_converge_after_heal_ns": { "at_most": "1s" } }]);
+    let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": bound });
+    assert!(raft(changes).record.violates("time_to_converge_after_heal_ns"));
 }
 
 #[test]

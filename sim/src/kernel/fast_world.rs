@@ -53,20 +53,23 @@ impl FastWorld {
 pub struct Outstanding {
     /// The end of the last background work, step, sync or transmission that is in progress.
     pub work: SimTime,
-    /// The time of the last timer, boot or arrival of a message.
-    pub events: SimTime,
+    /// The time of the last boot, or of the last arrival of a message in flight.
+    pub arrivals: SimTime,
+    /// The time of the last timer.
+    pub timers: SimTime,
 }
 
 impl Outstanding {
     /// Examines all timers and the whole event queue. Each time is at least the present one.
-    /// Events that are further away than `horizon` do not count, but work always does.
+    /// Timers that are further away than `horizon` do not count.
     pub fn of(kernel: &Kernel, horizon: Duration) -> Outstanding {
         let core = &kernel.core;
         let mut work = vec![core.now];
-        let mut events = vec![core.now];
+        let mut arrivals = vec![core.now];
+        let mut timers = vec![core.now];
         for host in core.hosts.iter().filter(|host| host.is_up) {
             for timer in host.timers.iter().filter(|timer| timer.armed) {
-                if timer.is_work { &mut work } else { &mut events }.push(timer.at);
+                if timer.is_work { &mut work } else { &mut timers }.push(timer.at);
             }
             if let Some(cold) = &host.cold {
                 work.extend(cold.planned_step.map(|step| step.done));
@@ -83,15 +86,15 @@ impl Outstanding {
                 ),
             };
             if is_awaited {
-                events.push(key.time());
+                arrivals.push(key.time());
             }
         }
 
         // A timer never fires while its host's clocks are frozen.
         work.retain(|time| *time != SimTime::MAX);
-        events.retain(|time| *time <= core.now.saturating_add(horizon));
+        timers.retain(|time| *time <= core.now.saturating_add(horizon));
         let latest = |times: Vec<SimTime>| times.into_iter().max().unwrap_or(core.now);
-        Outstanding { work: latest(work), events: latest(events) }
+        Outstanding { work: latest(work), arrivals: latest(arrivals), timers: latest(timers) }
     }
 }
 

@@ -13,7 +13,9 @@ use crate::util::value::Value;
 
 /// Without a late reply, the timeout of a final operation grows only after this many timeouts.
 const TIMEOUTS_PER_INCREASE: u32 = 4;
-/// In a fast world, a client pauses for the time that it has been stuck, divided by this number.
+/// In the scenario's own world, the pause of a stuck client begins to grow after this time.
+const LONG_WAIT: Duration = Duration::from_secs(10 * 60);
+/// The pause is the time since it has begun to grow, divided by this number.
 const WAIT_PER_PAUSE: u32 = 100;
 
 /// One step of the list that every client executes after the heal.
@@ -150,13 +152,16 @@ impl Kernel {
         client.own_final.clone()
     }
 
-    /// The pause between two attempts of a client. The fast world has a long budget, and most
-    /// events of a stuck system would be retries. So the pause grows there.
+    /// The pause between two attempts of a client. Most events of a stuck system would be retries,
+    /// so the pause grows in the fast world, and after a very long wait.
     pub(super) fn pause_of(&self, number: u32) -> Duration {
         let client = &self.clients[number as usize];
-        let Some(fast_since) = self.fast_since else { return client.config.pause };
-        let stuck_for = self.core.now - self.waiting_since(client).max(fast_since);
-        client.config.pause.max(stuck_for / WAIT_PER_PAUSE)
+        let since = self.waiting_since(client);
+        let growing_since = self.fast_since.unwrap_or(since.saturating_add(LONG_WAIT)).max(since);
+        if self.core.now <= growing_since {
+            return client.config.pause;
+        }
+        client.config.pause.max((self.core.now - growing_since) / WAIT_PER_PAUSE)
     }
 
     /// Records that `host` has answered an operation with a result.

@@ -34,9 +34,10 @@ impl Protocol for General {
         }
     }
 
-    fn contract(_: &GeneralParams, hosts: usize) -> Contract {
+    fn contract(params: &GeneralParams, hosts: usize) -> Contract {
+        let delay_max = Some(params.round.duration());
         Contract {
-            tolerance: Tolerance { needs_synchrony: true, ..Tolerance::default() },
+            tolerance: Tolerance { delay_max, ..Tolerance::default() },
             ..default_contract::<Self>(hosts)
         }
     }

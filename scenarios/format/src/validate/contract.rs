@@ -5,8 +5,10 @@ use seedbed_interface::{ClockTolerance, FaultClass, Tolerance};
 
 use crate::expect::ContractMode;
 use crate::faults::{Fault, FaultKind};
+use crate::latency::Latency;
 use crate::network::LinkSettings;
 use crate::selector::Targets;
+use crate::units::Nanos;
 
 use super::Cursor;
 use super::hosts::static_hosts;
@@ -64,8 +66,8 @@ pub(super) fn check_not_excluded(kind: FaultKind, at: &Cursor<'_>) {
 /// A protocol that needs synchrony must get every message in time.
 pub(super) fn check_synchrony(root: &Cursor<'_>) {
     let scenario = root.scenario;
-    let mut all = tolerances(root).iter();
-    let Some((protocol, _)) = all.find(|(_, tolerance)| tolerance.needs_synchrony) else { return };
+    let limits = tolerances(root).iter().filter_map(|(name, own)| Some((own.delay_max?, name)));
+    let Some((delay_max, protocol)) = limits.min() else { return };
     let fault = scenario.fault_kinds().into_iter().find(|kind| !kind.keeps_synchrony());
     let fault = fault.map(FaultKind::key);
     let is_lossy = scenario.network.loss.is_some_and(|loss| loss.cases() > 0);
@@ -75,8 +77,54 @@ pub(super) fn check_synchrony(root: &Cursor<'_>) {
     if let Some(cause) = fault.or(is_lossy.then_some("network.loss")).or(link).or(search) {
         let message =
             format!("`{protocol}` needs every message in time, and `{cause}` breaks that");
-        root.key("protocol").error_with_term(message, SEE_WHAT_HAPPENS, "contract");
+        return root.key("protocol").error_with_term(message, SEE_WHAT_HAPPENS, "contract");
     }
+
+    let delay_max = Nanos(u64::try_from(delay_max.as_nanos()).unwrap_or(u64::MAX));
+    for (longest_ns, at) in longest_delays(root) {
+        if longest_ns.is_none_or(|longest_ns| longest_ns > delay_max.0) {
+            let message = format!(
+                "with these options, `{protocol}` tolerates delays of up to {delay_max}, but this \
+                 can take longer"
+            );
+            at.error_with_term(message, SEE_WHAT_HAPPENS, "contract");
+        }
+    }
+}
+
+/// The longest delay of each setting of links and disks, in nanoseconds. `None` means unbounded.
+fn longest_delays<'a>(root: &Cursor<'a>) -> Vec<(Option<u64>, Cursor<'a>)> {
+    let longest = |latency: &Latency| latency.distribution().max_ns();
+    let (network, at) = (&root.scenario.network, root.key("network"));
+    let mut links = vec![(network.link(), root.key("network"))];
+    links.extend(at.key("links").each(&network.links).map(|(link, at)| (link.link(), at)));
+
+    let mut delays = Vec::new();
+    for (link, at) in links {
+        let jitter_ns = link.jitter.or(network.jitter).unwrap_or_default().0;
+        let latency_ns = link.latency.or(network.latency.as_ref()).map_or(Some(0), longest);
+        let key = if link.latency.is_some() { "latency" } else { "jitter" };
+        if link.latency.is_some() || link.jitter.is_some() {
+            delays.push((latency_ns.map(|ns| ns.saturating_add(jitter_ns)), at.key(key)));
+        }
+        if link.reorder.is_some_and(|chance| chance.cases() > 0) {
+            // By default, a message is held back for up to eight times the mean latency.
+            let held_ns =
+                link.reorder_by.map_or(latency_ns.map(|ns| ns.saturating_mul(8)), longest);
+            delays.push((held_ns, at.key("reorder")));
+        }
+    }
+    for (from, latencies) in &network.zones {
+        for (to, latency) in latencies {
+            delays.push((longest(latency), at.key("zones").key(from).key(to)));
+        }
+    }
+    for (host, at) in root.key("hosts").each(&root.scenario.hosts) {
+        if let Some(latency) = host.disk.as_ref().and_then(|disk| disk.latency.as_ref()) {
+            delays.push((longest(latency), at.key("disk").key("latency")));
+        }
+    }
+    delays
 }
 
 fn describe(fault_class: FaultClass, tolerance: &Tolerance) -> String {

@@ -199,7 +199,7 @@ impl Draft<'_> {
 }
 
 fn is_tolerated(kind: RandomKind, tolerance: Tolerance) -> bool {
-    if tolerance.needs_synchrony && !FaultKind::from(kind).keeps_synchrony() {
+    if tolerance.needs_synchrony() && !FaultKind::from(kind).keeps_synchrony() {
         return false;
     }
     let can_crash = tolerance.crashes > 0 && !tolerance.lacks_recovery;

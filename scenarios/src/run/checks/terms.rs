@@ -1,6 +1,6 @@
 //! Applies the contract of a protocol to one scenario.
 
-use seedbed_interface::{AnyProtocol, Contract, FaultClass, OptionsError, Waiver};
+use seedbed_interface::{AnyProtocol, Contract, FaultClass, Waiver};
 use seedbed_sim::VecSet;
 
 use crate::format::{ContractMode, Expect, Scenario};
@@ -67,9 +67,16 @@ impl<'a> Terms<'a> {
         waivers
     }
 
-    /// The first option of any host that does not suit the others.
-    pub(crate) fn unsuitable_options(&self) -> Option<OptionsError> {
-        self.contracts().find_map(|contract| contract.suitable_options.clone().err())
+    /// The contract of the whole cluster: it waits for its slowest host, and has the unsuitable
+    /// options of any host.
+    pub(crate) fn common_contract(&self) -> Contract {
+        let mut common = self.contract.clone();
+        for variant in &self.variants {
+            common.convergence_time = common.convergence_time.max(variant.convergence_time);
+            common.completion_time = common.completion_time.max(variant.completion_time);
+            common.suitable_options = common.suitable_options.and(variant.suitable_options.clone());
+        }
+        common
     }
 
     /// The reason why a run does not check a property, if there is one.

@@ -67,7 +67,7 @@ pub(super) fn run_to_end<'a>(
 ) -> FinishedRun<'a> {
     let ReadyRun { request, mut world, injector, mut search, ledger, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
-    let progress = Progress::new(ready.estimate, ready.unsuitable_options);
+    let progress = Progress::new(ready.contract);
     let mut driver = Driver::new(&mut world, injector, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach
     // a kernel limit.

@@ -140,7 +140,7 @@ impl FaultInjector {
         let may_lose_state = self.are_crashes_unsafe || tolerance.amnesia || tolerance.crashes == 0;
         action.fault_class().is_some_and(|class| !tolerance.tolerates(class))
             || is_excluded
-            || (tolerance.needs_synchrony && !action.keeps_synchrony())
+            || (tolerance.needs_synchrony() && !action.keeps_synchrony())
             || (is_crash && down > tolerance.crashes && may_lose_state)
     }
 

@@ -1,11 +1,17 @@
 //! The bounds that a scenario's `checks` put on the measures of each run.
 
+use std::time::Duration;
+
 use seedbed_sim::SimTime;
 use serde::Deserialize;
 
 use crate::format::Band;
-use crate::run::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
+use crate::run::drive::{
+    Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
+};
+use crate::run::faults::FaultInjector;
 use crate::run::measure::Measurements;
+use crate::run::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
 use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
 use crate::util::text::{format_measure, is_time_measure};
@@ -34,26 +40,29 @@ impl Bound {
         }
     }
 
-    /// The time by which the clients must have finished, if the bound says that.
-    fn deadline_of_clients(&self, heal_at: Option<SimTime>) -> Option<SimTime> {
-        let longest_ns = self.longest_ns().filter(|_| self.measure == CLIENTS_FINISHED_TIME)?;
-        Some(heal_at?.saturating_add_nanos(longest_ns as u64))
+    /// The time that a measure without a value has already taken, if the runner knows its start.
+    fn elapsed_ns(&self, run: &FinishedRun<'_>) -> Option<f64> {
+        let start = match self.measure.as_str() {
+            CONVERGENCE_AFTER_HEAL => run.injector.heal_at?,
+            CONVERGENCE_FROM_START => SimTime::ZERO,
+            _ => return None,
+        };
+        Some((run.world.now() - start).as_nanos() as f64)
     }
 
     /// The error describes a miss.
     fn judge(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Result<Judgement, String> {
         let name = &self.measure;
-        if let Some(deadline) = self.deadline_of_clients(run.injector.heal_at)
-            && !run.world.clients_finished()
-            && run.world.now() > deadline
-        {
-            let most = format_measure(name, self.longest_ns().unwrap_or_default());
-            return Err(format!(
-                "the clients must finish within {most} of the heal, but never did"
-            ));
-        }
-        // The run may have ended just after the interval began, so this is not a violation.
         if measured.unfinished.contains(name) {
+            if let (Some(longest_ns), Some(elapsed_ns)) = (self.longest_ns(), self.elapsed_ns(run))
+                && elapsed_ns > longest_ns
+            {
+                let most = format_measure(name, longest_ns);
+                return Err(format!(
+                    "`{name}` must be at most {most}, but the hosts never converged"
+                ));
+            }
+            // The run may have ended just after the interval began, so this is not a violation.
             return Ok(Judgement::Undecided(format!(
                 "`{name}` had not finished when the run ended"
             )));
@@ -74,10 +83,6 @@ impl Bound {
 }
 
 impl Property for Bound {
-    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
-        self.deadline_of_clients(run.injector.heal_at).filter(|_| !run.world.clients_finished())
-    }
-
     fn report(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
         let name = &self.measure;
         if !run.has_whole_history() {
@@ -87,6 +92,52 @@ impl Property for Bound {
             Ok(judgement) => Finding::of_check(name, judgement),
             Err(miss) => Finding::miss(Claim::Expectation, name, miss, (&run.world, &run.injector)),
         }]
+    }
+}
+
+/// A bound on the time in which the clients finish. Unlike other bounds, it is a deadline that the
+/// run can miss before the measure has a value.
+pub(super) struct ClientsDeadline {
+    longest: Duration,
+}
+
+impl ClientsDeadline {
+    pub(super) fn of(world: &World) -> impl Iterator<Item = ClientsDeadline> {
+        let bounds = Bound::of(world).filter(|bound| bound.measure == CLIENTS_FINISHED_TIME);
+        let times = bounds.filter_map(|bound| bound.longest_ns());
+        times.map(|longest_ns| ClientsDeadline { longest: Duration::from_nanos(longest_ns as u64) })
+    }
+
+    /// The first moment at which the deadline is missed. `None` once the clients have finished.
+    fn missed_at(&self, world: &World, injector: &FaultInjector) -> Option<SimTime> {
+        let is_open = injector.healed && world.last_round.is_none() && !world.clients_finished();
+        let heal_at = injector.heal_at.filter(|_| is_open)?;
+        Some(heal_at.saturating_add(self.longest).saturating_add_nanos(1))
+    }
+}
+
+impl Property for ClientsDeadline {
+    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
+        self.missed_at(run.world, &run.injector)
+    }
+
+    /// No other property waits for the clients if the protocol does not promise that they finish.
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
+        run.extend_while(deadline, |world| !world.clients_finished())
+    }
+
+    /// Even a run that is cut off can have missed the deadline.
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        let missed_at = self.missed_at(&run.world, &run.injector);
+        let is_judged = !run.has_failed_while_running() || run.request.options.keep_going;
+        if !is_judged || missed_at.is_none_or(|missed_at| run.world.now() < missed_at) {
+            return Vec::new();
+        }
+        let most = format_measure(CLIENTS_FINISHED_TIME, self.longest.as_nanos() as f64);
+        let message = format!("the clients must finish within {most} of the heal, but never did");
+        let context = (&run.world, &run.injector);
+        vec![Finding::miss(Claim::Expectation, CLIENTS_FINISHED_TIME, message, context)]
     }
 }
 

@@ -74,12 +74,14 @@ impl Property for ClientsFinished {
         if self.next_look.get() == Some(alarm) { self.look(run) } else { Ok(()) }
     }
 
-    /// Takes the time, and warns if the clients have needed longer than the protocol expects.
+    /// Takes the time, and warns if both the estimate and `settle` were too short.
     fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
         run.progress.clients_finished_after = time_to_finish(run);
         let Some(took) = run.progress.clients_finished_after else { return Ok(()) };
         let is_explained = self.has_seen_long_work.get() || run.progress.stall.is_some();
-        if self.is_promised && took > run.progress.estimate && !is_explained {
+        let settle = run.scenario.end.as_ref().and_then(|end| end.settle).unwrap_or_default();
+        let is_late = took > run.progress.estimate.max(settle.duration());
+        if self.is_promised && is_late && !is_explained {
             let (took, bound) = (approximate(took), approximate(run.progress.estimate));
             let message =
                 format!("the clients finished {took} after the heal; the protocol expects {bound}");

@@ -30,7 +30,8 @@ impl Property for WorkloadsSucceeded {
             return Vec::new();
         }
         let message = "workloads completed no operation, apart from the final ones: lighten the \
-                       faults, heal later, or give a reason in `optional_workloads`";
+                       faults, heal later, raise the clients' `timeout`, or give a reason in \
+                       `optional_workloads`";
         vec![Finding::of_run(IDLE_WORKLOADS, Judgement::Vacuous(message.to_owned()))]
     }
 }

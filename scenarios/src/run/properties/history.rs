@@ -46,11 +46,9 @@ impl Property for HistoryChecks {
         }
 
         let results = self.results.take().unwrap_or_else(|| check_history(&run.world));
-        let scenario = run.request.scenario;
         // A default check may be meant for another workload. But one must judge this workload.
-        let is_unjudged = scenario.expects_work()
-            && run.world.operations().ok > 0
-            && results.iter().all(|result| result.has_found_nothing);
+        let is_unjudged =
+            run.world.operations().ok > 0 && results.iter().all(|result| result.has_found_nothing);
         results.into_iter().map(|result| finding_of(result, is_unjudged, run)).collect()
     }
 }
@@ -58,12 +56,15 @@ impl Property for HistoryChecks {
 fn finding_of(result: CheckResult, is_unjudged: bool, run: &FinishedRun<'_>) -> Finding {
     let name = result.name().to_owned();
     let is_default = matches!(result.origin, Origin::Default | Origin::WithoutCrashes);
+    let lacks_final_reads =
+        result.is_eventual && result.has_found_nothing && !run.world.clients_finished();
+    let is_needed = run.request.scenario.expects_work() && (is_unjudged || lacks_final_reads);
     let judgement = match result.verdict.expect("each history check has run") {
         Verdict::Pass => Judgement::Held,
         Verdict::Fail(message, subject) => {
             return Finding::violation(&name, message, subject, &run.world);
         }
-        Verdict::Vacuous(why) if is_default && is_unjudged => Judgement::Vacuous(why),
+        Verdict::Vacuous(why) if is_default && is_needed => Judgement::Vacuous(why),
         Verdict::Vacuous(why) if is_default => Judgement::Skipped(why),
         Verdict::Unknown(why) if is_default => {
             Judgement::Undecided(format!("{why}\nthis check runs by default; `checks` replaces it"))

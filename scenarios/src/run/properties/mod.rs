@@ -18,7 +18,7 @@ mod too_slow;
 
 use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 
-use self::bounds::Bound;
+use self::bounds::{Bound, ClientsDeadline};
 use self::clients_done::ClientsDone;
 use self::clients_finished::ClientsFinished;
 use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
@@ -57,6 +57,7 @@ pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add(MilestoneDeadline::of(scenario));
     list.add(Recovers::of(world));
     list.add(ClientsDone::of(world));
+    list.add(ClientsDeadline::of(world));
     list.add([ClientsFinished::new(ready.checks_liveness)]);
     list.add([TooSlow]);
     list.add([HistoryChecks::default()]);

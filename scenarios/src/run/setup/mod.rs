@@ -6,9 +6,8 @@ pub(crate) mod topology;
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::time::Duration;
 
-use seedbed_interface::{CLIENTS_FINISHED, OptionsError};
+use seedbed_interface::{CLIENTS_FINISHED, Contract};
 use seedbed_sim::Kernel;
 
 use self::build::{RunSetup, build};
@@ -31,11 +30,8 @@ pub(super) struct ReadyRun<'a> {
     /// The planned schedule, if the scenario has a search.
     pub(super) search: Option<Search>,
     pub(super) ledger: Rc<RefCell<Ledger>>,
-    /// The time that the protocol expects to need from the heal until its clients have finished.
-    pub(super) estimate: Duration,
-    /// The reason why the options of a host may prevent all progress.
-    pub(super) unsuitable_options: Option<OptionsError>,
-    /// Whether the protocol promises that they finish.
+    pub(super) contract: Contract,
+    /// Whether the protocol promises that the clients finish.
     pub(super) checks_liveness: bool,
 }
 
@@ -109,16 +105,9 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
         world.check_plan.skip(CLIENTS_FINISHED, reason);
     }
     let checks_liveness = without_liveness.is_none();
-    ReadyRun {
-        request,
-        world,
-        injector,
-        search,
-        ledger,
-        estimate: terms.contract.recovery_time(),
-        unsuitable_options: terms.unsuitable_options(),
-        checks_liveness,
-    }
+    let contract = terms.common_contract();
+    world.convergence = contract.convergence_time;
+    ReadyRun { request, world, injector, search, ledger, contract, checks_liveness }
 }
 
 fn apply_options(kernel: &mut Kernel, options: &RunOptions) {

@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use seedbed_interface::Contract;
 use seedbed_sim::{BusyPeriod, Config, Cpu, LinkConfig, NodeId, Probability};
 
 use super::approximate;
@@ -15,8 +16,12 @@ use crate::util::text::count_of;
 /// A link counts as saturated if it sends this many messages without a pause, and for this many
 /// times its latency. Shorter bursts are normal.
 const SATURATION: u64 = 10;
+/// This rate of loss stops most protocols.
+const HEAVY_LOSS: f64 = 0.5;
 /// A lower rate of loss rarely stops a protocol that repeats its messages.
-const LOSS_MIN: f64 = 0.1;
+const LIGHT_LOSS: f64 = 0.1;
+/// A delay is harmless if it fits into the protocol's estimate this many times.
+const DELAYS_PER_ESTIMATE: u32 = 100;
 /// A smaller drift hardly changes a timeout.
 const DRIFT_PPM_MIN: u64 = 50_000;
 
@@ -28,17 +33,31 @@ pub(super) struct Cause {
 }
 
 impl Cause {
-    /// Examines the base settings, before the world becomes fast.
-    pub(super) fn of_settings(world: &World) -> Cause {
+    /// Examines the base settings, before the world becomes fast. The clearer signs come first.
+    pub(super) fn of_settings(world: &World, contract: &Contract) -> Cause {
+        let config = world.config();
         full_disk(world)
-            .or_else(|| lossy_link(world.config()))
+            .or_else(|| lossy_link(config, HEAVY_LOSS))
             .or_else(|| thin_link(world))
-            .or_else(|| drifting_clock(world.config()))
-            .unwrap_or_else(|| longest_delay(world))
+            .or_else(|| longest_delay(world, contract.recovery_time() / DELAYS_PER_ESTIMATE))
+            .or_else(|| lossy_link(config, LIGHT_LOSS))
+            .or_else(|| drifting_clock(config))
+            .or_else(|| unsuitable_option(contract))
+            .or_else(|| shared_port(config))
+            .unwrap_or_else(|| Cause {
+                setting: "the protocol's reaction to its timing",
+                evidence: "no setting stands out; look for hosts that keep disturbing each other"
+                    .to_owned(),
+            })
     }
 
-    /// For a system that stayed without progress for long even in the fast world.
-    pub(super) fn of_timers(estimate: Duration) -> Cause {
+    /// For a system that stayed without progress for long even in the fast world. At the start of
+    /// that world, a message or a boot was still `on_the_way` for this long.
+    pub(super) fn of_long_wait(estimate: Duration, on_the_way: Duration) -> Cause {
+        if on_the_way > estimate {
+            let evidence = format!("it was due only {} after the stall", approximate(on_the_way));
+            return Cause { setting: "a long delay of a message or a boot", evidence };
+        }
         let evidence = format!(
             "the protocol expects to need {}, but needed far longer even in the fast world: \
              shorten its timeouts, or raise `end.settle`",
@@ -71,28 +90,33 @@ fn link_settings(config: &Config) -> impl Iterator<Item = &LinkConfig> {
     [&network.everywhere].into_iter().chain(zones).chain(links)
 }
 
-fn lossy_link(config: &Config) -> Option<Cause> {
+fn lossy_link(config: &Config, least: f64) -> Option<Cause> {
     let chances = link_settings(config).flat_map(|link| [link.loss, link.corrupt, link.misdirect]);
     let worst = chances.max_by_key(|chance| chance.cases())?;
     let evidence = match worst {
         Probability::ALWAYS => "a link loses all messages, also after the heal".to_owned(),
         _ => format!("a link loses {:.0} % of its messages", worst.ratio() * 100.0),
     };
-    (worst.ratio() >= LOSS_MIN).then_some(Cause { setting: "the network's `loss`", evidence })
+    (worst.ratio() >= least).then_some(Cause { setting: "the network's `loss`", evidence })
 }
 
 /// A link that a fault has saturated earlier does not count.
 fn thin_link(world: &World) -> Option<Cause> {
-    let config = world.config();
-    let has_thin_links = link_settings(config).any(|link| link.capacity.is_limited());
-    let evidence = match saturated_link(world).filter(|_| has_thin_links) {
-        Some(evidence) => evidence,
-        None if config.network.ports.is_limited() => {
-            "all messages of a host or a zone share one port".to_owned()
-        }
-        None => return None,
-    };
+    let has_thin_links = link_settings(world.config()).any(|link| link.capacity.is_limited());
+    let evidence = saturated_link(world).filter(|_| has_thin_links)?;
     Some(Cause { setting: "the network's `bandwidth`", evidence })
+}
+
+fn shared_port(config: &Config) -> Option<Cause> {
+    config.network.ports.is_limited().then(|| Cause {
+        setting: "the network's `port` or `uplink`",
+        evidence: "all messages of a host or a zone share that bandwidth".to_owned(),
+    })
+}
+
+fn unsuitable_option(contract: &Contract) -> Option<Cause> {
+    let problem = contract.suitable_options.as_ref().err()?;
+    Some(Cause { setting: "an unsuitable option", evidence: format!("params.{problem}") })
 }
 
 fn drifting_clock(config: &Config) -> Option<Cause> {
@@ -104,11 +128,16 @@ fn drifting_clock(config: &Config) -> Option<Cause> {
     })
 }
 
-/// Blames whichever takes longest: a round trip, a sync, a transmission or a step.
-fn longest_delay(world: &World) -> Cause {
-    let round_trip = slowest_round_trip(world);
-    let evidence =
-        format!("a round trip takes {}; timeouts must be well above that", approximate(round_trip));
+/// Blames whichever takes longest: a round trip, a sync, a transmission or a step. It must take
+/// at least the time `least`.
+fn longest_delay(world: &World, least: Duration) -> Option<Cause> {
+    let latencies = link_settings(world.config()).map(|link| link.latency.mean_ns());
+    let slowest_link = Duration::from_nanos(latencies.max().unwrap_or(0));
+    let round_trip = slowest_round_trip(world).max(slowest_link);
+    let evidence = format!(
+        "a round trip takes {} or more; timeouts must be well above that",
+        approximate(round_trip)
+    );
     let mut delays = vec![(round_trip, Cause { setting: "the network's `latency`", evidence })];
 
     if let Some((id, time)) = slowest_sync(world) {
@@ -134,8 +163,8 @@ fn longest_delay(world: &World) -> Cause {
         let evidence = format!("{from} -> {to} needs {} for one message", approximate(time));
         delays.push((time, Cause { setting: "the network's `bandwidth`", evidence }));
     }
-    let longest = delays.into_iter().min_by_key(|(time, _)| Reverse(*time));
-    longest.expect("the round trip is among them").1
+    let (time, cause) = delays.into_iter().min_by_key(|(time, _)| Reverse(*time))?;
+    (time >= least).then_some(cause)
 }
 
 /// The longest mean round trip from the first host or the first client. Comparing all pairs would

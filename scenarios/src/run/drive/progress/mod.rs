@@ -12,8 +12,8 @@ mod cause;
 
 use std::time::Duration;
 
-use seedbed_interface::OptionsError;
-use seedbed_sim::{FastWorld, Outstanding, SimTime};
+use seedbed_interface::Contract;
+use seedbed_sim::{FastWorld, NodeId, Outstanding, SimTime};
 
 use self::backlogs::BacklogTracker;
 pub(crate) use self::cause::saturated_link;
@@ -21,6 +21,7 @@ use self::cause::{Cause, slowest_round_trip, slowest_sync};
 use super::driver::{Driver, RunEnd};
 use crate::format::{FaultKind, Nanos};
 use crate::run::Reason;
+use crate::run::faults::list;
 use crate::run::world::World;
 
 /// The property of a run that made progress only in the fast world. Its verdict is unknown.
@@ -52,8 +53,7 @@ pub(crate) struct Progress {
     pub(crate) suspicion: Option<String>,
     /// Present in the second stage.
     pub(crate) stall: Option<Stall>,
-    /// The reason why the protocol's options may prevent progress in any world.
-    unsuitable_options: Option<OptionsError>,
+    contract: Contract,
     backlogs: BacklogTracker,
     grace: Option<Grace>,
 }
@@ -66,6 +66,8 @@ pub(crate) struct Stall {
     pub(crate) property: String,
     description: String,
     cause: Cause,
+    /// When the last message arrives that was in flight then. The fast world cannot speed it up.
+    last_arrival: SimTime,
 }
 
 /// The extra time for work and timers that were pending at the end of a stage. There is one for
@@ -90,10 +92,10 @@ pub(crate) struct Wait<'a> {
 }
 
 impl Progress {
-    pub(super) fn new(estimate: Duration, unsuitable_options: Option<OptionsError>) -> Progress {
+    pub(super) fn new(contract: Contract) -> Progress {
         Progress {
-            estimate,
-            unsuitable_options,
+            estimate: contract.recovery_time(),
+            contract,
             clients_finished_after: None,
             suspicion: None,
             stall: None,
@@ -120,7 +122,7 @@ impl Driver<'_> {
     /// Begins the second stage if the first one is over.
     ///
     /// # Errors
-    /// Ends the run without a verdict if the protocol promises no progress with its options.
+    /// Ends the run without a verdict if the protocol promises no progress in this run.
     pub(crate) fn deadline_for(&mut self, wait: &Wait<'_>) -> Result<Option<SimTime>, RunEnd> {
         let deadline = self.deadline_of_stage(wait);
         if deadline.is_some() {
@@ -130,13 +132,31 @@ impl Driver<'_> {
             self.make_world_fast(wait);
             return Ok(self.deadline_of_stage(wait));
         }
-        let Some(problem) = &self.progress.unsuitable_options else { return Ok(None) };
+        let Some(excuse) = self.why_unpromised() else { return Ok(None) };
         let why = format!(
-            "no progress even in a fast world, but the options do not suit each other\n\
-             params.{problem}\n{}",
+            "no progress even in a fast world, but none is promised: {excuse}\n{}",
             wait.description
         );
         Err(RunEnd::CutOff(Reason::new(wait.property, why)))
+    }
+
+    /// The reason why a correct implementation could be stuck in any world. Validation cannot see
+    /// hosts that a selector has chosen during the run.
+    fn why_unpromised(&self) -> Option<String> {
+        let contract = &self.progress.contract;
+        let (mut gone, mut present) = (Vec::new(), Vec::new());
+        for (host, role) in self.injector.topology.with_roles() {
+            if self.world.has_left(host) { gone.push((host, role)) } else { present.push(role) }
+        }
+        if gone.len() > contract.tolerance.crashes {
+            let hosts: Vec<NodeId> = gone.iter().map(|(host, _)| *host).collect();
+            return Some(format!("too many hosts have left for good ({})", list(&hosts)));
+        }
+        if let Some((host, role)) = gone.iter().find(|(_, role)| !present.contains(role)) {
+            return Some(format!("{host} has left for good, and was the last {role}"));
+        }
+        let problem = contract.suitable_options.as_ref().err()?;
+        Some(format!("an option is unsuitable\nparams.{problem}"))
     }
 
     /// The end of the present stage. `None` if that is over.
@@ -154,7 +174,7 @@ impl Driver<'_> {
             Some(stall) => {
                 let since = since.max(stall.time);
                 if since == stall.time && wait.missing_at >= since.saturating_add(patience) {
-                    stall.cause = Cause::of_timers(estimate);
+                    stall.cause = Cause::of_long_wait(estimate, stall.last_arrival - stall.time);
                 }
                 (since, since.saturating_add(patience.max(BUDGET)))
             }
@@ -203,8 +223,9 @@ impl Driver<'_> {
         if let Some(grace) = self.progress.grace.as_ref().filter(|grace| grace.since == since) {
             return grace.until;
         }
-        let Outstanding { work, events } = Outstanding::of(self.world, TIMER_HORIZON);
-        let last = if self.progress.stall.is_some() { work.max(events) } else { work };
+        let Outstanding { work, arrivals, timers } = Outstanding::of(self.world, TIMER_HORIZON);
+        let last =
+            if self.progress.stall.is_some() { work.max(arrivals).max(timers) } else { work };
         let now = self.world.now();
         if last == now {
             return SimTime::ZERO;
@@ -221,7 +242,8 @@ impl Driver<'_> {
             event: self.world.events(),
             property: wait.property.to_owned(),
             description: wait.description.to_owned(),
-            cause: Cause::of_settings(self.world),
+            cause: Cause::of_settings(self.world, &self.progress.contract),
+            last_arrival: Outstanding::of(self.world, TIMER_HORIZON).arrivals,
         });
         let latency = fast_latency(self.world, self.progress.estimate);
         let text = "no progress, so the network, the disks and the processors become fast";
