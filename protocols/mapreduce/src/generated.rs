@@ -1,7 +1,7 @@
 //! The inputs and jobs of generated scenarios.
 
-use seedbed_common::Nanos;
 use seedbed_common::generate::{Declaration, Json, between, json, maybe, one_of};
+use seedbed_common::units::Nanos;
 
 /// The word on which the job `poison` crashes.
 const POISON: &str = "xyzzy";
