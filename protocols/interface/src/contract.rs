@@ -1,4 +1,4 @@
-//! The contract of a protocol: what it tolerates, and what it then guarantees.
+//! The contract of a protocol: its tolerated faults and its guarantees.
 
 use std::time::Duration;
 

@@ -17,11 +17,11 @@ const LIMIT_START: u64 = 3_000;
 pub(crate) const LIMIT_MIN: u64 = 256;
 /// The bytes in flight may reach this multiple of the limit.
 const MESSAGES_IN_FLIGHT: u64 = 4;
-/// The most often that the leader doubles its patience with a silent follower.
+/// The leader doubles its patience with a silent follower at most this many times.
 const BACKOFFS_MAX: u32 = 8;
 
-/// What a host has learned about the link to another. It outlasts a term, because the lesson may
-/// have cost the host its leadership.
+/// A host's estimate of its link to another host. It outlasts a term, because a batch that was too
+/// large may have cost the host its leadership.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LinkEstimate {
     /// The size of a message, in bytes. Invariant: at least [`LIMIT_MIN`].
@@ -88,7 +88,7 @@ impl Throttle {
 
     pub(crate) fn record_sent(&mut self, message: Transmission, now: Duration) {
         match &mut self.timed {
-            // Otherwise the new message says more about the link, and replaces the timed one.
+            // The timed message stays, unless it is small and the new one is larger.
             Some(timed) if timed.message.is_large || message.bytes <= timed.message.bytes => {
                 // A retransmission keeps the start time, because a link with a short queue may drop
                 // every large message.

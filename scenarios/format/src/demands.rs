@@ -1,4 +1,4 @@
-//! What a scenario demands of a protocol, in the terms of its contract. A base setting demands as
+//! The demands of a scenario on a protocol, in the terms of its contract. A base setting demands as
 //! much as the fault with the same effect.
 
 use seedbed_interface::{Circumstance, FaultClass};

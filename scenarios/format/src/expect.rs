@@ -36,11 +36,21 @@ pub enum Check {
 pub struct MilestoneCheck {
     /// The milestone.
     pub name: String,
-    /// The time limit.
-    pub within: Nanos,
+    /// The deadline. With `"after": "heal"`, you may omit it. The run then fails only if it does
+    /// not reach the milestone even in a fast world.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub within: Option<Nanos>,
     /// The point from which `within` is counted.
     #[serde(default)]
     pub after: Since,
+}
+
+/// The options of a check that may find nothing to watch, such as `stable-leader`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OptionalCheck {
+    /// The reason why a run may pass although this check had nothing to watch.
+    pub optional: String,
 }
 
 /// The starting point of a time limit.

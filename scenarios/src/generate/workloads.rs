@@ -12,9 +12,6 @@ use crate::run::promised_checks;
 /// The least and the most operations of a workload. With the fewest, clients are mostly silent.
 const OPERATIONS: (u64, u64) = (25, 400);
 const DENSE_OPERATIONS: (u64, u64) = (400, 1_500);
-/// A milestone must follow the heal within this many times the protocol's bounds, which are only
-/// estimates.
-const PATIENCE: u64 = 10;
 
 impl Draft<'_> {
     /// The value of `workloads`. With `only_first`, it omits further workloads, such as an
@@ -97,13 +94,13 @@ impl Draft<'_> {
         let milestones = &self.generator.words.milestones;
         for check in &mut checks {
             if milestones.iter().any(|(name, _)| check == name) {
-                let within = Nanos(PATIENCE * self.pace.bound);
-                *check =
-                    json!({ "milestone": { "name": check, "after": "heal", "within": within } });
+                *check = json!({ "milestone": { "name": check, "after": "heal" } });
             }
         }
+        // A seed may leave these checks nothing to watch. Its other checks still count.
+        let optional = |name: &str| json!({ name: { "optional": "generated" } });
         if tests_leader {
-            checks.push(json!(STABLE_LEADER));
+            checks.push(optional(STABLE_LEADER));
         }
         // These checks make a run longer.
         if self.guarantees(STEADY_TRAFFIC) && chance(&mut self.streams.open("traffic"), 1, 8) {
@@ -112,7 +109,7 @@ impl Draft<'_> {
         let may_resume =
             self.guarantees(OPERATIONS_RESUME) && has_declared_world && !self.is_core_only();
         if may_resume && chance(&mut self.streams.open(OPERATIONS_RESUME), 1, 3) {
-            checks.push(json!(OPERATIONS_RESUME));
+            checks.push(optional(OPERATIONS_RESUME));
         }
         Value::from(checks)
     }

@@ -181,7 +181,7 @@ impl Registry {
             checks: [
                 bounds(measure_names()),
                 entries(&[(PROMISED, promised)]),
-                entries(QUALITY_CHECKS),
+                optional_checks(QUALITY_CHECKS),
             ]
             .concat(),
             measures: entries(measure_names()),
@@ -246,6 +246,10 @@ fn entries(names: &[NameAndAbout]) -> Vec<Entry> {
 /// Entries whose options are numeric bounds.
 fn bounds(names: &[NameAndAbout]) -> Vec<Entry> {
     entries(names).into_iter().map(Entry::with_options::<Band>).collect()
+}
+
+fn optional_checks(names: &[NameAndAbout]) -> Vec<Entry> {
+    entries(names).into_iter().map(Entry::with_options::<Option<format::OptionalCheck>>).collect()
 }
 
 fn has_clients(service: &dyn AnyService) -> bool {

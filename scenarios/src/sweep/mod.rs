@@ -79,7 +79,7 @@ pub use tally::{
 };
 pub use timeline::Timeline;
 pub use unreached::{Unreached, UnreachedList, unreached};
-pub use verdict::{Finding, UnitVerdict, evaluate};
+pub use verdict::{UnitVerdict, UnmetCriterion, evaluate};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::outcome::Summary;
 use super::plan::UnitInfo;
 use super::tally::UnitTally;
-use super::verdict::{Finding, UnitVerdict};
+use super::verdict::{UnitVerdict, UnmetCriterion};
 use crate::load::Reachable;
 use crate::run::{Received, add_received};
 
@@ -193,10 +193,10 @@ impl Summary {
     /// Checks `--require-reached`. Returns no findings if the sweep reached everything required.
     /// For a sharded sweep, call this on the merged summary.
     #[must_use]
-    pub fn require_reached(&self) -> Vec<Finding> {
+    pub fn require_reached(&self) -> Vec<UnmetCriterion> {
         let mut findings = Vec::new();
         for (protocol, unreached) in &self.unreached {
-            let mut add = |text| findings.push(Finding { text, is_violation: false });
+            let mut add = |text| findings.push(UnmetCriterion { text, is_violation: false });
             let Some(unreached) = unreached else {
                 add(format!("no run of `{protocol}` has recorded what it reached: sweep it again"));
                 continue;

@@ -28,7 +28,7 @@ pub struct UnitVerdict {
     /// The assertions in hosted code, the worst first.
     pub assertions: Vec<AssertionSummary>,
     /// The unmet criteria.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<UnmetCriterion>,
     /// One line for each known bug, and for each kind of warning. They do not affect the result.
     pub warnings: Vec<String>,
     /// Whether all criteria are met. `None` if too few runs are available, as in a shard.
@@ -39,19 +39,19 @@ pub struct UnitVerdict {
 
 /// An unmet criterion.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct UnmetCriterion {
     /// A one-line description.
     pub text: String,
     /// True for a violation, false for missing evidence.
     pub is_violation: bool,
 }
 
-fn violated(text: String) -> Finding {
-    Finding { text, is_violation: true }
+fn violated(text: String) -> UnmetCriterion {
+    UnmetCriterion { text, is_violation: true }
 }
 
-fn not_shown(text: String) -> Finding {
-    Finding { text, is_violation: false }
+fn not_shown(text: String) -> UnmetCriterion {
+    UnmetCriterion { text, is_violation: false }
 }
 
 /// Checks one unit. Criteria that need all seeds are skipped unless `whole` is set.
@@ -124,7 +124,7 @@ fn check_assertions(
     assertions: &[AssertionSummary],
     tally: &UnitTally,
     has_all_seeds: bool,
-    findings: &mut Vec<Finding>,
+    findings: &mut Vec<UnmetCriterion>,
     warnings: &mut Vec<String>,
 ) {
     let unmet = assertions.iter().filter_map(|assertion| assertion.describe_unmet(tally.runs));
@@ -136,7 +136,7 @@ fn check_assertions(
     }
 }
 
-fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> Finding {
+fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> UnmetCriterion {
     let property = match &expected.message_contains {
         Some(text) => format!("`{}` with the message `{text}`", expected.property),
         None => format!("`{}`", expected.property),
@@ -201,7 +201,7 @@ fn describe_known(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
 fn check_runs(
     criteria: &Criteria,
     tally: &UnitTally,
-    findings: &mut Vec<Finding>,
+    findings: &mut Vec<UnmetCriterion>,
     warnings: &mut Vec<String>,
 ) {
     let known = count_failures(tally, &|signature| criteria.is_known(signature));
@@ -232,7 +232,7 @@ fn check_runs(
     }
 }
 
-fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
+fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
     for measure in &criteria.measures {
         let name = &measure.name;
         let Some(values) = tally.values.get(name).filter(|values| !values.is_empty()) else {
@@ -249,7 +249,7 @@ fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Fin
 }
 
 /// More seeds cannot lower a maximum, so a few are enough to exceed its bound.
-fn check_maxima(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
+fn check_maxima(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
     for measure in criteria.measures.iter().filter(|_| tally.unknown == 0) {
         if let Some(Band::AtMost(most) | Band::Between((_, most))) = measure.max
             && let Some(values) = tally.values.get(&measure.name)
@@ -260,7 +260,12 @@ fn check_maxima(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Findi
 }
 
 /// An unfinished run could have had any value. The bound must hold whatever that value is.
-fn check_bound(name: &str, values: &[f64], statistic: Statistic, band: Band) -> Option<Finding> {
+fn check_bound(
+    name: &str,
+    values: &[f64],
+    statistic: Statistic,
+    band: Band,
+) -> Option<UnmetCriterion> {
     let assuming = |unfinished: f64| {
         let or_assumed = |value: &f64| if value.is_finite() { *value } else { unfinished };
         let mut sorted: Vec<f64> = values.iter().map(or_assumed).collect();
@@ -295,7 +300,7 @@ fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
     }
 }
 
-fn check_sometimes(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Finding>) {
+fn check_sometimes(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
     for (name, wanted) in &criteria.sometimes {
         let reached = tally.reached(name);
         // Probabilities are rounded to multiples of 2^-32. Without the tolerance, 30 % of 10 seeds

@@ -1,6 +1,9 @@
 //! A verdict says what it has checked, and a run that checked nothing does not pass.
 
+use std::path::Path;
+
 use seedbed_scenarios::failure::signature;
+use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{
     CheckReport, IDLE_WORKLOADS, RunOptions, RunOutput, RunRecord, Verdict,
@@ -44,6 +47,44 @@ fn raft(changes: Value, seed: u64) -> RunOutput {
 fn report_of_pass(record: RunRecord) -> CheckReport {
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     record.checks.expect("a report")
+}
+
+#[test]
+fn an_invariant_that_compared_nothing_is_skipped_and_no_pass_if_it_is_named() {
+    let skipped = report_of_pass(raft(json!({}), 0).record).skipped;
+    assert_eq!(skipped["snapshot-truth"], "nothing to compare");
+    assert!(!skipped.contains_key("election-safety"));
+
+    let named = raft(json!({ "checks": ["snapshot-truth"] }), 0).record;
+    assert_eq!(named.verdict, Verdict::Unknown);
+    assert!(named.message.unwrap().ends_with("never reached `snapshot-taken`"));
+    let compared = raft(json!({ "checks": ["election-safety"] }), 0).record;
+    assert!(report_of_pass(compared).checked.contains("election-safety"));
+}
+
+#[test]
+fn a_job_whose_output_was_never_compared_is_vacuous() {
+    let scenario = json!({
+        "nodes": { "coordinator": 1, "worker": 2 }, "end": { "heal_at": "1s" },
+        "inputs": [{ "random_text": { "files": 1, "size": "1KiB" } }],
+        "workloads": [{ "job": { "run": "wc", "input": "typo" } }],
+    });
+    let record = run("mapreduce", scenario, &json!({}), 0).record;
+    assert_eq!(record.verdict, Verdict::Vacuous);
+    assert_eq!(record.property.as_deref(), Some("outputs-whole"));
+}
+
+#[test]
+fn a_file_that_names_a_removed_rule_loads_with_warnings_and_keeps_its_default_checks() {
+    let scenario = json!({
+        "format_version": 1, "name": "old", "protocol": "kv", "nodes": 3,
+        "params": { "raft": { "check_rules": true } }, "end": { "heal_at": "1s" },
+        "checks": [{ "without": ["vote-rule", "flow-control"] }],
+    });
+    let loaded = load_text(Path::new("old.json"), &scenario.to_string(), &[], &runner().catalog);
+    let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
+    assert_eq!(loaded.removed.len(), 3);
+    assert!(loaded.scenario.checks_promises());
 }
 
 #[test]

@@ -264,6 +264,25 @@ fn hosts_that_converge_only_in_a_fast_world_are_too_slow() {
 }
 
 #[test]
+fn a_milestone_without_a_deadline_goes_through_both_stages() {
+    let check = |name: &str| json!([{ "milestone": { "name": name, "after": "heal" } }]);
+    assert_eq!(crate::run(json!({ "checks": check("heard") })).verdict, Verdict::Pass);
+    assert!(crate::run(json!({ "checks": check("never") })).violates("never"));
+    let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": check("leader-elected") });
+    assert_too_slow(&raft(changes).record, "`loss`");
+}
+
+#[test]
+fn a_named_check_with_nothing_to_watch_is_no_pass_unless_it_is_optional() {
+    for name in ["stable-leader", "operations-resume"] {
+        let verdict =
+            |check: Value| raft(json!({ "workloads": [], "checks": [check] })).record.verdict;
+        assert_eq!(verdict(json!(name)), Verdict::Unknown, "{name}");
+        assert_eq!(verdict(json!({ name: { "optional": "a test" } })), Verdict::Pass, "{name}");
+    }
+}
+
+#[test]
 fn settle_is_optional_and_no_deadline() {
     assert_eq!(raft(json!({})).record.virtual_time_ns, 5_000_000_000);
     let record = raft(json!({ "end": { "heal_at": "2s", "settle": "0s" } })).record;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use seedbed_scenarios::format::Errors;
 use seedbed_scenarios::format::Expect;
-use seedbed_scenarios::sweep::{Finding, SweepOutcome, SweepPlan, UnitVerdict};
+use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, UnitVerdict, UnmetCriterion};
 
 use crate::Console;
 use crate::commands::unit_name;
@@ -51,7 +51,7 @@ pub fn tests_of_sweep(
         let mut verdict = outcome.verdicts[index].clone();
         let broken = outcome.broken.iter().filter(|broken| broken.unit == index);
         let texts = broken.map(|broken| format!("seed {} is non-deterministic", broken.seed));
-        verdict.findings.splice(..0, texts.map(|text| Finding { text, is_violation: true }));
+        verdict.findings.splice(..0, texts.map(|text| UnmetCriterion { text, is_violation: true }));
         let mut test = test_of(&unit_name(plan, unit), &verdict);
         let kept = outcome.written.iter().filter(|written| written.job.unit == index);
         if let Some(written) = kept.min_by_key(|written| written.report.failure.is_too_slow()) {
@@ -71,7 +71,7 @@ pub fn test_of_invalid(errors: &Errors) -> TestResult {
 }
 
 /// One result for each finding of `--require-reached`.
-pub fn tests_of_unreached(findings: &[Finding]) -> impl Iterator<Item = TestResult> {
+pub fn tests_of_unreached(findings: &[UnmetCriterion]) -> impl Iterator<Item = TestResult> {
     (1..).zip(findings).map(|(number, finding)| {
         let name = format!("require-reached {number}");
         TestResult::new(&name, TestStatus::Unproven, finding.text.clone())

@@ -1,4 +1,4 @@
-//! Finding scenario and study files.
+//! UnmetCriterion scenario and study files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -17,8 +17,12 @@ const BATCH_BYTES_MAX: u64 = 32 * 1024;
 /// Every link is assumed to carry this much in one period. A slower link needs a longer period.
 const BYTES_PER_PERIOD_MIN: u64 = 512;
 
-/// Without an acknowledgement, the timeout doubles at most this often.
-const DOUBLINGS_MAX: u32 = 2;
+/// Without an acknowledgement, the timeout of a batch doubles at most this often. The batch goes on
+/// shrinking instead.
+const BATCH_DOUBLINGS_MAX: u32 = 2;
+
+/// The same for data that cannot shrink. Only its timeout can keep the copies from piling up.
+const TRANSFER_DOUBLINGS_MAX: u32 = 16;
 
 /// The timeout in periods, until a peer has acknowledged a batch.
 const INITIAL_TIMEOUT: u64 = 2;
@@ -119,17 +123,17 @@ impl<Id: Clone> Pacer<Id> {
         let bytes_max = BATCH_BYTES_MAX.checked_shr(timeouts).unwrap_or(0);
         let batch = Batch::take(unacknowledged, bytes_max.max(BYTES_PER_PERIOD_MIN));
         let end = id_of(batch.items.last()?);
-        self.record(peer, end, batch.bytes, batch.has_more);
+        self.record(peer, end, batch.bytes, batch.has_more, BATCH_DOUBLINGS_MAX);
         Some(batch)
     }
 
     /// Like [`Self::next_batch`], for data that cannot be split, such as a snapshot. The peer must
     /// be ready.
     pub fn start_transfer(&mut self, peer: NodeId, id: Id, data: &impl Serialize) {
-        self.record(peer, id, codec::size_of(data), false);
+        self.record(peer, id, codec::size_of(data), false, TRANSFER_DOUBLINGS_MAX);
     }
 
-    fn record(&mut self, peer: NodeId, end: Id, bytes: u64, has_more: bool) {
+    fn record(&mut self, peer: NodeId, end: Id, bytes: u64, has_more: bool, doublings_max: u32) {
         assert!(self.is_ready(peer), "a peer has at most one batch in flight");
         let now = self.now;
         let batch = self.in_flight.entry(peer).or_insert_with(|| BatchInFlight {
@@ -141,7 +145,7 @@ impl<Id: Clone> Pacer<Id> {
             has_more,
         });
         let timeout = self.timeouts.get(&peer).copied().unwrap_or(INITIAL_TIMEOUT);
-        let backoff = timeout << batch.attempts.min(DOUBLINGS_MAX);
+        let backoff = timeout << batch.attempts.min(doublings_max);
         let time_on_slowest_link = bytes.div_ceil(BYTES_PER_PERIOD_MIN).max(1);
         batch.repeat_at = now + backoff.min(time_on_slowest_link);
         batch.attempts = batch.attempts.saturating_add(1);

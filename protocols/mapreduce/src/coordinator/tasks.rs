@@ -205,8 +205,6 @@ impl Tasks {
             self.idle.insert(number);
         }
         self.assert_indexed(number);
-        let completed = self.tasks.iter().filter(|task| task.is_completed).count();
-        assert_eq!(self.completed_count as usize, completed, "a reset task is not completed");
     }
 
     /// Resets every task whose result comes from `worker`.
@@ -216,6 +214,8 @@ impl Tasks {
                 self.reset(number);
             }
         }
+        let completed = self.tasks.iter().filter(|task| task.is_completed).count();
+        assert_eq!(self.completed_count as usize, completed, "a reset task is not completed");
     }
 
     pub(super) fn record_crash(&mut self, number: u32, line: u64) {

@@ -81,6 +81,8 @@ fn check_one(check: &Check, at: &Cursor<'_>) {
             let heals = matches!(end, Some(EndShape::Heal { .. }));
             let message = "this scenario has no `heal_at` to count from";
             at.key("after").error_if(check.after == Since::Heal && !heals, message);
+            let message = "`within` is missing: only a milestone `after` the `heal` may omit it";
+            at.error_if(check.within.is_none() && check.after != Since::Heal, message);
         }
         Check::Without(names) => {
             let at = at.key("without");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, VecMap};
 
-use super::progress::Progress;
+use super::progress::Stages;
 use super::property::{Alarm, Claim, Finding, Judgement, Property};
 use crate::format::{Nanos, Scenario, TimedAction};
 use crate::run::faults::{FaultInjector, Reminder};
@@ -57,7 +57,7 @@ pub(crate) struct Driver<'a> {
     /// The deadlines and expectations that the run has missed, in order.
     pub(super) misses: Vec<Finding>,
     pub(crate) warnings: VecMap<Warning, String>,
-    pub(crate) progress: Progress,
+    pub(crate) progress: Stages,
     end_at: SimTime,
     /// The watch id of the milestone that ends the run.
     end_watch: Option<u64>,
@@ -77,7 +77,7 @@ impl<'a> Driver<'a> {
         scenario: &'a Scenario,
         options: &'a RunOptions,
         properties: &'a [Box<dyn Property>],
-        progress: Progress,
+        progress: Stages,
     ) -> Driver<'a> {
         Driver {
             world,

@@ -1,4 +1,4 @@
-//! The second stage of a run: executes the simulation until its end, a violation or a limit.
+//! After the set-up, executes the simulation until its end, a violation or a limit.
 //!
 //! `driver.rs` has the main loop. It knows the properties of a run only through the trait in
 //! `property.rs`. Those that wait for progress share the two stages in `progress/`.
@@ -14,7 +14,7 @@ use std::rc::Rc;
 use seedbed_sim::VecMap;
 
 pub(super) use self::driver::{Driver, RunEnd};
-use self::progress::Progress;
+use self::progress::Stages;
 pub(super) use self::property::{Alarm, Claim, Finding, Judgement, Property, Scope};
 use super::faults::FaultInjector;
 use super::script::Script;
@@ -36,7 +36,7 @@ pub(super) struct FinishedRun<'a> {
     /// The deadlines and expectations that the run has missed, in order.
     pub(super) misses: Vec<Finding>,
     pub(super) searched: Findings,
-    pub(super) progress: Progress,
+    pub(super) progress: Stages,
     pub(super) warnings: VecMap<Warning, String>,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn run_to_end<'a>(
 ) -> FinishedRun<'a> {
     let ReadyRun { request, mut world, injector, mut search, ledger, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
-    let progress = Progress::new(ready.contract);
+    let progress = Stages::new(ready.contract);
     let mut driver = Driver::new(&mut world, injector, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach
     // a kernel limit.

@@ -6,7 +6,7 @@ use seedbed_sim::CLIENTS_DONE;
 
 use super::is_free_of_faults;
 use crate::run::Reason;
-use crate::run::drive::progress::{PATIENCE, Wait};
+use crate::run::drive::progress::{Awaited, PATIENCE};
 use crate::run::drive::{Claim, Driver, Finding, FinishedRun, Property, RunEnd};
 use crate::run::measure::Measurements;
 use crate::run::world::World;
@@ -35,7 +35,7 @@ impl Property for ClientsDone {
                 let why = format!("{message}, {help}");
                 return Err(RunEnd::CutOff(Reason::new(CLIENTS_DONE, why)));
             }
-            let wait = Wait {
+            let wait = Awaited {
                 property: CLIENTS_DONE,
                 description: DESCRIPTION,
                 since,

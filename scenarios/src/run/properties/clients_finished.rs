@@ -6,7 +6,7 @@ use std::time::Duration;
 use seedbed_sim::{Outstanding, SimTime};
 
 use super::NO_HEAL;
-use crate::run::drive::progress::{Wait, approximate};
+use crate::run::drive::progress::{Awaited, approximate};
 use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
 use crate::run::measure::Measurements;
 use crate::run::{CLIENTS_FINISHED, Warning};
@@ -36,7 +36,7 @@ impl ClientsFinished {
         }
         let Some(client) = run.world.unfinished_client() else { return Ok(()) };
         let (now, estimate) = (run.world.now(), run.estimate_for_clients());
-        let wait = Wait {
+        let wait = Awaited {
             property: CLIENTS_FINISHED,
             description: &client.description,
             since: client.since,

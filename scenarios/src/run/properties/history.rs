@@ -9,7 +9,7 @@ use crate::run::Warning;
 use crate::run::checks::growing::earliest_violation;
 use crate::run::checks::plan::Origin;
 use crate::run::checks::{CheckResult, check_history, history_checks};
-use crate::run::drive::progress::{PATIENCE, Wait, approximate};
+use crate::run::drive::progress::{Awaited, PATIENCE, approximate};
 use crate::run::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd};
 use crate::run::measure::Measurements;
 
@@ -84,9 +84,15 @@ fn unconverged(results: &[CheckResult]) -> Option<&CheckResult> {
 /// the final operations.
 fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEnd> {
     let mut results = check_history(run.world);
-    let Some(heal_at) = run.injector.heal_at else { return Ok(results) };
-    if unconverged(&results).is_none() || run.progress.clients_finished_after.is_none() {
+    let heal_at = run.injector.heal_at.filter(|_| run.injector.healed);
+    let (Some(heal_at), Some(failed)) = (heal_at, unconverged(&results)) else {
         return Ok(results);
+    };
+    if !run.world.clients_finished() {
+        if !await_reads(run, failed.name())? {
+            return Ok(results);
+        }
+        results = check_history(run.world);
     }
 
     // Many protocols state no time to converge, although they need some.
@@ -100,7 +106,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
             approximate(waited)
         );
         run.progress.suspicion = None;
-        let wait = Wait {
+        let wait = Awaited {
             property: failed.name(),
             description: &description,
             since: heal_at,
@@ -118,7 +124,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
         waited = next.min(deadline - heal_at).max(elapsed);
         run.repeat_final_operations(waited - elapsed)?;
         // An incomplete round cannot clear the hosts, so the previous one decides.
-        if !run.world.clients_finished() {
+        if !await_reads(run, failed.name())? {
             return Ok(results);
         }
         results = check_history(run.world);
@@ -133,4 +139,11 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
         run.warnings.insert(Warning::SlowConvergence, message);
     }
     Ok(results)
+}
+
+/// Waits for a round of final reads, even if the protocol does not promise that clients finish.
+/// Returns false if they never do.
+fn await_reads(run: &mut Driver<'_>, check: &str) -> Result<bool, RunEnd> {
+    let description = format!("the final reads for `{check}` were not complete");
+    run.await_progress(check, &description, |world| !world.clients_finished())
 }

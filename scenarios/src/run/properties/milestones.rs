@@ -1,4 +1,4 @@
-//! The deadlines that a scenario states for milestones. They are never extended.
+//! The milestones that a scenario requires. A deadline that it states is never extended.
 
 use std::cell::Cell;
 
@@ -10,34 +10,41 @@ use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, P
 use crate::run::measure::Measurements;
 use crate::run::world::World;
 
-/// A check `milestone`.
+/// A check `milestone` with a deadline.
 pub(super) struct MilestoneDeadline {
     check: MilestoneCheck,
+    within: Nanos,
     /// Present once its time has begun.
     deadline: Cell<Option<(SimTime, Alarm)>>,
 }
 
+fn milestone_checks(scenario: &Scenario) -> impl Iterator<Item = MilestoneCheck> {
+    scenario.named_checks().iter().filter_map(|check| match check {
+        Check::Milestone(check) => Some(check.clone()),
+        Check::Checker(_) | Check::Without(_) => None,
+    })
+}
+
+fn is_reached(check: &MilestoneCheck, world: &World) -> bool {
+    let found = world.milestones().find(|times| times.name == check.name);
+    found.is_some_and(|times| match check.after {
+        Since::Start => times.first.is_some(),
+        Since::Heal => times.after_heal.is_some(),
+    })
+}
+
 impl MilestoneDeadline {
     pub(super) fn of(scenario: &Scenario) -> impl Iterator<Item = MilestoneDeadline> {
-        scenario.named_checks().iter().filter_map(|check| {
-            let Check::Milestone(check) = check else { return None };
-            Some(MilestoneDeadline { check: check.clone(), deadline: Cell::new(None) })
+        milestone_checks(scenario).filter_map(|check| {
+            Some(MilestoneDeadline { within: check.within?, check, deadline: Cell::new(None) })
         })
     }
 
     fn begin(&self, run: &mut Driver<'_>, since: Since) {
         if self.check.after == since {
-            let at = run.world.now().saturating_add(self.check.within.duration());
+            let at = run.world.now().saturating_add(self.within.duration());
             self.deadline.set(Some((at, run.set_alarm(at))));
         }
-    }
-
-    fn is_reached(&self, world: &World) -> bool {
-        let found = world.milestones().find(|times| times.name == self.check.name);
-        found.is_some_and(|times| match self.check.after {
-            Since::Start => times.first.is_some(),
-            Since::Heal => times.after_heal.is_some(),
-        })
     }
 }
 
@@ -52,10 +59,10 @@ impl Property for MilestoneDeadline {
 
     fn on_wake(&self, run: &mut Driver<'_>, alarm: Alarm) -> Result<(), RunEnd> {
         let is_due = self.deadline.get().is_some_and(|(_, own)| own == alarm);
-        if !is_due || self.is_reached(run.world) {
+        if !is_due || is_reached(&self.check, run.world) {
             return Ok(());
         }
-        let MilestoneCheck { name, within, after } = &self.check;
+        let (MilestoneCheck { name, after, .. }, within) = (&self.check, self.within);
         let (since, allows_recovery) = match after {
             Since::Start => ("the start", false),
             Since::Heal => ("heal", within.duration() >= run.progress.estimate),
@@ -65,13 +72,13 @@ impl Property for MilestoneDeadline {
     }
 
     fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
-        self.deadline.get().map(|(at, _)| at).filter(|_| !self.is_reached(run.world))
+        self.deadline.get().map(|(at, _)| at).filter(|_| !is_reached(&self.check, run.world))
     }
 
     /// The deadline may lie after the end of the scenario. The check could then never fail.
     fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
         let Some((deadline, _)) = self.deadline.get() else { return Ok(()) };
-        run.extend_while(deadline, |world| !self.is_reached(world))
+        run.extend_while(deadline, |world| !is_reached(&self.check, world))
     }
 
     fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
@@ -80,6 +87,39 @@ impl Property for MilestoneDeadline {
             None => Judgement::Undecided(NO_HEAL.to_owned()),
         };
         vec![Finding::of_check(&self.check.name, run.if_complete(judgement))]
+    }
+}
+
+/// A check `milestone` without a deadline. The run must reach it at some time after the heal.
+pub(super) struct MilestoneProgress(MilestoneCheck);
+
+impl MilestoneProgress {
+    pub(super) fn of(scenario: &Scenario) -> impl Iterator<Item = MilestoneProgress> {
+        milestone_checks(scenario).filter(|check| check.within.is_none()).map(MilestoneProgress)
+    }
+}
+
+impl Property for MilestoneProgress {
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let name = &self.0.name;
+        let description = format!("`{name}` was not reached after the heal");
+        if !run.injector.healed
+            || run.await_progress(name, &description, |world| !is_reached(&self.0, world))?
+        {
+            return Ok(());
+        }
+        let mut message = description;
+        message.extend(run.describe_fast_world());
+        run.miss(Claim::Recovery, name, message)
+    }
+
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        let judgement = if run.injector.healed {
+            Judgement::Held
+        } else {
+            Judgement::Undecided(NO_HEAL.to_owned())
+        };
+        vec![Finding::of_check(&self.0.name, run.if_complete(judgement))]
     }
 }
 

@@ -25,7 +25,7 @@ use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
 use self::history::HistoryChecks;
 use self::invariants::Invariants;
 use self::left_out::LeftOut;
-use self::milestones::{EndMilestone, MilestoneDeadline};
+use self::milestones::{EndMilestone, MilestoneDeadline, MilestoneProgress};
 use self::operations_resume::OperationsResume;
 use self::recovers::Recovers;
 use self::stable_leader::StableLeader;
@@ -33,8 +33,9 @@ use self::steady_traffic::SteadyTraffic;
 use self::steps::Steps;
 use self::test_complete::TestComplete;
 use self::too_slow::TooSlow;
-use super::drive::{Driver, Property};
+use super::drive::{Driver, Judgement, Property};
 use super::setup::ReadyRun;
+use crate::format::{Check, Scenario};
 
 /// The name and summary of each check that a scenario must name to get it.
 pub(crate) const QUALITY_CHECKS: &[NameAndAbout] = &[
@@ -59,6 +60,7 @@ pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add(ClientsDone::of(world));
     list.add(ClientsDeadline::of(world));
     list.add([ClientsFinished::new(ready.checks_liveness)]);
+    list.add(MilestoneProgress::of(scenario));
     list.add([TooSlow]);
     list.add([HistoryChecks::default()]);
     list.add(Bound::of(world));
@@ -80,6 +82,14 @@ impl PropertyList {
             self.0.push(Box::new(property));
         }
     }
+}
+
+/// The judgement of a check that the scenario names, and that had nothing to watch.
+fn unwatched(scenario: &Scenario, name: &str, why: &str) -> Judgement {
+    let is_optional = scenario.named_checks().iter().any(|check| {
+        matches!(check, Check::Checker(named) if named.name == name && !named.options.is_null())
+    });
+    if is_optional { Judgement::skipped(why) } else { Judgement::Undecided(why.to_owned()) }
 }
 
 /// Whether no fault can still keep a hosted program from working.

@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use seedbed_interface::{OPERATIONS_RESUME, OperationTally};
 
+use super::unwatched;
 use crate::format::Scenario;
-use crate::run::drive::progress::{Wait, approximate};
+use crate::run::drive::progress::{Awaited, approximate};
 use crate::run::drive::{
     Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
 };
@@ -51,11 +52,13 @@ impl Property for OperationsResume {
 }
 
 fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
+    let scenario = run.scenario;
+    let unjudged = |why| unwatched(scenario, OPERATIONS_RESUME, why);
     if !run.world.are_all_members_back() || !run.world.clients_finished() {
-        return Ok(Judgement::skipped("the run has no final heal that brings back all hosts"));
+        return Ok(unjudged("the run has no final heal that brings back all hosts"));
     }
     if !run.scenario.actions.is_empty() {
-        return Ok(Judgement::skipped("the run has actions"));
+        return Ok(unjudged("the run has actions"));
     }
 
     let start = run.world.records().len();
@@ -68,7 +71,7 @@ fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
         let mut tallies = service.tally_operations(&run.world.records()[start..]);
         tallies.retain(|tally| !service.refusable_operations().contains(&tally.kind));
         if tallies.is_empty() {
-            return Ok(Judgement::skipped("the workloads have no further operations"));
+            return Ok(unjudged("the workloads have no further operations"));
         }
         tallies.retain(|tally| tally.ok == 0);
         if tallies.is_empty() {
@@ -93,7 +96,7 @@ fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
         timeout = timeout.saturating_mul(2).min(estimate);
         growth = (2 * growth).min(GROWTH_MAX);
     }
-    Ok(Judgement::skipped("a kind of operation that failed was too rare to judge"))
+    Ok(unjudged("a kind of operation that failed was too rare to judge"))
 }
 
 fn run_round(run: &mut Driver<'_>, growth: u32, timeout: Duration) -> Result<(), RunEnd> {
@@ -122,7 +125,7 @@ fn longest_pause(
         approximate(now - first)
     );
     run.progress.suspicion = None;
-    let wait = Wait {
+    let wait = Awaited {
         property: OPERATIONS_RESUME,
         description: &description,
         since: first,

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use seedbed_interface::STABLE_LEADER;
 use seedbed_sim::NodeId;
 
+use super::unwatched;
 use crate::format::Scenario;
 use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
 use crate::run::measure::Measurements;
@@ -62,7 +63,11 @@ impl Property for StableLeader {
     fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
         let judgement = match self.first.get() {
             Some(_) => Judgement::Held,
-            None => Judgement::Undecided("no fault began while there was a leader".to_owned()),
+            None => unwatched(
+                run.request.scenario,
+                STABLE_LEADER,
+                "no fault began while there was a leader",
+            ),
         };
         vec![Finding::of_check(STABLE_LEADER, run.if_complete(judgement))]
     }

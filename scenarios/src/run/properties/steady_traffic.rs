@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use seedbed_interface::STEADY_TRAFFIC;
 
-use super::NO_HEAL;
+use super::{NO_HEAL, unwatched};
 use crate::format::Scenario;
 use crate::run::drive::{
     Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
@@ -62,7 +62,7 @@ impl Property for SteadyTraffic {
         } else if run.injector.healed {
             Judgement::skipped(ENDED_EARLY)
         } else {
-            Judgement::Undecided(NO_HEAL.to_owned())
+            unwatched(run.request.scenario, STEADY_TRAFFIC, NO_HEAL)
         };
         vec![Finding::of_check(STEADY_TRAFFIC, run.if_complete(judgement))]
     }

@@ -13,8 +13,8 @@ use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
 use seedbed_scenarios::run::RunOutput;
 use seedbed_scenarios::sweep::study::load_study;
 use seedbed_scenarios::sweep::{
-    Finding, Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome,
-    SweepPlan, SweepSettings, Vary, discard_results, grid_points, header_of, holds_results,
+    Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome, SweepPlan,
+    SweepSettings, UnmetCriterion, Vary, discard_results, grid_points, header_of, holds_results,
     read_header, read_rows, run_sweep,
 };
 use seedbed_scenarios::util::canonical;
@@ -319,7 +319,12 @@ impl SweepArgs {
     }
 
     /// The findings of `--require-reached`.
-    fn unreached(&self, console: &Console, shard: Shard, outcome: &SweepOutcome) -> Vec<Finding> {
+    fn unreached(
+        &self,
+        console: &Console,
+        shard: Shard,
+        outcome: &SweepOutcome,
+    ) -> Vec<UnmetCriterion> {
         if self.reached.is_required {
             if shard.is_whole() {
                 return sweep_text::require_reached(console, &outcome.summary);
@@ -340,7 +345,7 @@ impl SweepArgs {
         plan: &SweepPlan,
         outcome: &SweepOutcome,
         invalid: &[Errors],
-        unreached: &[Finding],
+        unreached: &[UnmetCriterion],
     ) -> Exit {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
         let mut exit = kept.map_or_else(|error| error.report(console), |()| Exit::Success);

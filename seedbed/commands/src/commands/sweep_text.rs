@@ -10,8 +10,8 @@ use seedbed_scenarios::format::units::Probability;
 use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    DigestMismatch, Finding, MergeOutcome, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
-    UnitVerdict, WrittenFailure,
+    DigestMismatch, MergeOutcome, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
+    UnitVerdict, UnmetCriterion, WrittenFailure,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::{Value, json};
@@ -163,7 +163,7 @@ fn unreached_line(summary: &Summary, is_shard: bool) -> String {
 }
 
 /// Prints the exemptions that `--require-reached` grants, and returns its findings.
-pub fn require_reached(console: &Console, summary: &Summary) -> Vec<Finding> {
+pub fn require_reached(console: &Console, summary: &Summary) -> Vec<UnmetCriterion> {
     for (protocol, unreached) in &summary.unreached {
         for exemption in unreached.iter().flat_map(|unreached| &unreached.exempt) {
             console.print_stderr(&format!("note: `{protocol}` exempts {exemption}\n"));
@@ -173,7 +173,7 @@ pub fn require_reached(console: &Console, summary: &Summary) -> Vec<Finding> {
 }
 
 /// Prints the findings of `--require-reached`, and returns their exit code.
-pub fn report_unreached(console: &Console, findings: &[Finding]) -> Exit {
+pub fn report_unreached(console: &Console, findings: &[UnmetCriterion]) -> Exit {
     if findings.is_empty() {
         return Exit::Success;
     }

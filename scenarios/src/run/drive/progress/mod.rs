@@ -44,7 +44,7 @@ const FAST_LATENCY: Duration = Duration::from_millis(1);
 const LATENCIES_PER_ESTIMATE: u32 = 3_000;
 
 /// The state of the two stages. All properties of a run share it.
-pub(crate) struct Progress {
+pub(crate) struct Stages {
     /// The time that the protocol expects to need from the heal until its clients have finished.
     pub(crate) estimate: Duration,
     /// The time from the heal until the clients had finished for the first time.
@@ -79,7 +79,7 @@ struct Grace {
 }
 
 /// Something that a property waits for after the heal.
-pub(crate) struct Wait<'a> {
+pub(crate) struct Awaited<'a> {
     pub(crate) property: &'a str,
     /// Says what is missing, in words that can follow "because".
     pub(crate) description: &'a str,
@@ -91,9 +91,9 @@ pub(crate) struct Wait<'a> {
     pub(crate) estimate: Duration,
 }
 
-impl Progress {
-    pub(super) fn new(contract: Contract) -> Progress {
-        Progress {
+impl Stages {
+    pub(super) fn new(contract: Contract) -> Stages {
+        Stages {
             estimate: contract.recovery_time(),
             contract,
             clients_finished_after: None,
@@ -123,7 +123,7 @@ impl Driver<'_> {
     ///
     /// # Errors
     /// Ends the run without a verdict if the protocol promises no progress in this run.
-    pub(crate) fn deadline_for(&mut self, wait: &Wait<'_>) -> Result<Option<SimTime>, RunEnd> {
+    pub(crate) fn deadline_for(&mut self, wait: &Awaited<'_>) -> Result<Option<SimTime>, RunEnd> {
         let deadline = self.deadline_of_stage(wait);
         if deadline.is_some() {
             return Ok(deadline);
@@ -138,6 +138,29 @@ impl Driver<'_> {
             wait.description
         );
         Err(RunEnd::CutOff(Reason::new(wait.property, why)))
+    }
+
+    /// Extends a run that has ended through both stages, while `is_waiting` holds. Returns false if
+    /// the system is stuck.
+    pub(crate) fn await_progress(
+        &mut self,
+        property: &str,
+        description: &str,
+        is_waiting: impl Fn(&World) -> bool,
+    ) -> Result<bool, RunEnd> {
+        let (since, estimate) = (self.world.now(), self.estimate_for_clients());
+        if is_waiting(self.world) {
+            self.progress.suspicion = None;
+        }
+        while is_waiting(self.world) {
+            let now = self.world.now();
+            let wait = Awaited { property, description, since, missing_at: now, estimate };
+            let Some(deadline) = self.deadline_for(&wait)? else { return Ok(false) };
+            // Each look also notices the backlogs that have shrunk.
+            let pause = estimate.max((now - since) / 4);
+            self.extend_while(deadline.min(now.saturating_add(pause)), &is_waiting)?;
+        }
+        Ok(true)
     }
 
     /// The reason why a correct implementation could be stuck in any world. Validation cannot see
@@ -160,7 +183,7 @@ impl Driver<'_> {
     }
 
     /// The end of the present stage. `None` if that is over.
-    fn deadline_of_stage(&mut self, wait: &Wait<'_>) -> Option<SimTime> {
+    fn deadline_of_stage(&mut self, wait: &Awaited<'_>) -> Option<SimTime> {
         let now = self.world.now();
         let shrinkage = self.progress.backlogs.observe(self.world.run.backlogs(), now);
         let suspicion = shrinkage.unwrap_or_else(|| wait.description.to_owned());
@@ -236,7 +259,7 @@ impl Driver<'_> {
         until
     }
 
-    fn make_world_fast(&mut self, wait: &Wait<'_>) {
+    fn make_world_fast(&mut self, wait: &Awaited<'_>) {
         self.progress.stall = Some(Stall {
             time: self.world.now(),
             event: self.world.events(),
