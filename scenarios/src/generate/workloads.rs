@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::options::OptionTree;
 use super::{Draft, chance};
+use crate::format::PROMISED;
 use crate::format::generate::{Magnitude, draw_between};
-use crate::format::{Nanos, PROMISED};
 use crate::run::promised_checks;
 
 /// The least and the most operations of a workload. With the fewest, clients are mostly silent.

@@ -268,7 +268,8 @@ fn a_milestone_without_a_deadline_goes_through_both_stages() {
     let check = |name: &str| json!([{ "milestone": { "name": name, "after": "heal" } }]);
     assert_eq!(crate::run(json!({ "checks": check("heard") })).verdict, Verdict::Pass);
     assert!(crate::run(json!({ "checks": check("never") })).violates("never"));
-    let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": check("leader-elected") });
+    let checks = check("leader-elected");
+    let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": checks });
     assert_too_slow(&raft(changes).record, "`loss`");
 }
 

@@ -1,4 +1,4 @@
-//! UnmetCriterion scenario and study files.
+//! Finding scenario and study files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

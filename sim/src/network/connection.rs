@@ -143,7 +143,8 @@ pub(crate) struct Sender {
     pub(crate) ignored: u32,
     /// Whether a segment has arrived, but its acknowledgement cannot come back.
     pub(crate) lacks_ack: bool,
-    /// The arrival time of the first segment whose acknowledgement the way back drops or delays.
+    /// The arrival time of the first segment whose acknowledgement the reverse path drops or
+    /// delays.
     pub(crate) missed_ack_at: Option<SimTime>,
     /// Whether the next segment waits for that acknowledgement.
     pub(crate) awaits_ack: bool,

@@ -16,17 +16,17 @@ use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
 use crate::util::text::{format_measure, is_time_measure};
 
-pub(super) struct Bound {
+pub(super) struct MeasureBound {
     measure: String,
     band: Band,
 }
 
-impl Bound {
+impl MeasureBound {
     /// Among the entries of `checks`, only a bound has a band as its options.
-    pub(super) fn of(world: &World) -> impl Iterator<Item = Bound> {
+    pub(super) fn of(world: &World) -> impl Iterator<Item = MeasureBound> {
         world.check_plan.checks.iter().filter_map(|planned| {
             let band = Band::deserialize(&planned.check.options).ok()?;
-            Some(Bound { measure: planned.check.name.clone(), band })
+            Some(MeasureBound { measure: planned.check.name.clone(), band })
         })
     }
 
@@ -82,7 +82,7 @@ impl Bound {
     }
 }
 
-impl Property for Bound {
+impl Property for MeasureBound {
     fn report(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
         let name = &self.measure;
         if !run.has_whole_history() {
@@ -103,7 +103,7 @@ pub(super) struct ClientsDeadline {
 
 impl ClientsDeadline {
     pub(super) fn of(world: &World) -> impl Iterator<Item = ClientsDeadline> {
-        let bounds = Bound::of(world).filter(|bound| bound.measure == CLIENTS_FINISHED_TIME);
+        let bounds = MeasureBound::of(world).filter(|bound| bound.measure == CLIENTS_FINISHED_TIME);
         let times = bounds.filter_map(|bound| bound.longest_ns());
         times.map(|longest_ns| ClientsDeadline { longest: Duration::from_nanos(longest_ns as u64) })
     }

@@ -18,7 +18,7 @@ mod too_slow;
 
 use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 
-use self::bounds::{Bound, ClientsDeadline};
+use self::bounds::{ClientsDeadline, MeasureBound};
 use self::clients_done::ClientsDone;
 use self::clients_finished::ClientsFinished;
 use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
@@ -63,7 +63,7 @@ pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add(MilestoneProgress::of(scenario));
     list.add([TooSlow]);
     list.add([HistoryChecks::default()]);
-    list.add(Bound::of(world));
+    list.add(MeasureBound::of(world));
     list.add(SteadyTraffic::of(scenario));
     list.add(OperationsResume::of(scenario));
     list.add(StableLeader::of(scenario));

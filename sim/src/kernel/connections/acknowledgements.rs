@@ -1,6 +1,6 @@
 //! Stops a sender whose acknowledgements cannot come back.
 //!
-//! Acknowledgements are not segments here, so the state of the way back stands for them. Once a
+//! Acknowledgements are not segments here, so the state of the reverse path stands for them. Once a
 //! segment has been unacknowledged for one retransmission timeout, TCP repeats only that segment
 //! (RFC 5681, section 3.1). The receiver discards the copies, so they need no events.
 
@@ -19,7 +19,7 @@ pub(super) enum WayBack {
 }
 
 impl Kernel {
-    /// Resumes an end after a fault on its way back has ended. A socket keeps its backoff.
+    /// Resumes an end after a fault on its reverse path has ended. A socket keeps its backoff.
     pub(super) fn on_way_back_released(&mut self, id: EndId) {
         let sender = &self.core.connections[id].sender;
         if sender.missed_ack_at.is_none() {
@@ -59,7 +59,7 @@ impl Core {
         }
     }
 
-    /// Acknowledges a segment of `id` that has just arrived, unless the way back prevents it.
+    /// Acknowledges a segment of `id` that has just arrived, unless the reverse path prevents it.
     pub(super) fn acknowledge(&mut self, id: EndId) {
         let way_back = self.way_back(id);
         if way_back == WayBack::Open {
@@ -83,8 +83,8 @@ impl Core {
         must_wait
     }
 
-    /// Forgets a missed acknowledgement once the way back is open. Returns whether the end waits
-    /// for one that cannot come.
+    /// Forgets a missed acknowledgement once the reverse path is open. Returns whether the end
+    /// waits for one that cannot come.
     pub(super) fn review_missed_ack(&mut self, id: EndId) -> bool {
         if self.connections[id].sender.missed_ack_at.is_none() {
             return false;

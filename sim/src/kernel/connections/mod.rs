@@ -5,7 +5,7 @@
 //! | `calls.rs` | the node's calls, and their wait for a sync |
 //! | `transmission.rs` | the send queue, retransmission and the window |
 //! | `arrival.rs` | the handshake, and the answer to each segment |
-//! | `acknowledgements.rs` | the stop of a sender whose way back has a fault |
+//! | `acknowledgements.rs` | the stop of a sender whose reverse path has a fault |
 //! | `reading.rs` | the receive queue, and the node's handlers |
 //! | `closing.rs` | close, reset, timeouts and crashes |
 //! | `socket_faults.rs` | injected resets, new addresses, and the effects on ports and lookups |
