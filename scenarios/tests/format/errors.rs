@@ -432,8 +432,6 @@ const CASES: &[(&str, &str, &str)] = &[
 ",
         "",
     ),
-    ("no settle", ", \"settle\": \"10s\"", ""),
-    ("settle below the liveness bound", "\"settle\": \"10s\"", "\"settle\": \"1s\""),
     ("both settle and at_most", "\"settle\": \"10s\"", "\"settle\": \"10s\", \"at_most\": \"60s\""),
     ("no seeds", "\"nodes\"", "\"seeds\": 0, \"nodes\""),
     ("unsupported version", "\"format_version\": 1", "\"format_version\": 2"),

@@ -558,7 +558,6 @@ impl<'s> Writer<'s> {
 
     fn end(&mut self) -> Value {
         if self.heals {
-            // Some protocols need 3 s to settle.
             let mut end = json!({ "heal_at": format!("{}ms", self.faults_end_ms), "settle": "3s" });
             if self.draw.once_in(6) {
                 end["core_only"] = json!(true);
