@@ -144,6 +144,8 @@ impl Waiver {
 pub enum Circumstance {
     /// It has a fault of one of these kinds. Every fault that stops a host counts as a crash.
     Faults(&'static [RandomKind]),
+    /// A host leaves for good.
+    Leave,
     /// Its heal reaches only a core of the hosts.
     CoreOnly,
     /// It has the workload with this name.

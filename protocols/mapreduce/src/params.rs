@@ -13,10 +13,11 @@ options! {
     pub struct MapReduceParams<F> {
         /// The options of the file system that stores input and output, including its planted bugs.
         pub files: F = F::default(),
-        /// How many map tasks a worker runs at once.
+        /// How many map tasks a worker runs at once. The coordinator's value counts for all.
         #[range("0..1000", usual = "1..16")]
         pub map_slots: u32 = 1,
-        /// How many reduce tasks a worker runs at once, in addition to its map tasks.
+        /// How many reduce tasks a worker runs at once, in addition to its map tasks. The
+        /// coordinator's value counts for all.
         #[range("0..1000", usual = "1..16")]
         pub reduce_slots: u32 = 1,
         /// How often a worker sends a heartbeat, which also asks for work. It must be shorter than

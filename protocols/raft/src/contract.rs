@@ -71,6 +71,9 @@ fn waivers(params: &RaftParams) -> Vec<Waiver> {
         Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Faults(&[RandomKind::BitRot]));
     all.push(stopped_host.clone().when(Circumstance::CoreOnly));
     all.push(stopped_host.when(Circumstance::Workload("operator")));
+    let reason = "the operator may choose voters whose majority needs a host that leaves";
+    let lost_voter = Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Leave);
+    all.push(lost_voter.when(Circumstance::Workload("operator")));
     all
 }
 

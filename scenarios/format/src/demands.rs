@@ -71,6 +71,7 @@ impl Scenario {
                 let mut used = self.fault_kinds().into_iter().filter_map(as_circumstance);
                 used.any(|kind| kinds.contains(&kind))
             }
+            Circumstance::Leave => self.fault_kinds().contains(&FaultKind::Leave),
             Circumstance::CoreOnly => self.end.as_ref().is_some_and(|end| end.core_only),
             Circumstance::Workload(name) => self.workloads.iter().any(|load| load.name == name),
         }

@@ -50,7 +50,8 @@ pub struct MilestoneCheck {
 #[serde(deny_unknown_fields)]
 pub struct OptionalCheck {
     /// The reason why a run may pass although this check had nothing to watch.
-    pub optional: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub optional: Option<String>,
 }
 
 /// The starting point of a time limit.

@@ -249,7 +249,7 @@ fn bounds(names: &[NameAndAbout]) -> Vec<Entry> {
 }
 
 fn optional_checks(names: &[NameAndAbout]) -> Vec<Entry> {
-    entries(names).into_iter().map(Entry::with_options::<Option<format::OptionalCheck>>).collect()
+    entries(names).into_iter().map(Entry::with_options::<format::OptionalCheck>).collect()
 }
 
 fn has_clients(service: &dyn AnyService) -> bool {

@@ -135,7 +135,10 @@ fn convergence_time(params: &PlumtreeParams, hosts: usize) -> Duration {
     };
     let rebuild_time = match params.overlay {
         Overlay::Hyparview(views) => {
-            views.shuffle.duration() * 5 + views.reconnect.unwrap_or_default().duration()
+            // With one neighbour each, the hosts form pairs, so each hop needs a new neighbour.
+            let reconnects = if views.active.get() == 1 { hops } else { 1 };
+            let reconnect = views.reconnect.unwrap_or_default().duration();
+            views.shuffle.duration() * 5 + reconnect * reconnects
         }
         _ => Duration::ZERO,
     };

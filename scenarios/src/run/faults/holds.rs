@@ -199,6 +199,11 @@ impl Span {
         Span { from: world.now(), until, kind, line, source: None, exposure: Exposure::default() }
     }
 
+    /// Whether the fault begins at `now`, or is still active.
+    pub(crate) fn covers(&self, now: SimTime) -> bool {
+        self.from == now || self.until.is_none_or(|until| now < until)
+    }
+
     /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
     pub(crate) fn interval(&self, end: SimTime) -> (u64, u64, String) {
         (self.from.nanos(), self.until.unwrap_or(end).nanos(), self.kind.to_string())

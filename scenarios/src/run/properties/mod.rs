@@ -86,8 +86,9 @@ impl PropertyList {
 
 /// The judgement of a check that the scenario names, and that had nothing to watch.
 fn unwatched(scenario: &Scenario, name: &str, why: &str) -> Judgement {
-    let is_optional = scenario.named_checks().iter().any(|check| {
-        matches!(check, Check::Checker(named) if named.name == name && !named.options.is_null())
+    let is_optional = scenario.named_checks().iter().any(|check| match check {
+        Check::Checker(named) => named.name == name && named.options["optional"].is_string(),
+        _ => false,
     });
     if is_optional { Judgement::skipped(why) } else { Judgement::Undecided(why.to_owned()) }
 }

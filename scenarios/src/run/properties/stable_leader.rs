@@ -34,7 +34,11 @@ impl StableLeader {
         }
         let current = leadership_in(run.world);
         let Some(first) = self.first.get() else {
-            self.first.set(current);
+            // A leader that appears after the faults has met none of them.
+            let now = run.world.now();
+            if run.injector.spans.iter().any(|span| span.covers(now)) {
+                self.first.set(current);
+            }
             return Ok(());
         };
         let change = match current {

@@ -36,11 +36,14 @@ impl Cause {
     /// Examines the base settings, before the world becomes fast. The clearer signs come first.
     pub(super) fn of_settings(world: &World, contract: &Contract) -> Cause {
         let config = world.config();
+        let harmless = contract.recovery_time() / DELAYS_PER_ESTIMATE;
+        // A protocol can often avoid single links, so their settings come after the general ones.
         full_disk(world)
-            .or_else(|| lossy_link(config, HEAVY_LOSS))
+            .or_else(|| lossy_link([&config.network.everywhere], HEAVY_LOSS))
             .or_else(|| thin_link(world))
-            .or_else(|| longest_delay(world, contract.recovery_time() / DELAYS_PER_ESTIMATE))
-            .or_else(|| lossy_link(config, LIGHT_LOSS))
+            .or_else(|| longest_delay(world, harmless))
+            .or_else(|| lossy_link(link_settings(config), LIGHT_LOSS))
+            .or_else(|| slow_link(config, harmless))
             .or_else(|| drifting_clock(config))
             .or_else(|| unsuitable_option(contract))
             .or_else(|| shared_port(config))
@@ -90,14 +93,23 @@ fn link_settings(config: &Config) -> impl Iterator<Item = &LinkConfig> {
     [&network.everywhere].into_iter().chain(zones).chain(links)
 }
 
-fn lossy_link(config: &Config, least: f64) -> Option<Cause> {
-    let chances = link_settings(config).flat_map(|link| [link.loss, link.corrupt, link.misdirect]);
+fn lossy_link<'a>(links: impl IntoIterator<Item = &'a LinkConfig>, least: f64) -> Option<Cause> {
+    let chances = links.into_iter().flat_map(|link| [link.loss, link.corrupt, link.misdirect]);
     let worst = chances.max_by_key(|chance| chance.cases())?;
     let evidence = match worst {
         Probability::ALWAYS => "a link loses all messages, also after the heal".to_owned(),
         _ => format!("a link loses {:.0} % of its messages", worst.ratio() * 100.0),
     };
     (worst.ratio() >= least).then_some(Cause { setting: "the network's `loss`", evidence })
+}
+
+fn slow_link(config: &Config, least: Duration) -> Option<Cause> {
+    let latencies = link_settings(config).map(|link| link.latency.mean_ns());
+    let latency = Duration::from_nanos(latencies.max()?);
+    (latency >= least).then(|| Cause {
+        setting: "the network's `latency`",
+        evidence: format!("a link delays its messages by {}", approximate(latency)),
+    })
 }
 
 /// A link that a fault has saturated earlier does not count.
@@ -131,9 +143,7 @@ fn drifting_clock(config: &Config) -> Option<Cause> {
 /// Blames whichever takes longest: a round trip, a sync, a transmission or a step. It must take
 /// at least the time `least`.
 fn longest_delay(world: &World, least: Duration) -> Option<Cause> {
-    let latencies = link_settings(world.config()).map(|link| link.latency.mean_ns());
-    let slowest_link = Duration::from_nanos(latencies.max().unwrap_or(0));
-    let round_trip = slowest_round_trip(world).max(slowest_link);
+    let round_trip = slowest_round_trip(world);
     let evidence = format!(
         "a round trip takes {} or more; timeouts must be well above that",
         approximate(round_trip)
