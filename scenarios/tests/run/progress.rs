@@ -284,6 +284,13 @@ fn a_named_check_with_nothing_to_watch_is_no_pass_unless_it_is_optional() {
 }
 
 #[test]
+fn a_leader_that_is_elected_after_the_faults_has_not_proved_stable() {
+    let pause = json!({ "pause": { "at": "20ms", "select": "n1", "for": "10ms" } });
+    let record = raft(json!({ "faults": [pause], "checks": ["stable-leader"] })).record;
+    assert_eq!(record.verdict, Verdict::Unknown);
+}
+
+#[test]
 fn settle_is_optional_and_no_deadline() {
     assert_eq!(raft(json!({})).record.virtual_time_ns, 5_000_000_000);
     let record = raft(json!({ "end": { "heal_at": "2s", "settle": "0s" } })).record;

@@ -199,9 +199,10 @@ impl Span {
         Span { from: world.now(), until, kind, line, source: None, exposure: Exposure::default() }
     }
 
-    /// Whether the fault begins at `now`, or is still active.
+    /// Whether the fault begins at `now`, or is still active. A repair is no fault.
     pub(crate) fn covers(&self, now: SimTime) -> bool {
-        self.from == now || self.until.is_none_or(|until| now < until)
+        let is_active = self.from == now || self.until.is_none_or(|until| now < until);
+        is_active && !self.kind.is_repair()
     }
 
     /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
