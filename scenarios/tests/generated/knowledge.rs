@@ -331,7 +331,8 @@ impl<'s> Writer<'s> {
                 let deeper = WalkPosition { depth: place.depth + 1, ..place };
                 (0..count).map(|_| self.value(&schema["items"], deeper)).collect()
             }
-            ("Limits", "events") => json!(self.draw.between(150_000, 200_000)),
+            // A stuck run must have room for its whole second stage.
+            ("Limits", "events") => json!(self.draw.between(1_500_000, 2_000_000)),
             ("Limits", "events_per_instant") => json!(self.draw.between(10_000, 20_000)),
             _ => return None,
         })

@@ -44,10 +44,9 @@ fn a_click_excuses_the_expectations_of_a_script() {
 }
 
 #[test]
-fn a_click_excuses_only_a_deadline_below_the_liveness_bound() {
+fn a_click_excuses_only_a_deadline_below_the_time_of_recovery() {
     let stuck = Page::of_protocol("raft").set("network.loss", json!("100%"));
-    let bound = stuck.0.session.scenario["end"]["settle"].clone();
-    for (within, expected) in [(json!("10ms"), Verdict::Unknown), (bound, Verdict::Fail)] {
+    for (within, expected) in [("10ms", Verdict::Unknown), ("1min", Verdict::Fail)] {
         let deadline = json!({ "name": "leader-elected", "within": within, "after": "heal" });
         let page = stuck.set("checks", json!([{ "milestone": deadline }]));
         assert!(page.record().violates("leader-elected"));
@@ -57,8 +56,10 @@ fn a_click_excuses_only_a_deadline_below_the_liveness_bound() {
 
 #[test]
 fn a_click_before_the_heal_does_not_excuse_a_stuck_protocol() {
-    let page = Page::of_protocol("kv").set("network.loss", json!("100%"));
-    assert!(page.click(500 * MS, on_host("crash", "n1")).record().violates("clients-finished"));
+    let page = Page::of_scenario("raft/bugs/deaf-leader-stays");
+    assert!(page.record().violates("clients-finished"));
+    let pause = json!({ "pause": { "select": "n1", "for": "100ms" } });
+    assert!(page.click(500 * MS, pause).record().violates("clients-finished"));
 }
 
 #[test]
