@@ -315,7 +315,7 @@ fn the_options_of_single_hosts_count() {
 #[test]
 fn a_protocol_can_waive_progress_for_some_options() {
     let reason = |noop: bool| {
-        let fields = json!({ "params": { "noop": noop },
+        let fields = json!({ "params": { "noop": noop }, "checks": [],
             "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
             "faults": [{ "crash": { "at": "4900ms", "select": "leader" } }] });
         why_skipped("raft", fields, "clients-finished")

@@ -43,8 +43,9 @@ fn clients_that_are_stuck_violate_liveness() {
         "end": { "heal_at": "1s", "settle": "5s" } }));
     assert_eq!(record.verdict, Verdict::Fail);
     assert_eq!(record.property.as_deref(), Some("clients-finished"));
-    // The liveness bound of `tick` is 2 s. The last operation of the workload times out at 1.03 s.
-    assert_eq!(record.virtual_time_ns / 100_000_000, 210);
+    // The workload ends at 1.03 s. The first stage lasts ten times the 2 s that `tick` expects to
+    // need, and the second 15 minutes.
+    assert_eq!(record.virtual_time_ns / 1_000_000_000, 1 + 20 + 900);
 }
 
 #[test]

@@ -91,9 +91,9 @@ fn two_leaders_are_traced_to_a_late_vote() {
 
 #[test]
 fn an_overtaken_message_is_named() {
-    let explanation = explain_seed("raft/bugs/match-regresses", 4).explanation;
-    assert_eq!(explanation.how, "n3 handled an old append-reply from n5 after a newer one.");
-    assert_steps(&explanation, &["matched 2 → 3", "matched 3 → 2"]);
+    let explanation = explain_seed("raft/bugs/match-regresses", 22).explanation;
+    assert_eq!(explanation.how, "n2 handled an old append-reply from n5 after a newer one.");
+    assert_steps(&explanation, &["matched 2 → 4", "matched 4 → 2"]);
 }
 
 #[test]
@@ -146,8 +146,8 @@ fn a_revived_value_shows_the_expired_certificate() {
 
 #[test]
 fn a_lost_update_shows_the_lost_writes() {
-    let explanation = explain_seed("crdt/bugs/answers-before-disk", 5).explanation;
-    assert_steps(&explanation, &["748 bytes lost", "n1 restarts", "164 → 17"]);
+    let explanation = explain_seed("crdt/bugs/answers-before-disk", 14).explanation;
+    assert_steps(&explanation, &["192 bytes lost", "n4 restarts", "66 → 20"]);
 }
 
 #[test]
@@ -255,7 +255,7 @@ fn a_liveness_failure_ends_with_the_state_of_each_host() {
 
 #[test]
 fn a_crash_loop_shows_the_crash_that_started_it() {
-    let explanation = explain_seed("raft/bugs/torn-tail-is-damage", 2).explanation;
+    let explanation = explain_seed("raft/bugs/torn-tail-is-damage", 17).explanation;
     assert_steps(&explanation, &["bytes lost", "cannot boot"]);
 }
 

@@ -255,7 +255,7 @@ fn a_cut_that_outlasts_the_heal_stays_in_the_fast_world() {
 fn hosts_that_converge_only_in_a_fast_world_are_too_slow() {
     let links = json!([{ "from": "n1", "to": ["n2", "n3"], "loss": "100%" }]);
     let fields = json!({
-        "nodes": 3, "workloads": [{ "counter": {} }], "network": { "links": links },
+        "nodes": 3, "workloads": [{ "adds": {} }], "network": { "links": links },
         "end": { "heal_at": "2s" },
     });
     let runner = runner();

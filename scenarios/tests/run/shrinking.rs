@@ -105,7 +105,7 @@ fn an_option_that_decides_a_guarantee_stays() {
         "workloads": [{ "cart": { "clients": 3, "rate": "30/s", "by": "compare-and-set" } }],
         "network": { "checksum": true, "duplicate": "1%" },
         "end": { "heal_at": "3s", "settle": "6s" },
-        "checks": ["nothing-lost"],
+        "checks": ["nothing-lost", "linearizable"],
     });
     let after = shrunk_briefly(&runner, &first_failure(&runner, &scenario, "kv")).after;
     assert_eq!(after.scenario["workloads"][0]["cart"]["by"], "compare-and-set");

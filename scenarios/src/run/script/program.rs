@@ -273,7 +273,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         if shared.programs > PROGRAMS_MAX {
             let limit =
                 format!("at most {PROGRAMS_MAX} programs run beside a script. Add a `finish`");
-            let why = format!("the run reached a limit at {}: {limit}", self.now());
+            let why = format!("the run reached a limit at {}: {limit}", shared.driver.world.now());
             return Err(RunEnd::CutOff(Reason::new(LIMITS, why)).into());
         }
         let steps: Rc<[Step]> = step.steps.clone().into();

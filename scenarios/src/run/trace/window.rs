@@ -9,6 +9,8 @@ use crate::run::{RunOptions, RunOutput, TraceLevel};
 
 /// States are recorded for this many events before the violation, and a tenth as many after it.
 const STATES_MAX: u64 = 10_000;
+/// States also reach back to a cited operation that is this close to a stretch without progress.
+const LOOK_BACK_MAX: u64 = 50_000;
 /// Each end of a stretch without progress keeps at least this many events.
 const MARGIN_MIN: u64 = 5_000;
 /// In a large cluster, each end keeps this many events per host.
@@ -29,6 +31,8 @@ const SHORT_LEAD: u64 = 20_000;
 pub struct TraceWindow {
     /// The event that shows the violation.
     focus: u64,
+    /// The first success that the violation cites.
+    first_cited: Option<u64>,
     /// The longest stretch of events without progress.
     idle: Range<u64>,
     /// The number of events to keep at each end of `idle`.
@@ -50,16 +54,18 @@ impl TraceWindow {
         // A check of the history fails at the end of the run, but the operations that it cites may
         // be much earlier.
         let cited = if point.is_invariant { &[][..] } else { &point.subject.items };
-        let mut successes = recording.successes.iter().rev();
-        let last_cited = match cited {
-            [] => None,
-            _ => successes.find(|success| cited.contains(&success.operation.to_string())),
-        };
+        let successes = if cited.is_empty() { &[][..] } else { &recording.successes };
+        let cited_events: Vec<u64> = successes
+            .iter()
+            .filter(|success| cited.contains(&success.operation.to_string()))
+            .map(|success| success.event)
+            .collect();
         // Programs that make their own load progress without any operation of a client.
         let hides_progress = !output.programs.is_empty() && recording.successes.is_empty();
         let is_complete = hides_progress && output.record.events <= COMPLETE_EVENTS_MAX;
         Some(TraceWindow {
-            focus: last_cited.map_or(point.event, |success| success.event),
+            focus: cited_events.last().copied().unwrap_or(point.event),
+            first_cited: cited_events.first().copied(),
             idle: if is_complete { 0..0 } else { recording.idle.clone() },
             margin: MARGIN_MIN.max(hosts.saturating_mul(MARGIN_PER_HOST)),
             events: output.record.events,
@@ -121,7 +127,10 @@ impl TraceWindow {
         let mut start = self.focus.saturating_sub(STATES_MAX);
         // If the violation follows an idle stretch, its cause lies at the start of that stretch.
         if self.idle.contains(&start) {
-            start = self.idle.start.saturating_sub(STATES_MAX / 2);
+            // Repeated final reads may lie between that start and the write that they miss.
+            let write = self.first_cited.filter(|event| event + LOOK_BACK_MAX >= self.idle.start);
+            let cause = write.map_or(self.idle.start, |event| event.min(self.idle.start));
+            start = cause.saturating_sub(STATES_MAX / 2);
         }
         start..self.focus + STATES_MAX / 10
     }

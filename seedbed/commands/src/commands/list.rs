@@ -224,7 +224,8 @@ fn checks(testbed: &Testbed) -> Vec<Value> {
         }
     };
     for entry in &catalog.checks {
-        let kind = if entry.options.is_some() { "bound" } else { "check" };
+        let is_measure = catalog.measures.iter().any(|measure| measure.name == entry.name);
+        let kind = if is_measure { "bound" } else { "check" };
         add_all(std::slice::from_ref(entry), kind, "all");
     }
     add_all(&catalog.properties, "property", "all");
