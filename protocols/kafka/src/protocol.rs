@@ -7,7 +7,7 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     Backlog, BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
     Guarantee, OPERATIONS_RESUME, OptionsError, Picture, Properties, PropertySet, Protocol,
-    ProtocolInfo, RoleKind, Selector, Status, Tolerance, Waiver, default_contract,
+    ProtocolInfo, RoleKind, Selector, Status, Tolerance, Waiver,
 };
 use seedbed_raft::{Raft, multi, reported_milestones};
 use seedbed_sim::{Milestone, NodeId, Rng, VecSet, View};

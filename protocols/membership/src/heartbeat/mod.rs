@@ -40,7 +40,7 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
     BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
-    STEADY_TRAFFIC, default_contract,
+    STEADY_TRAFFIC,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
