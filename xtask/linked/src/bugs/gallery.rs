@@ -51,11 +51,8 @@ fn section(name: &str, entry: &Entry) -> String {
     let about = scenario["about"].as_str().unwrap_or_default();
     let mut shown = scenario.clone();
     if let Some(fields) = shown.as_object_mut() {
+        // `expect` stays, because only it turns on a property that the contract does not promise.
         fields.remove("about");
-        // Beyond the contract, only `expect` turns the check of the property on.
-        if scenario["contract"] != "beyond" {
-            fields.remove("expect");
-        }
     }
     format!(
         "\n{about} ([Original](<../../scenarios/library/{name}.json>): events {}, faults {}. \
