@@ -19,7 +19,7 @@ pub struct ProtocolInfo {
     pub name: &'static str,
     /// A one-line description.
     pub about: &'static str,
-    /// The JSON schema of `params`, with their [ranges](crate::ranges). If `options!` declares the
+    /// The JSON schema of `params`, with their ranges. If `options!` declares the
     /// options, this is `Params::schema`. The default schema checks no ranges.
     pub options: fn() -> Json,
     /// Published bugs that `params.bug` plants, one at a time. `bugs!` lists them in `BUGS`.
