@@ -22,7 +22,7 @@ impl LateReplyBackoff {
         base * (1 << self.doublings)
     }
 
-    /// A reply has arrived for an attempt that is no longer awaited.
+    /// A reply has arrived for an attempt that the caller has given up.
     pub fn on_late_reply(&mut self) {
         self.has_late_reply = true;
     }

@@ -199,7 +199,7 @@ impl Span {
         Span { from: world.now(), until, kind, line, source: None, exposure: Exposure::default() }
     }
 
-    /// Whether the fault begins at `now`, or is still active. A repair is no fault.
+    /// Whether the fault begins at `now`, or is still active. Repairs do not count.
     pub(crate) fn covers(&self, now: SimTime) -> bool {
         let is_active = self.from == now || self.until.is_none_or(|until| now < until);
         is_active && !self.kind.is_repair()
