@@ -19,7 +19,7 @@ mod shuffle;
 use seedbed_common::{Content, Picture, Tile, planted};
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{AttemptId, JobEvent, Task};
-use seedbed_sim::{NodeId, VecMap, codec};
+use seedbed_sim::{NodeId, VecMap, VecSet, codec};
 use serde::Serialize;
 
 use self::locations::KnownLocations;
@@ -38,6 +38,9 @@ use crate::node::{COORDINATOR, JobTimer};
 pub(crate) struct Worker {
     pub(crate) coordinator: NodeId,
     pub(crate) attempts: VecMap<AttemptId, Attempt>,
+    /// Every attempt that has started since the boot. Invariant: it has the keys of `attempts`.
+    #[serde(skip)]
+    started: VecSet<AttemptId>,
     /// The completion reports that the coordinator has not acknowledged.
     #[serde(skip)]
     unacknowledged: VecMap<AttemptId, Completion>,
@@ -103,6 +106,7 @@ impl Worker {
         let worker = Worker {
             coordinator: *coordinator.unwrap_or(&members[0]),
             attempts: VecMap::new(),
+            started: VecSet::new(),
             unacknowledged: VecMap::new(),
             map_outputs: VecMap::new(),
             locations: KnownLocations::default(),
@@ -251,7 +255,9 @@ impl Worker {
 impl Worker {
     fn start_attempt<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, assignment: Assignment) {
         let Assignment { attempt: id, task, .. } = assignment;
-        let is_duplicate = self.attempts.contains_key(&id) || self.unacknowledged.contains_key(&id);
+        // A late duplicate of `run` must not start a cancelled attempt again. That attempt would
+        // take the replies to its earlier reads and writes for those of the new ones.
+        let is_duplicate = !self.started.insert(id);
         if is_duplicate {
             return;
         }
@@ -286,7 +292,6 @@ impl Worker {
     }
 
     fn forget_job<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, job: u32) {
-        // A duplicate of `run` may start an attempt again. It must not meet the old timers.
         for (id, _) in self.attempts.iter().filter(|(_, attempt)| attempt.task.job == job) {
             ctx.cancel_timer(JobTimer::Computed(*id));
             ctx.cancel_timer(JobTimer::FetchTimeout(*id));
