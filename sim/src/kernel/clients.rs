@@ -56,6 +56,8 @@ pub(super) struct Attempts {
     pub(super) refused: u64,
     /// The number of answers that left the outcome unknown.
     pub(super) undecided: u64,
+    /// The number of the latest period of refusals that has had its [detour](Kernel::detour).
+    detour: u64,
 }
 
 /// The maximum number of hosts listed in the report about an unfinished client.
@@ -266,9 +268,9 @@ impl Kernel {
         let client = &mut self.clients[number as usize];
         client.begun += 1;
         if !client.is_repeating() {
-            let Attempts { hosts, sent, refused, undecided } = &mut client.attempts;
+            let Attempts { hosts, sent, refused, undecided, detour } = &mut client.attempts;
             hosts.clear();
-            (*sent, *refused, *undecided) = (0, 0, 0);
+            (*sent, *refused, *undecided, *detour) = (0, 0, 0, 0);
         }
         let id = OpId { client: NodeId::client(number), number: client.begun };
         let least = client.resumption.map_or(Duration::ZERO, |resumption| resumption.timeout);
@@ -298,6 +300,9 @@ impl Kernel {
     }
 
     fn first_target(&mut self, number: u32, target: Target) -> NodeId {
+        if let Some(host) = self.detour(number, target) {
+            return host;
+        }
         let believed = self.clients[number as usize].believed_leader;
         match (target, believed) {
             (Target::Host(host) | Target::Preferred(host), _) => host,
@@ -454,22 +459,31 @@ impl Kernel {
             client.believed_leader = None;
         }
         let (asked, target, believed) = (current.asked, current.target, client.believed_leader);
-        let refusals = client.attempts.refused;
         self.core.event(tag::RETRY | u64::from(number), op);
+        if let Some(host) = self.detour(number, target) {
+            return self.attempt(number, host);
+        }
         let next = match (target, believed) {
             (Target::Host(host), _) => host,
-            // Stale hints can lead the client in a circle that omits the leader.
-            (Target::Leader, _)
-                if refusals >= REFUSALS_MAX && refusals.is_multiple_of(DETOUR_PERIOD) =>
-            {
-                let members = self.asked();
-                members[(refusals / DETOUR_PERIOD) as usize % members.len()]
-            }
             (_, Some(host)) if host != asked => host,
             (Target::Preferred(host), _) => host,
             (Target::Leader | Target::Any, _) => self.member_after(asked),
         };
         self.attempt(number, next);
+    }
+
+    /// Stale hints can lead a client in a circle that omits the leader. After many refusals, it
+    /// therefore tries all hosts in turn. Returns the next of those hosts, if one is due.
+    fn detour(&mut self, number: u32, target: Target) -> Option<NodeId> {
+        let attempts = &mut self.clients[number as usize].attempts;
+        let period = attempts.refused / DETOUR_PERIOD;
+        let is_due = attempts.refused >= REFUSALS_MAX && period > attempts.detour;
+        if !is_due || !matches!(target, Target::Leader) {
+            return None;
+        }
+        attempts.detour = period;
+        let members = self.asked();
+        Some(members[period as usize % members.len()])
     }
 
     fn member_after(&self, host: NodeId) -> NodeId {

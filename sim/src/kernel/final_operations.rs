@@ -206,7 +206,7 @@ impl Kernel {
         let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
             return format!("{id} has not begun its next final operation");
         };
-        let Attempts { hosts, sent, refused, undecided } = &client.attempts;
+        let Attempts { hosts, sent, refused, undecided, .. } = &client.attempts;
         let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
         let unanswered = sent.saturating_sub(refused + undecided);
         let op = self.nodes.op_text(op);
