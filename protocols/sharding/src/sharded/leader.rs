@@ -6,19 +6,12 @@
 use seedbed_common::planted;
 use seedbed_raft::multi::GroupId;
 use seedbed_services::kv::{KvRet, ShardConfig};
-use seedbed_sim::codec;
 
+use super::backoff::is_retry_due;
 use super::config::CONFIG_SERVICE;
 use super::machine::{CallResult, Shard, ShardCall, ShardCommand, ShardEffect, ShardMove};
 use super::message::ShardRequest;
 use super::{Bug, ShardedCtx, ShardedKv, ShardedMessage};
-
-/// The longest pause between two copies of a small shard, in retry periods.
-const BACKOFF_MAX: u32 = 8;
-
-/// The longest pause grows with a larger shard, so that its copies take at most this many bytes in
-/// each retry period. With a fixed pause, they would flood a slow link.
-const BYTES_PER_PERIOD: u64 = 1 << 10;
 
 impl ShardedKv {
     /// Handles a request to a group. If this host does not lead it, the sender will try again.
@@ -193,19 +186,12 @@ impl ShardedKv {
             let age = self.move_ages.entry(shard_move).or_default();
             *age += 1;
             let Some(shard) = store.shards.get(&shard_move.shard) else { continue };
-            if is_copy_due(shard, *age) {
+            if is_retry_due(shard, *age) {
                 let install = ShardRequest::InstallShard(shard_move, shard.clone());
                 self.send_to_group(ctx, shard_move.to, install, is_retry);
             }
         }
     }
-}
-
-/// Whether a shard needs another copy, in the retry period `age` of its move.
-fn is_copy_due(shard: &Shard, age: u32) -> bool {
-    let periods_for_size = || (codec::size_of(shard) / BYTES_PER_PERIOD).next_power_of_two();
-    age.is_power_of_two()
-        || (age.is_multiple_of(BACKOFF_MAX) && u64::from(age).is_multiple_of(periods_for_size()))
 }
 
 fn answer_call(ctx: &mut ShardedCtx<'_>, group: GroupId, call: &ShardCall, result: CallResult) {

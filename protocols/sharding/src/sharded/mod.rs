@@ -26,6 +26,7 @@
 //! | `message.rs` | the messages |
 //! | `router.rs` | the client's side: it finds the owner of a key |
 //! | `leader.rs` | a group's leader: it logs requests, polls for configurations, and sends shards |
+//! | `backoff.rs` | the schedule of retries for both |
 //! | `machine.rs` | the state that Raft replicates, and the rules of ownership |
 //! | `config.rs` | the configuration service, and the rebalancing |
 //!
@@ -41,6 +42,7 @@
 //!
 //! Operations on the keys of several shards, which are rejected, and the expiry of sessions.
 
+mod backoff;
 mod bugs;
 mod config;
 mod invariants;
@@ -83,7 +85,8 @@ options! {
         /// until an operator sends `join`.
         #[range("0..10000", usual = "0..10")]
         pub joined: u32 = 1,
-        /// How often a host repeats its unanswered messages, and polls for a configuration.
+        /// How often a host polls for a configuration, and its first wait before a retry. Later
+        /// retries back off.
         #[range("1ms..1000h", usual = "10ms..1s")]
         pub retry: Nanos = Nanos::from_millis(50),
         /// A published bug to plant.

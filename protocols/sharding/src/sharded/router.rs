@@ -8,6 +8,7 @@ use seedbed_services::kv::{Keys, KvOp, KvRet, ShardConfig, ShardOp};
 use seedbed_sim::{OpId, VecSet};
 use serde::Serialize;
 
+use super::backoff::is_retry_due;
 use super::config::{self, CONFIG_SERVICE};
 use super::machine::{CallResult, ShardCall, ShardId};
 use super::message::ShardRequest;
@@ -28,6 +29,8 @@ pub(super) struct RoutedCall {
     asked: RetryClock,
     /// When the router first sent the operation.
     sent: RetryClock,
+    /// The number of whole retry periods since then.
+    age: u32,
 }
 
 impl ShardedKv {
@@ -52,6 +55,7 @@ impl ShardedKv {
             keys: Keys::default(),
             asked: now,
             sent: now,
+            age: 0,
         };
         self.send_and_keep(ctx, call);
     }
@@ -180,8 +184,13 @@ impl ShardedKv {
     /// Drops the operations that their clients no longer ask for, and repeats those that are due.
     pub(super) fn retry_calls(&mut self, ctx: &mut ShardedCtx<'_>) {
         self.calls.retain(|_, call| !call.asked.has_expired(ctx));
-        for call in self.calls.values() {
+        for call in self.calls.values_mut() {
             if call.sent.is_due(ctx, self.params.retry.duration()) {
+                call.age += 1;
+            }
+        }
+        for call in self.calls.values() {
+            if call.age > 0 && is_retry_due(&call.op, call.age) {
                 let is_retry = true;
                 self.send_unanswered(ctx, call, is_retry);
             }
