@@ -67,7 +67,10 @@ impl TrackedWrites {
             }
             Observation::Replied { op, answer: Answer::Done(_), .. } => {
                 for ((host, key), stamp) in self.sent.remove(&op).unwrap_or_default() {
-                    check_write(world, host, &key, stamp)?;
+                    // A restarted host gets its check below.
+                    if !self.restarted.contains(&host) {
+                        check_write(world, host, &key, stamp)?;
+                    }
                     let of_host = self.acknowledged.entry(host).or_default();
                     let newest = of_host.entry(key).or_insert(stamp);
                     *newest = stamp.max(*newest);
