@@ -226,6 +226,9 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
     }
 
     fn contract(params: &Params, hosts: usize) -> Contract {
+        let reason = "the operator may choose members whose majority never returns";
+        let lost_member =
+            Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Workload("operator"));
         Contract {
             tolerance: Self::tolerance(params, hosts),
             guarantees: Guarantee::all([
@@ -242,6 +245,8 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
                 )
                 .when(Circumstance::CoreOnly)
                 .when(Circumstance::Faults(&machine::FAULTS_OF_LINKS)),
+                lost_member.clone().when(Circumstance::Leave),
+                lost_member.when(Circumstance::CoreOnly),
             ],
             suitable_options: Self::check_suitable_options(params),
             completion_time: params.longest_timeout() * TIMEOUTS_UNTIL_LIVE,

@@ -16,6 +16,9 @@ use crate::params::{RaftParams, Reads};
 /// hosts raised their terms. Followers use the remaining time to catch up.
 const ELECTION_TIMEOUTS_UNTIL_LIVE: u32 = 10;
 
+/// If the election timeout is this many times the width of its range, it is hardly randomized.
+const TIMEOUT_PER_RANGE_MAX: u64 = 1_000;
+
 pub(crate) fn contract(params: &RaftParams, hosts: usize) -> Contract {
     Contract {
         tolerance: tolerance(params, hosts),
@@ -70,10 +73,12 @@ fn waivers(params: &RaftParams) -> Vec<Waiver> {
     let stopped_host =
         Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Faults(&[RandomKind::BitRot]));
     all.push(stopped_host.clone().when(Circumstance::CoreOnly));
+    all.push(stopped_host.clone().when(Circumstance::Leave));
     all.push(stopped_host.when(Circumstance::Workload("operator")));
-    let reason = "the operator may choose voters whose majority needs a host that leaves";
-    let lost_voter = Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Leave);
-    all.push(lost_voter.when(Circumstance::Workload("operator")));
+    let reason = "the operator may choose voters whose majority needs a host that never returns";
+    let lost_voter = Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Workload("operator"));
+    all.push(lost_voter.clone().when(Circumstance::Leave));
+    all.push(lost_voter.when(Circumstance::CoreOnly));
     all
 }
 
@@ -94,8 +99,16 @@ fn beyond_tolerance() -> BeyondTolerance {
     }
 }
 
-/// One lost heartbeat must not start an election.
 fn check_suitable_options(params: &RaftParams) -> Result<(), OptionsError> {
-    let [shortest, _] = params.election_timeout;
+    // Section 5.2: only randomized timeouts end a series of split votes.
+    let [shortest, longest] = params.election_timeout;
+    if longest.0.saturating_sub(shortest.0) <= shortest.0 / TIMEOUT_PER_RANGE_MAX {
+        let message = format!(
+            "the range from {shortest} to {longest} is so narrow that votes may split for ever: \
+             make the longest timeout about twice the shortest"
+        );
+        return Err(OptionsError::new("election_timeout", message));
+    }
+    // One lost heartbeat must not start an election.
     check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)
 }
