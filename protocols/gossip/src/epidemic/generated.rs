@@ -46,8 +46,8 @@ fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
     if params.anti_entropy.is_none() {
         return load.checks(checks);
     }
-    // A crash can lose an update, but the hosts still converge.
-    if !withdraws || are_withdrawals_final(params) {
+    // Without withdrawals, the hosts converge even if certificates would expire too soon.
+    if !withdraws && Epidemic::contract(params, HOSTS_MAX).guarantee("replicas-equal").is_none() {
         checks.push("replicas-equal");
     }
     let any_faults = load.clone().checks(checks.clone());

@@ -61,8 +61,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
-    STEADY_TRAFFIC, Waiver, default_contract,
+    BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
+    ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract,
 };
 use seedbed_common::{Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -80,6 +80,9 @@ impl GossipNode for Epidemic {
         self.knows_anything().then_some(self.checksum)
     }
 }
+
+/// Guarantees must not depend on the size of the cluster, so they assume this one.
+const ASSUMED_HOSTS: usize = 12;
 
 impl Protocol for Epidemic {
     const INFO: ProtocolInfo = ProtocolInfo {
@@ -105,6 +108,11 @@ impl Protocol for Epidemic {
         // A crash loses the values that only one host knows, and rumors alone may miss a host.
         if params.anti_entropy.is_some() {
             guarantees.push(Guarantee::new("nothing-lost").without_crashes());
+            guarantees.push(Guarantee::new("nothing-revived").without_crashes());
+            // If certificates expire before they have spread, a value can come and go for ever.
+            if params.withdrawals.keep_for.duration() >= convergence_time(params, ASSUMED_HOSTS) {
+                guarantees.push(Guarantee::new("replicas-equal"));
+            }
         }
         Contract {
             // State is in memory. A restarted host recovers it through anti-entropy, if enabled.
@@ -113,10 +121,7 @@ impl Protocol for Epidemic {
                 ..Tolerance::of_memory(hosts)
             },
             guarantees,
-            waivers: vec![Waiver::new(
-                "delivered-once",
-                "a host that has dropped a withdrawn value can learn it again",
-            )],
+            waivers: waivers(params),
             // Wrong clocks only slow gossip down.
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
@@ -136,6 +141,23 @@ impl Protocol for Epidemic {
     fn view(&self, picture: &mut Picture) {
         view::draw(self, picture);
     }
+}
+
+fn waivers(params: &EpidemicParams) -> Vec<Waiver> {
+    let mut all = vec![
+        Waiver::new(
+            "delivered-once",
+            "a host that has dropped a withdrawn value can learn it again",
+        ),
+        // Section 2.1. The options alone cannot tell how long the outages will be, so a
+        // run lists this guarantee as skipped, unless its scenario names it.
+        Waiver::new("nothing-revived", "promised only if death certificates outlast every outage"),
+    ];
+    if params.nearness.is_some() {
+        let reason = "with `nearness`, hosts that leave open gaps which gossip rarely crosses";
+        all.push(Waiver::new("replicas-equal", reason).when(Circumstance::Leave));
+    }
+    all
 }
 
 fn milestones() -> Vec<Milestone<Epidemic>> {

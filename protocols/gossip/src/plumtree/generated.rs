@@ -34,8 +34,7 @@ fn faults_and_checks(params: &PlumtreeParams) -> Declaration {
     if Plumtree::contract(params, 1).guarantee("nothing-lost").is_none() {
         return Declaration::new().checks(["promised"]);
     }
-    // A crash can lose a value, but the hosts still converge.
-    let any_faults = Declaration::new().checks(["promised", "replicas-equal"]);
+    let any_faults = Declaration::new().checks(["promised"]);
     let without_crashes =
         Declaration::new().without_faults([RandomKind::Crash]).checks(["promised", "nothing-lost"]);
     Declaration::one_of([any_faults, without_crashes])

@@ -49,8 +49,8 @@ use std::time::Duration;
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
-    BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
-    STEADY_TRAFFIC, default_contract,
+    BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
+    ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract,
 };
 use seedbed_common::{Exemption, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -92,9 +92,10 @@ impl Protocol for Plumtree {
         let mut guarantees = Guarantee::all(["reads-sound", STEADY_TRAFFIC]);
         let can_stay_split =
             matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
-        // A crash loses the values that only one host knows.
+        // A crash loses the values that only one host knows, but the hosts still converge.
         if params.repair.is_some() && !can_stay_split {
             guarantees.push(Guarantee::new("nothing-lost").without_crashes());
+            guarantees.push(Guarantee::new("replicas-equal"));
         }
         Contract {
             // State is in memory. A restarted host recovers it from its peers.
@@ -103,6 +104,10 @@ impl Protocol for Plumtree {
                 ..Tolerance::of_memory(hosts)
             },
             guarantees,
+            waivers: vec![
+                Waiver::new("replicas-equal", "a host that leaves can split the overlay for good")
+                    .when(Circumstance::Leave),
+            ],
             // Wrong clocks only slow gossip down.
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
