@@ -413,7 +413,8 @@ impl FaultInjector {
 
         self.cancel_pending(world);
         self.healed = true;
-        let core = self.core.take();
+        // A core that has lost a host cannot make progress alone, so the heal then reaches all.
+        let core = self.core.take().filter(|core| !core.iter().any(|host| world.has_left(*host)));
         if core.is_some() {
             self.restore_degraded_links(world);
         }
