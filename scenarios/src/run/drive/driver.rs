@@ -185,7 +185,11 @@ impl<'a> Driver<'a> {
             let action_at = self.next_action().map(|next| SimTime::from_nanos(next.at.0));
             // At the time `stop_at` itself, the script goes first.
             let pause_at = action_at.map_or(stop_at, |at| at.min(stop_at));
-            match self.world.run(pause_at) {
+            let stop = self.world.run(pause_at);
+            for property in self.properties {
+                property.on_stop(self);
+            }
+            match stop {
                 Stop::Until | Stop::Idle if pause_at < stop_at => {
                     self.remind(pause_at, Reminder::ManualAction)
                 }

@@ -23,6 +23,9 @@ pub(crate) trait Property {
     /// The clients have begun a round of final operations. They should be done at the time `due`.
     fn on_final_operations(&self, _run: &mut Driver<'_>, _due: SimTime) {}
 
+    /// The kernel has stopped. A fault may begin next.
+    fn on_stop(&self, _run: &Driver<'_>) {}
+
     /// A fault may have begun or ended, or the `alarm` of some property is due.
     fn on_wake(&self, _run: &mut Driver<'_>, _alarm: Alarm) -> Result<(), RunEnd> {
         Ok(())

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use seedbed_interface::STABLE_LEADER;
-use seedbed_sim::NodeId;
+use seedbed_sim::{NodeId, SimTime};
 
 use super::unwatched;
 use crate::format::Scenario;
@@ -14,6 +14,8 @@ use crate::run::world::World;
 #[derive(Default)]
 pub(super) struct StableLeader {
     first: Cell<Option<Leadership>>,
+    /// The leader at the kernel's latest stop, before any fault of that moment.
+    latest: Cell<Option<(SimTime, Leadership)>>,
 }
 
 /// A leader and its term.
@@ -28,23 +30,24 @@ impl StableLeader {
         scenario.has_check(STABLE_LEADER).then(StableLeader::default)
     }
 
-    fn look(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
-        if run.injector.spans.is_empty() {
-            return Ok(());
+    /// The first leader that has met a fault. One that appears after the faults has met none.
+    fn find_first(&self, run: &Driver<'_>) -> Option<Leadership> {
+        if let (None, Some((time, leadership))) = (self.first.get(), self.latest.get())
+            && run.injector.spans.iter().any(|span| span.covers(time))
+        {
+            self.first.set(Some(leadership));
         }
+        self.first.get()
+    }
+
+    fn look(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let Some(first) = self.find_first(run) else { return Ok(()) };
         let current = leadership_in(run.world);
-        let Some(first) = self.first.get() else {
-            // A leader that appears after the faults has met none of them.
-            let now = run.world.now();
-            if run.injector.spans.iter().any(|span| span.covers(now)) {
-                self.first.set(current);
-            }
-            return Ok(());
-        };
         let change = match current {
             Some(current) if current == first => return Ok(()),
             Some(current) if current.host == first.host => "it was elected again".to_owned(),
             Some(current) => format!("{} has replaced it", current.host),
+            None if !run.world.is_up(first.host) => "it is down".to_owned(),
             None => "it has stepped down".to_owned(),
         };
         let term = first.term.map(|term| format!(" in term {term}")).unwrap_or_default();
@@ -55,13 +58,20 @@ impl StableLeader {
 }
 
 impl Property for StableLeader {
+    fn on_stop(&self, run: &Driver<'_>) {
+        if self.find_first(run).is_none() {
+            self.latest.set(leadership_in(run.world).map(|leader| (run.world.now(), leader)));
+            // An active fault may end at this stop.
+            self.find_first(run);
+        }
+    }
+
     fn on_wake(&self, run: &mut Driver<'_>, _: Alarm) -> Result<(), RunEnd> {
         self.look(run)
     }
 
     fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
-        // A leader that only this last look finds has not been watched.
-        if self.first.get().is_some() { self.look(run) } else { Ok(()) }
+        self.look(run)
     }
 
     fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
