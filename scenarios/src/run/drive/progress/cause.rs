@@ -6,9 +6,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use seedbed_interface::Contract;
-use seedbed_sim::{BusyPeriod, Config, Cpu, LinkConfig, NodeId, Probability};
+use seedbed_sim::{BusyPeriod, Config, Cpu, LinkConfig, NodeId, Outstanding, Probability};
 
-use super::approximate;
+use super::{TIMER_HORIZON, approximate};
 use crate::format::{Bandwidth, Nanos, Size};
 use crate::run::world::World;
 use crate::util::text::count_of;
@@ -22,6 +22,8 @@ const HEAVY_LOSS: f64 = 0.5;
 const LIGHT_LOSS: f64 = 0.1;
 /// A delay is harmless if it fits into the protocol's estimate this many times.
 const DELAYS_PER_ESTIMATE: u32 = 100;
+/// A bandwidth is harmless if the delay of such a message is.
+const LARGE_MESSAGE_BITS: f64 = 1e6;
 /// A smaller drift hardly changes a timeout.
 const DRIFT_PPM_MIN: u64 = 50_000;
 
@@ -47,6 +49,8 @@ impl Cause {
             .or_else(|| drifting_clock(config))
             .or_else(|| unsuitable_option(contract))
             .or_else(|| shared_port(config))
+            .or_else(|| low_bandwidth(config, harmless))
+            .or_else(|| long_timer(world, contract))
             .unwrap_or_else(|| Cause {
                 setting: "the protocol's reaction to its timing",
                 evidence: "no setting stands out; look for hosts that keep disturbing each other"
@@ -119,6 +123,14 @@ fn thin_link(world: &World) -> Option<Cause> {
     Some(Cause { setting: "the network's `bandwidth`", evidence })
 }
 
+/// A stream keeps its queue at the sender, so its link never looks saturated.
+fn low_bandwidth(config: &Config, least: Duration) -> Option<Cause> {
+    let rate = link_settings(config).filter_map(|link| link.capacity.bandwidth).min()?;
+    let evidence = format!("a link carries {}/s", Bandwidth(rate));
+    let time = Duration::from_secs_f64(LARGE_MESSAGE_BITS / rate.max(1) as f64);
+    (time >= least).then_some(Cause { setting: "the network's `bandwidth`", evidence })
+}
+
 fn shared_port(config: &Config) -> Option<Cause> {
     config.network.ports.is_limited().then(|| Cause {
         setting: "the network's `port` or `uplink`",
@@ -129,6 +141,14 @@ fn shared_port(config: &Config) -> Option<Cause> {
 fn unsuitable_option(contract: &Contract) -> Option<Cause> {
     let problem = contract.suitable_options.as_ref().err()?;
     Some(Cause { setting: "an unsuitable option", evidence: format!("params.{problem}") })
+}
+
+fn long_timer(world: &World, contract: &Contract) -> Option<Cause> {
+    let rest = Outstanding::of(world, TIMER_HORIZON).timers - world.now();
+    (rest > contract.recovery_time()).then(|| Cause {
+        setting: "a long timeout",
+        evidence: format!("a timer of the protocol was due only {} later", approximate(rest)),
+    })
 }
 
 fn drifting_clock(config: &Config) -> Option<Cause> {

@@ -37,7 +37,7 @@ const BUDGET: Duration = Duration::from_secs(15 * 60);
 /// At its end, a stage goes on once for this many times the rest of what is scheduled.
 const GRACE_FACTOR: u32 = 4;
 /// A timer that is further away than this stands for "never".
-const TIMER_HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const TIMER_HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
 /// The latency of the fast world, unless the scenario or the protocol needs a lower one.
 const FAST_LATENCY: Duration = Duration::from_millis(1);
 /// The protocol's estimate has room for at least this many messages of the fast world in a row.
