@@ -3,9 +3,11 @@
 use std::cell::Cell;
 
 use seedbed_interface::STEADY_TRAFFIC;
+use seedbed_sim::Outstanding;
 
 use super::{NO_HEAL, unwatched};
 use crate::format::Scenario;
+use crate::run::drive::progress::TIMER_HORIZON;
 use crate::run::drive::{
     Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
 };
@@ -36,9 +38,7 @@ impl Property for SteadyTraffic {
         self.has_watched.set(true);
         let mut counts: Vec<u64> = Vec::new();
         while counts.len() < PERIODS {
-            let before = run.world.counts().sent;
-            run.extend(run.world.now().saturating_add(run.progress.estimate))?;
-            let count = run.world.counts().sent - before;
+            let count = count_next_period(run)?;
             if counts.last().is_some_and(|previous| count * 10 <= previous * 11) {
                 return Ok(());
             }
@@ -46,6 +46,19 @@ impl Property for SteadyTraffic {
         }
         let (first, last) = (counts[0], counts[PERIODS - 1]);
         if last < MESSAGES_MIN || last < 2 * first {
+            return Ok(());
+        }
+
+        // Traffic also grows while hosts boot or join one by one. So the growth must go on after
+        // all that is scheduled now, with at least a third of its speed.
+        run.progress.suspicion = Some("the traffic kept growing".to_owned());
+        let Outstanding { work, arrivals, timers } = Outstanding::of(run.world, TIMER_HORIZON);
+        run.extend(work.max(arrivals).max(timers))?;
+        for count in &mut counts {
+            *count = count_next_period(run)?;
+        }
+        let least_rise = (last - first) / 3;
+        if counts[PERIODS - 1] <= counts[0] + least_rise {
             return Ok(());
         }
         let counts: Vec<String> = counts.iter().map(u64::to_string).collect();
@@ -66,4 +79,11 @@ impl Property for SteadyTraffic {
         };
         vec![Finding::of_check(STEADY_TRAFFIC, run.if_complete(judgement))]
     }
+}
+
+/// Extends the run by one period, and returns the number of its messages.
+fn count_next_period(run: &mut Driver<'_>) -> Result<u64, RunEnd> {
+    let before = run.world.counts().sent;
+    run.extend(run.world.now().saturating_add(run.progress.estimate))?;
+    Ok(run.world.counts().sent - before)
 }
