@@ -22,8 +22,8 @@ impl Recovers {
 }
 
 impl Property for Recovers {
-    /// Extends the run until all running hosts are ready. A host that has been ready before has
-    /// otherwise failed to recover. For any other host, the scenario may be wrong instead.
+    /// Extends the run until all running hosts are ready. A host that has been ready before gets
+    /// both stages of progress. For any other host, the scenario may be wrong instead.
     fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
         if !is_free_of_faults(run) {
             self.is_blocked_by_faults.set(true);
@@ -37,13 +37,19 @@ impl Property for Recovers {
                 run.extend_while(deadline, |world| first_starting_host(world).is_some())?;
                 continue;
             }
-            let problem = startup.problem.unwrap_or_default();
             if !startup.has_been_ready {
+                let problem = startup.problem.unwrap_or_default();
                 let why = format!("{host} has never been ready: {problem}");
                 return Err(RunEnd::CutOff(Reason::new("never-ready", why)));
             }
-            let message = format!("{host} has not recovered from its restart by {now}: {problem}");
-            return run.miss(Claim::Recovery, RECOVERS, message);
+            let description = format!("{host} has not recovered from its restart");
+            let is_starting = |world: &World| problem_of(host, world).is_some();
+            if !run.await_progress(RECOVERS, &description, is_starting)? {
+                let problem = problem_of(host, run.world).unwrap_or_default();
+                let mut message = format!("{description} by {}: {problem}", run.world.now());
+                message.extend(run.describe_fast_world());
+                return run.miss(Claim::Recovery, RECOVERS, message);
+            }
         }
         Ok(())
     }
@@ -60,4 +66,10 @@ impl Property for Recovers {
 fn first_starting_host(world: &World) -> Option<(NodeId, Startup)> {
     let first = world.starting_hosts().min_by_key(|(_, startup)| !startup.has_been_ready);
     first.map(|(host, startup)| (host, startup.clone()))
+}
+
+/// The reason why a running host is not ready. `None` if it is.
+fn problem_of(host: NodeId, world: &World) -> Option<String> {
+    let (_, startup) = world.starting_hosts().find(|(starting, _)| *starting == host)?;
+    startup.problem.clone()
 }

@@ -152,6 +152,11 @@ fn a_server_must_be_ready_after_the_heal() {
         log.text("listening");
         Ok(())
     };
+    let exceeds_startup: Subject = |log, _| {
+        thread::sleep(Duration::from_secs(10 * 60));
+        log.text("listening");
+        Ok(())
+    };
     let server = |first_boot, later_boots| {
         Trial::new(Runtime::Process, first_boot)
             .after_restart(later_boots)
@@ -160,6 +165,7 @@ fn a_server_must_be_ready_after_the_heal() {
             .with("end", json!({ "heal_at": "8s", "settle": "2s" }))
     };
     assert_ends(&server(starts_slowly, hangs), Verdict::Fail, "recovers");
+    assert_ends(&server(starts_slowly, exceeds_startup), Verdict::Unknown, "too-slow");
     assert_ends(&server(hangs, hangs), Verdict::Unknown, "never-ready");
     server(starts_slowly, starts_slowly).assert_verdict(Verdict::Pass);
 }
