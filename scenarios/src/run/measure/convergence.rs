@@ -3,11 +3,13 @@
 //! A scenario must allow for its slowest seed, so most runs end with a long idle part. That part
 //! says nothing about the cost of the work.
 
-use seedbed_interface::Vocabulary;
+use seedbed_interface::{Circumstance, Vocabulary};
 use seedbed_sim::{HistoryEvent, LatestActivity, MilestoneTimes, SimTime, VecMap};
 
 use super::standard::count_by_kind;
+use crate::format::Scenario;
 use crate::run::drive::{FinishedRun, RunEnd};
+use crate::run::faults::FaultInjector;
 use crate::run::world::World;
 
 pub(crate) const CONVERGENCE_AFTER_HEAL: &str = "time_to_converge_after_heal_ns";
@@ -17,27 +19,69 @@ pub(crate) const MESSAGES_UNTIL_IDLE: &str = "messages_until_idle";
 pub(crate) const MESSAGES_PER_OPERATION: &str = "messages_per_operation";
 pub(crate) const IDLE_MESSAGE_RATE: &str = "idle_messages_per_second";
 
-/// The name and the value of the run's convergence time. The value is infinite if a milestone was
-/// never reached. `None` if the protocol has no such milestones, or the run ended before its heal.
-pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f64)> {
-    let Vocabulary { convergence, convergence_after_heal, .. } = &run.world.vocabulary;
-    let latest = |names: &[&str], time_of: fn(MilestoneTimes) -> Option<SimTime>| {
-        let times = run.world.milestones().filter(|times| names.contains(&times.name)).map(time_of);
-        times.map(|time| time.map_or(f64::INFINITY, |time| time.nanos() as f64)).reduce(f64::max)
-    };
-    match run.injector.heal_at.filter(|_| !convergence_after_heal.is_empty()) {
-        Some(_) if !run.injector.healed => None,
-        Some(heal_at) => {
-            let time = latest(convergence_after_heal, |times| times.after_heal)?;
-            // The hosts outside a healed core need not converge.
-            let is_core_only = run.request.scenario.end.as_ref().is_some_and(|end| end.core_only);
-            if is_core_only && time.is_infinite() {
-                return None;
-            }
-            Some((CONVERGENCE_AFTER_HEAL, time - heal_at.nanos() as f64))
+/// The interval that the convergence time of a run measures.
+#[derive(Clone, Copy)]
+pub(in crate::run) enum ConvergenceInterval {
+    FromStart,
+    AfterHeal(SimTime),
+}
+
+impl ConvergenceInterval {
+    /// `None` if the protocol has no milestones of convergence, or the heal is still to come.
+    pub(in crate::run) fn of(world: &World, injector: &FaultInjector) -> Option<Self> {
+        let Vocabulary { convergence, convergence_after_heal, .. } = &world.vocabulary;
+        match injector.heal_at.filter(|_| !convergence_after_heal.is_empty()) {
+            Some(_) if !injector.healed => None,
+            Some(heal_at) => Some(Self::AfterHeal(heal_at)),
+            None if convergence.is_empty() => None,
+            None => Some(Self::FromStart),
         }
-        None => Some((CONVERGENCE_FROM_START, latest(convergence, |times| times.first)?)),
     }
+
+    pub(in crate::run) fn measure(self) -> &'static str {
+        match self {
+            Self::FromStart => CONVERGENCE_FROM_START,
+            Self::AfterHeal(_) => CONVERGENCE_AFTER_HEAL,
+        }
+    }
+
+    pub(in crate::run) fn start(self) -> SimTime {
+        match self {
+            Self::FromStart => SimTime::ZERO,
+            Self::AfterHeal(heal_at) => heal_at,
+        }
+    }
+
+    /// Whether the hosts must still converge.
+    pub(in crate::run) fn is_open(self, world: &World, scenario: &Scenario) -> bool {
+        self.length_ns(world, scenario).is_some_and(f64::is_infinite)
+    }
+
+    /// Its length in nanoseconds. That is infinite until the run has reached each milestone.
+    fn length_ns(self, world: &World, scenario: &Scenario) -> Option<f64> {
+        let Vocabulary { convergence, convergence_after_heal, .. } = &world.vocabulary;
+        let latest = |names: &[&str], time_of: fn(MilestoneTimes) -> Option<SimTime>| {
+            let times = world.milestones().filter(|times| names.contains(&times.name)).map(time_of);
+            times
+                .map(|time| time.map_or(f64::INFINITY, |time| time.nanos() as f64))
+                .reduce(f64::max)
+        };
+        if let Self::FromStart = self {
+            return latest(convergence, |times| times.first);
+        }
+        let end_ns = latest(convergence_after_heal, |times| times.after_heal)?;
+        // The hosts outside a healed core need not converge.
+        if end_ns.is_infinite() && scenario.has_circumstance(Circumstance::CoreOnly) {
+            return None;
+        }
+        Some(end_ns - self.start().nanos() as f64)
+    }
+}
+
+/// The name and the value of the run's convergence time.
+pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f64)> {
+    let interval = ConvergenceInterval::of(&run.world, &run.injector)?;
+    Some((interval.measure(), interval.length_ns(&run.world, run.request.scenario)?))
 }
 
 /// Whether the run was cut short, or did not converge in its own world after the heal.

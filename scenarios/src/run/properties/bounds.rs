@@ -11,7 +11,7 @@ use crate::run::drive::{
 };
 use crate::run::faults::FaultInjector;
 use crate::run::measure::Measurements;
-use crate::run::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
+use crate::run::measure::convergence::ConvergenceInterval;
 use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
 use crate::run::world::World;
 use crate::util::text::{format_measure, is_time_measure};
@@ -40,14 +40,21 @@ impl MeasureBound {
         }
     }
 
+    /// The first moment at which an interval that begins at `start` is too long.
+    fn missed_at(&self, start: SimTime) -> Option<SimTime> {
+        Some(start.saturating_add_nanos(self.longest_ns()? as u64).saturating_add_nanos(1))
+    }
+
+    /// Present if this bounds the convergence time. The runner knows the start of no other measure.
+    fn interval(&self, world: &World, injector: &FaultInjector) -> Option<ConvergenceInterval> {
+        ConvergenceInterval::of(world, injector)
+            .filter(|interval| interval.measure() == self.measure)
+    }
+
     /// The time that a measure without a value has already taken, if the runner knows its start.
     fn elapsed_ns(&self, run: &FinishedRun<'_>) -> Option<f64> {
-        let start = match self.measure.as_str() {
-            CONVERGENCE_AFTER_HEAL => run.injector.heal_at?,
-            CONVERGENCE_FROM_START => SimTime::ZERO,
-            _ => return None,
-        };
-        Some((run.world.now() - start).as_nanos() as f64)
+        let interval = self.interval(&run.world, &run.injector)?;
+        Some((run.world.now() - interval.start()).as_nanos() as f64)
     }
 
     /// The error describes a miss.
@@ -83,6 +90,14 @@ impl MeasureBound {
 }
 
 impl Property for MeasureBound {
+    /// An unfinished time of the protocol gets all of its bound in the scenario's own world.
+    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
+        let deadline = self.missed_at(run.injector.heal_at?)?;
+        let measures = run.world.run.measures();
+        let (_, value) = measures.iter().find(|(name, _)| *name == self.measure)?;
+        value.is_infinite().then_some(deadline)
+    }
+
     fn report(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
         let name = &self.measure;
         if !run.has_whole_history() {
@@ -92,6 +107,35 @@ impl Property for MeasureBound {
             Ok(judgement) => Finding::of_check(name, judgement),
             Err(miss) => Finding::miss(Claim::Expectation, name, miss, (&run.world, &run.injector)),
         }]
+    }
+}
+
+/// A bound on the convergence time. Its deadline may lie after the end of the scenario, so the run
+/// goes on until then.
+pub(super) struct ConvergenceDeadline(MeasureBound);
+
+impl ConvergenceDeadline {
+    pub(super) fn of(world: &World) -> impl Iterator<Item = ConvergenceDeadline> {
+        MeasureBound::of(world).map(ConvergenceDeadline)
+    }
+}
+
+impl Property for ConvergenceDeadline {
+    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
+        let interval = self.0.interval(run.world, &run.injector)?;
+        self.0.missed_at(interval.start()).filter(|_| interval.is_open(run.world, run.scenario))
+    }
+
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let Some(interval) = self.0.interval(run.world, &run.injector) else { return Ok(()) };
+        let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
+        let scenario = run.scenario;
+        run.extend_while(deadline, |world| interval.is_open(world, scenario))
+    }
+
+    /// [`MeasureBound`] judges the time.
+    fn report(&self, _: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        Vec::new()
     }
 }
 

@@ -18,7 +18,7 @@ mod too_slow;
 
 use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 
-use self::bounds::{ClientsDeadline, MeasureBound};
+use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
 use self::clients_done::ClientsDone;
 use self::clients_finished::ClientsFinished;
 use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
@@ -59,6 +59,7 @@ pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add(Recovers::of(world));
     list.add(ClientsDone::of(world));
     list.add(ClientsDeadline::of(world));
+    list.add(ConvergenceDeadline::of(world));
     list.add([ClientsFinished::new(ready.checks_liveness)]);
     list.add(MilestoneProgress::of(scenario));
     list.add([TooSlow]);
