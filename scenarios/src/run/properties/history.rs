@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use seedbed_interface::Verdict;
+use seedbed_sim::{Limit, NodeId, Target};
 
 use crate::run::Warning;
 use crate::run::checks::growing::earliest_violation;
@@ -11,6 +12,7 @@ use crate::run::checks::plan::Origin;
 use crate::run::checks::{CheckResult, check_history, history_checks};
 use crate::run::drive::progress::{Awaited, PATIENCE, approximate};
 use crate::run::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::faults::list;
 use crate::run::measure::Measurements;
 
 #[derive(Default)]
@@ -23,6 +25,9 @@ impl Property for HistoryChecks {
     fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
         let results = check_until_converged(run)?;
         let has_failed = results.iter().any(CheckResult::has_failed);
+        if run.injector.healed && results.iter().any(|result| result.is_eventual) {
+            warn_of_unread_hosts(run);
+        }
         // Later actions add to the history.
         if has_failed || run.scenario.actions.is_empty() {
             self.results.replace(Some(results));
@@ -32,8 +37,7 @@ impl Property for HistoryChecks {
     }
 
     fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
-        let early =
-            run.request.options.checks_growing_history.then(|| earliest_violation(&run.world));
+        let early = judges_prefixes(run).then(|| earliest_violation(&run.world));
         let early = early.flatten().map(|violation| {
             let name = violation.property.clone();
             Finding::of_check(&name, Judgement::Violated(Box::new(violation)))
@@ -51,6 +55,40 @@ impl Property for HistoryChecks {
             run.world.operations().ok > 0 && results.iter().all(|result| result.has_found_nothing);
         results.into_iter().map(|result| finding_of(result, is_unjudged, run)).collect()
     }
+}
+
+/// Only the protocol knows whether a spare host has become a replica, so no final read asks one.
+fn warn_of_unread_hosts(run: &mut Driver<'_>) {
+    let world = &*run.world;
+    let has_joined =
+        |host: &NodeId| world.is_up(*host) && world.members().binary_search(host).is_err();
+    let joined: Vec<NodeId> = world.hosts.iter().copied().filter(has_joined).collect();
+    if joined.is_empty() {
+        return;
+    }
+    let reads = world.service.final_operations(&joined);
+    if reads.iter().any(|(_, target)| matches!(target, Target::Host(_))) {
+        let message = format!(
+            "the final reads asked only the initial members, and not {}; to check a late host, \
+             list it in `nodes` and crash it at 0s",
+            list(&joined)
+        );
+        run.warnings.insert(Warning::UnreadHost, message);
+    }
+}
+
+/// Whether to look for a wrong result in the history so far. No later event can make it right, so
+/// a run that cannot go on still fails by it.
+fn judges_prefixes(run: &FinishedRun<'_>) -> bool {
+    let options = run.request.options;
+    let cannot_go_on = match run.end {
+        // These two can depend on real time, so a replay might end elsewhere.
+        RunEnd::Limit(Limit::Interrupt | Limit::Obstacle) => false,
+        RunEnd::Limit(_) => true,
+        RunEnd::CutOff(_) => options.until_ns.is_none_or(|until| run.world.now().nanos() < until),
+        RunEnd::End | RunEnd::Violation | RunEnd::Unfinished(_) => false,
+    };
+    cannot_go_on || options.checks_growing_history
 }
 
 fn finding_of(result: CheckResult, is_unjudged: bool, run: &FinishedRun<'_>) -> Finding {

@@ -222,6 +222,8 @@ pub enum Warning {
     FewSuccesses,
     /// A fault took effect, but met no message, no work and no stored data.
     IdleFault,
+    /// A host has joined, but the checks of convergence read only the initial members.
+    UnreadHost,
 }
 
 impl fmt::Display for Warning {
@@ -231,6 +233,7 @@ impl fmt::Display for Warning {
             Warning::SlowConvergence => "slow convergence",
             Warning::FewSuccesses => "few successes",
             Warning::IdleFault => "idle fault",
+            Warning::UnreadHost => "unread host",
         })
     }
 }
