@@ -299,3 +299,26 @@ fn the_loss_of_one_kind_ends_before_a_heal_of_the_core() {
 fn gfs_finishes_reads_that_outlast_their_first_timeouts() {
     passing_saved("gfs", 2_102_927_243);
 }
+
+/// The attempt once started again, and joined the replies to two reads of the same offset.
+#[test]
+fn a_cancelled_map_attempt_stays_cancelled() {
+    passing_saved("mapreduce", 91_008_647);
+}
+
+/// Each detour was once due just when the operation timed out, so the client never took one.
+#[test]
+fn a_client_with_short_timeouts_leaves_a_circle_of_stale_hints() {
+    passing_saved("raft", 1_046_762_946_338_676);
+}
+
+/// Such a host has an empty state until its crash takes effect.
+#[test]
+fn a_host_that_fails_to_recover_has_not_lost_its_writes() {
+    passing_saved("hat", 91_000_995);
+}
+
+#[test]
+fn traffic_may_grow_while_hosts_join() {
+    passing_saved("plumtree", 91_009_729);
+}

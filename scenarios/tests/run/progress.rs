@@ -7,7 +7,7 @@ use seedbed_common::{Protocol, ProtocolInfo};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, Verdict, Warning};
 use seedbed_sim::{Context, Message, Node, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -296,4 +296,121 @@ fn settle_is_optional_and_no_deadline() {
     let record = raft(json!({ "end": { "heal_at": "2s", "settle": "0s" } })).record;
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     assert!(record.warnings.is_empty());
+}
+
+#[test]
+fn a_core_that_has_lost_a_host_is_not_healed_alone() {
+    // Any core has at least one of the two pairs' hosts.
+    for leaving in [["n1", "n2"], ["n3", "n4"]] {
+        let faults = json!([
+            { "leave": { "at": "1s", "select": leaving } },
+            { "partition": { "at": "1500ms", "isolate": "all" } },
+        ]);
+        let end = json!({ "heal_at": "2s", "core_only": true });
+        let record = raft(json!({ "nodes": 5, "faults": faults, "end": end })).record;
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    }
+}
+
+#[test]
+fn a_core_need_not_finish_if_an_operator_changes_the_voters() {
+    let fields = json!({
+        "nodes": 5, "workloads": [{ "log": { "rate": "20/s" } }, { "operator": {} }],
+        "faults": [{ "crash": { "at": "4s", "select": ["n1", "n2"] } }],
+        "end": { "heal_at": "5s", "core_only": true },
+    });
+    let runner = runner();
+    for protocol in ["raft", "multi-paxos-log"] {
+        let unit = unit(&runner, protocol, fields.clone());
+        for seed in 0..10 {
+            let record = runner.run(&unit, seed, &RunOptions::default()).record;
+            assert_ne!(record.verdict, Verdict::Fail, "{protocol}: {:?}", record.message);
+            assert!(record.checks.unwrap().skipped.contains_key("clients-finished"));
+        }
+    }
+}
+
+#[test]
+fn raft_promises_no_progress_without_randomized_timeouts() {
+    let params = json!({ "election_timeout": ["150ms", "150ms"], "pre_vote": false });
+    let record = raft(json!({ "params": params, "boot_spread": "0s" })).record;
+    assert_eq!(record.verdict, Verdict::Unknown);
+    assert!(record.message.unwrap().contains("votes may split for ever"));
+}
+
+#[test]
+fn a_bound_on_the_convergence_time_is_a_deadline() {
+    let bound = json!({ "time_to_converge_after_heal_ns": { "at_most": "10min" } });
+    let links = json!([{ "from": ["n1", "n2"], "to": "n3", "loss": "100%" }]);
+    let fields = json!({
+        "nodes": 3, "workloads": [{ "broadcast": { "clients": 3 } }],
+        "network": { "links": links }, "end": { "heal_at": "2s" },
+    });
+    // Only `nothing-lost` makes the world fast.
+    for checks in [json!([bound]), json!([bound, "nothing-lost"])] {
+        let record = run_changed("epidemic", fields.clone(), &json!({ "checks": checks })).record;
+        assert!(record.violates("time_to_converge_after_heal_ns"), "{:?}", record.message);
+    }
+}
+
+#[test]
+fn a_run_that_cannot_go_on_still_fails_by_a_wrong_result() {
+    let no_majority = json!({ "faults": [{ "leave": { "at": "1900ms", "select": "majority" } }] });
+    for mut changes in [no_majority, json!({ "limits": { "events": 600 } })] {
+        changes["workloads"] = json!([{ "log": { "rate": "20/s", "reads": "50%" } }]);
+        assert_eq!(raft(changes.clone()).record.verdict, Verdict::Unknown);
+        changes["params"] = json!({ "bug": "index-from-zero" });
+        let record = raft(changes).record;
+        assert!(record.violates("log-consistent"), "{:?}", record.message);
+    }
+}
+
+#[test]
+fn raft_promises_no_progress_if_one_host_leaves_and_another_has_bit_rot() {
+    let faults = json!([
+        { "leave": { "at": "1s", "select": "n1" } },
+        { "bit_rot": { "at": "2s", "select": "n2" } },
+        { "crash": { "at": "3s", "select": "n2", "for": "500ms" } },
+    ]);
+    let record = raft(json!({ "faults": faults, "end": { "heal_at": "5s" } })).record;
+    assert_ne!(record.verdict, Verdict::Fail, "{:?}", record.message);
+    assert!(record.checks.unwrap().skipped["clients-finished"].contains("bit rot"));
+}
+
+#[test]
+fn gossip_must_converge_even_after_a_crash() {
+    let fields = json!({
+        "nodes": 5, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
+        "faults": [{ "crash": { "at": "1s", "select": "n2", "for": "1s" } }],
+    });
+    for protocol in ["epidemic", "plumtree"] {
+        let record = run_changed(protocol, fields.clone(), &json!({})).record;
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+        assert!(record.checks.unwrap().checked.contains("replicas-equal"), "{protocol}");
+    }
+}
+
+#[test]
+fn gossip_need_not_converge_if_hosts_leave_gaps() {
+    let fields = json!({
+        "nodes": 12, "workloads": [{ "broadcast": { "clients": 6 } }], "end": { "heal_at": "3s" },
+        "faults": [{ "leave": { "at": "100ms", "select": ["n1..n4", "n7..n10"] } }],
+    });
+    let cases =
+        [("epidemic", json!({ "nearness": 8 })), ("plumtree", json!({ "overlay": "line" }))];
+    for (protocol, params) in cases {
+        let record = run_changed(protocol, fields.clone(), &json!({ "params": params })).record;
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+        assert!(record.checks.unwrap().skipped["replicas-equal"].contains("leave"), "{protocol}");
+    }
+}
+
+#[test]
+fn a_joined_host_that_no_final_read_asks_gets_a_warning() {
+    let fields = json!({
+        "nodes": 3, "spare": 2, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
+        "faults": [{ "join": { "at": "1s", "select": "n5" } }],
+    });
+    let record = run_changed("epidemic", fields, &json!({})).record;
+    assert!(record.warnings[&Warning::UnreadHost].contains("and not n5;"));
 }

@@ -95,3 +95,18 @@ fn a_stale_cache_is_found() {
     let found = violated("memcache", scenario(Some("deletes-not-replayed")));
     assert_eq!(found.as_deref(), Some("eventual-convergence"));
 }
+
+#[test]
+fn a_leader_that_the_first_fault_crashes_is_not_stable() {
+    let faults = json!([
+        { "crash": { "at": "2s", "select": "leader", "for": "500ms" } },
+        { "pause": { "at": "4s", "select": "follower", "for": "50ms" } },
+    ]);
+    let fields = json!({
+        "nodes": 3, "faults": faults, "end": { "heal_at": "5s" }, "checks": ["stable-leader"],
+    });
+    let runner = runner();
+    let record = runner.run(&unit(&runner, "raft", fields), 0, &RunOptions::default()).record;
+    assert!(record.violates("stable-leader"), "{:?}", record.message);
+    assert_eq!(record.virtual_time_ns, 2_000_000_000);
+}
