@@ -190,7 +190,7 @@ fn conflicting_records_show_both_writes() {
 #[test]
 fn a_lost_write_shows_the_last_changes_of_its_key() {
     let explanation = explain_seed("sharded-kv/bugs/installed-twice", 0).explanation;
-    let (before, after) = ("c4-2 c3-2 c2-3", "c4-2 c3-2 c2-3 c2-7");
+    let (before, after) = ("c2-9 c4-13", "c2-9 c4-13 c4-17");
     assert_steps(&explanation, &[&format!("{before} → {after}"), &format!("{after} → {before}")]);
 }
 

@@ -24,7 +24,8 @@ fn a_run_that_reaches_a_limit_blames_only_the_needed_click() {
     session.scenario["end"]["heal_at"] = json!("1h");
     session.scenario["limits"] = json!({ "events": 3000 });
     let page = Page::play(json!({ "link": session.to_link() }), Value::Null).unwrap();
-    assert_eq!(page.plain_run().property.as_deref(), Some("limits"));
+    let plain = page.plain_run();
+    assert_eq!((plain.property.as_deref(), plain.events), (Some("linearizable"), 3000));
     let removals = page.0.explained.without.iter().filter(|removal| removal.source.in_actions);
     let violated: Vec<_> = removals.map(|removal| removal.violated.as_deref()).collect();
     assert_eq!(violated, [Some("linearizable"), None]);
