@@ -88,7 +88,7 @@ pub(crate) trait Nodes {
     /// The same for a message that is about to be handled.
     fn observe_received(&mut self, from: NodeId, to: NodeId, payload: u32, core: &mut Core);
     /// Evaluates all milestones again at the heal.
-    fn heal(&mut self, core: &mut Core);
+    fn heal(&mut self, has_restarts: bool, core: &mut Core);
 
     /// The digest of the serialized node of `host`.
     fn digest(&self, host: NodeId) -> u64;

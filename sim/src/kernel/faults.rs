@@ -339,10 +339,11 @@ impl Kernel {
                 self.release(hold);
             }
         }
+        let mut has_restarts = false;
         for host in self.current_members() {
-            self.start(host);
+            has_restarts |= self.start(host);
         }
-        self.begin_healed_phase();
+        self.begin_healed_phase(has_restarts);
     }
 
     /// Heals only the hosts in `core`, the links between them, and their links with clients. Core
@@ -371,13 +372,14 @@ impl Kernel {
                 self.release(hold);
             }
         }
+        let mut has_restarts = false;
         for host in core {
             if !self.has_left(*host) {
-                self.start(*host);
+                has_restarts |= self.start(*host);
             }
         }
         self.asked_by_clients = Some(core.to_vec());
-        self.begin_healed_phase();
+        self.begin_healed_phase(has_restarts);
     }
 
     /// Restarts a host that is down or has left, or resumes a paused host. Also releases the holds

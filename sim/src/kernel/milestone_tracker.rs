@@ -136,6 +136,17 @@ impl<N: Node> MilestoneTracker<N> {
         }
     }
 
+    /// Makes the convergence milestones pending again that have held without the hosts that the
+    /// heal restarts. Their time after the heal is the next one at which they hold.
+    pub(crate) fn await_restarts(&mut self) {
+        for (index, MilestoneState { milestone, .. }) in self.entries.iter().enumerate() {
+            let ignores_down_hosts = matches!(milestone.rule, Rule::Anywhere(_));
+            if ignores_down_hosts && milestone.is_convergence() && !self.pending.contains(&index) {
+                self.pending.push(index);
+            }
+        }
+    }
+
     /// Evaluates the pending milestones after a step or crash of `host`.
     #[inline(always)]
     pub(crate) fn evaluate(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
@@ -188,6 +199,7 @@ impl<N: Node> MilestoneTracker<N> {
         // A milestone that already holds at the heal took no further work.
         if milestone.is_convergence() && core.healed_at != Some(core.now) {
             core.record_activity();
+            core.milestones[index].after_heal = core.healed_at.and(Some(core.now));
         }
     }
 

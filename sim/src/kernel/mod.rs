@@ -517,7 +517,7 @@ impl Kernel {
     }
 
     /// Starts the phase after the heal. Milestones that already hold are reached immediately.
-    fn begin_healed_phase(&mut self) {
+    fn begin_healed_phase(&mut self, has_restarts: bool) {
         // Buggify injects faults, so it ends with them. Otherwise it could prevent all progress.
         self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
@@ -529,7 +529,7 @@ impl Kernel {
         // have left do not count.
         let members = self.core.shared.members.iter();
         self.core.up = members.filter(|host| !self.away.contains(host)).count();
-        self.nodes.heal(&mut self.core);
+        self.nodes.heal(has_restarts, &mut self.core);
         self.core.up = now_up;
     }
 

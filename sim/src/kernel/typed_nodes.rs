@@ -477,11 +477,14 @@ impl<N: Node> Nodes for TypedNodes<N> {
         }
     }
 
-    fn heal(&mut self, core: &mut Core) {
+    fn heal(&mut self, has_restarts: bool, core: &mut Core) {
         let complete: Vec<bool> = core.host_times.iter().map(|times| times.is_complete()).collect();
         self.milestones.restart(&complete);
         for host in core.shared.members.clone() {
             self.evaluate_milestones(host, core);
+        }
+        if has_restarts {
+            self.milestones.await_restarts();
         }
     }
 
