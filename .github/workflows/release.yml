@@ -31,7 +31,7 @@ jobs:
       - run: >-
           cargo --locked xtask dist
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --tag "$GITHUB_REF_NAME"
-      - run: target/pgo/*/release/seedbed sweep raft/quickstart
+      - run: target/pgo/*/release/seedbed sweep raft/storm
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.os }}

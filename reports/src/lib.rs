@@ -32,5 +32,5 @@ pub mod viewer;
 
 pub use columns::align_columns;
 pub use files::{PlotFiles, plot, plot_panels};
-pub use plots::main_measures::{MeasureRow, measure_rows};
+pub use plots::measures::{MeasureRow, ShownValue, measure_rows};
 pub use timeline::timeline_page;

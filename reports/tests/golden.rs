@@ -26,7 +26,7 @@ fn agrees(name: &str, text: &str) {
 fn pictures_are_the_same_bytes() {
     let figures = figures("data/results.jsonl");
     let chosen = [
-        "messages-over-time-nodes-3",
+        "messages-over-time-hosts-3",
         "messages-by-kind",
         "time-to-leader-elected",
         "time-to-leader-elected-by-nodes",
@@ -71,7 +71,8 @@ fn every_value_of_a_picture_is_in_its_table() {
 
 #[test]
 fn a_png_shows_each_curve_and_is_the_same_twice() {
-    let figure = figures("data/results.jsonl").remove(0);
+    let mut all = figures("data/results.jsonl").into_iter();
+    let figure = all.find(|figure| figure.name == "messages-over-time").unwrap();
     let one = to_png(&figure);
     assert_eq!(one, to_png(&figure));
     let mut reader = png::Decoder::new(Cursor::new(one)).read_info().unwrap();

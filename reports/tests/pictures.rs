@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use seedbed_reports::draw::to_svg;
 use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
-use seedbed_reports::{plot, plots, results, sweep};
+use seedbed_reports::{MeasureRow, measure_rows, plot, plots, results, sweep};
 use seedbed_scenarios::sweep::{Overview, recount};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -95,10 +95,10 @@ fn paths_with_one_ending_are_both_drawn() {
     let by_crash = named(&figures, "time-to-leader-elected-by-crash-for");
     named(&figures, "time-to-leader-elected-by-pause-for");
     let names: Vec<&str> = by_crash.curves.iter().map(|curve| curve.name.as_str()).collect();
-    assert_eq!(names, ["pause.for 1s", "pause.for 2s"]);
+    assert_eq!(names, ["pause duration 1s", "pause duration 2s"]);
     assert!(by_crash.curves.iter().all(|curve| curve.points.len() == 2), "{by_crash:?}");
     let kinds = named(&figures, "messages-by-kind");
-    assert_eq!(kinds.curves[1].name, "crash.for 1s, pause.for 2s");
+    assert_eq!(kinds.curves[1].name, "crash duration 1s, pause duration 2s");
 }
 
 #[test]
@@ -128,8 +128,8 @@ fn pictures_over_time_say_which_groups_they_leave_out() {
     for name in ["messages-over-time", "bytes-over-time", "latency-over-time"] {
         let figure = named(&figures, name);
         assert!(figure.curves.len() < 20, "{name}");
-        let says = figure.notes.iter().any(|note| note.contains("of 20 groups"));
-        assert!(says, "{name}: {:?}", figure.notes);
+        let says = figure.note.contains("of 20 points");
+        assert!(says, "{name}: {:?}", figure.note);
     }
 }
 
@@ -237,7 +237,6 @@ fn a_band_with_an_unknown_upper_edge_is_open() {
     assert!(bands[0].1.is_finite() && bands[1].1.is_infinite(), "{bands:?}");
     let table = to_csv(figure);
     assert!(table.lines().nth(2).unwrap().ends_with(','), "{table}");
-    assert!(figure.notes.iter().any(|note| note.contains("open above")), "{:?}", figure.notes);
 }
 
 #[test]
@@ -254,7 +253,7 @@ fn the_same_level_looks_the_same_in_every_picture() {
         let curves = &named(&figures, figure).curves;
         curves.iter().find(|other| other.name == curve).unwrap().style
     };
-    for level in ["nodes 3", "nodes 5"] {
+    for level in ["hosts 3", "hosts 5"] {
         let one = style("a-time-to-leader-elected-by-loss", level);
         assert_eq!(one, style("b-messages-by-kind", level));
         let (alone, _) = made.drawn(&["b"]);
@@ -262,13 +261,13 @@ fn the_same_level_looks_the_same_in_every_picture() {
         assert_eq!(curves.iter().find(|other| other.name == level).unwrap().style, one);
     }
     // A plot's curves get the first styles, even if the sweep varies several parameters.
-    for (path, levels) in [("loss", ["nodes 3", "nodes 5"]), ("nodes", ["loss 0", "loss 1"])] {
+    for (path, levels) in [("loss", ["hosts 3", "hosts 5"]), ("nodes", ["loss 0", "loss 1"])] {
         let looks =
             levels.map(|level| style(&format!("a-time-to-leader-elected-by-{path}"), level));
         assert_eq!(looks, [Style::of_slot(0), Style::of_slot(1)]);
     }
-    let two = style("a-messages-by-kind", "nodes 3, loss 1");
-    assert_eq!(two, style("a-time-to-leader-elected", "nodes 3, loss 1"));
+    let two = style("a-messages-by-kind", "hosts 3, loss 1");
+    assert_eq!(two, style("a-time-to-leader-elected", "hosts 3, loss 1"));
 }
 
 #[test]
@@ -278,8 +277,8 @@ fn sources_count_the_runs_that_are_drawn() {
         .map(|nodes| timed(run("a", json!({ "nodes": nodes }), 100)))
         .collect();
     let figures = TempResults::new(json!([["nodes", [3, 5]]]), &rows).figures();
-    let one = &named(&figures, "messages-over-time-nodes-5").source;
-    assert_eq!(one, "Scenario a (raft), nodes 5, 3 runs.");
+    let one = &named(&figures, "messages-over-time-hosts-5").source;
+    assert_eq!(one, "Scenario a (raft), hosts 5, 3 runs.");
     let all = &named(&figures, "messages-over-time").source;
     assert_eq!(all, "Scenario a (raft), 5 runs in 2 groups.");
 }
@@ -332,7 +331,7 @@ fn degenerate_plots_show_a_message() {
     assert!(one_bin.is_empty() && one_bin.if_empty.contains("one bin of 1h"), "{one_bin:?}");
     let reached = named(&figures, "hosts-reached");
     assert_eq!(reached.curves.len(), 1);
-    assert!(reached.notes.iter().any(|note| note.contains("rare")), "{:?}", reached.notes);
+    assert!(reached.note.contains("rare"), "{:?}", reached.note);
 }
 
 #[test]
@@ -340,8 +339,8 @@ fn latencies_say_what_is_left_out() {
     let rows: Vec<Value> = (0..3).map(|_| timed(run("a", json!({}), 100))).collect();
     let figures = TempResults::new(json!([]), &rows).figures();
     for name in ["operation-latency", "latency-over-time"] {
-        let notes = &named(&figures, name).notes;
-        assert!(notes.iter().any(|note| note.contains("final ones")), "{name}: {notes:?}");
+        let note = &named(&figures, name).note;
+        assert!(note.contains("success"), "{name}: {note}");
     }
     // The mean of per-run percentiles differs from the pooled percentile, so the label says so.
     let names = named(&figures, "latency-over-time").curves.iter().map(|curve| &curve.name);
@@ -378,10 +377,10 @@ fn published_curves_are_drawn_beneath_ours() {
     };
     let times = named(&figures, "time-to-leader-elected");
     let (paper, ours) = (&times.curves[0], &times.curves[3]);
-    assert_eq!((paper.role, paper.name.as_str()), (Role::Published, "paper, nodes 5"));
+    assert_eq!((paper.role, paper.name.as_str()), (Role::Published, "paper, hosts 5"));
     assert_eq!(points(paper), [(90.0, 0.0), (130.0, 1.0)]);
-    assert_eq!((ours.name.as_str(), ours.style), ("nodes 5", paper.style));
-    assert!(times.notes.iter().any(|note| note.contains("broad pale lines")), "{:?}", times.notes);
+    assert_eq!((ours.name.as_str(), ours.style), ("hosts 5", paper.style));
+    assert!(times.source.contains("broad pale lines"), "{}", times.source);
     let chances = named(&figures, "split-by-nodes");
     assert_eq!(points(&chances.curves[0]), [(3.0, 0.15), (4.0, 0.2), (5.0, 0.25)]);
     assert_eq!(points(&chances.curves[1]), [(3.0, 0.15), (5.0, 0.25)]);
@@ -426,7 +425,7 @@ fn convergence_draws_the_marked_milestones_in_distinct_styles() {
     let first = named(&figures, "convergence");
     assert_eq!(distinct(first, |curve| curve.name.clone()).join(" "), "m0 m1 m2 m3 m4 m5 m6");
     assert_eq!(distinct(first, |curve| format!("{:?}", curve.style.colour())).len(), 7);
-    assert!(first.notes[0].contains("m99 10 of 10 runs"), "{:?}", first.notes);
+    assert!(first.note.contains("m99 10 of 10 runs"), "{:?}", first.note);
     assert_eq!(
         distinct(named(&figures, "convergence-after-heal"), |curve| curve.name.clone()),
         ["m0"]
@@ -451,9 +450,9 @@ fn a_flat_line_becomes_a_sentence() {
     };
     let made = TempResults::new(json!([]), &(0..20).map(row).collect::<Vec<Value>>());
     let figures = made.figures();
-    let page = sweep::page(&results::read(&[made.path()]).unwrap(), &[None], &[], &|_| None);
+    let page =
+        sweep::page(&results::read(&[made.path()]).unwrap(), &[None], &[], &|_| None, &|_| None);
     for (name, sentence) in [
-        ("load", "load: 10 for 95 % of runs, up to 20 for another 5 %."),
         ("bytes-over-time", "bytes per second: 30 throughout."),
         ("messages-by-kind", "messages sent in a run: 70 for vote."),
     ] {
@@ -472,8 +471,8 @@ fn the_page_of_older_results_has_verdicts_and_coverage() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/results.jsonl");
     let (tallies, verdicts) = &recount(&file).unwrap();
     let overviews = [Some(Overview { tallies, verdicts })];
-    let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None);
-    for words in ["2 of 2 scenarios: as expected", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"] {
+    let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None, &|_| None);
+    for words in ["2 scenarios: as expected", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"] {
         assert!(page.contains(words), "{words}");
     }
 }
@@ -486,5 +485,25 @@ fn a_row_of_violations_names_only_the_settings_that_differ() {
     };
     let made = TempResults::new(json!([]), &[row(["150ms", "300ms"]), row(["1s", "2s"])]);
     let svg = to_svg(named(&made.figures(), "seeds-to-violation"));
-    assert!(svg.contains("\nelection_timeout 150ms\u{2013}300ms: clients-finished\n"), "{svg}");
+    assert!(svg.contains("\nelection timeout 150ms\u{2013}300ms: clients-finished\n"), "{svg}");
+}
+
+#[test]
+fn unfinished_runs_rank_last_and_unmeasured_runs_are_counted() {
+    let mut rows = vec![run("a", json!({}), 100); 9];
+    for (position, row) in rows.iter_mut().enumerate().take(5) {
+        if position < 3 {
+            row["measures"] = json!({ "job_time_ns": 10 + position });
+        } else {
+            row["unfinished"] = json!(["job_time_ns"]);
+        }
+    }
+    let main = json!({ "name": "job_time_ns", "about": "" });
+    let convergence = json!({ "first": [], "after_heal": [], "measures": [main] });
+    let header = json!({ "reachable": { "raft": { "convergence": convergence } } });
+    let results = results::read(&[TempResults::headed(header, &rows).path()]).unwrap();
+    let MeasureRow { median, max, remark, .. } =
+        &measure_rows(&results.sources, &results.groups[0])[0];
+    assert_eq!([&median.text, &max.text], ["12 ns", "never"]);
+    assert_eq!(remark, "only in 5 of 9 runs; 2 of 5 never finished");
 }

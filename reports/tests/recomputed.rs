@@ -49,7 +49,7 @@ fn runs() -> BTreeMap<String, Vec<Value>> {
     let mut runs: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for line in fs::read_to_string(file()).unwrap().lines().skip(1) {
         let run: Value = serde_json::from_str(line).unwrap();
-        runs.entry(format!("nodes {}", run["point"]["nodes"])).or_default().push(run);
+        runs.entry(format!("hosts {}", run["point"]["nodes"])).or_default().push(run);
     }
     assert_eq!(runs.len(), 2);
     runs
@@ -132,7 +132,7 @@ fn check_distribution(figure: &Figure, numbers: impl Fn(&str) -> (Vec<f64>, usiz
 fn check_against(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>, pointer: &str) {
     let size = unit(&figure.y);
     for row in rows(figure) {
-        let runs = &groups[&format!("nodes {}", row.x)];
+        let runs = &groups[&format!("hosts {}", row.x)];
         let numbers = numbers_at(runs, pointer);
         for (text, thousandths) in [(&row.y, 500), (&row.low, 100), (&row.high, 900)] {
             let expected = quantile(&numbers, runs.len(), thousandths);
@@ -199,7 +199,7 @@ fn check_over_time(figure: &Figure, lane_runs: &[Value], binned: impl Fn(&str, u
 }
 
 fn check_series(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
-    let first = &groups["nodes 3"];
+    let first = &groups["hosts 3"];
     let rate = |runs: &[Value], pick: &dyn Fn(&Value) -> Vec<Value>, bin: usize| {
         let lists: Vec<Value> = runs.iter().flat_map(|run| pick(&run["series"])).collect();
         let count = sum(lists.iter()).get(bin).copied().unwrap_or(0.0);

@@ -108,7 +108,7 @@ fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])?;
     cargo::test(shell, "programs", &[], &["--ignored"])?;
     cargo::test(shell, "play_server", &[], &["--ignored"])?;
-    cargo::test(shell, "docs", &["automation"], &["--ignored", "--exact"])
+    cargo::test(shell, "docs", &["automation", "mapreduce"], &["--ignored", "--exact"])
 }
 
 fn test_pages(shell: &Shell) -> Result<()> {

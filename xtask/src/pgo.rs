@@ -12,10 +12,10 @@ use xshell::{Shell, cmd};
 
 use crate::results::{list_protocols, read_digests};
 
-/// The quickstarts of the main job, which get more seeds than the other protocols.
-const QUICKSTARTS: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
+/// The storms of the main job, which get more seeds than the other protocols.
+const STORMS: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
 /// No measurement uses these seeds, so the profile cannot flatter one.
-const QUICKSTART_SEEDS: &str = "--seeds=9000000..9000100";
+const STORM_SEEDS: &str = "--seeds=9000000..9000100";
 const GENERATED_SEEDS: &str = "--seeds=9000000..9000030";
 
 #[derive(Args)]
@@ -68,11 +68,11 @@ fn build_with(
     Ok(folder.join(format!("{target}/release/{name}{EXE_SUFFIX}")))
 }
 
-/// Sweeps the quickstarts and every protocol. Returns the digests.
+/// Sweeps the storms and every protocol. Returns the digests.
 fn train(shell: &Shell, program: &Path) -> Result<Vec<String>> {
     let mut sweeps = Vec::new();
-    for family in QUICKSTARTS {
-        sweeps.push([format!("{family}/quickstart"), QUICKSTART_SEEDS.to_owned()]);
+    for family in STORMS {
+        sweeps.push([format!("{family}/storm"), STORM_SEEDS.to_owned()]);
     }
     for protocol in list_protocols(shell, program)? {
         sweeps.push([format!("--protocol={protocol}"), GENERATED_SEEDS.to_owned()]);

@@ -11,7 +11,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
       - run: cargo build --release --bin seedbed
-      - run: ./target/release/seedbed sweep scenarios/library/*/quickstart.json --seeds 200 --seed-from ${{ github.sha }} --out sweep
+      - run: ./target/release/seedbed sweep scenarios/library/*/storm.json --seeds 200 --seed-from ${{ github.sha }} --out sweep
       - uses: actions/upload-artifact@v4
         if: always()
         with: { name: sweep, path: sweep }
@@ -35,7 +35,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with: { name: program }
-      - run: chmod +x seedbed && ./seedbed sweep scenarios/library/*/quickstart.json --seeds 20000 --shard ${{ matrix.part }}/4 --out part-${{ matrix.part }}
+      - run: chmod +x seedbed && ./seedbed sweep scenarios/library/*/storm.json --seeds 20000 --shard ${{ matrix.part }}/4 --out part-${{ matrix.part }}
       - uses: actions/upload-artifact@v4
         if: always()
         with: { name: "part-${{ matrix.part }}", path: "part-${{ matrix.part }}" }

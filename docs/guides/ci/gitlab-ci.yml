@@ -12,7 +12,7 @@ sweep:
   stage: test
   parallel: 4
   script:
-    - ./target/release/seedbed sweep scenarios/library/*/quickstart.json --seeds 20000 --shard auto --out part-$CI_NODE_INDEX --junit junit.xml
+    - ./target/release/seedbed sweep scenarios/library/*/storm.json --seeds 20000 --shard auto --out part-$CI_NODE_INDEX --junit junit.xml
   artifacts:
     when: always
     paths: ["part-*"]

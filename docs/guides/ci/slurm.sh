@@ -6,5 +6,5 @@
 #   sbatch --array=17 slurm.sh
 # Slurm then reports an array of size 1, so this script passes the shard explicitly.
 part=$((SLURM_ARRAY_TASK_ID + 1))
-./target/release/seedbed sweep scenarios/library/*/quickstart.json --seeds 1000000 --jobs 2 --shard $part/64 --out part-$part --resume
+./target/release/seedbed sweep scenarios/library/*/storm.json --seeds 1000000 --jobs 2 --shard $part/64 --out part-$part --resume
 # When all are done: ./target/release/seedbed merge part-* --out all

@@ -85,7 +85,7 @@ const EDGES: &[[&str; 2]] = &[
 
 const KV: &[Expectation] = &[
     ["put-appends", "A", "concurrent-clients", "linearizable"],
-    ["waits-for-heartbeat", "A", "speed", "latency_p50_ns"],
+    ["waits-for-heartbeat", "A", "speed", "latency_p50"],
     ["no-sessions", "B", "unreliable", "at-most-once"],
     ["sessions-checked-on-arrival", "B", "replaced-leaders", "at-most-once"],
     ["leader-reads-locally", "B", "deposed-leader", "fresh-reads"],

@@ -10,7 +10,7 @@ use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::{
     Content, Contract, Exemption, FileRange, Guarantee, HostInfo, InitialFile, InputFile,
     OPERATIONS_RESUME, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    Selector, Status, TestableService, Tolerance, default_contract,
+    ScenarioDefaults, Selector, Status, TestableService, Tolerance, default_contract,
 };
 use seedbed_directory::extents::{self, Extents, Integrity};
 use seedbed_services::files::{self, FileSystem, Files, INPUT, StorageCosts, StoredPiece};
@@ -45,6 +45,10 @@ impl Protocol for Gfs {
             (params::CLIENT, "accepts client requests; without this role, all hosts do"),
         ],
         takes_inputs: true,
+        defaults: |outline| ScenarioDefaults {
+            roles: Some(json!({ "master": 1, "chunkserver": outline.hosts.saturating_sub(1) })),
+            ..ScenarioDefaults::default()
+        },
         ..ProtocolInfo::new("gfs", "the Google File System: replicated chunks with a single master")
     };
 

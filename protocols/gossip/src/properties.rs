@@ -1,5 +1,9 @@
 //! The milestones and guarantees that all gossip protocols share.
 
+use std::time::Duration;
+
+use seedbed_common::generate::json;
+use seedbed_common::{ScenarioDefaults, ScenarioOutline};
 use seedbed_sim::{Milestone, Node};
 
 /// A node that collects broadcast values.
@@ -19,4 +23,14 @@ pub(crate) fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
 pub(crate) fn state_converged<N: GossipNode>() -> Milestone<N> {
     let about = "all hosts know the same non-empty set of values";
     Milestone::converged("state-converged", about, N::values_digest, |_, _| true)
+}
+
+/// Gossip needs only a few values. Its bounds grow with the hosts, and would make long runs.
+pub(crate) fn scenario_defaults(_: &ScenarioOutline<'_>) -> ScenarioDefaults {
+    ScenarioDefaults {
+        workloads: Some(json!([{ "broadcast": { "clients": 8, "rate": "4/s" } }])),
+        aftermath: Some(Duration::from_secs(10)),
+        settle: Some(Duration::from_secs(30)),
+        ..ScenarioDefaults::default()
+    }
 }

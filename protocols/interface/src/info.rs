@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::{BugInfo, NameAndAbout};
+use crate::{BugInfo, NameAndAbout, ScenarioDefaults, ScenarioOutline};
 
 /// The name of a protocol, and all else that does not depend on its options.
 ///
@@ -17,6 +17,8 @@ use crate::{BugInfo, NameAndAbout};
 pub struct ProtocolInfo {
     /// The name in scenario files, in kebab case.
     pub name: &'static str,
+    /// Other usual names, which scenario files may use too.
+    pub aliases: &'static [&'static str],
     /// A one-line description.
     pub about: &'static str,
     /// The JSON schema of `params`, with their ranges. If `options!` declares the
@@ -36,6 +38,8 @@ pub struct ProtocolInfo {
     /// The names of the measures that every run takes, and every sweep prints and plots first.
     /// `None` stands for those of the service.
     pub main_measures: Option<&'static [&'static str]>,
+    /// Supplies the fields that a short scenario leaves out.
+    pub defaults: fn(&ScenarioOutline<'_>) -> ScenarioDefaults,
 }
 
 impl ProtocolInfo {
@@ -44,6 +48,7 @@ impl ProtocolInfo {
     pub const fn new(name: &'static str, about: &'static str) -> ProtocolInfo {
         ProtocolInfo {
             name,
+            aliases: &[],
             about,
             options: Json::default,
             bugs: &[],
@@ -51,6 +56,7 @@ impl ProtocolInfo {
             auxiliary_roles: &[],
             takes_inputs: false,
             main_measures: None,
+            defaults: |_| ScenarioDefaults::default(),
         }
     }
 }

@@ -5,8 +5,10 @@ mod backlog;
 mod contract;
 mod declaration;
 pub mod decode;
+mod defaults;
 mod encode;
 mod exemption;
+pub mod filter;
 mod info;
 mod inputs;
 pub mod path;
@@ -26,6 +28,7 @@ pub use backlog::Backlog;
 pub use contract::{BeyondTolerance, Circumstance, Contract, Guarantee, PropertySet, Waiver};
 pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField};
 pub use decode::{DecodeError, DecodeErrorKind, decode};
+pub use defaults::{ScenarioDefaults, ScenarioOutline};
 pub use encode::encode;
 pub use exemption::{Exemption, ExemptionKind};
 pub use info::ProtocolInfo;
@@ -35,9 +38,9 @@ pub use picture::{Picture, Shape, ShapeKind, Tile, TileState};
 pub use probe::Probe;
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
-    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, NameAndAbout, OPERATIONS_RESUME,
-    OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, Setup,
-    Status, TargetedOp, Verdict, Vocabulary,
+    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, Measurement, NameAndAbout,
+    OPERATIONS_RESUME, OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind, STABLE_LEADER,
+    STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{Part, PartKey, Snapshot};

@@ -281,7 +281,18 @@ pub trait AnyRun {
     /// The bytes that each running host has transferred in its current incarnation, by purpose.
     fn flows(&self) -> Vec<(&'static str, Vec<(NodeId, u64)>)>;
     /// The measures that were taken.
-    fn measures(&self) -> Vec<(&'static str, f64)>;
+    fn measures(&self) -> Vec<Measurement>;
+}
+
+/// The result of one of a protocol's measures in one run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Measurement {
+    /// The name, with the suffix `_ns` for a time.
+    pub key: &'static str,
+    /// The value that bounds judge. It is infinite if the measured interval never ended.
+    pub value: f64,
+    /// One value for each occurrence, if the run can have several. `value` is then the highest.
+    pub occurrences: Vec<f64>,
 }
 
 /// A service: the operations that clients can request, and the checkers for the resulting history.

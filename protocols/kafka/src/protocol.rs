@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use seedbed_common::generate::Declaration;
+use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     Backlog, BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
     Guarantee, OPERATIONS_RESUME, OptionsError, Picture, Properties, PropertySet, Protocol,
-    ProtocolInfo, RoleKind, Selector, Status, Tolerance, Waiver,
+    ProtocolInfo, RoleKind, ScenarioDefaults, Selector, Status, Tolerance, Waiver,
 };
 use seedbed_raft::{Raft, multi, reported_milestones};
 use seedbed_sim::{Milestone, NodeId, Rng, VecSet, View};
@@ -50,6 +50,10 @@ impl Protocol for Kafka {
             ("controller", "votes in the metadata quorum; by default the first three brokers do"),
             ("client", "runs a producer and a consumer; by default every broker does"),
         ],
+        defaults: |outline| ScenarioDefaults {
+            roles: Some(json!({ "broker": outline.hosts })),
+            ..ScenarioDefaults::default()
+        },
         ..ProtocolInfo::new("kafka", "Kafka: in-sync replicas, transactions and consumer groups")
     };
 

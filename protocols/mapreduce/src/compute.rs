@@ -43,7 +43,7 @@ impl Split {
     }
 
     /// The split's lines, each with its offset in the file. `text` must start at `read_offset`.
-    fn lines<'t>(&self, text: &'t [u8]) -> impl Iterator<Item = (u64, &'t [u8])> {
+    pub(crate) fn lines<'t>(&self, text: &'t [u8]) -> impl Iterator<Item = (u64, &'t [u8])> {
         let mut lines = text.split_inclusive(|byte| *byte == b'\n');
         let mut next_offset = self.read_offset();
         // The bytes up to the first newline belong to the previous split.
@@ -90,11 +90,13 @@ impl Partitions {
     }
 }
 
-/// The job's map or reduce function has crashed.
+/// The reason why a task has no output.
 #[derive(Debug)]
-pub(crate) struct UserCrash {
-    /// For the map function: the offset of the line that it was processing.
-    pub(crate) line: Option<u64>,
+pub(crate) enum TaskError {
+    /// The function has crashed. A map function was processing the line at this offset.
+    Crash { line: Option<u64> },
+    /// The user's command cannot be used. The text says why.
+    Command(String),
 }
 
 /// A job's functions and parameters.
@@ -117,7 +119,7 @@ impl<'a> Computation<'a> {
         text: &Content,
         skipped_lines: &[u64],
         seed: u64,
-    ) -> Result<(Partitions, SideEffects), UserCrash> {
+    ) -> Result<(Partitions, SideEffects), TaskError> {
         let mut effects = SideEffects::with_seed(seed);
         let Some(bytes) = text.bytes() else {
             // The text may reach beyond the split on both sides. Those bytes belong to other tasks.
@@ -135,7 +137,7 @@ impl<'a> Computation<'a> {
             let mut emitter = MapEmitter { pairs: &mut pairs, effects: &mut effects };
             self.map_line(split, offset, line, &mut emitter);
             if effects.has_crashed {
-                return Err(UserCrash { line: Some(offset) });
+                return Err(TaskError::Crash { line: Some(offset) });
             }
         }
         Ok((self.partition(&pairs.pairs()), effects))
@@ -174,7 +176,7 @@ impl<'a> Computation<'a> {
         self,
         partitions: &[Content],
         seed: u64,
-    ) -> Result<(Content, SideEffects), UserCrash> {
+    ) -> Result<(Content, SideEffects), TaskError> {
         let mut effects = SideEffects::with_seed(seed);
         let mut pairs = Vec::new();
         for bytes in partitions.iter().filter_map(Content::bytes) {
@@ -189,7 +191,7 @@ impl<'a> Computation<'a> {
             self.job.reduce(key, values, &mut emitter);
         });
         if effects.has_crashed {
-            return Err(UserCrash { line: None });
+            return Err(TaskError::Crash { line: None });
         }
         let blank_len = partitions.iter().map(Content::weight).sum();
         Ok((self.output_file(text, blank_len), effects))

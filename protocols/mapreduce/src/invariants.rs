@@ -17,17 +17,18 @@ use seedbed_sim::{
 
 use crate::compute::Computation;
 use crate::coordinator::JobState;
-use crate::jobs::{Job, JobSet};
+use crate::jobs::JobSet;
 use crate::message::{Counters, FILES};
 use crate::node::MapReduce;
 use crate::paths::final_name;
+use crate::streaming::{STREAMING, StreamingJob};
 
 type JobInvariant<F, J> = Box<dyn Invariant<MapReduce<F, J>>>;
 
 /// A sequential run costs as much as the job itself, so the invariants share it.
 type SharedRuns = Rc<RefCell<SequentialRuns>>;
 
-const OUTPUT_COMPARED: &str = "output-compared";
+pub(crate) const OUTPUT_COMPARED: &str = "output-compared";
 
 pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<JobInvariant<F, J>> {
     let reference = SharedRuns::default();
@@ -226,14 +227,15 @@ impl SequentialRuns {
 
     /// While the coordinator is down, only the jobs seen earlier are checked.
     fn add_new_jobs<F: FileSystem, J: JobSet>(&mut self, world: &View<'_, MapReduce<F, J>>) {
-        let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
-        for job in coordinators.flat_map(|coordinator| &coordinator.jobs) {
-            if !self.runs.contains_key(&job.id)
-                // The workers use `JobSet::find`. A search of its own shows a mistake there.
-                && let Some(program) = J::jobs().into_iter().find(|own| own.name() == job.spec.run)
-                && let Some(inputs) = input_files(world, &job.spec)
-            {
-                self.runs.insert(job.id, expected_run(&*program, &job.spec, &inputs));
+        for (_, node) in world.nodes() {
+            let Some(coordinator) = node.coordinator() else { continue };
+            for job in &coordinator.jobs {
+                if !self.runs.contains_key(&job.id)
+                    && let Some(inputs) = input_files(world, &job.spec)
+                    && let Some(run) = expected_run(node, &job.spec, &inputs)
+                {
+                    self.runs.insert(job.id, run);
+                }
             }
         }
     }
@@ -253,8 +255,20 @@ fn files_under<F: FileSystem, J: JobSet>(
     world.project(FILES, MapReduce::files, |files| F::collect_files(files, prefix))
 }
 
-fn expected_run(job: &dyn Job, spec: &JobSpec, inputs: &[(String, Content)]) -> ExpectedRun {
-    let (contents, counters) = Computation::new(job, spec).run_sequentially(inputs);
+/// Returns `None` if a command fails. A worker then makes the same call, which ends the run.
+fn expected_run<F: FileSystem, J: JobSet>(
+    coordinator: &MapReduce<F, J>,
+    spec: &JobSpec,
+    inputs: &[(String, Content)],
+) -> Option<ExpectedRun> {
+    let (contents, counters) = if spec.run == STREAMING {
+        let job = StreamingJob::new(spec, &coordinator.params);
+        (job.run_sequentially(inputs).ok()?, Counters::new())
+    } else {
+        // The workers use `JobSet::find`. A search of its own shows a mistake there.
+        let job = J::jobs().into_iter().find(|own| own.name() == spec.run)?;
+        Computation::new(&*job, spec).run_sequentially(inputs)
+    };
     let file = |(reduce, content)| ExpectedFile { reduce, name: final_name(spec, reduce), content };
-    ExpectedRun { files: (0..).zip(contents).map(file).collect(), counters }
+    Some(ExpectedRun { files: (0..).zip(contents).map(file).collect(), counters })
 }

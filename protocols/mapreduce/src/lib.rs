@@ -6,6 +6,7 @@
 //! A [`Job`] consists of two functions. *Map* takes an input line and emits key/value pairs.
 //! *Reduce* takes a key with all of its values and emits output lines. To count words, map emits
 //! `(word, 1)` for each word, and reduce sums the values. See [`jobs`] for examples.
+//! The functions can also be commands in any language: see [`MapReduceParams::map`].
 //!
 //! Both functions are deterministic, so the system recovers lost results by computing them again.
 //! Each execution of a task is an *attempt*.
@@ -66,6 +67,7 @@ mod bugs;
 mod compute;
 mod context;
 mod coordinator;
+mod defaults;
 mod generated;
 mod invariants;
 pub mod jobs;
@@ -75,7 +77,9 @@ mod node;
 mod pairs;
 mod params;
 mod paths;
+mod program;
 mod protocol;
+mod streaming;
 mod worker;
 
 use seedbed_common::{AnyProtocol, entry};

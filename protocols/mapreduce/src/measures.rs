@@ -73,7 +73,9 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
 
     fn about(&self) -> &'static str {
         match self.metric {
-            TaskMetric::Runs(TaskKind::Map) => "the number of map attempts started",
+            TaskMetric::Runs(TaskKind::Map) => {
+                "map attempts started, including repeats and backups"
+            }
             TaskMetric::Runs(TaskKind::Reduce) => "the number of reduce attempts started",
             TaskMetric::AtOnce(TaskKind::Map) => "the peak number of concurrent map tasks",
             TaskMetric::AtOnce(TaskKind::Reduce) => "the peak number of concurrent reduce tasks",

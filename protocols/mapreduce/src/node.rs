@@ -25,7 +25,7 @@ pub(crate) const WORKER: &str = "worker";
 #[serde(bound = "")]
 pub struct MapReduce<F: FileSystem, J: JobSet = Standard> {
     #[serde(skip)]
-    params: MapReduceParams<F::Params>,
+    pub(crate) params: MapReduceParams<F::Params>,
     files: Embedded<F>,
     /// The requests that the file system has not answered, by operation number.
     #[serde(skip)]

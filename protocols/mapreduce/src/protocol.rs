@@ -1,6 +1,7 @@
 //! MapReduce as the simulator sees it: its checks, roles, fault tolerance, inputs and outputs. Most
 //! of these come from the embedded file system.
 
+use seedbed_common::filter::FILTER_PREFIX;
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
@@ -13,6 +14,7 @@ use seedbed_sim::{Milestone, NodeId, View};
 
 use crate::bugs::BUGS;
 use crate::coordinator::Coordinator;
+use crate::defaults::scenario_defaults;
 use crate::jobs::JobSet;
 use crate::message::FILES;
 use crate::node::{COORDINATOR, MapReduce, WORKER};
@@ -33,6 +35,8 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             (WORKER, "runs tasks and stores map output"),
         ],
         takes_inputs: true,
+        main_measures: Some(&["job_time_ns", "map_runs"]),
+        defaults: scenario_defaults,
         ..ProtocolInfo::new(F::MAPREDUCE.0, F::MAPREDUCE.1)
     };
 
@@ -118,7 +122,19 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
 
     fn check_params(params: &Self::Params) -> Result<(), OptionsError> {
         check_interval("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout)?;
+        if params.map.is_some() != params.reduce.is_some() {
+            let given = if params.map.is_some() { "map" } else { "reduce" };
+            return Err(OptionsError::new(
+                given,
+                "set both `map` and `reduce`; `cat` does nothing",
+            ));
+        }
         F::check_params(&params.files).map_err(|error| error.inside("files"))
+    }
+
+    fn programs(params: &Self::Params) -> Vec<String> {
+        let commands = params.map.iter().chain(&params.reduce);
+        commands.map(|command| format!("{FILTER_PREFIX}{command}")).collect()
     }
 
     /// Allows bit rot only where the file system does. The coordinator's journal has no other copy.

@@ -55,7 +55,8 @@ use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Picture,
-    Properties, Protocol, ProtocolInfo, Tolerance, default_contract, entry, options,
+    Properties, Protocol, ProtocolInfo, ScenarioDefaults, Tolerance, default_contract, entry,
+    options,
 };
 use seedbed_services::kv::generated_load;
 use seedbed_sim::Milestone;
@@ -130,6 +131,10 @@ impl Protocol for Memcache {
             (GUTTER, "stands in for silent cache servers of its zone"),
             (DATABASE, "the first is the master, and the others are its replicas"),
         ],
+        defaults: |outline| ScenarioDefaults {
+            roles: Some(json!({ DATABASE: 1, WEB: 1, MEMCACHED: outline.hosts.saturating_sub(2) })),
+            ..ScenarioDefaults::default()
+        },
         ..ProtocolInfo::new(
             "memcache",
             "memcache in front of a database: leases, gutter and regions",

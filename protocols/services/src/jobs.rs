@@ -87,7 +87,8 @@ pub enum JobOp {
 options! {
     /// A job.
     pub struct JobSpec {
-        /// The program.
+        /// The program, such as `wc`, `grep`, `sort` or `indexer`. MapReduce's `streaming` runs the
+        /// commands `params.map` and `params.reduce`.
         pub run: String = String::new(),
         /// The name prefix of the input files. If omitted, the job reads all input files.
         pub input: String = String::new(),

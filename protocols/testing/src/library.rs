@@ -29,7 +29,7 @@ const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 ///   plants a bug, the same seed must not fail without the bug.
 /// - Each planted bug of `protocols` must have a scenario.
 /// - The trace of each quickstart must be free of `Debug` output.
-/// - Each quickstart must have a defect in `quickstarts.rs`, and must not pass with it.
+/// - Each quickstart and storm must have a defect in `quickstarts.rs`, and must not pass with it.
 pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
     let registry: Registry = protocols.into_iter().collect();
     let names = scenario_names(&registry);
@@ -54,7 +54,7 @@ fn scenario_trials(registry: &Registry, names: &[String]) -> Vec<Trial> {
     };
     for name in names {
         add(name.clone(), name, behaves_as_expected);
-        if name.ends_with("/quickstart") {
+        if name.ends_with("/quickstart") || name.ends_with("/storm") {
             add(format!("{name} is shown in words"), name, is_shown_in_words);
             add(format!("{name} catches its defects"), name, catches_defects);
         }

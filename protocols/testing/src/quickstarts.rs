@@ -23,15 +23,18 @@ const DEFECTS: &[Defect] = &[
     misses("gfs", "params.clones=0", "chunks-repaired"),
     misses("gfs", "params.dead_after=20s end.settle=2min", "chunkserver-lost"),
     violates("gossip", "params.anti_entropy=null", "state-converged"),
+    violates("gossip/storm", "params.anti_entropy=null", "state-converged"),
     violates("hat", "params.bug=no-lower-bound", "monotonic-atomic-view"),
     violates("heartbeat", "params.reconnect=null", "membership-agrees"),
     misses("heartbeat", r#"params.detector={"after":"1min"} end.settle=2min"#, "declared-dead"),
     violates("kafka", "params.bug=aborted-records-served", "message-log"),
     violates("kv", "params.bug=reads-own-state", "linearizable"),
+    violates("kv/storm", "params.bug=reads-own-state", "linearizable"),
     violates("ladder", "params.delivery=fifo", "causal-memory"),
     violates("mapreduce", "params.bug=lost-maps-forgotten", "clients-finished"),
-    violates("mapreduce", "params.bug=maps-taken-twice", "outputs-whole"),
-    misses("mapreduce", "params.backup_after=null", "backup-started"),
+    violates("mapreduce/storm", "params.bug=lost-maps-forgotten", "clients-finished"),
+    violates("mapreduce/storm", "params.bug=maps-taken-twice", "outputs-whole"),
+    misses("mapreduce/storm", "params.backup_after=null", "backup-started"),
     violates("memcache", "params.bug=lease-after-query", "no-stale-set"),
     violates("memcache", "params.bug=marker-ignored", "no-stale-set"),
     violates("multi-paxos", "params.bug=own-votes-only", "safe-proposal"),
@@ -42,6 +45,7 @@ const DEFECTS: &[Defect] = &[
     violates("plumtree", "params.repair=null", "state-converged"),
     misses("plumtree", "params.spread=flood", "grafted"),
     violates("raft", "params.bug=answers-on-append", "log-consistent"),
+    violates("raft/storm", "params.bug=answers-on-append", "log-consistent"),
     violates("ramp", "params.bug=no-second-round", "read-atomic"),
     violates("sharded-kv", "params.bug=sessions-not-moved", "linearizable"),
     violates("shop", "params.bug=no-uniquifier", "promises-kept"),
@@ -54,7 +58,7 @@ const DEFECTS: &[Defect] = &[
 ];
 
 struct Defect {
-    /// The folder of the quickstart in the library.
+    /// The folder of a quickstart in the library, or the name of a storm.
     folder: &'static str,
     /// The values of `--set`, separated by spaces.
     settings: &'static str,

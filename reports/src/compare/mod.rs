@@ -11,7 +11,7 @@ use std::path::Path;
 
 use seedbed_scenarios::load::Point;
 use seedbed_scenarios::run::{RunRecord, Verdict};
-use seedbed_scenarios::sweep::{Header, Row, StoreError, peek_header, read_rows};
+use seedbed_scenarios::sweep::{Row, StoreError, peek_header, read_rows};
 use seedbed_scenarios::util::canonical;
 use serde::Serialize;
 use serde_json::json;
@@ -152,7 +152,7 @@ impl SweepResults {
     fn read(path: &Path) -> Result<SweepResults, StoreError> {
         let path = if path.is_dir() { path.join("results.jsonl") } else { path.to_owned() };
         // Ignore a bad header here: `read_rows` reports it.
-        let varied = peek_header(&path).map(|header| varied_paths(&header)).unwrap_or_default();
+        let varied = peek_header(&path).map(|header| header.varied_paths()).unwrap_or_default();
         let mut results = SweepResults { keys: Vec::new(), sides: BTreeMap::new() };
         read_rows(&path, |row| {
             results.take(row, &varied);
@@ -178,10 +178,6 @@ impl SweepResults {
     }
 }
 
-fn varied_paths(header: &Header) -> BTreeSet<String> {
-    header.grid.vary.iter().map(|(path, _)| path.clone()).collect()
-}
-
 impl Key {
     fn text(&self) -> String {
         canonical::line(&json!([self.scenario, self.protocol, self.point]))
@@ -195,8 +191,10 @@ impl Side {
             self.numbers.entry(name).or_default().insert(seed, value);
         };
         number("events".to_owned(), record.events as f64);
-        for (name, value) in record.measures {
-            number(name, value);
+        // The occurrences of one run are not independent, so each run counts once, with their mean.
+        for name in record.measures.keys() {
+            let values = record.values(name);
+            number(name.clone(), values.iter().flatten().sum::<f64>() / values.len() as f64);
         }
         for (name, time) in record.milestones {
             number(format!("milestones.{name}"), time as f64);

@@ -2,10 +2,12 @@
 
 use std::fmt::{self, Write as _};
 
-use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::format::measure_name;
 use seedbed_scenarios::run::Verdict;
+use seedbed_scenarios::util::text::is_time_measure;
 
 use crate::align_columns;
+use crate::plots::format_value;
 
 use super::{Change, Comparison, GroupComparison, Key, Ratio, RunOutcome};
 
@@ -104,7 +106,7 @@ fn table(group: &GroupComparison) -> String {
         };
         let has_all = compared.runs == group.runs;
         let runs = compared.runs.map(|runs| if has_all { String::new() } else { runs.to_string() });
-        let mut row = vec![compared.name.clone()];
+        let mut row = vec![measure_name(&compared.name).to_owned()];
         row.extend(runs);
         row.extend(compared.median.map(show));
         row.extend(show_ratio(compared.median_ratio));
@@ -127,15 +129,13 @@ fn show_ratio(ratio: Option<Ratio>) -> [String; 2] {
     [format!("{:.3}{star}", ratio.ratio), format!("({:.3} to {high})", ratio.low)]
 }
 
-/// Formats a time as a duration of at most four digits, and any other value as a number.
-fn show(name: &str, number: f64) -> String {
-    let is_time = name.ends_with("_ns") || name.starts_with("milestones");
-    if !is_time {
-        return if number.fract() == 0.0 { format!("{number}") } else { format!("{number:.2}") };
+/// Formats a time as a sweep does, and any other value as a number.
+fn show(key: &str, number: f64) -> String {
+    if is_time_measure(key) {
+        format_value(key, number)
+    } else if number.fract() == 0.0 {
+        format!("{number}")
+    } else {
+        format!("{number:.2}")
     }
-    let mut unit = 1.0;
-    while number / unit >= 10_000.0 {
-        unit *= 10.0;
-    }
-    Nanos(((number / unit).round() * unit) as u64).to_string()
 }

@@ -1,4 +1,4 @@
-//! Draws everything behind the curves: the mesh, the fault lanes and the reference lines.
+//! Draws everything but the curves: the mesh, the fault lanes and the reference lines.
 
 use plotters::element::{PathElement, Rectangle};
 use plotters::series::LineSeries;
@@ -18,6 +18,8 @@ use crate::font::text_width;
 
 /// The opacity of the background shading when a fault is active in all runs.
 const SHADE_OPACITY: f64 = 0.14;
+/// The labels of vertical lines take turns on this many rows, so that they do not collide.
+const LABEL_ROWS: usize = 12;
 /// These values map to the lower and the upper edge of the plot area.
 const LOWEST: f64 = f64::NEG_INFINITY;
 const HIGHEST: f64 = f64::INFINITY;
@@ -33,8 +35,7 @@ pub(super) fn draw<S: Surface>(
         let area = surface.layer(Some(&format!("fault: {}", lane.name)), SOLID);
         draw_lane(&area, lane, layout.lanes_top + LANE_HEIGHT * index as f64, layout)?;
     }
-    draw_guides(&surface.layer(None, &[1.5, 3.0]), figure, layout)?;
-    draw_moments(&surface.layer(None, &[5.0, 3.0]), figure, layout)
+    draw_guides(&surface.layer(None, &[1.5, 3.0]), figure, layout)
 }
 
 /// Draws the shading of faults, the grid and the axes.
@@ -170,20 +171,21 @@ fn draw_guides<B: DrawingBackend>(
 }
 
 /// Draws vertical lines. Each label goes to the right if it fits, and otherwise to the left.
-fn draw_moments<B: DrawingBackend>(
+pub(super) fn draw_moments<B: DrawingBackend>(
     area: &Area<B>,
     figure: &Figure,
     layout: &Layout,
 ) -> Drawn<B::ErrorType> {
     let mut chart = layout.chart(area)?;
-    for moment in &figure.moments {
+    for (index, moment) in figure.moments.iter().enumerate() {
         let ends = [(moment.x, HIGHEST), (moment.x, LOWEST)];
         chart.draw_series(LineSeries::new(ends, stroke(INK, 1.25)))?;
         let x = pixels(chart.backend_coord(&ends[0]).0);
         let fits = x + 6.0 + text_width(&moment.label, TICK_SIZE, false) < layout.right;
         let (x, alignment) = if fits { (x + 5.0, HPos::Left) } else { (x - 5.0, HPos::Right) };
         let style = aligned(&font(TICK_SIZE), alignment);
-        area.draw_text(&moment.label, &style, units_of(x, layout.top + 10.0))?;
+        let y = layout.top + 10.0 + LANE_HEIGHT * (index % LABEL_ROWS) as f64;
+        area.draw_text(&moment.label, &style, units_of(x, y))?;
     }
     Ok(())
 }

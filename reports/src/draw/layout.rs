@@ -19,7 +19,7 @@ pub(super) const LANE_HEIGHT: f64 = 15.0;
 /// The length of a tick. Plotters puts the label at twice this distance from the axis.
 pub(super) const TICK_LENGTH: f64 = 4.5;
 /// The height of the plot area if the y axis is numeric.
-const PLOT_HEIGHT: f64 = 330.0;
+const PLOT_HEIGHT: f64 = 280.0;
 /// The minimum row height on a categorical axis. Rows grow by `CURVE_ROW` per curve.
 const NAME_ROW: f64 = 24.0;
 const CURVE_ROW: f64 = 9.0;
@@ -78,7 +78,7 @@ impl Layout {
         let legend_top = bottom + axis_room;
 
         let mut notes = Vec::new();
-        for note in figure.notes.iter().chain([&figure.source]) {
+        for note in [&figure.note, &figure.source].into_iter().filter(|note| !note.is_empty()) {
             notes.extend(wrapped(note, NOTE_SIZE, false, inner));
         }
         let notes_y = legend_top + legend.height() + NOTE_LINE;

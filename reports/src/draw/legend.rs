@@ -1,11 +1,12 @@
 //! The legend. It stands below the plot in columns; plotters' own legend would cover data.
 
-use plotters::element::PathElement;
+use plotters::element::{PathElement, Rectangle};
+use plotters::style::Color;
 
 use super::layout::MARGIN;
 use super::marker::Marker;
 use super::pen::{TICK_SIZE, font, units_of};
-use super::series::CurveLine;
+use super::series::{CurveLine, FILL_OPACITY};
 use super::surface::{Drawn, Surface};
 use crate::figure::{Curve, Figure, Role, Shape, Style};
 use crate::font::{shortened, text_width};
@@ -72,14 +73,19 @@ impl Legend {
             let Entry { style, shape, role, .. } = *entry;
             let left = MARGIN + self.column_width * (index / self.rows) as f64;
             let y = top + ROW * ((index % self.rows) as f64 + 0.5) + 4.0;
-            if shape != Shape::Marks {
+            let is_filled = matches!(shape, Shape::Area | Shape::Bars);
+            if is_filled {
+                let corners = [units_of(left + 12.0, y - 6.0), units_of(left + SWATCH, y + 6.0)];
+                let fill = style.colour().mix(FILL_OPACITY).filled();
+                surface.plain_layer().draw(&Rectangle::new(corners, fill))?;
+            } else if shape != Shape::Marks {
                 let line = CurveLine::new(style, shape, role);
                 let ends = [units_of(left, y), units_of(left + SWATCH, y)];
                 surface.layer(None, line.dash).draw(&PathElement::new(ends, line.stroke))?;
             }
             let area = surface.plain_layer();
             let is_broad = shape == Shape::Line && role == Role::Published;
-            if !is_broad {
+            if !is_broad && !is_filled {
                 area.draw(&Marker { position: units_of(left + SWATCH / 2.0, y), style, role })?;
             }
             let name = shortened(&entry.name, TICK_SIZE, self.column_width - SWATCH - SWATCH_GAP);

@@ -73,13 +73,14 @@ fn describe(figure: &Figure, values: &str) -> String {
         return figure.if_empty.clone();
     }
     let axes = format!("{} against {}", figure.y.label, figure.x.label);
-    format!("{axes}. {values}{}", figure.notes.join(" "))
+    format!("{axes}. {values}{}", figure.note)
 }
 
 fn draw_panels<S: Surface>(panels: &[Figure]) -> S {
+    let panels: Vec<Figure> = panels.iter().map(Figure::stacked).collect();
     let mut layouts = Vec::new();
     let mut height = 0.0;
-    for figure in panels {
+    for figure in &panels {
         let layout = Layout::new(figure, height);
         height = layout.end;
         layouts.push(layout);
@@ -98,6 +99,7 @@ fn draw_figure<S: Surface>(surface: &mut S, figure: &Figure, layout: &Layout) ->
     }
     chart::draw(surface, figure, layout)?;
     series::draw(surface, figure, layout)?;
+    chart::draw_moments(&surface.layer(None, &[5.0, 3.0]), figure, layout)?;
     layout.legend.draw(surface, layout.legend_top)
 }
 

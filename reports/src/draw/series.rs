@@ -1,6 +1,6 @@
 //! Draws the curves, with their bands, error bars and markers.
 
-use plotters::element::{EmptyElement, PathElement, Polygon};
+use plotters::element::{EmptyElement, PathElement, Polygon, Rectangle};
 use plotters::series::LineSeries;
 use plotters::style::{Color, RGBColor, ShapeStyle};
 use plotters_backend::{BackendCoord, DrawingBackend};
@@ -12,6 +12,8 @@ use super::surface::{Area, Dash, Drawn, SOLID, Surface};
 use crate::figure::{Curve, Figure, Point, Role, Shape, Style};
 
 const BAND_OPACITY: f64 = 0.15;
+/// The opacity of areas and bars.
+pub(super) const FILL_OPACITY: f64 = 0.85;
 /// The approximate spacing of markers along a line, in pixels.
 const MARKER_DISTANCE: f64 = 110.0;
 
@@ -54,8 +56,9 @@ pub(super) fn draw<S: Surface>(
         plotted.push(PlottedCurve { figure, layout, curve, index });
     }
     // Bands go first, so that they cover no line.
-    for one in plotted.iter().filter(|one| !one.has_error_bars()) {
-        one.draw_band(&surface.plain_layer())?;
+    for one in plotted.iter().filter(|one| !one.has_error_bars() && one.curve.shape != Shape::Area)
+    {
+        one.draw_band(&surface.plain_layer(), BAND_OPACITY)?;
     }
     for one in &plotted {
         let curve = one.curve;
@@ -63,9 +66,14 @@ pub(super) fn draw<S: Surface>(
         if one.has_error_bars() {
             one.draw_error_bars(&surface.layer(Some(tooltip), SOLID))?;
         }
-        if curve.shape != Shape::Marks {
-            let line = CurveLine::new(curve.style, curve.shape, curve.role);
-            one.draw_line(&surface.layer(Some(tooltip), line.dash), line.stroke)?;
+        match curve.shape {
+            Shape::Marks => {}
+            Shape::Area => one.draw_band(&surface.layer(Some(tooltip), SOLID), FILL_OPACITY)?,
+            Shape::Bars => one.draw_bars(&surface.layer(Some(tooltip), SOLID))?,
+            Shape::Line | Shape::MarkedLine | Shape::Steps => {
+                let line = CurveLine::new(curve.style, curve.shape, curve.role);
+                one.draw_line(&surface.layer(Some(tooltip), line.dash), line.stroke)?;
+            }
         }
         one.draw_markers(&surface.layer(Some(tooltip), SOLID))?;
     }
@@ -116,14 +124,25 @@ impl PlottedCurve<'_> {
         path
     }
 
-    fn draw_band<B: DrawingBackend>(&self, area: &Area<B>) -> Drawn<B::ErrorType> {
+    fn draw_bars<B: DrawingBackend>(&self, area: &Area<B>) -> Drawn<B::ErrorType> {
+        let fill = self.curve.style.colour().mix(FILL_OPACITY).filled();
+        let bins = self.curve.points.windows(2).filter(|pair| pair[0].y > 0.0);
+        self.layout.chart(area)?.draw_series(bins.map(|pair| {
+            let mut bar = Rectangle::new([(pair[0].x, pair[0].y), (pair[1].x, 0.0)], fill);
+            bar.set_margin(0, 0, 0, units(1.0).unsigned_abs());
+            bar
+        }))?;
+        Ok(())
+    }
+
+    fn draw_band<B: DrawingBackend>(&self, area: &Area<B>, opacity: f64) -> Drawn<B::ErrorType> {
         if self.curve.points.iter().all(|point| point.band.is_none()) {
             return Ok(());
         }
         let mut outline = self.path(|point| point.band.map_or(point.y, |(low, _)| low));
         let upper = self.path(|point| point.band.map_or(point.y, |(_, high)| high));
         outline.extend(upper.into_iter().rev());
-        let colour = self.curve.style.colour().mix(BAND_OPACITY);
+        let colour = self.curve.style.colour().mix(opacity);
         self.layout.chart(area)?.draw_series([Polygon::new(outline, colour)])?;
         Ok(())
     }
@@ -181,6 +200,7 @@ impl PlottedCurve<'_> {
         let mut chosen: Vec<BackendCoord> = Vec::new();
         match self.curve.shape {
             Shape::Marks | Shape::MarkedLine => chosen.extend(points.map(position_of)),
+            Shape::Area | Shape::Bars => {}
             Shape::Line if self.curve.role == Role::Published => {}
             Shape::Steps if !self.figure.guides.is_empty() => {}
             Shape::Steps => {

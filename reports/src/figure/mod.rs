@@ -29,15 +29,47 @@ pub struct Figure {
     pub guides: Vec<Guide>,
     /// Vertical reference lines.
     pub moments: Vec<Moment>,
-    /// The caption, as separate notes.
-    pub notes: Vec<String>,
-    /// A description of the runs shown.
+    /// One line that says how to read the plot.
+    pub note: String,
+    /// The origin of the values: the runs, and any publication.
     pub source: String,
     /// The message shown if there is no data.
     pub if_empty: String,
 }
 
 impl Figure {
+    /// A figure without any values or notes.
+    #[must_use]
+    pub fn new(name: String, title: String, x: Axis, y: Axis) -> Figure {
+        Figure {
+            name,
+            title,
+            x,
+            y,
+            curves: Vec::new(),
+            lanes: Vec::new(),
+            guides: Vec::new(),
+            moments: Vec::new(),
+            note: String::new(),
+            source: String::new(),
+            if_empty: "There are no values.".to_owned(),
+        }
+    }
+
+    /// Gives each area the band that it fills, on top of the areas before it.
+    pub(crate) fn stacked(&self) -> Figure {
+        let mut figure = self.clone();
+        let mut tops: Vec<f64> = Vec::new();
+        for curve in figure.curves.iter_mut().filter(|curve| curve.shape == Shape::Area) {
+            tops.resize(curve.points.len(), 0.0);
+            for (point, top) in curve.points.iter_mut().zip(&mut tops) {
+                point.band = Some((*top, *top + point.y));
+                *top += point.y;
+            }
+        }
+        figure
+    }
+
     /// Whether there is nothing to draw.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -71,6 +103,10 @@ pub enum Shape {
     Steps,
     /// Markers only.
     Marks,
+    /// A filled area. The areas of a figure have the same x values, and are stacked.
+    Area,
+    /// The bars of a histogram. Each reaches from its x value to the next one.
+    Bars,
 }
 
 /// The origin of a curve's values.

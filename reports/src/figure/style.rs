@@ -89,20 +89,7 @@ impl Style {
 
 /// Names with a fixed style. A name's index in its list selects the style, so add new names at the
 /// end. All other names get a style from their hash.
-const FIXED: [&[&str]; 5] = [
-    // Message kinds of Raft and clients, then those of the example protocol.
-    &[
-        "append-entries",
-        "vote",
-        "append-reply",
-        "vote-reply",
-        "client-request",
-        "client-reply",
-        "read-index",
-        "read-index-reply",
-        "persisted",
-    ],
-    &["value", "repeat", "ack"],
+const FIXED: [&[&str]; 3] = [
     // Milestones of Raft, then those of the example protocol.
     &[
         "leader-elected",
@@ -127,7 +114,7 @@ pub struct StyleMap {
 }
 
 impl StyleMap {
-    /// Assigns styles to the names of one category, such as message kinds. A name's style does not
+    /// Assigns styles to the names of one category, such as milestones. A name's style does not
     /// depend on the other names, unless two of them collide.
     #[must_use]
     pub fn new<'a>(names: impl Iterator<Item = &'a str>) -> StyleMap {

@@ -39,13 +39,24 @@ pub fn escape_xml(text: &str) -> String {
     printable(&html! { (text) })
 }
 
+/// Sets the parts of a text that stand in backticks as code.
+pub(crate) fn with_code(text: &str) -> Markup {
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
 /// The properties behind a verdict.
 pub(crate) fn checks(report: Option<&CheckReport>) -> Markup {
     html! {
         @if let Some(report) = report {
             p.checks {
                 b { "Checked: " } (report.describe_checked()) "."
-                @for line in report.describe_skipped() { " " b { "Skipped: " } (line) "." }
+                @for line in report.describe_skipped() {
+                    " " b { "Skipped: " } (with_code(&line)) "."
+                }
             }
         }
     }

@@ -3,15 +3,17 @@
 
 use seedbed_scenarios::format::{PlotSpec, PlotStatistic};
 use seedbed_scenarios::load::Point as GridPoint;
-use seedbed_scenarios::util::sample::Sample;
+use seedbed_scenarios::sweep::in_words;
 use serde_json::Value;
 
-use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape};
+use crate::figure::{Axis, Curve, Figure, Moment, Point, Role, Scale, Shape};
 use crate::results::{Group, Quantity};
 
-use super::context::{PlotContext, count_of, study_label};
-use super::unit::{Unit, numbers, value_text};
-use super::{main_measures, published, titles};
+use super::context::{PlotContext, study_label};
+use super::measures::supports_quantile;
+use super::titles::sentences;
+use super::unit::{Unit, numbers};
+use super::{published, titles};
 
 /// The x axis of a varied parameter, with the position of each value.
 struct ParameterAxis {
@@ -19,31 +21,41 @@ struct ParameterAxis {
     places: Vec<(Value, f64)>,
     /// The unit of the numbers, if the values are numbers.
     word: Option<&'static str>,
+    /// The unit of the axis, in that of the numbers.
+    size: f64,
 }
 
 impl ParameterAxis {
     fn new(context: &PlotContext<'_>, path: &str) -> ParameterAxis {
         let values = context.values_of(path);
-        let (axis, places, word) = match numbers(&values) {
+        let (axis, places, word, size) = match numbers(&values) {
             Some((numbers, word)) => {
-                let label = Unit { word, size: 1.0 }.label(path);
-                (Axis::new(label, Scale::Span), numbers, Some(word))
+                let is_long = word == "ms" && numbers.iter().any(|number| *number >= 2000.0);
+                let unit = if is_long {
+                    Unit { word: "s", size: 1000.0 }
+                } else {
+                    Unit { word, size: 1.0 }
+                };
+                let places: Vec<f64> = numbers.iter().map(|number| number / unit.size).collect();
+                (
+                    Axis::new(unit.label(&context.field_title(path)), Scale::Span),
+                    places,
+                    Some(word),
+                    unit.size,
+                )
             }
             None => {
                 let label = |value| study_label(context.study, path, value);
                 let names = values
                     .iter()
-                    .map(|value| label(value).unwrap_or_else(|| value_text(value)))
+                    .map(|value| label(value).unwrap_or_else(|| in_words(value)))
                     .collect();
                 let places = (0..values.len()).map(|index| index as f64).collect();
-                // Labels explain themselves.
-                let title =
-                    if values.iter().all(|value| label(value).is_some()) { "" } else { path };
-                (Axis::new(title, Scale::Names(names)), places, None)
+                (Axis::new(context.field_title(path), Scale::Names(names)), places, None, 1.0)
             }
         };
         let places = values.into_iter().cloned().zip(places).collect();
-        ParameterAxis { axis, places, word }
+        ParameterAxis { axis, places, word, size }
     }
 
     /// The position of a value. A numeric axis also accepts numbers that are not in the grid.
@@ -52,7 +64,7 @@ impl ParameterAxis {
             return Some(*place);
         }
         let (found, word) = numbers(&[value])?;
-        found.first().copied().filter(|number| self.word == Some(word) || *number == 0.0)
+        Some(found.first()? / self.size).filter(|number| self.word == Some(word) || *number == 0.0)
     }
 }
 
@@ -64,11 +76,7 @@ pub(super) fn against(
     drawn: Option<&PlotSpec>,
 ) -> Figure {
     let across = ParameterAxis::new(context, path);
-    let highest = context.members.iter().filter_map(|member| {
-        let sample = member.group.sample(quantity)?;
-        sample.quantile(900, sample.count())
-    });
-    let unit = titles::unit(quantity, highest.fold(0.0, f64::max));
+    let unit = unit_of(context, quantity);
     let statistic = drawn.map_or(PlotStatistic::Median, |drawn| drawn.statistic);
     let measured = measured(context, quantity, path, (unit, statistic), &across);
     let place = |value: &Value| across.place(value);
@@ -76,19 +84,7 @@ pub(super) fn against(
     let mut curves = published::curves_against(context, quantity, &picture, place);
     let points = published::points_against(context, quantity, &picture, place);
     curves.extend(measured.into_iter().map(|(_, curve)| curve).chain(points));
-    let (middle, spread) =
-        if across.word.is_some() { ("Lines", "bands") } else { ("Dots", "bars") };
-    let mut notes = vec![match statistic {
-        PlotStatistic::Median => {
-            format!("{middle} are medians over runs; {spread} span p10 to p90.")
-        }
-        PlotStatistic::Mean => format!(
-            "{middle} are means over runs; {spread} span three standard errors on each side."
-        ),
-    }];
-    notes.extend(main_measures::notes(context, quantity));
-    notes.extend(missing_values_note(context, quantity, statistic));
-    notes.extend(published::sources(context, quantity, Some(path)));
+    let sources = published::sources(context, quantity, Some(path));
     let scale = match (drawn.is_some_and(|drawn| drawn.log), statistic) {
         (true, _) => Scale::Logarithmic,
         // The error band of a small probability can reach zero, which a log scale would distort.
@@ -96,20 +92,72 @@ pub(super) fn against(
         (false, PlotStatistic::Median) => Scale::Auto,
     };
     let file_name = format!("{}-by-{}", titles::file_name(quantity), context.short(path));
-    let title = || format!("{}, by {}", titles::title(quantity), context.short(path));
+    let title = drawn.and_then(|drawn| drawn.title.clone());
+    let title =
+        title.unwrap_or(format!("{}, by {}", titles::title(quantity), context.field_title(path)));
+    let y = Axis::new(unit.label(&titles::label(quantity)), scale);
     Figure {
-        name: context.name(&file_name),
-        title: drawn.map_or_else(title, |drawn| drawn.title.clone()),
-        x: across.axis,
-        y: Axis::new(unit.label(&titles::label(quantity)), scale),
         curves,
-        lanes: Vec::new(),
-        guides: Vec::new(),
-        moments: Vec::new(),
-        notes,
-        source: context.source.clone(),
-        if_empty: format!("No run has a value for {}.", titles::label(quantity)),
+        moments: missing_points(context, quantity, path, statistic, &across),
+        note: note(context, quantity, statistic),
+        source: sentences([context.source.clone()].into_iter().chain(sources)),
+        if_empty: titles::if_empty(context, quantity),
+        ..Figure::new(context.name(&file_name), title, across.axis, y)
     }
+}
+
+/// Plots a quantity for groups that differ only in their protocol or their source.
+pub(super) fn side_by_side(context: &PlotContext<'_>, quantity: &Quantity) -> Figure {
+    let unit = unit_of(context, quantity);
+    let labels = context.members.iter().map(|member| member.label.clone()).collect();
+    let mut figure = Figure::new(
+        context.name(&format!("{}-compared", titles::file_name(quantity))),
+        titles::title(quantity),
+        Axis::new("", Scale::Names(labels)),
+        Axis::new(unit.label(&titles::label(quantity)), Scale::Auto),
+    );
+    let mut points = Vec::new();
+    for (index, member) in context.members.iter().enumerate() {
+        let x = index as f64;
+        match median_of(context, member.group, quantity, x, unit) {
+            Some(point) => points.push(point),
+            None => {
+                let label = context.observations(member.group, quantity).absence().to_owned();
+                figure.moments.push(Moment { x, label });
+            }
+        }
+    }
+    let (name, style) = (String::new(), context.members[0].style);
+    Figure {
+        curves: vec![Curve { name, style, shape: Shape::Marks, role: Role::Measured, points }],
+        note: note(context, quantity, PlotStatistic::Median),
+        source: context.source.clone(),
+        if_empty: titles::if_empty(context, quantity),
+        ..figure
+    }
+}
+
+fn unit_of(context: &PlotContext<'_>, quantity: &Quantity) -> Unit {
+    let highest = context.members.iter().filter_map(|member| {
+        let sample = member.group.sample(quantity)?;
+        sample.quantile(900, sample.count())
+    });
+    titles::unit(quantity, highest.fold(0.0, f64::max))
+}
+
+fn note(context: &PlotContext<'_>, quantity: &Quantity, statistic: PlotStatistic) -> String {
+    let members = context.members.iter();
+    let most = members.map(|member| context.observations(member.group, quantity).total).max();
+    let spread = match statistic {
+        PlotStatistic::Mean => "Mean, with 3 standard errors.",
+        PlotStatistic::Median => median_and_spread(most.unwrap_or(0)),
+    };
+    sentences([context.meaning(quantity), spread.to_owned()])
+}
+
+/// Explains a band from p10 to p90. With few values, those are the lowest and the highest.
+pub(super) fn median_and_spread(count: u64) -> &'static str {
+    if supports_quantile(count, 900) { "Median, with p10 to p90." } else { "Median and range." }
 }
 
 /// The measured curves, each with the values of the other parameters.
@@ -162,9 +210,8 @@ fn median_of(
     x: f64,
     unit: Unit,
 ) -> Option<Point> {
-    let sample = group.sample(quantity)?;
-    let number =
-        |thousandths: u64| sample.quantile(thousandths, context.counted_runs(group, quantity));
+    let observed = context.observations(group, quantity);
+    let number = |thousandths: u64| observed.quantile(thousandths);
     let y = number(500)? / unit.size;
     // If more than a tenth of the runs have no value, the band has no upper end.
     let high = number(900).unwrap_or(f64::INFINITY);
@@ -184,28 +231,28 @@ fn mean_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Poi
     Some(Point { x, y: mean / unit.size, band: Some((edge(-3.0), edge(3.0))) })
 }
 
-/// A note on how runs without a value are treated.
-fn missing_values_note(
+/// A labelled line in place of each point without a value.
+fn missing_points(
     context: &PlotContext<'_>,
     quantity: &Quantity,
+    path: &str,
     statistic: PlotStatistic,
-) -> Option<String> {
-    let missing: u64 = context
-        .members
-        .iter()
-        .map(|member| {
-            let sample = member.group.sample(quantity);
-            let runs = context.counted_runs(member.group, quantity);
-            runs.saturating_sub(sample.map_or(0, Sample::count))
-        })
-        .sum();
-    let runs = count_of(missing, "run");
-    (missing > 0).then(|| match statistic {
-        PlotStatistic::Median => format!(
-            "The value is missing in {runs}. Missing values count as infinite. The band is open \
-             above if more than 10 % are missing, and the point is omitted if more than half \
-             are."
-        ),
-        PlotStatistic::Mean => format!("The means exclude {runs} without a value."),
-    })
+    across: &ParameterAxis,
+) -> Vec<Moment> {
+    let mut moments = Vec::new();
+    for member in &context.members {
+        let observed = context.observations(member.group, quantity);
+        let is_missing = match statistic {
+            PlotStatistic::Median => observed.quantile(500).is_none(),
+            PlotStatistic::Mean => observed.sample.is_none(),
+        };
+        let x = member.group.spread.point.get(path).and_then(|value| across.place(value));
+        let Some(x) = x.filter(|_| is_missing) else { continue };
+        let why =
+            if observed.has_happened() { observed.remark() } else { observed.absence().into() };
+        let series = member.label_without(path);
+        let label = if series.is_empty() { why } else { format!("{series}: {why}") };
+        moments.push(Moment { x, label });
+    }
+    moments
 }

@@ -3,7 +3,7 @@
 use seedbed_scenarios::VecSet;
 use seedbed_scenarios::format::{PlotSpec, Study};
 use seedbed_scenarios::load::{Convergence, Criteria};
-use seedbed_scenarios::run::MainMeasure;
+use seedbed_scenarios::sweep::{Description, in_words};
 use seedbed_scenarios::util::text::pluralize;
 use serde_json::Value;
 
@@ -11,8 +11,10 @@ use crate::figure::{Style, StyleMap, grouped};
 use crate::results::{Group, Quantity, Results, Source};
 
 use super::label_styles::LabelStyles;
+use super::measures::{self, Observations};
 use super::names::Names;
-use super::unit::{self, value_text};
+use super::titles::capitalized;
+use super::unit;
 
 /// A plot with more curves is unreadable.
 pub(super) const CURVES_MAX: usize = 12;
@@ -26,12 +28,11 @@ pub(super) struct PlotContext<'a> {
     pub varied: Vec<String>,
     names: Names,
     pub label_styles: LabelStyles,
-    pub kinds: StyleMap,
     pub milestones: StyleMap,
     pub study: Option<&'a Study>,
     /// The description of the runs, for plots that show all members.
     pub source: String,
-    sources: &'a [Source],
+    pub sources: &'a [Source],
 }
 
 /// A group with its label and style.
@@ -68,6 +69,11 @@ impl Member<'_> {
         }
     }
 
+    /// The components that name the source and the protocol.
+    pub(super) fn origin(&self) -> String {
+        joined(self.parts.iter().filter(|part| part.path.is_none()))
+    }
+
     /// The label without the component for `path`.
     pub(super) fn label_without(&self, path: &str) -> String {
         joined(self.parts.iter().filter(|part| part.path.as_deref() != Some(path)))
@@ -85,7 +91,6 @@ pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotC
     }
     let is_wanted = |name: &str| wanted.is_empty() || wanted.iter().any(|other| other == name);
     let all = || results.groups.iter();
-    let kinds = StyleMap::new(all().flat_map(kinds_of));
     let milestones = StyleMap::new(all().flat_map(milestones_of));
     let protocols = StyleMap::new(all().map(|group| group.spread.protocol.as_str()));
     let many = names.iter().filter(|name| is_wanted(name)).count() > 1;
@@ -103,7 +108,6 @@ pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotC
             varied,
             names,
             label_styles: LabelStyles::default(),
-            kinds: kinds.clone(),
             milestones: milestones.clone(),
             study,
         }
@@ -127,11 +131,6 @@ pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotC
         }
     }
     contexts.into_iter().filter(|(name, _)| is_wanted(name)).map(|(_, context)| context).collect()
-}
-
-fn kinds_of(group: &Group) -> impl Iterator<Item = &str> {
-    let timed = group.spread.series.iter().flat_map(|series| series.timeline.sent.keys());
-    group.spread.messages.keys().chain(timed).map(String::as_str)
 }
 
 fn milestones_of(group: &Group) -> impl Iterator<Item = &str> {
@@ -167,7 +166,7 @@ fn members_of<'a>(
     let first = groups.first();
     let many_sources =
         groups.iter().any(|group| Some(group.source) != first.map(|first| first.source));
-    let many_protocols = !varied.iter().any(|path| path == Study::VARIANT)
+    let many_protocols = !varied.iter().any(|path| path == Study::VARIANT || path == "protocol")
         && groups
             .iter()
             .any(|group| Some(&group.spread.protocol) != first.map(|first| &first.spread.protocol));
@@ -198,15 +197,20 @@ pub(super) fn study_label(study: Option<&Study>, path: &str, value: &Value) -> O
     varied.labels.get(varied.values.iter().position(|other| other == value)?).cloned()
 }
 
-/// The legend text of a parameter value: the study's label, or a default such as `nodes 3`.
+/// The legend text of a parameter value: the study's label, or a default such as `hosts 3`.
 pub(super) fn value_name(
     study: Option<&Study>,
     names: &Names,
     path: &str,
     value: &Value,
 ) -> String {
-    let default = || format!("{} {}", names.of(path), value_text(value));
+    let default = || format!("{} {}", field_title(study, names, path), in_words(value));
     study_label(study, path, value).unwrap_or_else(default)
+}
+
+fn field_title(study: Option<&Study>, names: &Names, path: &str) -> String {
+    let field = study.iter().flat_map(|study| &study.vary.0).find(|field| field.path == path);
+    field.and_then(|field| field.title.clone()).unwrap_or_else(|| names.in_words(path))
 }
 
 /// Describes the runs in a plot. `label` names the group if the plot shows one of several.
@@ -233,7 +237,7 @@ fn source_line(sources: &[Source], groups: &[&Group], label: &str) -> String {
                 && !["checks", "measures"].contains(&path.as_str())
                 && groups.iter().all(|other| other.spread.point.get(*path) == Some(value))
         });
-        set = same.map(|(path, value)| format!("{path} = {}", value_text(value))).collect();
+        set = same.map(|(path, value)| format!("{path} = {}", in_words(value))).collect();
     }
     let set = if set.is_empty() { String::new() } else { format!("; {}", set.join(", ")) };
     let protocols = protocols.join(", ");
@@ -292,7 +296,7 @@ impl<'a> PlotContext<'a> {
         }
         let last = count - 1;
         let picked = (0..CURVES_MAX).map(|step| &self.members[step * last / (CURVES_MAX - 1)]);
-        let note = format!("Showing {CURVES_MAX} of {count} groups, evenly spaced.");
+        let note = format!("{CURVES_MAX} of {count} points.");
         (picked.collect(), Some(note))
     }
 
@@ -333,38 +337,47 @@ impl<'a> PlotContext<'a> {
         Some(Convergence { first, after_heal, ..Convergence::default() })
     }
 
-    /// The main measures of a group's protocol. A study has its own list instead.
-    pub(super) fn main_measures(&self, group: &Group) -> &'a [MainMeasure] {
-        match self.sources[group.source].convergence.get(&group.spread.protocol) {
-            Some(convergence) if self.study.is_none() => &convergence.measures,
-            _ => &[],
-        }
+    pub(super) fn first_source(&self) -> &'a Source {
+        &self.sources[self.members[0].group.source]
     }
 
-    pub(super) fn main_measure(
-        &self,
-        group: &Group,
-        quantity: &Quantity,
-    ) -> Option<&'a MainMeasure> {
-        let Quantity::Measure(name) = quantity else { return None };
-        self.main_measures(group).iter().find(|measure| measure.name == *name)
+    pub(super) fn description(&self) -> Option<&'a Description> {
+        self.first_source().descriptions.get(&self.members[0].group.spread.scenario)
     }
 
-    /// The number of runs in the quantiles of a quantity. Only a main measure tells a run that
-    /// never finished from one with nothing to measure. Other quantities therefore count all runs.
-    pub(super) fn counted_runs(&self, group: &Group, quantity: &Quantity) -> u64 {
-        let main = self.main_measure(group, quantity);
-        main.map_or(group.spread.runs, |measure| group.spread.measured_runs(&measure.name))
+    /// The `about` of the study, or else that of the scenario. It may be empty.
+    pub(super) fn question(&self) -> &'a str {
+        let of_study = self.study.map(|study| &study.about).filter(|about| !about.is_empty());
+        of_study.or(self.description().map(|facts| &facts.about)).map_or("", String::as_str)
     }
 
-    /// A note for plots of time series, if only some runs have recorded them.
-    pub(super) fn sample_note(&self) -> Option<String> {
-        self.members.iter().find_map(|Member { group, .. }| {
-            let sampled = group.spread.series.as_ref()?.runs;
-            let runs = count_of(sampled, "run");
-            (sampled < group.spread.runs)
-                .then(|| format!("From a sample of {runs}; --series records all."))
-        })
+    /// The scenario's own measures, and then the main ones.
+    pub(super) fn measures(&self) -> Vec<Quantity> {
+        let groups: Vec<&Group> = self.members.iter().map(|member| member.group).collect();
+        measures::all_measures(self.sources, &groups)
+    }
+
+    pub(super) fn observations(&self, group: &'a Group, quantity: &Quantity) -> Observations<'a> {
+        Observations::of(&self.sources[group.source], group, quantity)
+    }
+
+    /// The description of a measure as a sentence. Empty if the results have none.
+    pub(super) fn meaning(&self, quantity: &Quantity) -> String {
+        let mut groups = self.members.iter().map(|member| member.group);
+        let about =
+            groups.find_map(|group| measures::about(&self.sources[group.source], group, quantity));
+        about.map(|about| capitalized(&about) + ".").unwrap_or_default()
+    }
+
+    /// The field on the x axis, unless a study names another. Variants make the series.
+    pub(super) fn main_field(&self) -> Option<&str> {
+        let of_vary = self.varied.iter().find(|path| *path != Study::VARIANT);
+        of_vary.or(self.varied.first()).map(String::as_str)
+    }
+
+    /// The title of a varied field's axis and column.
+    pub(super) fn field_title(&self, path: &str) -> String {
+        field_title(self.study, &self.names, path)
     }
 
     /// The plots that the study requests.

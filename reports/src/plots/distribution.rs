@@ -8,14 +8,16 @@ use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style
 use crate::results::Quantity;
 
 use super::context::{PlotContext, count_of};
+use super::measures::supports_quantile;
+use super::titles::sentences;
 use super::unit::Unit;
-use super::{main_measures, published, titles};
+use super::{published, titles};
 
 /// The marked quantiles, in thousandths, with their labels.
 const MARKED: [(u64, &str); 3] = [(500, "p50"), (900, "p90"), (990, "p99")];
 
 /// The name of the plot that shows when each milestone was first reached.
-pub(crate) const CONVERGENCE: &str = "convergence";
+const CONVERGENCE: &str = "convergence";
 
 /// Horizontal lines at the marked quantiles.
 pub(super) fn guides() -> Vec<Guide> {
@@ -42,7 +44,7 @@ pub(super) fn distribution(
                 name,
                 style,
                 sample,
-                runs: context.counted_runs(member.group, quantity),
+                runs: context.observations(member.group, quantity).total,
             })
         })
         .collect();
@@ -50,26 +52,25 @@ pub(super) fn distribution(
     let mut curves = published::distributions(context, quantity, unit);
     curves.extend(curves_of(&sampled, unit));
     curves.extend(published::in_distribution(context, quantity, unit));
-    let mut notes = main_measures::notes(context, quantity);
-    notes.extend(missing(&sampled));
-    notes.extend(published::sources(context, quantity, None));
-    notes.extend(note);
+    let note =
+        sentences([missing(&sampled).unwrap_or(context.meaning(quantity))].into_iter().chain(note));
+    let sources = published::sources(context, quantity, None);
     let scale = match drawn {
         Some(drawn) if drawn.log => Scale::Logarithmic,
         Some(_) | None => Scale::Auto,
     };
     Figure {
         name: context.name(&titles::file_name(quantity)),
-        title: drawn.map_or_else(|| titles::title(quantity), |drawn| drawn.title.clone()),
+        title: drawn.and_then(|drawn| drawn.title.clone()).unwrap_or(titles::title(quantity)),
         x: Axis::new(unit.label(&titles::label(quantity)), scale),
         y: Axis::new("share of runs", Scale::Share),
         curves,
         lanes: Vec::new(),
         guides: guides(),
         moments: Vec::new(),
-        notes,
-        source: context.source_of(&members),
-        if_empty: format!("No run has a value for {}.", titles::label(quantity)),
+        note,
+        source: sentences([context.source_of(&members)].into_iter().chain(sources)),
+        if_empty: titles::if_empty(context, quantity),
     }
 }
 
@@ -108,7 +109,7 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
             NamedSample { name, style, sample, runs: member.group.spread.runs }
         };
         let mut sampled: Vec<NamedSample<'_>> = chosen.iter().map(sample_of).collect();
-        let notes = missing(&sampled);
+        let note = missing(&sampled).unwrap_or_default();
         sampled.retain(|one| one.sample.count() > 0);
         let unit = Unit::of_time(highest(&sampled));
         // Curves that are all zero would be invisible, so show a message instead.
@@ -129,7 +130,7 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
             lanes: Vec::new(),
             guides: guides(),
             moments: Vec::new(),
-            notes,
+            note,
             source: context.source.clone(),
             if_empty,
         }
@@ -172,7 +173,9 @@ pub(super) fn curves_of(sampled: &[NamedSample<'_>], unit: Unit) -> Vec<Curve> {
         };
         let points = one.sample.distribution(one.runs).into_iter().map(point);
         curves.push(curve(Shape::Steps, Role::Measured, points.collect()));
-        let marked = MARKED.into_iter().filter_map(|(thousandths, _)| {
+        let supported =
+            MARKED.into_iter().filter(|(thousandths, _)| supports_quantile(one.runs, *thousandths));
+        let marked = supported.filter_map(|(thousandths, _)| {
             let number = one.sample.quantile(thousandths, one.runs)?;
             Some(Point::new(number / unit.size, thousandths as f64 / 1000.0))
         });
@@ -182,7 +185,7 @@ pub(super) fn curves_of(sampled: &[NamedSample<'_>], unit: Unit) -> Vec<Curve> {
 }
 
 /// A note about runs without a value.
-fn missing(sampled: &[NamedSample<'_>]) -> Vec<String> {
+fn missing(sampled: &[NamedSample<'_>]) -> Option<String> {
     let parts: Vec<String> = sampled
         .iter()
         .filter(|one| one.sample.count() < one.runs)
@@ -192,8 +195,9 @@ fn missing(sampled: &[NamedSample<'_>]) -> Vec<String> {
             if one.name.is_empty() { whole } else { format!("{} {whole}", one.name) }
         })
         .collect();
-    if parts.is_empty() {
-        return Vec::new();
+    match parts.len() {
+        0 => None,
+        1 | 2 => Some(format!("Never reached or not measured: {}.", parts.join("; "))),
+        _ => Some("A curve ends below 1 if some runs have no value.".to_owned()),
     }
-    vec![format!("Never reached or not measured: {}.", parts.join("; "))]
 }

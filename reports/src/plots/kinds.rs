@@ -2,6 +2,7 @@
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape};
 
+use super::against::median_and_spread;
 use super::context::{Member, PlotContext};
 
 /// More groups than this would not fit side by side in a row.
@@ -46,13 +47,10 @@ pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
             points: kinds.iter().enumerate().map(point).collect(),
         }
     });
-    let mut notes = vec!["Marks are medians over runs; bars span p10 to p90.".to_owned()];
-    if members.iter().any(|member| !context.main_measures(member.group).is_empty()) {
-        notes.push("The idle end of each run is left out.".to_owned());
-    }
+    let spread = median_and_spread(members[0].group.spread.runs);
+    let mut note = format!("Without the idle end of each run. {spread}");
     if members.len() < context.members.len() {
-        let all = context.members.len();
-        notes.push(format!("The first {GROUPS_MAX} of {all} groups are drawn."));
+        note += &format!(" The first {GROUPS_MAX} of {} points.", context.members.len());
     }
     Some(Figure {
         name: context.name("messages-by-kind"),
@@ -63,7 +61,7 @@ pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),
-        notes,
+        note,
         source: context.source_of(&members),
         if_empty: "No message was sent.".to_owned(),
     })

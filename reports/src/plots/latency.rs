@@ -6,10 +6,11 @@ use crate::figure::{Axis, Figure, Scale};
 
 use super::context::PlotContext;
 use super::distribution::{NamedSample, curves_of, guides};
+use super::titles::sentences;
 use super::unit::Unit;
 
-pub(super) const WITHOUT_FINAL: &str =
-    "Only successful operations count, excluding the final ones after heal.";
+const NOTE: &str =
+    "The successful operations of the runs with time series, without the final ones.";
 
 /// One curve per group. Returns `None` if the sweep recorded no series.
 pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
@@ -44,12 +45,7 @@ pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
         lanes: Vec::new(),
         guides: guides(),
         moments: Vec::new(),
-        notes: ["Pooled over the runs; latencies are accurate to 0.4 %.", WITHOUT_FINAL]
-            .map(str::to_owned)
-            .into_iter()
-            .chain(context.sample_note())
-            .chain(note)
-            .collect(),
+        note: sentences([NOTE.to_owned()].into_iter().chain(note)),
         source: context.source_of(&members),
         if_empty: "No operation succeeded.".to_owned(),
     })

@@ -3,11 +3,13 @@
 mod against;
 mod context;
 mod distribution;
+mod histogram;
 mod kinds;
 mod label_styles;
 mod latency;
-pub(crate) mod main_measures;
+pub(crate) mod measures;
 mod names;
+pub(crate) mod opening;
 mod over_time;
 mod published;
 mod reached;
@@ -24,8 +26,8 @@ use crate::results::{Group, Quantity, Results};
 
 use context::PlotContext;
 pub(crate) use context::count_of;
-pub(crate) use distribution::CONVERGENCE;
 pub use table::StudyTable;
+pub(crate) use unit::format_value;
 pub(crate) use violations::seeds_to_violation;
 
 const WITHOUT_SERIES: &str = "sweep again with --series and --overwrite to see messages, \
@@ -38,8 +40,12 @@ const SCENARIOS_MAX: usize = 8;
 /// restricts the figures to those scenarios.
 #[must_use]
 pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String>) {
-    let scenarios = by_scenario(results, wanted).into_iter();
-    let mut figures: Vec<Figure> = scenarios.flat_map(|scenario| scenario.figures).collect();
+    let mut figures = Vec::new();
+    for context in plotted_contexts(results, wanted) {
+        figures.extend(measure_figures(&context, &context.measures()));
+        figures.extend(series_figures(&context));
+        figures.extend(further_figures(&context));
+    }
     let mut hints = Vec::new();
     let names: VecSet<&str> =
         results.groups.iter().map(|group| group.spread.scenario.as_str()).collect();
@@ -54,24 +60,27 @@ pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String
     (figures, hints)
 }
 
-/// The name and the panels of each picture that a study asks for.
+/// The name and the panels of each study's picture. By default, that has the first two measures.
 #[must_use]
 pub fn pictures(results: &Results, wanted: &[String]) -> Vec<(String, Vec<Figure>)> {
     let picture = |context: &PlotContext<'_>| {
-        Some((context.name(context.study?.picture.as_ref()?), study_figures(context).collect()))
+        let study = context.study?;
+        if !study.measures.is_empty() {
+            return Some((context.name(study.picture.as_ref()?), study_figures(context).collect()));
+        }
+        let mut panels = measure_figures(context, &measures::headline(context));
+        panels.truncate(2);
+        Some((context.name(study.picture.as_deref().unwrap_or("plot")), panels))
     };
-    context::contexts(results, wanted).iter().filter_map(picture).collect()
+    plotted_contexts(results, wanted).iter().filter_map(picture).collect()
 }
 
-/// The table of each study that asks for one.
+/// The table of each scenario of a study, unless the study turns it off.
 #[must_use]
 pub fn tables(results: &Results, wanted: &[String]) -> Vec<StudyTable> {
-    let contexts = context::contexts(results, wanted);
-    contexts
-        .iter()
-        .filter(|context| context.study.is_some_and(|study| study.table))
-        .map(table::table)
-        .collect()
+    let mut contexts = context::contexts(results, wanted);
+    contexts.retain(|context| context.study.is_some_and(|study| study.table));
+    contexts.iter().map(table::table).collect()
 }
 
 fn study_figures<'a>(context: &'a PlotContext<'_>) -> impl Iterator<Item = Figure> + 'a {
@@ -84,33 +93,10 @@ fn study_figures<'a>(context: &'a PlotContext<'_>) -> impl Iterator<Item = Figur
     })
 }
 
-/// The figures and the main measures of one scenario.
-pub(crate) struct ScenarioPlots<'a> {
-    pub name: &'a str,
-    pub figures: Vec<Figure>,
-    /// The names of the figures that open its page, in order.
-    pub opening: Vec<String>,
-    /// The label and the main measures of each group.
-    pub tables: Vec<(String, Vec<main_measures::MeasureRow>)>,
-}
-
-/// The plots of each scenario that `wanted` selects. Empty if there are too many scenarios.
-pub(crate) fn by_scenario<'a>(results: &'a Results, wanted: &[String]) -> Vec<ScenarioPlots<'a>> {
+/// The scenarios that `wanted` selects. Empty if there are too many.
+fn plotted_contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotContext<'a>> {
     let contexts = context::contexts(results, wanted);
-    if contexts.len() > SCENARIOS_MAX && wanted.is_empty() {
-        return Vec::new();
-    }
-    let draw = |context: &PlotContext<'a>| {
-        let mut figures = Vec::new();
-        add_figures(context, &mut figures);
-        ScenarioPlots {
-            name: &context.members[0].group.spread.scenario,
-            figures,
-            opening: main_measures::opening_plots(context),
-            tables: main_measures::tables(context),
-        }
-    };
-    contexts.iter().map(draw).collect()
+    if contexts.len() > SCENARIOS_MAX && wanted.is_empty() { Vec::new() } else { contexts }
 }
 
 /// Suggests `--series` if some results have no time series. Studies are exempt.
@@ -175,34 +161,51 @@ fn deduplicate(figures: Vec<Figure>) -> Vec<Figure> {
     kept
 }
 
-fn add_figures(context: &PlotContext<'_>, figures: &mut Vec<Figure>) {
-    match timeline::timeline(context) {
-        Some(timeline) => figures.push(timeline),
-        None => figures.extend(study_figures(context)),
-    }
-    figures.extend(over_time::all(context));
-    // A study's own list of measures replaces the default plots of quantities.
+/// One figure for each of the `measures`. A study's own list replaces them.
+fn measure_figures(context: &PlotContext<'_>, measures: &[Quantity]) -> Vec<Figure> {
     if !context.studied().is_empty() {
-        figures.extend(reached::all(context));
-        figures.extend(latency::operation_latency(context));
-        return;
+        return match timeline::timeline(context) {
+            Some(timeline) => vec![timeline],
+            None => study_figures(context).collect(),
+        };
     }
-    figures.extend(kinds::messages_by_kind(context));
+    let figure = |quantity| match context.main_field() {
+        Some(path) => against::against(context, quantity, path, None),
+        None if context.members.len() > 1 => against::side_by_side(context, quantity),
+        None => histogram::histogram(context, quantity),
+    };
+    measures.iter().map(figure).collect()
+}
+
+/// The figures of messages, operations and hosts.
+fn series_figures(context: &PlotContext<'_>) -> Vec<Figure> {
+    let mut figures = over_time::all(context);
+    if context.studied().is_empty() {
+        figures.extend(kinds::messages_by_kind(context));
+    }
+    figures.extend(reached::all(context));
+    figures.extend(latency::operation_latency(context));
+    figures
+}
+
+/// The figures of milestones and of all other quantities. Only `report --plots` draws them.
+fn further_figures(context: &PlotContext<'_>) -> Vec<Figure> {
+    if !context.studied().is_empty() {
+        return Vec::new();
+    }
     let quantities = context.quantities();
-    figures.extend(distribution::milestones(context, &quantities));
+    let mut figures = distribution::milestones(context, &quantities);
     for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, context)) {
-        let is_time = matches!(quantity, Quantity::Milestone(_) | Quantity::AfterHeal(_));
-        if !is_time || context.members.len() > 1 {
+        if context.members.len() > 1 {
             figures.push(distribution::distribution(context, quantity, None));
+        } else if let Quantity::Measure(_) = quantity {
+            figures.push(histogram::histogram(context, quantity));
         }
-    }
-    for path in context.numeric_paths() {
-        for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, context)) {
+        for path in context.numeric_paths() {
             // A milestone has no median if fewer than half of the runs reach it.
             let figure = against::against(context, quantity, &path, None);
             figures.extend(Some(figure).filter(|figure| !figure.is_empty()));
         }
     }
-    figures.extend(reached::all(context));
-    figures.extend(latency::operation_latency(context));
+    figures
 }

@@ -7,7 +7,8 @@ use seedbed_scenarios::{VecMap, VecSet};
 
 use crate::figure::{Axis, Curve, Figure, Lane, Moment, Point, Role, Scale, Shape, Span, Style};
 
-use super::context::{Member, PlotContext, slug};
+use super::context::{Member, PlotContext, count_of, slug};
+use super::titles::sentences;
 use super::unit::Unit;
 
 /// The maximum number of curves for message kinds. The rarest kinds are merged into one.
@@ -44,7 +45,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     // A single bin gives no curve.
     let is_point = timed.iter().all(|one| one.timeline.covered_ns.len() < 2);
     for figure in &mut figures {
-        figure.notes.extend(note.clone());
+        figure.note = sentences([figure.note.clone()].into_iter().chain(note.clone()));
         if is_point {
             let width = widths(&timed.iter().collect::<Vec<_>>());
             figure.curves.clear();
@@ -53,6 +54,11 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
         }
     }
     figures
+}
+
+/// The periods of a group's faults, in seconds.
+pub(super) fn fault_lanes(member: &Member<'_>) -> Vec<Lane> {
+    GroupSeries::new(member).map(|series| series.lanes()).unwrap_or_default()
 }
 
 /// A group with its time series.
@@ -68,7 +74,7 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
         Some(GroupSeries { member, series, timeline: &series.timeline })
     }
 
-    /// Converts counts per bin to rates per second, averaged over runs.
+    /// Converts counts per bin to rates per second, averaged over the runs that reach each bin.
     fn rates(&self, counts: &[u64]) -> Vec<Point> {
         let timeline = self.timeline;
         let point = |bin: usize| {
@@ -76,16 +82,29 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
             let count = counts.get(bin).copied().unwrap_or(0) as f64;
             (seconds > 0.0).then(|| Point::new(timeline.middle_s(bin), count / seconds))
         };
-        (0..timeline.covered_ns.len()).filter_map(point).collect()
+        (0..self.typical_bins()).filter_map(point).collect()
     }
 
-    /// The start of the first bin that lacks a whole run. `None` if all runs reach the last bin.
-    fn earliest_end_ns(&self) -> Option<u64> {
-        let Timeline { bin_ns, covered_ns, .. } = self.timeline;
-        let without_one = bin_ns.saturating_mul(self.series.runs.saturating_sub(1));
-        let (_, whole_bins) = covered_ns.split_last()?;
-        let bin = whole_bins.iter().position(|covered| *covered <= without_one)?;
-        Some(bin_ns.saturating_mul(bin as u64))
+    /// The number of bins that about half of the runs reach. Later bins show only unusual runs.
+    fn typical_bins(&self) -> usize {
+        let covered = &self.timeline.covered_ns;
+        let half = covered.first().copied().unwrap_or(0) / 2;
+        let bins = covered.partition_point(|time_ns| *time_ns >= half);
+        // A series goes on for a tenth after the last activity. If that was at the heal, the rest
+        // has only the final reads, whose peak would flatten all else.
+        let mut heals = self.timeline.instants.get(HEAL).into_iter().flatten();
+        match heals.position(|runs| *runs == self.series.runs) {
+            Some(heal) if heal >= 10 && bins <= heal + heal / 10 + 3 => heal.min(bins),
+            _ => bins,
+        }
+    }
+
+    fn end_s(&self) -> f64 {
+        self.typical_bins() as f64 * (self.timeline.bin_ns as f64 / 1e9)
+    }
+
+    fn rate_area(&self, name: String, style: Style, counts: &[u64]) -> Curve {
+        Curve { shape: Shape::Area, ..self.rate_curve(name, style, counts) }
     }
 
     fn rate_curve(&self, name: String, style: Style, counts: &[u64]) -> Curve {
@@ -101,10 +120,17 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
             lanes.entry(kind).or_default().extend(ticks(timeline, counts));
         }
         let lane = |(kind, mut spans): (&String, Vec<Span>)| {
+            spans.retain(|span| span.from < self.end_s());
+            for span in &mut spans {
+                span.until = span.until.min(self.end_s());
+            }
             spans.sort_by(|one, other| one.from.total_cmp(&other.from));
             Lane { name: kind.clone(), spans }
         };
-        lanes.into_iter().map(lane).collect()
+        let mut lanes: Vec<Lane> = lanes.into_iter().map(lane).collect();
+        lanes.retain(|lane| !lane.spans.is_empty());
+        lanes.sort_by(|one, other| one.spans[0].from.total_cmp(&other.spans[0].from));
+        lanes
     }
 
     /// Whether this kind of event is shown as a vertical line instead of a lane.
@@ -115,7 +141,9 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
     /// Returns a vertical line at each bin in which at least half of the runs heal.
     fn moments(&self) -> Vec<Moment> {
         let heals = self.timeline.instants.get(HEAL).map_or(&[][..], Vec::as_slice);
-        let ticks = ticks(self.timeline, heals).into_iter().filter(|tick| tick.share >= 0.5);
+        let ticks = ticks(self.timeline, heals)
+            .into_iter()
+            .filter(|tick| tick.share >= 0.5 && tick.from < self.end_s());
         ticks.map(|tick| Moment { x: tick.from, label: HEAL.to_owned() }).collect()
     }
 }
@@ -177,45 +205,24 @@ fn figure<'a>(
 ) -> Figure {
     let lanes = timed.first().map_or_else(Vec::new, |one| one.lanes());
     let moments = timed.first().map_or_else(Vec::new, |one| one.moments());
-    let mut notes = Vec::new();
+    let runs = timed.iter().map(|one| one.series.runs).min().unwrap_or(0);
+    let mut note = format!("Mean of {}, in bins of {}.", count_of(runs, "run"), widths(timed));
     if !lanes.is_empty() {
-        let of = match timed {
-            [_, _, ..] if !timed[0].member.label.is_empty() => {
-                format!(" (shown for {})", timed[0].member.label)
-            }
-            _ => String::new(),
-        };
-        let runs = timed.first().map_or(0, |one| one.series.runs);
-        notes.push(if runs > 1 {
-            format!("Shading marks active faults{of}; stronger means more runs, in steps of 5 %.")
-        } else {
-            format!("Shading marks active faults{of}.")
-        });
+        let of = if timed.len() > 1 { " of the first series" } else { "" };
+        note += &format!(" Shading marks the faults{of}.");
     }
-    if let Some(end_ns) = timed.iter().filter_map(|one| one.earliest_end_ns()).min() {
-        notes.push(format!("After {}, only the runs that are still busy count.", Nanos(end_ns)));
-    }
-    notes.extend(context.sample_note());
     Figure {
         name: context.name(name),
         title,
         x: Axis::new("virtual time since start (s)", Scale::Linear),
-        y: Axis::new(label, Scale::Auto),
+        y: Axis::new(label, if timed.len() == 1 { Scale::Linear } else { Scale::Auto }),
         curves: Vec::new(),
         lanes,
         guides: Vec::new(),
         moments,
-        notes,
+        note,
         source: context.source_of(&timed.iter().map(|one| one.member).collect::<Vec<_>>()),
         if_empty: "The time series is empty.".to_owned(),
-    }
-}
-
-fn averaged(figure: &mut Figure, timed: &[&GroupSeries<'_, '_>]) {
-    if timed.iter().any(|one| one.series.runs > 1) {
-        figure.notes.insert(0, format!("Averages over runs, in bins of {}.", widths(timed)));
-    } else {
-        figure.notes.insert(0, format!("One run, in bins of {}.", widths(timed)));
     }
 }
 
@@ -241,27 +248,26 @@ fn messages_by_kind<'a>(
         (format!("messages-over-time-{}", slug(label)), title)
     };
     let mut figure = figure(context, &name, title, "messages per second", &[one]);
-    let mut kinds: Vec<(&String, u64, &Vec<u64>)> = one
-        .timeline
-        .sent
-        .iter()
-        .map(|(kind, counts)| (kind, counts.iter().copied().fold(0, u64::saturating_add), counts))
-        .collect();
+    let total = |counts: &[u64]| {
+        counts.iter().take(one.typical_bins()).copied().fold(0, u64::saturating_add)
+    };
+    let mut kinds: Vec<(&String, u64, &Vec<u64>)> =
+        one.timeline.sent.iter().map(|(kind, counts)| (kind, total(counts), counts)).collect();
+    kinds.retain(|(_, total, _)| *total > 0);
     kinds.sort_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(other.0)));
     let kept = if kinds.len() > KINDS_MAX { KINDS_MAX - 1 } else { kinds.len() };
     let (kept, rest) = kinds.split_at(kept);
-    let names: Vec<&str> = kept.iter().map(|(kind, ..)| kind.as_str()).collect();
-    let styles = context.kinds.distinct(&names);
-    for (kind, _, counts) in kept {
-        figure.curves.push(one.rate_curve((*kind).clone(), styles.style(kind), counts));
+    // Areas differ only in colour. The last colour is that of the other kinds.
+    for (slot, (kind, _, counts)) in kept.iter().enumerate() {
+        figure.curves.push(one.rate_area((*kind).clone(), Style::of_slot(slot), counts));
     }
+    figure.note += " Lost messages count too.";
     if !rest.is_empty() {
         let counts = sum_of(rest.iter().map(|(_, _, counts)| *counts));
         let name = format!("{} other kinds", rest.len());
         let style = Style::REST;
-        figure.curves.push(one.rate_curve(name, style, &counts));
+        figure.curves.push(one.rate_area(name, style, &counts));
     }
-    averaged(&mut figure, &[one]);
     figure
 }
 
@@ -273,7 +279,6 @@ fn messages<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Fig
         let counts = sum_of(one.timeline.sent.values());
         figure.curves.push(one.rate_curve(one.member.label.clone(), one.member.style, &counts));
     }
-    averaged(&mut figure, &all);
     figure
 }
 
@@ -285,7 +290,6 @@ fn bytes<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure
         let (label, style) = (one.member.label.clone(), one.member.style);
         figure.curves.push(one.rate_curve(label, style, &one.timeline.bytes));
     }
-    averaged(&mut figure, &all);
     figure
 }
 
@@ -302,9 +306,8 @@ fn flows<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Vec<Fi
         let title = "Total throughput by activity over virtual time".to_owned();
         let mut figure = figure(context, "flows-over-time", title, label, &all);
         for (slot, (name, bytes)) in one.timeline.flows.iter().enumerate() {
-            figure.curves.push(one.rate_curve(name.clone(), Style::of_slot(slot), bytes));
+            figure.curves.push(one.rate_area(name.clone(), Style::of_slot(slot), bytes));
         }
-        averaged(&mut figure, &all);
         return vec![figure];
     }
     let of_name = |name: &String| {
@@ -316,7 +319,6 @@ fn flows<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Vec<Fi
             let (label, style) = (one.member.label.clone(), one.member.style);
             figure.curves.push(one.rate_curve(label, style, bytes));
         }
-        averaged(&mut figure, &all);
         figure
     };
     names.into_iter().map(of_name).collect()
@@ -333,11 +335,15 @@ fn operations<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> F
     let mut figure =
         figure(context, "operations-over-time", format!("{title} over virtual time"), label, &all);
     if let [one] = timed {
-        for (slot, outcome) in [(2, "ok"), (1, "fail"), (3, "info")] {
+        for (slot, outcome, name) in [
+            (2, "ok", "succeeded"),
+            (1, "fail", "failed"),
+            (3, "info", "unknown, as after a timeout"),
+        ] {
             let counts = one.timeline.operations.get(outcome);
             if let Some(counts) = counts.filter(|counts| counts.iter().any(|count| *count > 0)) {
                 let style = Style::of_slot(slot);
-                figure.curves.push(one.rate_curve(outcome.to_owned(), style, counts));
+                figure.curves.push(one.rate_area(name.to_owned(), style, counts));
             }
         }
     } else {
@@ -346,7 +352,6 @@ fn operations<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> F
             figure.curves.push(one.rate_curve(one.member.label.clone(), one.member.style, &counts));
         }
     }
-    averaged(&mut figure, &all);
     figure
 }
 
@@ -370,7 +375,12 @@ fn latency<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figu
                 let number = if mean { sum / (*count).max(1) as f64 } else { sum };
                 Point::new(timeline.middle_s(bin), number / unit.size)
             };
-            let bins = timeline.latencies.iter().enumerate().filter(|(_, count)| **count > 0);
+            let bins = timeline
+                .latencies
+                .iter()
+                .enumerate()
+                .take(one.typical_bins())
+                .filter(|(_, count)| **count > 0);
             let (shape, role) = (Shape::Line, Role::Measured);
             Curve { name, style, shape, role, points: bins.map(point).collect() }
         };
@@ -393,11 +403,7 @@ fn latency<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figu
             figure.curves.push(curve(one, label, style, &one.timeline.p99_sum, true));
         }
     }
-    averaged(&mut figure, &all);
-    figure.notes.push(super::latency::WITHOUT_FINAL.to_owned());
-    if timed.iter().any(|one| one.series.runs > 1) {
-        let note = "Percentiles are computed per run and then averaged.";
-        figure.notes.insert(1, note.to_owned());
-    }
+    figure.y.scale = Scale::Auto;
+    figure.note += " Only successes count.";
     figure
 }

@@ -4,9 +4,12 @@ use seedbed_scenarios::sweep::{OverTime, Reach};
 use seedbed_scenarios::util::histogram::Histogram;
 use seedbed_scenarios::util::sample::Sample;
 
-use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
+use crate::figure::{Axis, Curve, Figure, Lane, Point, Role, Scale, Shape, Style};
 
+use super::against::median_and_spread;
 use super::context::PlotContext;
+use super::over_time::fault_lanes;
+use super::titles::sentences;
 use super::unit::Unit;
 
 /// With more curves than this, bands would cover each other.
@@ -22,7 +25,7 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
     if let [member] = timed.as_slice() {
         let names = member.group.spread.series.iter().flat_map(|series| series.reached.keys());
         let styles = context.milestones.distinct(&names.map(String::as_str).collect::<Vec<_>>());
-        let reached: Vec<ReachCurve> = member
+        let mut reached: Vec<ReachCurve> = member
             .group
             .spread
             .series
@@ -34,9 +37,18 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
                 ReachCurve::new(name.clone(), styles.style(name), series, reach)
             })
             .collect();
+        // One of two equal curves would hide the other.
+        reached.reverse();
+        reached.dedup_by(|one, other| one.steps == other.steps);
+        if let [only] = &mut reached[..] {
+            only.style = Style::of_slot(0);
+        }
         if !reached.is_empty() {
-            let title = "Share of hosts that have reached a milestone";
-            figures.push(figure(context, "hosts-reached", title.to_owned(), &reached));
+            let milestone = if let [only] = &reached[..] { &only.name } else { "a milestone" };
+            let title = format!("Share of hosts that have reached {milestone}");
+            let mut figure = figure(context, "hosts-reached", title, &reached);
+            add_faults(&mut figure, fault_lanes(member), &reached);
+            figures.push(figure);
         }
         return figures;
     }
@@ -56,15 +68,35 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
         let reached: Vec<ReachCurve> = reached.collect();
         let title = format!("Share of hosts that have reached {name}");
         let mut figure = figure(context, &format!("hosts-reached-{name}"), title, &reached);
-        figure.notes.extend(note.clone());
+        figure.note = sentences([figure.note].into_iter().chain(note.clone()));
         figure.source = context.source_of(&timed);
         figures.push(figure);
     }
     figures
 }
 
+/// Shows the faults that began before the median run had reached its last host.
+fn add_faults(figure: &mut Figure, lanes: Vec<Lane>, reached: &[ReachCurve]) {
+    let last_ns = reached.iter().flat_map(ReachCurve::times).fold(0.0, f64::max);
+    let medians = reached.iter().flat_map(|curve| &curve.steps).filter_map(|step| step.middle);
+    let median_ns = medians.fold(0.0, f64::max);
+    let unit = Unit::of_time(last_ns);
+    for mut lane in lanes {
+        lane.spans.retain(|span| span.from * 1e9 < median_ns);
+        for span in &mut lane.spans {
+            span.from = span.from * 1e9 / unit.size;
+            span.until = (span.until * 1e9).min(last_ns) / unit.size;
+        }
+        if !lane.spans.is_empty() {
+            figure.x.scale = Scale::Linear;
+            figure.lanes.push(lane);
+        }
+    }
+}
+
 /// The time until a given share of the hosts reached the milestone. The three times are the p10,
 /// p50 and p90 over all runs.
+#[derive(PartialEq)]
 struct Step {
     share: f64,
     /// In nanoseconds, or `None` if too few runs reached this share.
@@ -124,12 +156,14 @@ fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[Reach
     let last = reached.iter().flat_map(ReachCurve::times).fold(0.0, f64::max);
     let unit = Unit::of_time(last);
     let has_bands = reached.len() <= BANDS_MAX;
-    let mut notes = vec![String::new()];
+    let series = context.members.iter().filter_map(|member| member.group.spread.series.as_ref());
+    let runs = series.map(|series| series.runs).min().unwrap_or(0);
+    let mut note = if has_bands { median_and_spread(runs) } else { "Medians." }.to_owned();
     let is_seen = |one: &&ReachCurve| one.steps.iter().any(|step| step.middle.is_some());
     let (seen, unseen): (Vec<&ReachCurve>, Vec<&ReachCurve>) = reached.iter().partition(is_seen);
     if !unseen.is_empty() {
         let names: Vec<&str> = unseen.iter().map(|one| one.name.as_str()).collect();
-        notes.push(format!("Reached in fewer than half of the runs: {}.", names.join(", ")));
+        note += &format!(" Reached in fewer than half of the runs: {}.", names.join(", "));
     }
     let curve = |one: &&ReachCurve| Curve {
         name: one.name.clone(),
@@ -138,13 +172,6 @@ fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[Reach
         role: Role::Measured,
         points: one.points(unit, has_bands),
     };
-    let lines = if has_bands {
-        "Lines are medians over runs; bands span p10 to p90. Times are accurate to 0.4 %."
-    } else {
-        "Lines are medians over runs. Times are accurate to 0.4 %."
-    };
-    notes[0] = lines.to_owned();
-    notes.extend(context.sample_note());
     Figure {
         name: context.name(name),
         title,
@@ -154,7 +181,7 @@ fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[Reach
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),
-        notes,
+        note,
         source: context.source.clone(),
         if_empty: "Fewer than half of the runs reached a milestone on any host.".to_owned(),
     }

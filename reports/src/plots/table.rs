@@ -1,14 +1,20 @@
 //! The table of a study: a row for each point, and a column for each measure.
 
-use seedbed_scenarios::format::{PlotSpec, PlotStatistic};
+use seedbed_scenarios::format::{PlotSpec, PlotStatistic, measure_name};
+use seedbed_scenarios::run::Warning;
+use seedbed_scenarios::sweep::in_words;
 
-use super::context::{Member, PlotContext};
+use super::context::{Member, PlotContext, count_of, study_label};
+use super::measures::headline;
+use super::unit::format_value;
 use crate::results::{Group, Quantity};
 
 /// The values of a study, formatted for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StudyTable {
-    /// The column headings. The first is empty, because that column has the labels of the points.
+    /// The name and the question of the study, or else those of its scenario.
+    pub title: String,
+    /// The column headings. The varied fields come first.
     pub headings: Vec<String>,
     /// One row for each point, with one cell for each heading.
     pub rows: Vec<Vec<String>>,
@@ -43,18 +49,66 @@ pub(super) fn table(context: &PlotContext<'_>) -> StudyTable {
         };
         grid.iter().map(|(path, values)| place(*path, values)).collect::<Vec<_>>()
     });
-    let headings = [String::new()].into_iter().chain(context.studied().iter().map(heading));
-    let mut rows = Vec::new();
-    for member in members {
-        let cells =
-            context.studied().iter().map(|spec| cell(member.group, spec).unwrap_or("-".into()));
-        rows.push([member.label.clone()].into_iter().chain(cells).collect());
+    let mut specs = context.studied().to_vec();
+    if specs.is_empty() {
+        let spec = |quantity: &Quantity| PlotSpec { name: quantity.key(), ..PlotSpec::default() };
+        specs = headline(context).iter().map(spec).collect();
     }
-    StudyTable { headings: headings.collect(), rows, caption: caption(context.studied()) }
+
+    let rows = vec![Vec::new(); members.len()];
+    let mut table =
+        StudyTable { title: title(context), headings: Vec::new(), rows, caption: caption(&specs) };
+    let mut add_column = |heading: String, cell: &dyn Fn(&Member<'_>) -> String| {
+        let cells: Vec<String> = members.iter().map(|member| cell(member)).collect();
+        if cells.iter().any(|cell| !cell.is_empty()) {
+            table.headings.push(heading);
+            for (row, cell) in table.rows.iter_mut().zip(cells) {
+                row.push(cell);
+            }
+        }
+    };
+    add_column(String::new(), &|member| member.origin());
+    for path in &context.varied {
+        add_column(
+            context.field_title(path),
+            &|member| match member.group.spread.point.get(path) {
+                Some(value) => study_label(context.study, path, value).unwrap_or(in_words(value)),
+                None => "as in the scenario".to_owned(),
+            },
+        );
+    }
+    for spec in &specs {
+        add_column(heading(spec), &|member| cell(context, member.group, spec));
+    }
+    add_column("note".to_owned(), &|member| note(member.group));
+    table
+}
+
+fn title(context: &PlotContext<'_>) -> String {
+    let study = context.study.filter(|study| !study.name.is_empty());
+    let name = study.map_or(&context.members[0].group.spread.scenario, |study| &study.name);
+    match context.question() {
+        "" => name.clone(),
+        question => format!("{name}: {question}"),
+    }
 }
 
 fn heading(spec: &PlotSpec) -> String {
-    spec.column.as_ref().unwrap_or(&spec.name).trim_end_matches("_ns").replace('_', " ")
+    spec.column.clone().unwrap_or_else(|| measure_name(&spec.name).to_owned())
+}
+
+/// The facts that qualify all values of a row.
+fn note(group: &Group) -> String {
+    let mut parts = Vec::new();
+    for (property, violation) in &group.spread.violations {
+        parts.push(format!("{property} failed in {}", count_of(violation.events.count(), "run")));
+    }
+    for warning in [Warning::OverloadedClients, Warning::FewSuccesses] {
+        if group.spread.warnings.get(&warning).is_some_and(|runs| *runs > group.spread.runs / 2) {
+            parts.push(warning.to_string());
+        }
+    }
+    parts.join("; ")
 }
 
 /// The statistic that [`cell`] shows.
@@ -76,31 +130,23 @@ fn caption(specs: &[PlotSpec]) -> String {
     text + "."
 }
 
-fn cell(group: &Group, spec: &PlotSpec) -> Option<String> {
-    let sample = group.sample(&Quantity::parse(&spec.name))?;
-    if !spec.levels.is_empty() {
-        return spec.levels.get(sample.at_rank(1)? as usize).cloned();
+fn cell(context: &PlotContext<'_>, group: &Group, spec: &PlotSpec) -> String {
+    let observed = context.observations(group, &Quantity::parse(&spec.name));
+    let text = observed.sample.and_then(|sample| {
+        if !spec.levels.is_empty() {
+            return spec.levels.get(sample.at_rank(1)? as usize).cloned();
+        }
+        let value = match spec.statistic {
+            PlotStatistic::Median => observed.quantile(500)?,
+            PlotStatistic::Mean if sample.count() == 1 => sample.at_rank(1)?,
+            PlotStatistic::Mean => sample.mean()?.0,
+        };
+        Some(format_value(&spec.name, value))
+    });
+    match (text, observed.remark()) {
+        (None, _) if !observed.has_happened() => observed.absence().to_owned(),
+        (None, remark) => remark,
+        (Some(text), remark) if remark.is_empty() => text,
+        (Some(text), remark) => format!("{text} ({remark})"),
     }
-    let value = match spec.statistic {
-        PlotStatistic::Median => sample.quantile(500, group.spread.runs)?,
-        PlotStatistic::Mean if sample.count() == 1 => sample.at_rank(1)?,
-        PlotStatistic::Mean => sample.mean()?.0,
-    };
-    Some(format_value(&spec.name, value))
-}
-
-/// Rounds a value of the quantity `name`. A time gets a unit.
-pub(super) fn format_value(name: &str, value: f64) -> String {
-    // Milestones are times, but their names have no unit.
-    if !name.ends_with("_ns") && !name.contains('.') {
-        return rounded(value);
-    }
-    let units = [(1e9, "s"), (1e6, "ms"), (1e3, "us")];
-    let (size, unit) = units.into_iter().find(|(size, _)| value >= *size).unwrap_or((1.0, "ns"));
-    if value == 0.0 { "0".to_owned() } else { format!("{} {unit}", rounded(value / size)) }
-}
-
-/// Rounds to three significant digits.
-fn rounded(value: f64) -> String {
-    format!("{value:.2e}").parse::<f64>().unwrap_or(value).to_string()
 }

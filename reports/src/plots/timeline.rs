@@ -3,7 +3,9 @@
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape};
 use crate::results::Quantity;
 
+use super::against::median_and_spread;
 use super::context::{Member, PlotContext};
+use super::titles::{sentences, title as title_of};
 
 /// Returns `None` unless the study asks for a timeline.
 pub(super) fn timeline(context: &PlotContext<'_>) -> Option<Figure> {
@@ -20,8 +22,12 @@ pub(super) fn timeline(context: &PlotContext<'_>) -> Option<Figure> {
         let (name, style, points) = (member.label.clone(), member.style, points.collect());
         Curve { name, style, shape: Shape::Marks, role: Role::Measured, points }
     };
-    let rows = context.studied().iter().map(|spec| spec.title.clone()).collect();
-    let marks = "Marks are medians over runs; bars span p10 to p90.".to_owned();
+    let rows = context
+        .studied()
+        .iter()
+        .map(|spec| spec.title.clone().unwrap_or(title_of(&Quantity::parse(&spec.name))))
+        .collect();
+    let marks = median_and_spread(members[0].group.spread.runs).to_owned();
     Some(Figure {
         name: context.name("timeline"),
         title,
@@ -31,7 +37,7 @@ pub(super) fn timeline(context: &PlotContext<'_>) -> Option<Figure> {
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),
-        notes: [marks].into_iter().chain(note).collect(),
+        note: sentences([marks].into_iter().chain(note)),
         source: context.source_of(&members),
         if_empty: "Fewer than half of the runs have these measures.".to_owned(),
     })

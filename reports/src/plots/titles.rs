@@ -1,5 +1,7 @@
 //! Labels, titles and file names of quantities.
 
+use seedbed_scenarios::format::measure_name;
+
 use crate::results::Quantity;
 
 use super::context::PlotContext;
@@ -10,16 +12,7 @@ pub(super) fn label(quantity: &Quantity) -> String {
     match quantity {
         Quantity::Milestone(name) => format!("time from start to {name}"),
         Quantity::AfterHeal(name) => format!("time from heal to {name}"),
-        Quantity::Measure(name) => match name.as_str() {
-            "messages_per_operation" => "messages per operation".to_owned(),
-            "probes_in_vain" => "failed probes".to_owned(),
-            "bytes_sent" => "bytes sent in a run".to_owned(),
-            "messages_sent" => "messages sent in a run".to_owned(),
-            "operations_ok" => "successful operations in a run".to_owned(),
-            "latency_p50_ns" => "median operation latency of a run".to_owned(),
-            "latency_p99_ns" => "99th percentile of operation latency of a run".to_owned(),
-            other => other.strip_suffix("_ns").unwrap_or(other).replace('_', " "),
-        },
+        Quantity::Measure(key) => measure_name(key).replace('_', " "),
     }
 }
 
@@ -27,12 +20,27 @@ pub(super) fn title(quantity: &Quantity) -> String {
     match quantity {
         Quantity::Milestone(name) => format!("Time until {name} is first reached"),
         Quantity::AfterHeal(name) => format!("Time from heal until {name} holds"),
-        Quantity::Measure(_) => {
-            let label = label(quantity);
-            let mut letters = label.chars();
-            let first = letters.next().map(|letter| letter.to_uppercase().to_string());
-            format!("{}{}", first.unwrap_or_default(), letters.as_str())
-        }
+        Quantity::Measure(_) => capitalized(&label(quantity)),
+    }
+}
+
+pub(super) fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
+/// Joins the sentences that are not empty.
+pub(super) fn sentences(all: impl IntoIterator<Item = String>) -> String {
+    all.into_iter().filter(|sentence| !sentence.is_empty()).collect::<Vec<String>>().join(" ")
+}
+
+/// The sentence in place of a plot without any point.
+pub(super) fn if_empty(context: &PlotContext<'_>, quantity: &Quantity) -> String {
+    let mut all = context.members.iter().map(|member| context.observations(member.group, quantity));
+    if all.any(|observed| observed.has_happened()) {
+        "This did not finish in most cases.".to_owned()
+    } else {
+        "No run has a value: there was nothing to measure.".to_owned()
     }
 }
 
@@ -40,7 +48,7 @@ pub(super) fn file_name(quantity: &Quantity) -> String {
     match quantity {
         Quantity::Milestone(name) => format!("time-to-{name}"),
         Quantity::AfterHeal(name) => format!("time-to-{name}-after-heal"),
-        Quantity::Measure(name) => name.strip_suffix("_ns").unwrap_or(name).to_owned(),
+        Quantity::Measure(name) => measure_name(name).to_owned(),
     }
 }
 

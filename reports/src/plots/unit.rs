@@ -1,6 +1,9 @@
 //! Display units, and parsing of grid values as numbers.
 
+use seedbed_scenarios::util::text::is_time_measure;
 use serde_json::Value;
+
+use crate::figure::grouped;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Unit {
@@ -15,7 +18,7 @@ impl Unit {
 
     /// A suitable unit for times of up to `highest` nanoseconds.
     pub(super) fn of_time(highest: f64) -> Unit {
-        let units = [("s", 1e9, 10e9), ("ms", 1e6, 10e6), ("\u{3bc}s", 1e3, 10e3)];
+        let units = [("s", 1e9, 2e9), ("ms", 1e6, 2e6), ("\u{3bc}s", 1e3, 10e3)];
         let found = units.into_iter().find(|(_, _, least)| highest >= *least);
         let (word, size, _) = found.unwrap_or(("ns", 1.0, 0.0));
         Unit { word, size }
@@ -27,17 +30,22 @@ impl Unit {
     }
 }
 
-/// Formats a grid value for a label.
-pub(super) fn value_text(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Array(items) if items.len() == 2 => {
-            format!("{}\u{2013}{}", value_text(&items[0]), value_text(&items[1]))
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            value.to_string()
-        }
+/// Rounds a value of the quantity with this key. A time gets a unit.
+pub(crate) fn format_value(key: &str, value: f64) -> String {
+    if !is_time_measure(key) || value == 0.0 {
+        let value = rounded(value);
+        let has_many_zeros = (1e6..1e18).contains(&value);
+        return if has_many_zeros { grouped(value as u64) } else { value.to_string() };
     }
+    let value = rounded(value);
+    let units = [(1e9, "s"), (1e6, "ms"), (1e3, "us")];
+    let (size, unit) = units.into_iter().find(|(size, _)| value >= *size).unwrap_or((1.0, "ns"));
+    format!("{} {unit}", rounded(value / size))
+}
+
+/// Rounds to three significant digits.
+fn rounded(value: f64) -> f64 {
+    format!("{value:.2e}").parse().unwrap_or(value)
 }
 
 /// Parses values as numbers with a common unit: `3,5`, `0,1%,2%`, `1ms,2s` or `50/s`. Returns
@@ -92,6 +100,5 @@ mod tests {
         assert_eq!(parse(json!(["1ms", "2%"])), None);
         assert_eq!(parse(json!([["150ms", "300ms"]])), None);
         assert_eq!(parse(json!(["ring", "full"])), None);
-        assert_eq!(value_text(&json!(["150ms", "300ms"])), "150ms\u{2013}300ms");
     }
 }

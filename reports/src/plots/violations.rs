@@ -6,12 +6,13 @@ use seedbed_scenarios::sweep::Spread;
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
 use crate::results::{Group, Results};
 
-use super::SCENARIOS_MAX;
 use super::context::{contexts, count_of, value_name};
 use super::names::Names;
 
 /// More rows than this do not fit on a page.
 const ROWS_MAX: usize = 40;
+/// More names of scenarios without a violation would not fit into the note.
+const CLEAN_NAMES_MAX: usize = 2;
 
 /// Plots the scenarios in `wanted` in one figure. Each group of runs gets one row for each property
 /// that it violated. A row shows the
@@ -56,7 +57,7 @@ pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
     }
     let mut violating = groups.iter().filter(|group| !group.spread.violations.is_empty());
     clean.retain(|name| violating.clone().all(|group| group.spread.scenario != *name));
-    if clean.len() > SCENARIOS_MAX {
+    if clean.len() > CLEAN_NAMES_MAX {
         notes.push(format!("Without a violation: {} scenarios.", clean.len()));
     } else if !clean.is_empty() {
         notes.push(format!("Without a violation: {}.", clean.join(", ")));
@@ -80,7 +81,7 @@ pub(crate) fn seeds_to_violation(results: &Results, wanted: &[String]) -> Option
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),
-        notes,
+        note: notes.join(" "),
         source: format!("{} in all.", count_of(runs, "run")),
         if_empty: "No run violated a property.".to_owned(),
     })

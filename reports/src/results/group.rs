@@ -1,7 +1,10 @@
 //! The runs with the same scenario, protocol and settings, and their quantities.
 
+use seedbed_scenarios::VecMap;
 use seedbed_scenarios::sweep::Spread;
 use seedbed_scenarios::util::sample::Sample;
+
+use super::Examples;
 
 /// A metric with one value per run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +29,16 @@ impl Quantity {
             None => Quantity::Measure(name.to_owned()),
         }
     }
+
+    /// The inverse of [`Quantity::parse`].
+    #[must_use]
+    pub fn key(&self) -> String {
+        match self {
+            Quantity::Milestone(name) => format!("milestones.{name}"),
+            Quantity::AfterHeal(name) => format!("milestones_after_heal.{name}"),
+            Quantity::Measure(key) => key.clone(),
+        }
+    }
 }
 
 /// All runs of one source with the same scenario, protocol and settings.
@@ -35,9 +48,15 @@ pub struct Group {
     pub source: usize,
     /// The summary of the runs.
     pub spread: Spread,
+    /// The seeds behind the values of each measure. A summary has none.
+    pub examples: VecMap<String, Examples>,
 }
 
 impl Group {
+    pub(super) fn new(source: usize, spread: Spread) -> Group {
+        Group { source, spread, examples: VecMap::new() }
+    }
+
     /// The values of a quantity, if any run has it.
     #[must_use]
     pub fn sample(&self, quantity: &Quantity) -> Option<&Sample> {

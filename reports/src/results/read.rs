@@ -5,10 +5,12 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::VecMap;
-use seedbed_scenarios::format::{Study, open_regular, read_regular};
+use seedbed_scenarios::format::{Measure, Study, open_regular, read_regular};
 use seedbed_scenarios::load::{Convergence, Criteria, Point};
-use seedbed_scenarios::run::{Messages, RunRecord, Series, Verdict};
-use seedbed_scenarios::sweep::{Header, Spread};
+use seedbed_scenarios::run::{
+    MainMeasure, Messages, RunDigest, RunRecord, Series, Verdict, Warning,
+};
+use seedbed_scenarios::sweep::{Description, Header, Spread, Summary};
 use seedbed_scenarios::util::sample::Precision;
 use serde::Deserialize;
 use serde_json::Value;
@@ -43,6 +45,8 @@ pub struct Source {
     pub is_cut: bool,
     /// The name and the criteria of each scenario. A summary has none.
     pub criteria: Vec<(String, Criteria)>,
+    /// The main facts of each scenario, by name. A summary has none.
+    pub descriptions: VecMap<String, Description>,
     /// For each protocol, the milestones that convergence plots draw. Empty in older results.
     pub convergence: VecMap<String, Convergence>,
     /// The number of scenario files that the sweep could not read.
@@ -72,10 +76,19 @@ impl Source {
             planned: None,
             is_cut: false,
             criteria: Vec::new(),
+            descriptions: VecMap::new(),
             convergence: VecMap::new(),
             invalid_files: 0,
             problems: Vec::new(),
         }
+    }
+
+    /// The scenario's own measures, and the main ones of the protocol.
+    pub(crate) fn measures_of(&self, runs: &Spread) -> (&[Measure], &[MainMeasure]) {
+        let criteria = self.criteria.iter().find(|(name, _)| *name == runs.scenario);
+        let own = criteria.map(|(_, criteria)| &criteria.measures[..]);
+        let main = self.convergence.get(&runs.protocol).map(|chosen| &chosen.measures[..]);
+        (own.unwrap_or_default(), main.unwrap_or_default())
     }
 
     fn add_header(&mut self, header: Header) {
@@ -91,6 +104,7 @@ impl Source {
             }
         }
         for scenario in header.scenarios {
+            self.descriptions.insert(scenario.name.clone(), scenario.description);
             self.criteria.push((scenario.name, Criteria::clone(&scenario.criteria)));
         }
         self.vary = header.grid.vary;
@@ -99,17 +113,17 @@ impl Source {
 }
 
 impl Results {
-    /// The results of a study that has just run. They need not be saved in a file.
+    /// The results of a sweep that has just run. They need not be saved in a file.
     #[must_use]
-    pub fn of_study(study: &Study, spreads: &[Spread]) -> Results {
-        let mut source = Source::new(study.name.clone(), PathBuf::new(), true);
-        source.vary = study.varied().into_iter().map(|field| (field.path, field.values)).collect();
-        source.study = Some(study.clone());
+    pub fn of_sweep(header: &Header, summary: &Summary) -> Results {
+        let mut source = Source::new(String::new(), PathBuf::new(), true);
+        source.add_header(header.clone());
+        source.convergence = summary.convergence.clone();
         let mut groups = Vec::new();
-        for spread in spreads {
+        for spread in &summary.histograms {
             let mut spread = spread.clone();
             spread.finish();
-            groups.push(Group { source: 0, spread });
+            groups.push(Group::new(0, spread));
         }
         Results { sources: vec![source], groups }
     }
@@ -156,7 +170,15 @@ struct Line {
     scenario: String,
     protocol: String,
     point: Point,
+    /// A large seed is a string.
+    #[serde(default)]
+    seed: Value,
+    digest: Option<RunDigest>,
+    #[serde(default)]
+    events: u64,
     verdict: Verdict,
+    #[serde(default)]
+    warnings: VecMap<Warning, String>,
     property: Option<String>,
     virtual_time_ns: u64,
     milestones: VecMap<String, u64>,
@@ -164,6 +186,8 @@ struct Line {
     measures: VecMap<String, f64>,
     #[serde(default)]
     unfinished: Vec<String>,
+    #[serde(default)]
+    occurrences: VecMap<String, Vec<Option<f64>>>,
     messages: SentMessages,
     #[serde(default)]
     series: Option<Series>,
@@ -180,7 +204,12 @@ impl Line {
     /// A record with default values in the fields that plots do not use.
     fn into_record(self) -> RunRecord {
         RunRecord {
+            seed: self.seed.as_u64().or_else(|| self.seed.as_str()?.parse().ok()).unwrap_or(0),
+            digest: self.digest.unwrap_or_default(),
+            events: self.events,
             verdict: self.verdict,
+            warnings: self.warnings,
+            occurrences: self.occurrences,
             property: self.property,
             virtual_time_ns: self.virtual_time_ns,
             milestones: self.milestones,
@@ -298,7 +327,7 @@ fn read_summary(
     })?;
     source.study = summary.study;
     source.convergence = summary.convergence;
-    groups.extend(summary.histograms.into_iter().map(|spread| Group { source: index, spread }));
+    groups.extend(summary.histograms.into_iter().map(|spread| Group::new(index, spread)));
     Ok(())
 }
 
@@ -333,10 +362,21 @@ fn read_lines(
         }
         let line: Line =
             serde_json::from_slice(&text).map_err(|error| damaged(number, error.to_string()))?;
-        let spread = &mut group_of(&line, index, first_group, groups).spread;
-        spread.add(spread.runs, &line.into_record(), Precision::Exact);
+        add_run(group_of(&line, index, first_group, groups), &line.into_record(), source);
     }
     Ok(())
+}
+
+fn add_run(group: &mut Group, record: &RunRecord, source: &Source) {
+    group.spread.add(group.spread.runs, record, Precision::Exact);
+    let (own, main) = source.measures_of(&group.spread);
+    let own = own.iter().map(|measure| &measure.name);
+    for key in own.chain(main.iter().map(|measure| &measure.name)) {
+        let examples = group.examples.entry(key.clone()).or_default();
+        for value in record.values(key) {
+            examples.add(record, value.unwrap_or(f64::INFINITY));
+        }
+    }
 }
 
 /// Finds or creates the group of a line. Searches backwards, because a line usually belongs to the
@@ -357,7 +397,7 @@ fn group_of<'a>(
     if found.is_none() {
         let (scenario, protocol) = (line.scenario.clone(), line.protocol.clone());
         let spread = Spread { scenario, protocol, point: line.point.clone(), ..Spread::default() };
-        groups.push(Group { source, spread });
+        groups.push(Group::new(source, spread));
     }
     &mut groups[index]
 }

@@ -1,5 +1,6 @@
-//! The page of a sweep: verdicts, failures, faults, milestones and plots. It has no script.
-//! The page of a study starts with its question, its table and its plots.
+//! The page of a sweep. It has no script.
+//!
+//! It opens with the verdict, the failures, and at most four plots. A fold has all other details.
 
 mod assertions;
 mod coverage;
@@ -12,10 +13,11 @@ use maud::{Markup, PreEscaped, Render, html};
 use seedbed_scenarios::sweep::Overview;
 
 use crate::draw::to_inline_svg;
-use crate::figure::{Figure, grouped};
+use crate::figure::{Figure, Role, grouped};
 use crate::html::document;
-use crate::plots::{self, ScenarioPlots, StudyTable, count_of};
-use crate::results::Results;
+use crate::plots::opening::{Opening, openings};
+use crate::plots::{self, count_of};
+use crate::results::{ExampleRun, Group, Results};
 
 /// The size limit for the plots of all scenarios together, in bytes.
 const PLOT_BYTES_MAX: usize = 1_500_000;
@@ -34,6 +36,25 @@ pub struct FailureLinks {
 /// Finds the links of a failure file. Returns `None` if the file does not exist.
 pub type FindLinks<'a> = &'a dyn Fn(&Path) -> Option<FailureLinks>;
 
+/// Finds the URL of a file, relative to the page. Returns `None` if the file does not exist.
+pub type FindUrl<'a> = &'a dyn Fn(&Path) -> Option<String>;
+
+/// The runs that the page names, the most important first. The page links to each that has a page
+/// in [`ExampleRun::FOLDER`].
+#[must_use]
+pub fn example_runs(results: &Results) -> Vec<(&Group, ExampleRun)> {
+    let mut runs: Vec<(&Group, ExampleRun)> = Vec::new();
+    for measure in openings(results, &[]).into_iter().flat_map(|opening| opening.measures) {
+        let row = measure.row;
+        for run in [row.median.run, row.max.run, row.min.run].into_iter().flatten() {
+            if runs.iter().all(|(_, other)| other.page_name() != run.page_name()) {
+                runs.push((measure.group, run));
+            }
+        }
+    }
+    runs
+}
+
 /// Renders the page. `overviews` has one entry per source of `results`. The entry is `None` if the
 /// source is a summary. A non-empty `wanted` restricts the plots to those scenarios.
 #[must_use]
@@ -42,81 +63,65 @@ pub fn page(
     overviews: &[Option<Overview<'_>>],
     wanted: &[String],
     links: FindLinks<'_>,
+    url: FindUrl<'_>,
 ) -> String {
-    let study = results.sources.iter().find_map(|source| source.study.as_ref());
     let sources = || results.sources.iter().zip(overviews);
-    let mut scenarios = plots::by_scenario(results, wanted);
-    let opening = opening::take_section(&mut scenarios);
-    let other_plots = plot_section(results, wanted, scenarios);
-    // Failures and findings are more urgent than measures.
-    let opens_with_measures = match overviews {
-        [Some(only)] => only.verdicts.iter().all(|verdict| verdict.findings.is_empty()),
-        _ => false,
+    let scenarios = openings(results, wanted);
+    let details = html! {
+        @for (source, overview) in sources() {
+            @if let Some(overview) = *overview {
+                @if overviews.len() > 1 { h2 { (source.label) } }
+                (verdicts::counts(overview))
+                (verdicts::other_scenarios(overview))
+                (coverage::tables(overview))
+                // A study answers one question, and does not try to reach all code.
+                @if source.study.is_none() || !source.problems.is_empty() {
+                    (coverage::unreached_section(overview))
+                }
+            }
+        }
+        (plot_section(results, wanted, &scenarios))
     };
     let body = html! {
         main {
-            @if let Some(study) = study {
-                p.muted { "seedbed study" }
-                h1 { (study.name) }
-                p.question { (study.about) }
-                @for (source, overview) in sources() {
-                    @if let Some(overview) = *overview { (verdicts::headline(source, overview)) }
-                }
-                @for table in plots::tables(results, wanted) { (study_table(&table)) }
-                (other_plots)
-            }
             @for (source, overview) in sources() {
-                p.muted.source { "seedbed sweep · " (source.label) }
+                @if overviews.len() > 1 { p.muted.source { (source.label) } }
                 @if let Some(overview) = *overview {
-                    @if study.is_none() { (verdicts::headline(source, overview)) }
-                    (verdicts::counts(overview))
+                    (verdicts::headline(source, overview))
+                    @if let ([only], [_]) = (&scenarios[..], overviews) { (opening::setup(only)) }
                     (assertions::section(overview))
-                    @if opens_with_measures { (opening) }
-                    (verdicts::sections(source, overview, links))
-                    (coverage::tables(overview))
-                    // A study answers one question, and does not try to reach all code.
-                    @if study.is_none() || !source.problems.is_empty() {
-                        (coverage::unreached_section(overview))
-                    }
+                    (verdicts::urgent_sections(source, overview, links))
                 } @else {
                     h1 { "Plots of a summary" }
                     p { "Report results.jsonl to see verdicts, failures and faults as well." }
                 }
             }
-            @if !opens_with_measures { (opening) }
-            @if study.is_none() { (other_plots) }
+            @for (index, scenario) in scenarios.iter().enumerate() {
+                @let answer = opening::answer(scenario, results, url);
+                @if scenarios.len() == 1 {
+                    (answer)
+                } @else {
+                    @let content = html! { (opening::setup(scenario)) (answer) };
+                    (fold(scenario.name, index == 0, &content))
+                }
+            }
+            @let summary = html! { b { "Details" } ": checks, faults, milestones and more plots" };
+            (fold(summary, scenarios.is_empty(), &details))
         }
     };
     let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
     document(&format!("Sweep: {}", labels.join(", ")), include_str!("page.css"), &body)
 }
 
-fn study_table(table: &StudyTable) -> Markup {
-    html! {
-        div.study {
-            table {
-                tr { @for heading in &table.headings { th { (heading) } } }
-                @for row in &table.rows {
-                    tr { @for cell in row { td { (cell) } } }
-                }
-            }
-        }
-        p.muted { (table.caption) }
-    }
-}
-
-fn plot_section(results: &Results, wanted: &[String], scenarios: Vec<ScenarioPlots<'_>>) -> Markup {
+fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>]) -> Markup {
     let count = scenarios.len();
     let mut folds = Vec::new();
     let mut shared = Vec::new();
-    for (index, ScenarioPlots { name, mut figures, .. }) in scenarios.into_iter().enumerate() {
-        // Put the convergence plot first, so that the size limit never drops it.
-        let first = figures.iter().position(|figure| figure.name.ends_with(plots::CONVERGENCE));
-        figures.rotate_left(first.unwrap_or(0));
+    for Opening { name, details, .. } in scenarios {
         if count == 1 {
-            shared = figures;
+            shared.clone_from(details);
         } else {
-            folds.push(fold(name, index == 0, &gallery(&figures, PLOT_BYTES_MAX / count)));
+            folds.push(fold(name, false, &gallery(details, PLOT_BYTES_MAX / count)));
         }
     }
     shared.extend(plots::seeds_to_violation(results, wanted));
@@ -138,6 +143,15 @@ fn plot_section(results: &Results, wanted: &[String], scenarios: Vec<ScenarioPlo
     }
 }
 
+/// The page says what was run, so a figure needs its source only to cite a publication.
+fn picture(figure: &Figure) -> Markup {
+    let mut figure = figure.clone();
+    if figure.curves.iter().all(|curve| curve.role != Role::Published) {
+        figure.source.clear();
+    }
+    html! { figure { (PreEscaped(to_inline_svg(&figure))) } }
+}
+
 /// Draws figures until they exceed `bytes_max`. A figure without a curve becomes a line of text.
 fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
     let mut pictures = Vec::new();
@@ -148,16 +162,16 @@ fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
         if figure.is_empty() {
             empty.push(figure);
         } else if bytes < bytes_max {
-            let svg = to_inline_svg(&figure);
-            bytes += svg.len();
-            pictures.push(PreEscaped(svg));
+            let picture = picture(&figure);
+            bytes += picture.0.len();
+            pictures.push(picture);
         } else {
             omitted += 1;
         }
     }
     html! {
         div.columns {
-            @for picture in pictures { figure { (picture) } }
+            @for picture in pictures { (picture) }
         }
         @for figure in empty {
             p.flat { b { (figure.title) } br; (figure.if_empty) }

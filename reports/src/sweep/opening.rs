@@ -1,75 +1,96 @@
-//! The first section of a sweep's page: convergence times and message counts.
+//! The first screen of a sweep's page: what was run, its convergence time, and its messages.
 
 use maud::{Markup, html};
+use seedbed_scenarios::sweep::Description;
 
-use super::{fold, gallery};
-use crate::MeasureRow;
-use crate::plots::ScenarioPlots;
+use super::{FindUrl, picture};
+use crate::ShownValue;
+use crate::plots::StudyTable;
+use crate::plots::opening::{Opening, ShownMeasure};
+use crate::results::{ExampleRun, Results};
 
-/// The size limit for the plots of this section, in bytes.
-const PLOT_BYTES_MAX: usize = 400_000;
-
-/// Renders the section, and removes its figures from `scenarios`.
-pub(super) fn take_section(scenarios: &mut [ScenarioPlots<'_>]) -> Markup {
-    let count = scenarios.len();
-    let mut parts = Vec::new();
-    for scenario in scenarios.iter_mut().filter(|scenario| !scenario.tables.is_empty()) {
-        let mut figures = Vec::new();
-        for name in &scenario.opening {
-            if let Some(index) = scenario.figures.iter().position(|figure| figure.name == *name) {
-                figures.push(scenario.figures.remove(index));
-            }
-        }
-        let content = html! {
-            @for (label, rows) in &scenario.tables { (answer(rows)) (table(label, rows)) }
-            p.muted { "All times are simulated. The heal is the moment at which the faults end." }
-            (gallery(&figures, PLOT_BYTES_MAX / count))
-        };
-        parts.push(if count == 1 {
-            content
-        } else {
-            fold(scenario.name, parts.is_empty(), &content)
-        });
-    }
+/// The question and the main fields of the scenario.
+pub(super) fn setup(opening: &Opening<'_>) -> Markup {
     html! {
-        @if !parts.is_empty() { h2 { "Convergence and messages" } }
-        @for part in parts { (part) }
-    }
-}
-
-/// One sentence with the first main measure and its cost. The measure `x_messages` is the cost of
-/// `x_time_ns`. Without it, the cost is that of a client operation.
-fn answer(rows: &[MeasureRow]) -> Markup {
-    let Some(first) = rows.first() else { return html! {} };
-    let median_of = |name: &str| rows.iter().find(|row| row.name == name).map(|row| &row.median);
-    let subject = first.name.strip_suffix("_time_ns");
-    let own_cost = subject.and_then(|subject| median_of(&format!("{subject}_messages")));
-    html! {
-        p {
-            "The median " (first.label) " is " b { (first.median) } "."
-            @if let Some(cost) = own_cost {
-                " Its cost in messages is " b { (cost) } "."
-            } @else if let Some(cost) = median_of("messages_per_operation") {
-                " Each client operation costs " b { (cost) } " messages."
+        @if !opening.question.is_empty() { p.question { (opening.question) } }
+        @if let Some(Description { written, defaults, .. }) = opening.description {
+            p.setup {
+                @for (key, text) in written { span { b { (key) } " " (text) } " " }
+                @for (key, text) in defaults { span { b { "default " (key) } " " (text) } " " }
             }
         }
     }
 }
 
-fn table(label: &str, rows: &[MeasureRow]) -> Markup {
+/// The plots and the tables.
+pub(super) fn answer(opening: &Opening<'_>, results: &Results, url: FindUrl<'_>) -> Markup {
+    let (upper, lower) = opening.figures.split_at(opening.figures.len().min(2));
+    let measures = measure_table(&opening.measures, results, url);
     html! {
-        table.measures {
-            tr {
-                th { @if label.is_empty() { "per run" } @else { (label) } }
-                th { "median" } th { "p99" } th { "meaning" }
+        div.columns { @for figure in upper { (picture(figure)) } }
+        @if let Some(table) = &opening.table { (study_table(table)) } @else { (measures) }
+        div.columns { @for figure in lower { (picture(figure)) } }
+        @if opening.table.is_some() {
+            h2 { "Each measure at the point with its highest single value" }
+            (measures)
+        }
+    }
+}
+
+fn study_table(table: &StudyTable) -> Markup {
+    html! {
+        div.study {
+            table {
+                tr { @for heading in &table.headings { th { (heading) } } }
+                @for row in &table.rows {
+                    tr { @for cell in row { td { (cell) } } }
+                }
             }
-            @for row in rows {
-                tr {
-                    td { (row.label) } td { b { (row.median) } } td { (row.p99) }
-                    td {
-                        span.muted { (row.about) }
-                        @if !row.remark.is_empty() { " (" (row.remark) ")" }
+        }
+        p.muted { (table.caption) }
+    }
+}
+
+fn measure_table(measures: &[ShownMeasure<'_>], results: &Results, url: FindUrl<'_>) -> Markup {
+    let has_p99 = measures.iter().any(|measure| measure.row.p99.is_some());
+    let has_points = measures.iter().any(|measure| !measure.point.is_empty());
+    let line = |ShownMeasure { group, point, row }: &ShownMeasure<'_>| {
+        let pages = results.sources[group.source].file.with_file_name(ExampleRun::FOLDER);
+        let cells = |ShownValue { text, run }: &ShownValue| {
+            html! {
+                td.value { (text) }
+                td.seed {
+                    @if let Some(run) = run {
+                        a href=[url(&pages.join(run.page_name()))] { "seed " (run.seed) }
                     }
+                }
+            }
+        };
+        html! {
+            tr {
+                td { b { (row.name) } }
+                @if has_points { td { (point) } }
+                (cells(&row.min)) (cells(&row.median))
+                @if has_p99 { td.value { (row.p99.as_deref().unwrap_or("too few")) } }
+                (cells(&row.max))
+                td {
+                    span.muted { (row.about) }
+                    @if !row.remark.is_empty() { " (" (row.remark) ")" }
+                }
+            }
+        }
+    };
+    html! {
+        @if !measures.is_empty() {
+            div.measures {
+                table {
+                    tr {
+                        th { "measure" } @if has_points { th { "point" } }
+                        th.value { "min" } th {} th.value { "median" } th {}
+                        @if has_p99 { th.value { "p99" } }
+                        th.value { "max" } th {} th { "meaning; all times are simulated" }
+                    }
+                    @for measure in measures { (line(measure)) }
                 }
             }
         }

@@ -11,7 +11,7 @@ use seedbed_scenarios::util::text::abridge;
 
 use super::{FailureLinks, FindLinks, coverage, fold, rows};
 use crate::figure::grouped;
-use crate::html::checks;
+use crate::html::{checks, with_code};
 use crate::plots::count_of;
 use crate::results::Source;
 
@@ -62,36 +62,69 @@ impl Standing {
     }
 }
 
-pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks<'_>) -> Markup {
+fn cards(
+    source: &Source,
+    overview: Overview<'_>,
+    groups: &[(usize, FailureGroup)],
+    links: FindLinks<'_>,
+) -> Markup {
     let out = source.file.parent().unwrap_or(Path::new(""));
-    let cards = |groups: &[(usize, FailureGroup)]| {
-        rows(groups, |(unit, group)| {
-            let links = links(&overview.failure_file(out, *unit, group.seed));
-            card(&overview.verdicts[*unit].unit, group, links.as_ref())
-        })
-    };
-    let [unexpected, expected] = [false, true].map(|expected| overview.failure_groups(expected));
+    rows(groups, |(unit, group)| {
+        let links = links(&overview.failure_file(out, *unit, group.seed));
+        card(&overview.verdicts[*unit].unit, group, links.as_ref())
+    })
+}
+
+/// The failures, findings and warnings. They qualify the measures, and so stand above them.
+pub(super) fn urgent_sections(
+    source: &Source,
+    overview: Overview<'_>,
+    links: FindLinks<'_>,
+) -> Markup {
     let (too_slow, unexpected): (Vec<_>, Vec<_>) =
-        unexpected.into_iter().partition(|(_, group)| group.is_too_slow());
+        overview.failure_groups(false).into_iter().partition(|(_, group)| group.is_too_slow());
+    let expected = overview.failure_groups(true);
+    // A comparison repeats such remarks for each point, which would push its plots out of sight.
+    let is_comparison = source.study.is_some();
     html! {
         @if !unexpected.is_empty() {
             h2 { "Unexpected failures" }
-            (cards(&unexpected))
+            (cards(source, overview, &unexpected, links))
         }
         @if !too_slow.is_empty() {
-            h2 { "Runs that made progress only in a fast world" }
-            (cards(&too_slow))
+            @let summary = html! { b { "Runs that made progress only in a fast world" } };
+            (fold(summary, !is_comparison, &cards(source, overview, &too_slow, links)))
         }
-        h2 { "Scenarios" }
-        @for standing in Standing::WORST_FIRST {
-            (scenarios(overview, standing))
-        }
+        (scenarios(overview, Standing::Violated, usize::MAX))
+        (scenarios(overview, Standing::Unproven, if is_comparison { 1 } else { usize::MAX }))
         @if !expected.is_empty() {
             @let groups = count_of(expected.len() as u64, "group");
             @let summary = format!("{groups} from scenarios that must fail, such as planted bugs");
             h2 { "Expected failures" }
-            (fold(summary, expected.len() <= OPEN_MAX, &cards(&expected)))
+            (fold(summary, expected.len() <= OPEN_MAX, &cards(source, overview, &expected, links)))
         }
+        (warnings(&overview.describe_warnings()))
+    }
+}
+
+/// The first warning, and a fold with the others.
+fn warnings(all: &[String]) -> Markup {
+    let line =
+        |text: &String| html! { p.warning { "⚠ " (with_code(&abridge(text, MESSAGE_MAX))) } };
+    let Some((first, others)) = all.split_first() else { return Markup::default() };
+    html! {
+        (line(first))
+        @if !others.is_empty() {
+            (fold(count_of(others.len() as u64, "more warning"), false, &rows(others, line)))
+        }
+    }
+}
+
+/// The scenarios without a finding.
+pub(super) fn other_scenarios(overview: Overview<'_>) -> Markup {
+    html! {
+        (scenarios(overview, Standing::Open, OPEN_MAX))
+        (scenarios(overview, Standing::Expected, OPEN_MAX))
     }
 }
 
@@ -100,10 +133,14 @@ pub(super) fn sections(source: &Source, overview: Overview<'_>, links: FindLinks
 pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
-    let subject = match overview.verdicts {
-        [only] => only.unit.scenario.clone(),
-        all => format!("{} of {} scenarios", worst.units(overview).len(), all.len()),
+    let study = source.study.as_ref().filter(|study| !study.name.is_empty());
+    let subject = match (study, &source.criteria[..]) {
+        (Some(study), _) => study.name.clone(),
+        (None, [(only, _)]) => only.clone(),
+        _ => format!("{} of {} scenarios", worst.units(overview).len(), overview.verdicts.len()),
     };
+    let passed: u64 = overview.tallies.iter().map(|tally| tally.pass).sum();
+    let checks = CheckTally::sum(overview.verdicts.iter().map(|verdict| &verdict.checks));
     let runs: u64 = overview.tallies.iter().map(|tally| tally.runs).sum();
     let mut lines = Vec::new();
     for problem in &source.problems {
@@ -113,8 +150,15 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     let position = if worst == Standing::Violated { 0 } else { lines.len() };
     lines.insert(position, worst.state(&subject));
     html! {
-        // The heading of a study's page is the study's name.
-        @if source.study.is_some() { p { (lines[0]) } } @else { h1 { (lines[0]) } }
+        header {
+            h1 { (lines[0]) }
+            p {
+                (grouped(passed)) " of " (count_of(runs, "run")) " passed."
+                @if let (Some(report), [_]) = (checks.to_report(), &source.criteria[..]) {
+                    span.muted { " Checked: " (report.describe_checked()) "." }
+                }
+            }
+        }
         @for line in &lines[1..] { p { (line) } }
         @if let Some(planned) = source.planned.filter(|planned| *planned > runs) {
             p.card {
@@ -192,16 +236,15 @@ fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> 
     }
 }
 
-/// Lists the scenarios with one result, if there are any.
-fn scenarios(overview: Overview<'_>, standing: Standing) -> Markup {
+/// Lists the scenarios with one result, if there are any. More than `open_max` are collapsed.
+fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Markup {
     let units = standing.units(overview);
     if units.is_empty() {
         return Markup::default();
     }
     let summary = standing.state(&count_of(units.len() as u64, "scenario"));
-    let is_urgent = matches!(standing, Standing::Violated | Standing::Unproven);
     let list = rows(&units, |unit| scenario(overview, *unit));
-    fold(summary, is_urgent || units.len() <= OPEN_MAX, &list)
+    fold(summary, units.len() <= open_max, &list)
 }
 
 /// Renders a unit as one line, followed by its findings. The reader can expand the line to see
@@ -227,10 +270,10 @@ fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
             }
         }
         @for finding in &verdict.findings {
-            em { (abridge(&finding.text, MESSAGE_MAX)) }
+            em { (with_code(&abridge(&finding.text, MESSAGE_MAX))) }
         }
         @for warning in &verdict.warnings {
-            em { (abridge(warning, MESSAGE_MAX)) }
+            em { (with_code(&abridge(warning, MESSAGE_MAX))) }
         }
     };
     let (tallies, verdicts) = (&overview.tallies[unit..=unit], &overview.verdicts[unit..=unit]);

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use seedbed_interface::Tolerance;
+use seedbed_interface::{ScenarioDefaults, ScenarioOutline, Tolerance};
 use seedbed_sim::{TransportNeeds, VecMap};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -40,6 +40,9 @@ pub type ToleranceOf = dyn Fn(&Value, u64) -> Tolerance + Send + Sync;
 
 /// Returns the problem, if any, with the number of hosts that have each role.
 pub type RolesCheck = dyn Fn(&Value, &dyn Fn(&str) -> u64) -> Option<String> + Send + Sync;
+
+/// The defaults of a protocol's scenarios, with the general rules applied.
+pub type DefaultsOf = dyn Fn(&ScenarioOutline<'_>) -> ScenarioDefaults + Send + Sync;
 
 /// The hosts that an operation names.
 pub type HostsOf = dyn Fn(&Value) -> Vec<u32> + Send + Sync;
@@ -114,6 +117,14 @@ pub struct MissingProtocols {
 }
 
 impl Catalog {
+    /// The main name of the protocol that has this name or alias.
+    #[must_use]
+    pub fn protocol_name(&self, name: &str) -> Option<&str> {
+        let exact = self.protocols.iter().find(|(known, _)| *known == name);
+        let aliased = || self.protocols.iter().find(|(_, entry)| entry.aliases.contains(&name));
+        exact.or_else(aliased).map(|(known, _)| known.as_str())
+    }
+
     /// The message and the help of the error about a protocol that is not in this catalog.
     pub(crate) fn unknown_protocol(&self, name: &str) -> (String, String) {
         if let Some(missing) = &self.missing
@@ -121,7 +132,8 @@ impl Catalog {
         {
             return (format!("this build lacks the protocol `{name}`"), missing.help.clone());
         }
-        let help = suggest(name, self.protocols.keys().map(String::as_str));
+        let aliases = self.protocols.values().flat_map(|entry| entry.aliases).copied();
+        let help = suggest(name, self.protocols.keys().map(String::as_str).chain(aliases));
         let help = help.unwrap_or_else(|| "this program has no protocols".to_owned());
         (format!("unknown protocol `{name}`"), help)
     }
@@ -132,6 +144,8 @@ impl Catalog {
 pub struct ProtocolEntry {
     /// A one-line description.
     pub about: String,
+    /// Its other names.
+    pub aliases: &'static [&'static str],
     /// Its host roles. Empty if all hosts are alike.
     pub roles: Vec<Entry>,
     /// Its own selectors (`leader`).
@@ -147,6 +161,10 @@ pub struct ProtocolEntry {
     pub invariants: Vec<Entry>,
     /// Its own measures.
     pub measures: Vec<Entry>,
+    /// The measures that every run takes.
+    pub main_measures: &'static [&'static str],
+    /// Supplies the fields that a scenario leaves out.
+    pub defaults: Option<Callback<DefaultsOf>>,
     /// Validates `params`.
     pub params: Option<OptionsCheck>,
     /// The JSON schema of `params`, with their ranges; `null` if it has none.

@@ -13,6 +13,7 @@ use seedbed_interface::{DecodeError, DecodeErrorKind, OptionsError};
 
 use super::comments::without_comments;
 use super::decode::{Problem, decode, explain, find_problems};
+use super::defaults::add_heading;
 use super::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
 use super::extends::{Files, read_with_bases};
 use super::files::may_be_quoted;
@@ -23,6 +24,7 @@ use super::schema::{SCENARIO, STUDY};
 use super::set::Setting;
 use super::spec::Scenario;
 use super::study::Study;
+use super::vary::{self, VariedFields, WrittenField};
 
 /// One file that was read.
 #[derive(Clone, Debug)]
@@ -44,6 +46,8 @@ pub struct Document {
     /// Which source each top-level field is from.
     pub(super) origins: VecMap<String, usize>,
     pub(super) settings: Vec<Setting>,
+    /// The entries of `vary`, in the order of the file.
+    pub varied: Vec<WrittenField>,
     /// The value of `protocol` in the file, if a setting has replaced it.
     pub(super) replaced_protocol: Option<Value>,
 }
@@ -196,20 +200,48 @@ impl Document {
         settings: &[String],
     ) -> Result<Document, Errors> {
         let mut document = read_with_bases(files, path, bytes)?;
+        add_heading(&mut document);
+        document.varied = vary::read(&document)?;
         let own_protocol = document.value["protocol"].clone();
         let mut errors = Vec::new();
         for text in settings {
-            let applied = Setting::parse(text)
-                .and_then(|setting| setting.apply(&mut document.value).map(|()| setting));
-            match applied {
-                Ok(setting) => document.settings.push(setting),
-                Err(error) => errors.push(error),
+            if let Err(error) = Setting::parse(text).and_then(|setting| document.apply(setting)) {
+                errors.push(error);
             }
         }
         Errors::check(errors)?;
         document.replaced_protocol =
             Some(own_protocol).filter(|own| !own.is_null() && *own != document.value["protocol"]);
         Ok(document)
+    }
+
+    pub(super) fn apply(&mut self, setting: Setting) -> Result<(), Error> {
+        if let Err(problem) = setting.apply(&mut self.value) {
+            return Err(self.locate_in_vary(&setting, &problem).unwrap_or_else(|| {
+                let message = format!("in `--set {}`: {}", setting.text, problem.message);
+                Error::new(ErrorKind::CommandLine, problem.path, message).help(problem.help)
+            }));
+        }
+        self.settings.push(setting);
+        Ok(())
+    }
+
+    /// Whether `vary` or a setting chooses the field at `path`, or a part of it.
+    pub(super) fn chooses(&self, path: &Path) -> bool {
+        let varied = self.varied.iter().map(|varied| &varied.target);
+        let mut chosen = self.settings.iter().map(|setting| &setting.path).chain(varied);
+        chosen.any(|field| path.holds(field))
+    }
+
+    /// Locates the problem of a setting, if the file's `vary` has that setting.
+    fn locate_in_vary(&self, setting: &Setting, problem: &Problem) -> Option<Error> {
+        let varied = self.varied.iter().find(|varied| varied.target == setting.path)?;
+        let index = varied.field.values.iter().position(|value| *value == setting.value)?;
+        let is_in_path = problem.in_key && problem.path.holds(&setting.path);
+        let path = if is_in_path { varied.place.clone() } else { varied.place.index(index) };
+        let place = self.source_of("vary").place(&path, is_in_path);
+        let error = Error::new(ErrorKind::Meaning, path, &problem.message);
+        Some(error.at(place).help(problem.help.clone()))
     }
 
     /// The JSON after merging and applying settings.
@@ -219,7 +251,7 @@ impl Document {
     }
 
     /// The file that a top-level field is from.
-    fn source_of(&self, field: &str) -> &Source {
+    pub(super) fn source_of(&self, field: &str) -> &Source {
         &self.sources[self.origins.get(field).copied().unwrap_or(0)]
     }
 
@@ -241,7 +273,8 @@ impl Document {
     /// # Errors
     /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode_study(&self) -> Result<Study, Errors> {
-        self.read_as(&STUDY)
+        let vary = VariedFields(self.varied.iter().map(|varied| varied.field.clone()).collect());
+        Ok(Study { vary, ..self.read_as(&STUDY)? })
     }
 
     fn read_as<T: DeserializeOwned>(&self, schema: &Schema) -> Result<T, Errors> {
@@ -272,8 +305,14 @@ impl Document {
     pub fn locate(&self, kind: ErrorKind, problem: Problem) -> Error {
         // The path may be deeper than the JSON, because a single name is short for a one-item list.
         let path = problem.path.existing(&self.value);
-        let setting = self.settings.iter().rev().find(|setting| setting.path.holds(&path));
-        if let Some(setting) = setting {
+        // A setting also creates the objects on its path.
+        let setting = self.settings.iter().rev().find(|setting| {
+            setting.path.holds(&path) || (problem.in_key && path.holds(&setting.path))
+        });
+        if let Some(error) = setting.and_then(|setting| self.locate_in_vary(setting, &problem)) {
+            return error;
+        }
+        if let Some(setting) = setting.filter(|setting| setting.path.holds(&path)) {
             let message = format!("{} (from {})", problem.message, Setting::flag_of(&setting.text));
             return Error::new(ErrorKind::CommandLine, path, message).help(problem.help);
         }

@@ -5,8 +5,9 @@ use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::NodeId;
+use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess};
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
@@ -182,12 +183,14 @@ pub enum ContractMode {
 /// A number measured in every run. A sweep checks the bounds given in `mean`, `p50`, `p99` and
 /// `max`. Without bounds, the number is only reported.
 #[skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Measure {
     /// The name of a measure. Use `milestones.NAME` or `milestones_after_heal.NAME` for the
-    /// time of a milestone, in nanoseconds.
+    /// time of a milestone.
     pub name: String,
+    /// A one-line description for tables and plots. Defaults to that of the protocol.
+    pub about: Option<String>,
     /// Measures only some operations. `name` is then a new name for the result.
     pub part: Option<MeasurePart>,
     /// The allowed range of the mean.
@@ -200,13 +203,43 @@ pub struct Measure {
     pub max: Option<Band>,
 }
 
+/// The name of a measure, or an object with more settings.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+pub(crate) enum MeasureOrName {
+    Name(String),
+    Object(Box<Measure>),
+}
+
+impl Notations for MeasureOrName {
+    const EXPECTED: &str = "the name of a measure, or an object with `name`";
+
+    fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
+        Ok(MeasureOrName::Name(text.to_owned()))
+    }
+
+    fn from_object<'de, A: MapAccess<'de>>(object: A) -> Result<Self, A::Error> {
+        Box::deserialize(MapAccessDeserializer::new(object)).map(MeasureOrName::Object)
+    }
+}
+
+deserialize_by_notations!(MeasureOrName);
+
+pub(crate) fn read_measures<'de, D: Deserializer<'de>>(list: D) -> Result<Vec<Measure>, D::Error> {
+    let expand = |entry| match entry {
+        MeasureOrName::Name(name) => Measure { name, ..Measure::default() },
+        MeasureOrName::Object(measure) => *measure,
+    };
+    Ok(Vec::deserialize(list)?.into_iter().map(expand).collect())
+}
+
 /// The operations of some clients in some period, such as one side of a partition.
 #[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MeasurePart {
-    /// The measure: `availability`, `success_share`, `latency_p50_ns`, `latency_p99_ns`,
-    /// `service_time_p50_ns` or `service_time_p99_ns`.
+    /// The measure: `availability`, `success_share`, `latency_p50`, `latency_p99`,
+    /// `service_time_p50` or `service_time_p99`.
     pub of: String,
     /// The clients, such as `["c1", "c2"]`. Defaults to all.
     pub clients: Option<Targets>,

@@ -119,7 +119,7 @@ pub(super) fn read_with_bases(
     let first = parse(path, bytes)?;
     if !first.source.may_be_quoted() {
         let message = "this file is not a scenario";
-        let help = "a scenario has `format_version`, `name`, `protocol` and `nodes`, or `extends`";
+        let help = "a scenario has `protocol` and `nodes`, or `extends`";
         let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
         let cause = decode::<Scenario>(&Value::Object(first.fields)).err();
         let path = cause.map(|cause| cause.path).unwrap_or_default();
@@ -137,7 +137,14 @@ pub(super) fn read_with_bases(
         sources.push(parsed.source);
     }
     let value = Value::Object(fields);
-    Ok(Document { sources, value, origins, settings: Vec::new(), replaced_protocol: None })
+    Ok(Document {
+        sources,
+        value,
+        origins,
+        settings: Vec::new(),
+        varied: Vec::new(),
+        replaced_protocol: None,
+    })
 }
 
 /// Removes `extends` from a file's fields, and reads the base file.

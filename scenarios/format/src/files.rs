@@ -136,7 +136,9 @@ pub(super) fn may_be_quoted(text: &str) -> bool {
     let Ok(Value::Object(fields)) = serde_json::from_str(&text) else {
         let compact: String = text.split_whitespace().collect();
         let marks = [r#""format_version":1"#, "scenario.schema.json"];
-        return compact.starts_with('{') && marks.iter().any(|mark| compact.contains(mark));
+        let is_marked = marks.iter().any(|mark| compact.contains(mark));
+        let has = |key: &str| compact.contains(&format!("\"{key}\":"));
+        return compact.starts_with('{') && (is_marked || has_main_keys(&has));
     };
     let keys: Vec<&str> =
         schema::keys(&SCENARIO).chain(schema::keys(&STUDY)).chain(["$comment"]).collect();
@@ -147,6 +149,15 @@ pub(super) fn may_be_quoted(text: &str) -> bool {
     let has = |key: &str| fields.contains_key(key);
     match fields.get("format_version") {
         Some(Value::Number(_)) => foreign * 2 < fields.len(),
-        _ => foreign == 0 && (has("extends") || (has("protocol") && has("nodes"))),
+        _ if has_main_keys(&has) => foreign * 2 < fields.len(),
+        _ => {
+            foreign == 0
+                && ["extends", "protocol", "faults", "vary", "variants"].into_iter().any(has)
+        }
     }
+}
+
+/// Whether a file has the keys of the shortest scenarios.
+fn has_main_keys(has: &dyn Fn(&str) -> bool) -> bool {
+    has("protocol") && (has("workloads") || has("faults") || has("vary"))
 }

@@ -7,7 +7,7 @@
 //!    keys, merges base files, removes comments and applies `--set`. [`Document`] records the
 //!    origin of each value.
 //! 2. `decode`: convert the JSON to a [`Scenario`]. This finds unknown keys, missing keys and wrong
-//!    types.
+//!    types. `defaults` adds the fields that the file may leave out.
 //! 3. [`validate()`]: check names against a [`Catalog`], and times against the end of the run.
 //! 4. [`inputs`]: read the input files.
 //!
@@ -26,6 +26,7 @@ mod actions;
 pub mod catalog;
 mod comments;
 pub mod decode;
+mod defaults;
 pub mod demands;
 mod document;
 pub mod end;
@@ -41,6 +42,7 @@ pub mod inputs;
 mod json;
 mod known;
 pub mod latency;
+mod measure_names;
 mod named;
 pub mod names;
 pub mod network;
@@ -61,6 +63,7 @@ pub mod study;
 mod swap;
 pub use seedbed_interface::{path, ranges, units};
 pub mod validate;
+mod vary;
 pub mod wan;
 mod zones;
 
@@ -71,6 +74,7 @@ pub use catalog::{
 };
 pub use comments::without_comments;
 pub use decode::Problem;
+pub use defaults::{share_defaults, workload_warnings};
 pub use document::Document;
 pub use end::*;
 pub use error::{Error, ErrorKind, ErrorReport, Errors};
@@ -83,6 +87,7 @@ pub use hosts::*;
 pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText, input_warnings};
 pub use known::KnownBug;
 pub use latency::*;
+pub use measure_names::measure_name;
 pub use named::Named;
 pub use network::*;
 pub use placement::*;
@@ -96,10 +101,11 @@ pub use spec::*;
 pub use speed::Speed;
 pub use study::{
     PlotSpec, PlotStatistic, Published, PublishedCurve, PublishedPoint, Study, StudyVariant,
-    VariedField, settings_at,
+    settings_at,
 };
 pub use units::*;
 pub use validate::validate;
+pub use vary::{VariedField, VariedFields, WrittenField};
 pub use wan::Wan;
 pub use zones::{HostGroup, host_groups, zone_warnings};
 
@@ -149,7 +155,8 @@ pub fn load_from(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    let loaded = Document::read(files, path, settings).and_then(|read| {
+    let loaded = Document::read(files, path, settings).and_then(|mut read| {
+        defaults::resolve_aliases(&mut read, catalog);
         if read.replaced_protocol.is_none() {
             return load_document(files, read, catalog);
         }
@@ -166,8 +173,10 @@ pub fn load_from(
         loaded => return loaded,
     };
     // A setting can cause an error in another field. Load the file without the settings to find out
-    // whether they are the cause.
-    let is_file_right = !settings.is_empty() && load_from(files, path, &[], catalog).is_ok();
+    // whether they are the cause. An error in `vary` has its place already.
+    let is_in_vary = errors.list().iter().all(|error| Path::root().key("vary").holds(error.path()));
+    let is_file_right =
+        !settings.is_empty() && !is_in_vary && load_from(files, path, &[], catalog).is_ok();
     Err(if is_file_right { errors.of_settings(settings) } else { errors })
 }
 
@@ -200,6 +209,8 @@ pub fn load_document(
         let message = "this is a study, not a scenario";
         return Err(document.error(&Path::root(), message, help).into());
     }
+    vary::choose_point(&mut document)?;
+    defaults::resolve_aliases(&mut document, catalog);
     known::apply_pins(&mut document)?;
     let mut removed = Vec::new();
     loop {
@@ -212,14 +223,24 @@ pub fn load_document(
 
 fn load_as_written(
     files: &dyn Files,
-    document: Document,
+    mut document: Document,
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
     if generate::is_template(document.value()) {
         return generate::load_template(files, document, catalog);
     }
-    let mut scenario = document.decode()?;
-    validate(&document, &scenario, catalog)?;
+    let mut scenario = decode_valid(&mut document, catalog)?;
     scenario.given = inputs::read_inputs(files, &document, &scenario)?;
     Ok(LoadedScenario::new(document, scenario))
+}
+
+/// Stages 2 and 3, for a document that leaves nothing to the seed.
+fn decode_valid(document: &mut Document, catalog: &Catalog) -> Result<Scenario, Errors> {
+    let mut scenario = defaults::decode_completed(document, catalog)?;
+    if faults::neutral::mark_baselines(document, &scenario) {
+        scenario = Scenario { defaulted: scenario.defaulted, ..document.decode()? };
+    }
+    measure_names::resolve(&mut scenario, catalog);
+    validate(document, &scenario, catalog)?;
+    Ok(scenario)
 }

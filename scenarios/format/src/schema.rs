@@ -57,8 +57,8 @@ pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorRe
 
 /// The JSON schema of scenario files.
 ///
-/// It also allows `$comment` in every object, and lets a file with `extends` or `generate` omit
-/// required fields.
+/// It also allows `$comment` in every object, and lets a file with `extends`, `generate` or `vary`
+/// omit required fields.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = for_editors(&SCENARIO);
@@ -68,6 +68,7 @@ pub fn schema() -> Value {
     schema["anyOf"] = json!([
         { "required": ["extends"] },
         { "required": ["generate"] },
+        { "required": ["vary"] },
         { "required": required },
     ]);
     schema

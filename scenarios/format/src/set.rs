@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::decode::Problem;
 use super::error::{Error, ErrorKind};
 use super::path::{Path, Segment};
 use super::renamed::with_current_name;
@@ -45,10 +46,7 @@ impl Setting {
     }
 
     /// Sets the value. Creates missing objects along the path, but not missing lists.
-    ///
-    /// # Errors
-    /// Returns a command-line error if the path cannot be set.
-    pub(super) fn apply(&self, whole: &mut Value) -> Result<(), Error> {
+    pub(super) fn apply(&self, whole: &mut Value) -> Result<(), Problem> {
         let (last, way) = self.path.0.split_last().ok_or_else(|| self.error(0, "is empty"))?;
         if *last == Segment::Key("extends".to_owned()) && way.is_empty() {
             return Err(self.error(1, "cannot be set, because base files are merged first"));
@@ -66,7 +64,7 @@ impl Setting {
         target: &'a mut Value,
         segment: &Segment,
         depth: usize,
-    ) -> Result<&'a mut Value, Error> {
+    ) -> Result<&'a mut Value, Problem> {
         match segment {
             Segment::Key(key) => {
                 if target.is_null() {
@@ -80,6 +78,10 @@ impl Setting {
                 let object = object.ok_or_else(|| self.error(depth, "is not an object"))?;
                 Ok(object.entry(key.clone()).or_insert(Value::Null))
             }
+            Segment::Index(_) if target.is_null() => {
+                let help = "write it there; `validate FILE --print` shows the defaults";
+                Err(self.error(depth, "is not in the file").help(help.to_owned()))
+            }
             Segment::Index(index) => {
                 let list = target.as_array_mut();
                 let list = list.ok_or_else(|| self.error(depth, "is not a list"))?;
@@ -91,11 +93,10 @@ impl Setting {
         }
     }
 
-    fn error(&self, depth: usize, why: &str) -> Error {
+    fn error(&self, depth: usize, why: &str) -> Problem {
         let place = Path(self.path.0[..depth].to_vec());
         let name = if depth == 0 { "the scenario".to_owned() } else { format!("`{place}`") };
-        let message = format!("in `--set {}`: {name} {why}", self.text);
-        Error::new(ErrorKind::CommandLine, place, message)
+        Problem::key(&place, format!("{name} {why}"))
     }
 }
 

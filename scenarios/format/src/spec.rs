@@ -13,7 +13,7 @@ use serde_with::skip_serializing_none;
 
 use super::actions::TimedAction;
 use super::end::{End, Limits};
-use super::expect::{Check, ContractMode, Expect, Measure};
+use super::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, read_measures};
 use super::faults::{Fault, FaultKind, RandomKind};
 use super::generate::{GeneratedFields, Template};
 use super::host_names::NamedHost;
@@ -23,7 +23,7 @@ use super::known::KnownBug;
 use super::named::Named;
 use super::network::NetworkSettings;
 use super::notation::{
-    Notations, deserialize_by_notations, is_default, read_list, write_one_or_many,
+    Notations, deserialize_by_notations, is_default, one, read_list, write_one_or_many,
 };
 use super::path::Path;
 use super::ranges::Ranges;
@@ -31,6 +31,7 @@ use super::script::Step;
 use super::search::SearchStage;
 use super::selector::{Selector, Targets};
 use super::units::{Nanos, Probability, ProbabilitySchema};
+use super::vary::VariedFields;
 
 /// The version of the format that this build reads.
 pub const FORMAT_VERSION: u32 = 1;
@@ -45,11 +46,13 @@ pub struct Scenario {
     pub schema: Option<String>,
     /// The version of the format: 1.
     #[schemars(range(min = 1, max = 1))]
+    #[serde(default = "one::<u32>")]
     pub format_version: u32,
     /// A base file that supplies the top-level fields missing here. The path is absolute or
     /// relative to this file. Loading merges the base and removes this field.
     pub extends: Option<String>,
-    /// The scenario's name, such as `kv/cut-leader`.
+    /// The scenario's name, such as `kv/cut-leader`. Defaults to the name of its file.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub name: String,
     /// A description in one or two sentences.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -67,7 +70,9 @@ pub struct Scenario {
     /// The protocol's options. With several protocols, an object keyed by protocol name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub params: Value,
-    /// The hosts: a number, a list of names, or an object that maps roles to hosts.
+    /// The hosts: a number, a list of names, or an object that maps roles to hosts. If the protocol
+    /// needs roles, it divides a number among them.
+    #[serde(default = "crate::defaults::default_nodes")]
     pub nodes: Nodes,
     /// Names for the hosts `n1`, `n2` and so on: `["db", "web"]`. Selectors, name lookups and
     /// reports use them. Select a host with a name such as `all` or `n2` as `host:all`.
@@ -95,7 +100,8 @@ pub struct Scenario {
     /// Files to place on the hosts before the first boot, for protocols that store files.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inputs: Vec<Input>,
-    /// The client workloads. Each entry maps a workload name to its options.
+    /// The client workloads. Each entry maps a workload name to its options. A scenario without
+    /// `script`, `search` and `end` gets a light workload by default.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workloads: Vec<Named>,
     /// Periods in which no workload starts an operation. A burst follows each of them.
@@ -121,8 +127,8 @@ pub struct Scenario {
     /// changes an earlier event, and the run lasts at least 5 s beyond the last one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub actions: Vec<TimedAction>,
-    /// How a run ends. Required unless there is a script or a search. By default, a run ends
-    /// with them.
+    /// How a run ends. By default, it ends with its script or search. Without those, the heal
+    /// follows the last fault by the time that the protocol needs to recover.
     pub end: Option<End>,
     /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
     #[serde(default)]
@@ -139,9 +145,14 @@ pub struct Scenario {
     /// a name only if all of the protocol's scenarios list it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub unreachable: Vec<String>,
-    /// Numbers to measure in each run. A sweep checks their bounds, if any.
-    #[serde(default, skip_serializing_if = "is_default")]
+    /// Numbers to measure in each run. A sweep shows them first, and checks their bounds, if any.
+    #[serde(default, skip_serializing_if = "is_default", deserialize_with = "read_measures")]
+    #[schemars(with = "Vec<MeasureOrName>")]
     pub measures: Vec<Measure>,
+    /// The fields that `sweep` varies, like `--vary`: `{"nodes": [3, 5, 7]}`. Other commands take
+    /// a field's first value, unless the file or `--set` gives one. Loading removes this field.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vary: VariedFields,
     /// The seed that `run`, `explain` and `export` use without `--seed`. `shrink` writes this
     /// field. `sweep` ignores it.
     pub default_seed: Option<u64>,
@@ -172,6 +183,9 @@ pub struct Scenario {
     /// The loaded contents of `inputs`.
     #[serde(skip)]
     pub given: LoadedInputs,
+    /// Those of `nodes`, `inputs`, `workloads` and `end` that loading has completed.
+    #[serde(skip)]
+    pub defaulted: Vec<&'static str>,
     /// Set if the file leaves fields to the seed. The other fields are then those of seed 0.
     #[serde(skip)]
     pub template: Option<Template>,

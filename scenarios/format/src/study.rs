@@ -8,22 +8,27 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::notation::is_default;
+use super::notation::{is_default, one};
 use super::units::Quantity;
+use super::vary::{VariedField, VariedFields};
 
-/// A study file. A sweep copies the study into its results, so plotting needs no other file.
+/// A study file. `--vary` and the `vary` of a scenario make a study too. A sweep copies the study
+/// into its results, so plotting needs no other file.
 #[skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Study {
     /// The location of the JSON schema, for editors.
     #[serde(rename = "$schema")]
     pub schema: Option<String>,
     /// The version of the format: 1.
+    #[serde(default = "one::<u32>")]
     pub format_version: u32,
-    /// Its name: `raft/election-time`.
+    /// Its name: `raft/election-time`. Defaults to the name of its file.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub name: String,
     /// The question that the study answers, in one or two sentences.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub about: String,
     /// The scenario file, relative to the study file.
     pub scenario: String,
@@ -36,10 +41,12 @@ pub struct Study {
     pub variants: Vec<StudyVariant>,
     /// The fields to vary, like `--vary`. Each combination is a point.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub vary: Vec<VariedField>,
+    pub vary: VariedFields,
     /// The number of seeds per point. Defaults to the scenario's. `--seeds` overrides it.
     pub seeds: Option<u64>,
-    /// The measures to plot, one plot each.
+    /// The measures to plot, one plot each. The default is the scenario's own measures, and then
+    /// the main ones.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub measures: Vec<PlotSpec>,
     /// A file name. `sweep --out` and `report` draw all plots of `measures` as one picture of
     /// this name.
@@ -87,9 +94,9 @@ impl Study {
         let labels: Vec<String> =
             self.variants.iter().map(|variant| variant.label.clone()).collect();
         let values = labels.iter().map(|label| Value::from(&**label)).collect();
-        let variants = VariedField { path: Study::VARIANT.to_owned(), values, labels };
+        let variants = VariedField { path: Study::VARIANT.to_owned(), values, labels, title: None };
         let variants = Some(variants).filter(|_| !self.variants.is_empty());
-        variants.into_iter().chain(self.vary.clone()).collect()
+        variants.into_iter().chain(self.vary.0.clone()).collect()
     }
 }
 
@@ -109,29 +116,16 @@ pub fn settings_at(point: &VecMap<String, Value>, variants: &[StudyVariant]) -> 
     settings
 }
 
-/// A field that is varied.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct VariedField {
-    /// Its path in the scenario: `params.election_timeout`.
-    pub path: String,
-    /// Its values, in the order in which curves and legends show them.
-    pub values: Vec<Value>,
-    /// The legend label of each value. Defaults to the value itself.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub labels: Vec<String>,
-}
-
 /// A plot of one measure.
 #[skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PlotSpec {
     /// A measure of the runs, or `milestones.NAME` or `milestones_after_heal.NAME` for the time
-    /// of a milestone (in nanoseconds).
+    /// of a milestone.
     pub name: String,
-    /// The title of the plot.
-    pub title: String,
+    /// The title of the plot. Defaults to the measure's name in words.
+    pub title: Option<String>,
     /// The varied field on the x axis. Each combination of the other fields gets a curve. By
     /// default the plot shows the cumulative distribution over seeds, with one curve per point.
     pub against: Option<String>,

@@ -25,7 +25,10 @@ pub(crate) fn load_adapted(
             Err(errors) => errors,
         };
         let name = document.value["protocol"].as_str().unwrap_or_default().to_owned();
-        let is_of_settings = |error: &Error| error.is_command_line() && !is_at(error, "protocol");
+        let is_of_settings = |error: &Error| {
+            let is_varied = Path::root().key("vary").holds(error.path());
+            is_varied || (error.is_command_line() && !is_at(error, "protocol"))
+        };
         if !catalog.protocols.contains_key(&name) || errors.list().iter().any(is_of_settings) {
             return Err(errors);
         }

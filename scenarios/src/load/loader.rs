@@ -11,7 +11,7 @@ use crate::run::{RunOptions, RunOutput};
 
 /// A runner that can also load scenarios from JSON values.
 pub trait ScenarioLoader: Runner {
-    /// Loads a scenario. Returns `None` if it is invalid.
+    /// Loads a scenario. Returns `None` if it is invalid, or relies on a default workload or end.
     ///
     /// This does not check whether the scenario may read its input files. Derive `scenario` from a
     /// scenario that has passed that check.
@@ -58,6 +58,9 @@ impl ScenarioLoader for RegistryRunner {
         let files = self.registry.files(vec!["/".into()]);
         let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
         let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
+        if !loaded.scenario.defaulted.is_empty() {
+            return None;
+        }
         self.registry.plans(&loaded.scenario).ok()?;
         let json = loaded.scenario.given.locate(loaded.document.value());
         let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;

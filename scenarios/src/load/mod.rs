@@ -1,5 +1,6 @@
 //! Pairs scenarios with the protocols of a program, so that they are ready to run.
 
+mod defaults;
 pub mod library;
 mod loader;
 pub mod reference;

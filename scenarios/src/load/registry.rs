@@ -17,11 +17,12 @@ use serde_json::Value;
 use crate::format;
 use crate::format::generate::GenerateRequest;
 use crate::format::{
-    Band, Callback, Catalog, Document, Entry, OptionsCheck, PROMISED, Path, ProtocolEntry,
-    Scenario, ServiceEntry,
+    Band, Callback, Catalog, Document, Entry, ErrorKind, OptionsCheck, PROMISED, Path, Problem,
+    ProtocolEntry, Scenario, ServiceEntry,
 };
 use crate::generate::Generator;
 use crate::load::Reachable;
+use crate::load::defaults::defaults_of;
 use crate::load::library::{DiskAndLibrary, Library};
 use crate::run::programs::AllowedPrograms;
 use crate::run::setup::build::build;
@@ -271,6 +272,8 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     let names_cores = names_cores(protocol, info.roles);
     ProtocolEntry {
         about: info.about.to_owned(),
+        aliases: info.aliases,
+        main_measures: words.main_measures,
         roles: entries(info.roles),
         selectors: entries(&words.selectors),
         milestones: entries(&milestones),
@@ -292,6 +295,11 @@ fn params_check(protocol: Protocol) -> OptionsCheck {
     let schema = (protocol.info().options)();
     OptionsCheck::new(move |document, path, value| {
         let mut wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
+        if let Some(misplaced) =
+            misplaced_option(path, value, &schema).filter(|_| !wrong.is_empty())
+        {
+            return vec![document.locate(ErrorKind::Shape, misplaced)];
+        }
         if wrong.is_empty() {
             wrong = out_of_range(document, path, value, &schema);
         }
@@ -304,6 +312,17 @@ fn params_check(protocol: Protocol) -> OptionsCheck {
     })
 }
 
+/// Finds an unknown option that a nested object has, such as `heartbeat` for `raft.heartbeat`.
+fn misplaced_option(path: &Path, params: &Value, schema: &Value) -> Option<Problem> {
+    let known = schema["properties"].as_object()?;
+    params.as_object()?.keys().filter(|key| !known.contains_key(*key)).find_map(|key| {
+        let (outer, _) =
+            known.iter().find(|(_, nested)| nested["properties"].get(key).is_some())?;
+        let problem = Problem::key(&path.key(key), format!("unknown key `{key}`"));
+        Some(problem.help(format!("did you mean `{outer}.{key}`? It belongs inside `{outer}`")))
+    })
+}
+
 /// An entry with the functions through which validation asks the protocol.
 fn callbacks(protocol: Protocol) -> ProtocolEntry {
     // Protocol code may panic on a value outside its range, so it sees only valid options.
@@ -312,11 +331,16 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
         protocol.params(given).ok().filter(|_| invalid(given, &schema).is_empty())
     };
     let read_for_roles = read.clone();
+    let contract = move |given: &Value, hosts: u64| {
+        let params = read(given).or_else(|| read(&Value::Null)).expect("default params");
+        contract_of(&*params, hosts)
+    };
+    let contract_for_defaults = contract.clone();
     let generator = LazyLock::new(move || Generator::new(protocol));
     ProtocolEntry {
-        tolerance: Some(Callback(Arc::new(move |given, hosts| {
-            let params = read(given).or_else(|| read(&Value::Null)).expect("default params");
-            contract_of(&*params, hosts).tolerance
+        tolerance: Some(Callback(Arc::new(move |given, hosts| contract(given, hosts).tolerance))),
+        defaults: Some(Callback(Arc::new(move |outline| {
+            defaults_of(protocol, &contract_for_defaults(outline.params, outline.hosts), outline)
         }))),
         check_roles: Some(Callback(Arc::new(move |given, count| {
             read_for_roles(given)?.check_roles(count).err()

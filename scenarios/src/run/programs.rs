@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
+use seedbed_interface::filter::FILTER_PREFIX;
 use seedbed_sim::{Footprint, VecMap};
 use serde::{Deserialize, Serialize};
 
@@ -63,25 +64,29 @@ impl AllowedPrograms {
         }
         Err(format!(
             "this scenario starts {}. If you trust that code and the options in the file, add `{}`",
-            names.join(" and "),
+            names.join(", and "),
             options.join(" ")
         ))
     }
 }
 
 fn describe_program(name: &str) -> String {
+    if let Some(command) = name.strip_prefix(FILTER_PREFIX) {
+        return format!("`{command}` as a plain process, without a sandbox");
+    }
     match name.strip_prefix(MOUNT_PREFIX) {
         Some(path) => format!("a service that mounts `{path}`"),
         None => format!("the program `{name}`"),
     }
 }
 
-/// A mount equals only itself. So does a name without a slash, which is looked up in `PATH`.
+/// A mount or a filter equals only itself. So does a name without a slash, which is in `PATH`.
 fn is_same(program: &str, allowed: &str) -> bool {
     if program == allowed {
         return true;
     }
-    let is_path = |name: &str| name.contains('/') && !name.starts_with(MOUNT_PREFIX);
+    let has_prefix = |name: &str| name.starts_with(MOUNT_PREFIX) || name.starts_with(FILTER_PREFIX);
+    let is_path = |name: &str| name.contains('/') && !has_prefix(name);
     let are_paths = is_path(program) && is_path(allowed);
     let [program, allowed] = [program, allowed].map(|path| fs::canonicalize(path).ok());
     are_paths && program.is_some() && program == allowed

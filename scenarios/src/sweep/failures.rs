@@ -81,23 +81,25 @@ impl ShortestFailures {
         self.by_signature.len()
     }
 
-    /// Writes a file for each kept failure.
+    /// Writes a file for each kept failure. Returns all of them, and the first error if any.
     pub(super) fn write(
         self,
         folder: &Path,
         plan: &SweepPlan,
         runs: &dyn Runner,
         build: &Build,
-    ) -> io::Result<Vec<WrittenFailure>> {
+    ) -> (Vec<WrittenFailure>, Option<io::Error>) {
         let mut all = Vec::new();
+        let mut first_error = None;
         for (job, report) in self.best() {
             let unit = &plan.units[job.unit];
             let report = report
                 .map_or_else(|| self::trace_failure(runs, unit, job.seed, build).1, |known| *known);
-            let path = write_failure(folder, &unit.file_stem, &report.failure)?;
+            let path = unclaimed_path(folder, &unit.file_stem, &report.failure);
+            first_error = first_error.or(write_failure(&path, &report.failure).err());
             all.push(WrittenFailure { path, job, report });
         }
-        Ok(all)
+        (all, first_error)
     }
 }
 
@@ -110,21 +112,21 @@ pub(super) fn failure_path(folder: &Path, file_stem: &str, seed: u64) -> PathBuf
 ///
 /// # Errors
 /// Fails on an I/O error.
-pub fn write_failure(folder: &Path, file_stem: &str, failure: &Failure) -> io::Result<PathBuf> {
+pub fn write_failure(path: &Path, failure: &Failure) -> io::Result<()> {
+    let folder = path.parent().unwrap_or(path);
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.display()));
     fs::create_dir_all(folder).map_err(named)?;
-    let path = unclaimed_path(folder, file_stem, failure);
     let new = path.with_extension("json.new");
     fs::write(&new, failure.to_text()).map_err(named)?;
-    remove_page(&path);
-    fs::rename(&new, &path).map_err(named)?;
-    Ok(path)
+    remove_page(path);
+    fs::rename(&new, path).map_err(named)
 }
 
 /// A path for `failure` that does not hold the failure of another scenario, or of other settings.
 /// The scenarios `a/b` and `a-b` have the same file stem, so the later one gets the stem `a-b@2`.
-fn unclaimed_path(folder: &Path, file_stem: &str, failure: &Failure) -> PathBuf {
+#[must_use]
+pub fn unclaimed_path(folder: &Path, file_stem: &str, failure: &Failure) -> PathBuf {
     let is_claimed = |path: &Path| {
         Failure::read(path).is_ok_and(|other| {
             other.scenario["name"] != failure.scenario["name"] || other.point != failure.point

@@ -3,62 +3,29 @@
 use seedbed_sim::VecSet;
 use serde_json::Value;
 
-use crate::format::Path;
+use crate::format::VariedField;
 use crate::load::Point;
-
-/// One `--vary path=a,b,c`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Vary {
-    /// The path of the varied field, as the user wrote it.
-    pub path: String,
-    /// The values, in order.
-    pub values: Vec<Value>,
-}
 
 /// The greatest number of points. A sweep keeps a scenario for each.
 const POINTS_MAX: usize = 100_000;
 
-/// Fields that apply to the scenario as a whole, and so must be equal at all points.
-const FIXED_FIELDS: [&str; 6] = ["name", "seeds", "expect", "sometimes", "measures", "protocol"];
-
-impl Vary {
-    /// Parses `network.loss=1%,2%`. Values are JSON, but strings need no quotes.
-    ///
-    /// # Errors
-    /// Fails if the syntax, the path or the values are invalid.
-    pub fn parse(text: &str) -> Result<Vary, String> {
-        let wrong = |why: &str| format!("in `--vary {text}`: {why}");
-        let (path, list) = text
-            .split_once('=')
-            .ok_or_else(|| wrong("missing `=`: write `--vary network.loss=1%,2%`"))?;
-        let items = split_list(list).ok_or_else(|| wrong("a bracket or a quote is not closed"))?;
-        if items.iter().any(|item| item.trim().is_empty()) {
-            return Err(wrong("a value is empty"));
-        }
-        let values = items.into_iter().map(read_value).collect();
-        Vary::new(path, values).map_err(|why| wrong(&why))
+/// Parses the argument of `--vary`: `network.loss=1%,2%`. Values are JSON, but strings need no
+/// quotes.
+///
+/// # Errors
+/// Fails if the syntax, the path or the values are invalid.
+pub fn parse_vary(text: &str) -> Result<VariedField, String> {
+    let wrong = |why: &str| format!("in `--vary {text}`: {why}");
+    let (path, list) = text
+        .split_once('=')
+        .ok_or_else(|| wrong("missing `=`: write `--vary network.loss=1%,2%`"))?;
+    let items = split_list(list).ok_or_else(|| wrong("a bracket or a quote is not closed"))?;
+    if items.iter().any(|item| item.trim().is_empty()) {
+        return Err(wrong("a value is empty"));
     }
-
-    /// Validates a path and its values.
-    ///
-    /// # Errors
-    /// Fails if the field cannot be varied, or if the list is empty or has duplicates.
-    pub fn new(path: &str, values: Vec<Value>) -> Result<Vary, String> {
-        let path = path.trim();
-        let top = Path::parse(path)?.to_string();
-        if FIXED_FIELDS.contains(&top.split(['.', '[']).next().unwrap_or_default()) {
-            return Err(format!("`{path}` cannot be varied: all points must share it"));
-        }
-        if values.is_empty() {
-            return Err(format!("`{path}` has no values"));
-        }
-        for (index, value) in values.iter().enumerate() {
-            if values[..index].contains(value) {
-                return Err(format!("{value} is listed twice"));
-            }
-        }
-        Ok(Vary { path: path.to_owned(), values })
-    }
+    let field = VariedField::new(path, items.into_iter().map(read_value).collect());
+    field.check().map_err(|why| wrong(&why))?;
+    Ok(field)
 }
 
 /// JSON if it parses, else a string.
@@ -98,7 +65,7 @@ fn split_list(text: &str) -> Option<Vec<&str>> {
 ///
 /// # Errors
 /// Fails if a path is given twice or there are too many points.
-pub fn grid_points(set: &[(String, Value)], vary: &[Vary]) -> Result<Vec<Point>, String> {
+pub fn grid_points(set: &[(String, Value)], vary: &[VariedField]) -> Result<Vec<Point>, String> {
     let mut paths = set.iter().map(|(path, _)| path).chain(vary.iter().map(|vary| &vary.path));
     let mut seen = VecSet::new();
     if let Some(path) = paths.find(|path| !seen.insert(*path)) {
@@ -129,7 +96,7 @@ mod tests {
 
     #[test]
     fn a_list_is_the_inside_of_an_array_with_bare_words() {
-        let vary = Vary::parse("params.k=1,2.5,1%,\"a,b\",[1,2],{\"x\":[3,4]},true").unwrap();
+        let vary = parse_vary("params.k=1,2.5,1%,\"a,b\",[1,2],{\"x\":[3,4]},true").unwrap();
         assert_eq!(vary.path, "params.k");
         assert_eq!(
             vary.values,
@@ -148,16 +115,16 @@ mod tests {
     #[test]
     fn mistakes_are_named() {
         for wrong in ["params.k", "params.k=", "k=1,,2", "k=[1,2", "k=\"a", "k=1]", "=1", "k=1,1"] {
-            assert!(Vary::parse(wrong).is_err(), "{wrong}");
+            assert!(parse_vary(wrong).is_err(), "{wrong}");
         }
-        assert!(Vary::parse("expect=pass").unwrap_err().to_string().contains("share"));
-        assert!(Vary::parse("measures[0].mean=1").is_err());
+        assert!(parse_vary("expect=pass").unwrap_err().to_string().contains("share"));
+        assert!(parse_vary("measures[0].mean=1").is_err());
     }
 
     #[test]
     fn the_first_vary_is_outermost() {
         let set = [("c".to_owned(), json!(0))];
-        let vary = [Vary::parse("a=1,2").unwrap(), Vary::parse("b=x,y").unwrap()];
+        let vary = [parse_vary("a=1,2").unwrap(), parse_vary("b=x,y").unwrap()];
         let points = grid_points(&set, &vary).unwrap();
         let texts: Vec<String> = points.iter().map(|point| json!(point).to_string()).collect();
         assert_eq!(
@@ -170,6 +137,6 @@ mod tests {
             ]
         );
         assert_eq!(grid_points(&[], &[]).unwrap(), [Point::new()]);
-        assert!(grid_points(&set, &[Vary::parse("c=1").unwrap()]).is_err());
+        assert!(grid_points(&set, &[parse_vary("c=1").unwrap()]).is_err());
     }
 }

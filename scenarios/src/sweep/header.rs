@@ -1,17 +1,18 @@
 //! The first line of a results file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::grid::{Vary, grid_points};
+use super::description::Description;
+use super::grid::grid_points;
 use super::plan::{SweepPlan, UnitInfo};
 use super::seeds::Seeds;
 use crate::failure::Build;
-use crate::format::Study;
+use crate::format::{Study, VariedField};
 use crate::load::{Criteria, Point, Reachable, Unit};
 use crate::run::SeriesOptions;
 use crate::util::canonical::{self, to_json};
@@ -49,10 +50,16 @@ pub struct Header {
 pub struct PlannedScenario {
     /// The scenario's name.
     pub name: String,
+    /// Its main facts. Empty in older results.
+    #[serde(default)]
+    pub description: Description,
     /// A hash of the scenario and its input files.
     #[serde(default)]
     hash: String,
     protocols: Vec<String>,
+    /// Replaces the points of the grid, if the scenario varies further fields.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    own_points: Vec<Point>,
     /// The indices of the points at which each protocol runs. Empty if all run at all points.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     points: BTreeMap<String, Vec<usize>>,
@@ -76,27 +83,29 @@ pub struct GridSettings {
 pub struct SweepSettings<'a> {
     /// The values of `--set`.
     pub set: &'a [(String, Value)],
-    /// The values of `--vary`.
-    pub vary: &'a [Vary],
     /// The series options, if rows contain series.
     pub series: Option<SeriesOptions>,
-    /// The study, if the sweep runs one.
+    /// The study, if the sweep varies any field.
     pub study: Option<&'a Study>,
 }
 
 /// The header of a plan's results.
 #[must_use]
 pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) -> Header {
-    let points = grid_points(settings.set, settings.vary).unwrap_or_default();
+    let varied = settings.study.map(Study::varied).unwrap_or_default();
+    let points = grid_points(settings.set, &varied).unwrap_or_default();
     let mut scenarios: BTreeMap<&str, Vec<&Unit>> = BTreeMap::new();
     for unit in &plan.units {
         scenarios.entry(&unit.scenario.name).or_default().push(unit);
     }
-    let vary = settings.vary.iter().map(|vary| (vary.path.clone(), vary.values.clone()));
+    let vary = varied.iter().map(|vary| (vary.path.clone(), vary.values.clone()));
     Header {
         format_version: RESULTS_VERSION,
         build: Some(build.clone()),
-        scenarios: scenarios.values().map(|units| PlannedScenario::new(units, &points)).collect(),
+        scenarios: scenarios
+            .values()
+            .map(|units| PlannedScenario::new(units, &points, &varied))
+            .collect(),
         seeds: Some(plan.seeds.clone()),
         grid: GridSettings { set: settings.set.to_vec(), vary: vary.collect() },
         series: settings.series,
@@ -107,7 +116,14 @@ pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) 
 
 impl PlannedScenario {
     /// The entry for the units of one scenario. `grid` has all points of the sweep.
-    fn new(units: &[&Unit], grid: &[Point]) -> PlannedScenario {
+    fn new(units: &[&Unit], grid: &[Point], varied: &[VariedField]) -> PlannedScenario {
+        let mut own_points = Vec::new();
+        for unit in units {
+            if !grid.contains(&unit.point) && !own_points.contains(&unit.point) {
+                own_points.push(unit.point.clone());
+            }
+        }
+        let grid = if own_points.is_empty() { grid } else { &own_points };
         let mut points: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for unit in units {
             let index = grid.iter().position(|point| *point == unit.point);
@@ -121,10 +137,12 @@ impl PlannedScenario {
         let first = units[0];
         PlannedScenario {
             name: first.scenario.name.clone(),
+            description: Description::of(units, varied),
             hash: canonical::hex(canonical::hash_value(
                 &first.scenario.given.identify(&first.json),
             )),
             protocols,
+            own_points,
             points,
             criteria: Arc::clone(&first.criteria),
         }
@@ -160,11 +178,13 @@ impl Header {
 
     /// The units in row order, and their seeds. `None` if the header is incomplete.
     pub(super) fn plan(&self) -> Option<(Vec<UnitInfo>, Seeds)> {
-        let vary = self.grid.vary.iter().cloned().map(|(path, values)| Vary { path, values });
-        let grid = grid_points(&self.grid.set, &vary.collect::<Vec<Vary>>()).ok()?;
-        let all_points: Vec<usize> = (0..grid.len()).collect();
+        let vary =
+            self.grid.vary.iter().cloned().map(|(path, values)| VariedField::new(&path, values));
+        let grid = grid_points(&self.grid.set, &vary.collect::<Vec<_>>()).ok()?;
         let mut units = Vec::new();
         for scenario in &self.scenarios {
+            let grid = if scenario.own_points.is_empty() { &grid } else { &scenario.own_points };
+            let all_points: Vec<usize> = (0..grid.len()).collect();
             for protocol in &scenario.protocols {
                 for index in scenario.points.get(protocol).unwrap_or(&all_points) {
                     units.push(UnitInfo {
@@ -178,6 +198,16 @@ impl Header {
             }
         }
         (!units.is_empty()).then_some((units, self.seeds.clone()?))
+    }
+
+    /// The paths that the sweep or any of its scenarios varies.
+    #[must_use]
+    pub fn varied_paths(&self) -> BTreeSet<String> {
+        let own_points = self.scenarios.iter().flat_map(|scenario| &scenario.own_points);
+        let mut paths: BTreeSet<String> = own_points.flat_map(Point::keys).cloned().collect();
+        paths.retain(|path| self.grid.set.iter().all(|(fixed, _)| fixed != path));
+        paths.extend(self.grid.vary.iter().map(|(path, _)| path.clone()));
+        paths
     }
 
     /// The number of runs over all units and shards. `None` if it is unknown or unbounded.
@@ -196,10 +226,10 @@ impl Header {
         let has_other_scenarios = to_json(&self.scenarios) != to_json(&other.scenarios);
         let parts = [
             (self.build != other.build, "another build of the program"),
+            (self.grid != other.grid, "other values of --set or --vary"),
             (has_other_scenarios, "other scenarios, or the scenario files have changed since"),
             (self.reachable != other.reachable, "other milestones or message kinds"),
             (self.seeds != other.seeds, "other seeds"),
-            (self.grid != other.grid, "other values of --set or --vary"),
             (self.series != other.series, "another --series or --bin-width"),
             (to_json(&self.study) != to_json(&other.study), "another study file"),
         ];

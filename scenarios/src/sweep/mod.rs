@@ -9,6 +9,7 @@
 //! workers.rs    worker threads and the watchdog
 //! store.rs      results.part.jsonl and results.jsonl
 //! header.rs     the first line of those files
+//! description.rs   a scenario in words, for that line
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
 //! checks.rs     the totals of checked and skipped properties
@@ -30,6 +31,7 @@
 mod assertions;
 mod checks;
 pub mod crash_points;
+mod description;
 pub mod determinism;
 mod failures;
 mod grid;
@@ -57,8 +59,11 @@ pub use assertions::{
     AssertionStatus, AssertionSummary, AssertionTally, OutcomeCounts, count_statuses,
 };
 pub use checks::{CheckTally, SkippedCheck};
-pub use failures::{FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, write_failure};
-pub use grid::{Vary, grid_points};
+pub use description::{Description, in_words};
+pub use failures::{
+    FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, unclaimed_path, write_failure,
+};
+pub use grid::{grid_points, parse_vary};
 pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};
 pub use merge::{MergeOutcome, holds_other_sweep, merge};
 pub use outcome::{

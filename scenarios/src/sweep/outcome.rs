@@ -46,10 +46,14 @@ pub struct SweepOutcome {
     pub seconds: Vec<f64>,
     /// The failure files.
     pub written: Vec<WrittenFailure>,
+    /// The first error in writing the results or a failure file. Report the failures before it.
+    pub write_error: Option<StoreError>,
     /// Non-deterministic runs.
     pub broken: Vec<DigestMismatch>,
     /// The runs that the end of the sweep has interrupted. They count as not run.
     pub interrupted: Vec<RunRecord>,
+    /// A run that ended with a failed filter, or one of [`SweepOptions::fatal_properties`].
+    pub fatal_run: Option<RunRecord>,
     /// The reason why the sweep ended.
     pub ended: SweepEnd,
     /// The digest of every run, if requested.
@@ -78,8 +82,10 @@ pub enum SweepEnd {
     TimeUp,
     /// The limit of `--fail-fast` was reached.
     FailFast,
-    /// A run ended with one of [`SweepOptions::fatal_properties`].
+    /// A run ended with a failed filter, or one of [`SweepOptions::fatal_properties`].
     FatalRun,
+    /// The results could not be written.
+    WriteError,
     /// The user pressed Ctrl-C.
     Interrupted,
 }
@@ -87,7 +93,8 @@ pub enum SweepEnd {
 /// Executes a plan, writes the results, and checks them.
 ///
 /// # Errors
-/// Fails if the results cannot be written. An unusable folder is rejected before any run starts.
+/// Fails if the sweep cannot start, as with an unusable folder. For later errors, see
+/// [`SweepOutcome::write_error`].
 pub fn run_sweep(
     plan: &SweepPlan,
     header: &Header,
@@ -117,7 +124,7 @@ pub fn run_sweep(
         build,
         options,
         watch,
-        is_study: header.study.is_some(),
+        has_own_plots: header.study.as_ref().is_some_and(|study| !study.measures.is_empty()),
         turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
         collected,
         begun,
@@ -126,24 +133,21 @@ pub fn run_sweep(
     work.run_all()?;
     let took = begun.seconds();
     let collected = work.collected.into_inner().unwrap_or_else(PoisonError::into_inner);
-    if let Some(error) = collected.error {
-        return Err(StoreError::Stopped(Box::new(error)));
-    }
     let ended = ending(plan, &collected, options);
-    let SweepState { tally, failures, store, seconds, broken, digests, interrupted, .. } =
-        collected;
+    let SweepState { tally, failures, store, seconds, broken, digests, error, .. } = collected;
     let (runs_now, events_now) = (tally.runs() - runs_before, tally.events - events_before);
     let host = HostSummary::new(took, runs_now, events_now, options.jobs);
-    let written = failures.write(&options.failures, plan, runs, build)?;
-    remove_displaced(&options.failures, plan, &resumed, &written)?;
-    if let Some(store) = store {
-        store.finish(header)?;
-    }
+    let (written, unwritten) = failures.write(&options.failures, plan, runs, build);
     let verdicts = evaluate_all(&units, &tally, plan.shard.is_whole(), ended != SweepEnd::Complete);
     let summary = Summary::new(&tally, &verdicts, host);
-    if let Some(out) = &options.out {
-        write_summary(out, &summary)?;
-    }
+    let write_error = match (error, unwritten) {
+        (Some(error), _) => Some(StoreError::Stopped(Box::new(error))),
+        (None, Some(error)) => Some(error.into()),
+        (None, None) => remove_displaced(&options.failures, plan, &resumed, &written)
+            .map_err(StoreError::from)
+            .and_then(|()| finish_results(store, header, options, &summary))
+            .err(),
+    };
     let tallies = tally.units;
     Ok(SweepOutcome {
         summary,
@@ -151,11 +155,24 @@ pub fn run_sweep(
         tallies,
         seconds,
         written,
+        write_error,
         broken,
         ended,
         digests,
-        interrupted: interrupted.into_values().collect(),
+        interrupted: collected.interrupted.into_values().collect(),
+        fatal_run: collected.fatal_run,
     })
+}
+
+fn finish_results(
+    store: Option<PartStore>,
+    header: &Header,
+    options: &SweepOptions<'_>,
+    summary: &Summary,
+) -> Result<(), StoreError> {
+    let (Some(store), Some(out)) = (store, &options.out) else { return Ok(()) };
+    store.finish(header)?;
+    write_summary(out, summary)
 }
 
 /// Opens the results folder. Returns the failing runs that it already contains.
@@ -203,9 +220,11 @@ fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) 
         SweepEnd::Complete
     } else if options.stop.load(Ordering::Relaxed) {
         SweepEnd::Interrupted
+    } else if collected.error.is_some() {
+        SweepEnd::WriteError
     } else if options.has_failed_enough(collected.failed) {
         SweepEnd::FailFast
-    } else if collected.has_fatal_run {
+    } else if collected.fatal_run.is_some() {
         SweepEnd::FatalRun
     } else {
         SweepEnd::TimeUp

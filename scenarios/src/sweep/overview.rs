@@ -10,9 +10,11 @@ use super::outcome::evaluate_all;
 use super::plan::UnitInfo;
 use super::seeds::Seeds;
 use super::store::{Locator, StoreError, peek_header, read_rows};
-use super::tally::{FailureGroup, Tally, UnitTally};
-use super::verdict::UnitVerdict;
+use super::tally::{FailureGroup, Tally, UnitTally, WarningTally};
+use super::verdict::{UnitVerdict, always_idle_faults, notable_warnings};
 use crate::load::file_stem;
+use crate::run::Warning;
+use crate::util::text::count_of;
 
 /// The counts and verdicts of each unit. Invariant: both lists are in plan order.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +44,28 @@ impl Overview<'_> {
         let mut groups: Vec<(usize, FailureGroup)> = groups.into_values().collect();
         groups.sort_by_key(|(_, group)| Reverse(group.runs));
         groups
+    }
+
+    /// One line for each kind of warning, over all units. Its example is from the unit in which it
+    /// is most frequent.
+    #[must_use]
+    pub fn describe_warnings(&self) -> Vec<String> {
+        let mut by_kind: VecMap<Warning, Vec<&WarningTally>> = VecMap::new();
+        for (tally, verdict) in self.tallies.iter().zip(self.verdicts) {
+            for (warning, found) in notable_warnings(&verdict.unit.criteria, tally) {
+                by_kind.entry(*warning).or_default().push(found);
+            }
+            for idle in always_idle_faults(tally).take(1) {
+                by_kind.entry(Warning::IdleFault).or_default().push(idle);
+            }
+        }
+        let all = count_of(self.tallies.iter().map(|tally| tally.runs).sum(), "run");
+        let describe = |(warning, found): (Warning, Vec<&WarningTally>)| {
+            let runs: u64 = found.iter().map(|one| one.runs).sum();
+            let example = &found.iter().max_by_key(|one| one.runs)?.message;
+            Some(format!("{warning} in {runs} of {all}; in one of them, {example}"))
+        };
+        by_kind.into_iter().filter_map(describe).collect()
     }
 
     /// The path of a run's failure file in the output folder `out`. The sweep may not have kept

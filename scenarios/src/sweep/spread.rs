@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::over_time::OverTime;
 use crate::load::Point;
-use crate::run::{RunRecord, Verdict};
+use crate::run::{RunRecord, Verdict, Warning};
 use crate::util::histogram::Histogram;
 use crate::util::sample::{Precision, Sample};
 
@@ -29,9 +29,15 @@ pub struct Spread {
     /// The distribution of each measure.
     #[serde(with = "scaled")]
     pub measures: VecMap<String, Sample>,
-    /// For each measure, the number of runs in which its interval never ended.
+    /// For each measure, the number of occurrences that were not the first of their run.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub repeats: VecMap<String, u64>,
+    /// For each measure, the number of intervals that never ended.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub unfinished: VecMap<String, u64>,
+    /// The number of runs with each warning.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub warnings: VecMap<Warning, u64>,
     /// The violations, by property.
     pub violations: VecMap<String, ViolationSpread>,
     /// The messages of each kind until a run was idle. Runs that never sent a kind are not counted.
@@ -56,7 +62,7 @@ pub struct ViolationSpread {
 
 /// The scale factor for a measure's histogram: 1 for nanoseconds and counts, and 1000 otherwise.
 fn parts_of(measure: &str) -> u64 {
-    let whole = ["_ns", "_sent", "_ok", "_idle", "failover_messages"];
+    let whole = ["_ns", "_sent", "_ok", "_idle", "_runs", "failover_messages"];
     if whole.iter().any(|ending| measure.ends_with(ending)) { 1 } else { 1000 }
 }
 
@@ -69,14 +75,13 @@ impl Spread {
             let sample = self.messages.entry(kind.clone()).or_insert_with(|| Sample::new(1));
             sample.add(sent.saturating_sub(idle) as f64, precision);
         }
-        for name in &record.unfinished {
-            *self.unfinished.entry(name.clone()).or_default() += 1;
+        for warning in record.warnings.keys() {
+            *self.warnings.entry(*warning).or_default() += 1;
         }
         add_numbers(&mut self.milestones, &record.milestones, precision);
         add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal, precision);
-        for (name, number) in &record.measures {
-            let empty = || Sample::new(parts_of(name));
-            self.measures.entry(name.clone()).or_insert_with(empty).add(*number, precision);
+        for name in record.measures.keys().chain(&record.unfinished) {
+            self.add_measure(name, &record.values(name), precision);
         }
         if let (Verdict::Fail, Some(property)) = (record.verdict, &record.property) {
             let violation = self.violations.entry(property.clone()).or_default();
@@ -92,9 +97,26 @@ impl Spread {
         }
     }
 
-    /// The number of runs that had something to measure, including those that never finished it.
+    fn add_measure(&mut self, name: &str, values: &[Option<f64>], precision: Precision) {
+        let unfinished = values.iter().filter(|value| value.is_none()).count();
+        if unfinished > 0 {
+            *self.unfinished.entry(name.to_owned()).or_default() += unfinished as u64;
+        }
+        if values.len() > 1 {
+            *self.repeats.entry(name.to_owned()).or_default() += values.len() as u64 - 1;
+        }
+        if unfinished < values.len() {
+            let empty = || Sample::new(parts_of(name));
+            let sample = self.measures.entry(name.to_owned()).or_insert_with(empty);
+            for value in values.iter().flatten() {
+                sample.add(*value, precision);
+            }
+        }
+    }
+
+    /// The number of values of a measure, including the intervals that never ended.
     #[must_use]
-    pub fn measured_runs(&self, measure: &str) -> u64 {
+    pub fn occurrences(&self, measure: &str) -> u64 {
         let unfinished = self.unfinished.get(measure).copied().unwrap_or(0);
         self.measures.get(measure).map_or(0, Sample::count).saturating_add(unfinished)
     }

@@ -8,9 +8,9 @@ use serde_json::Value;
 use crate::format::names::suggest;
 use crate::format::{
     Catalog, Document, Error, Errors, Files, Path, PlotSpec, PublishedCurve, Quantity, Scenario,
-    Study, VariedField, load_from, settings_at,
+    Study, VariedField, load_from, measure_name, settings_at,
 };
-use crate::sweep::{Vary, grid_points};
+use crate::sweep::grid_points;
 
 /// A validated study.
 #[derive(Clone, Debug)]
@@ -19,10 +19,6 @@ pub struct LoadedStudy {
     pub study: Study,
     /// Its scenario file.
     pub scenario: PathBuf,
-    /// The values set at every point.
-    pub set: Vec<(String, Value)>,
-    /// The varied fields.
-    pub vary: Vec<Vary>,
 }
 
 /// Loads a study and its scenario, and checks that they are consistent.
@@ -35,7 +31,7 @@ pub fn load_study(
     catalog: &Catalog,
 ) -> Result<LoadedStudy, Errors> {
     let document = Document::read(files, path, &[])?;
-    let study = document.decode_study()?;
+    let mut study = document.decode_study()?;
     let folder = path.parent().unwrap_or(FilePath::new(""));
     let scenario = files.resolve(folder, &study.scenario);
     if scenario.is_dir() || files.list(&scenario).is_err() {
@@ -47,8 +43,7 @@ pub fn load_study(
     let varied = study.varied();
     let mut checker = Checker { study: &study, document: &document, varied, errors: Vec::new() };
     checker.check_head();
-    let set: Vec<(String, Value)> = study.set.clone().into_iter().collect();
-    let vary = checker.check_grid(&set);
+    checker.check_grid();
     let mut variations = Vec::new();
     if checker.errors.is_empty() {
         variations = checker.check_values(files, &scenario, catalog);
@@ -56,10 +51,16 @@ pub fn load_study(
     if variations.is_empty() {
         variations.push(base.scenario);
     }
-    checker.check_measures(&variations, catalog);
+    let keys = checker.check_measures(&variations, catalog);
     checker.check_published();
     Errors::check(checker.errors)?;
-    Ok(LoadedStudy { study, scenario, set, vary })
+    let published = study.published.iter_mut().map(|published| &mut published.measure);
+    for name in study.measures.iter_mut().map(|plot| &mut plot.name).chain(published) {
+        if let Some(key) = keys.iter().find(|key| measure_name(key) == measure_name(name)) {
+            name.clone_from(key);
+        }
+    }
+    Ok(LoadedStudy { study, scenario })
 }
 
 struct Checker<'a> {
@@ -76,8 +77,9 @@ impl Checker<'_> {
 
     /// Reports an error unless `name` is in `valid`.
     fn require(&mut self, path: &Path, what: &str, name: &str, valid: &[String]) {
-        if !valid.iter().any(|known| known == name) {
-            let help = suggest(name, valid.iter().map(String::as_str));
+        let valid = valid.iter().map(|key| measure_name(key));
+        if !valid.clone().any(|known| known == measure_name(name)) {
+            let help = suggest(name, valid);
             self.add(path, format!("unknown {what} `{name}`"), help);
         }
     }
@@ -98,45 +100,33 @@ impl Checker<'_> {
             ("name", !study.name.trim().is_empty(), "`name` must not be empty"),
             ("seeds", study.seeds != Some(0), "`seeds` must be greater than 0"),
             ("picture", study.picture.iter().all(is_file_name), "use letters, digits and `-`"),
-            ("measures", !study.measures.is_empty(), "`measures` must not be empty"),
         ];
         for (field, _, message) in rules.into_iter().filter(|(_, holds, _)| !holds) {
             self.add(&Path::root().key(field), message, None);
         }
     }
 
-    /// The place in the file of an entry of [`Study::varied`].
+    /// The place in the file of the values of an entry of [`Study::varied`].
     fn place_of(&self, index: usize) -> Path {
-        match index.checked_sub(self.varied.len() - self.study.vary.len()) {
-            Some(index) => Path::root().key("vary").index(index),
+        match index.checked_sub(self.varied.len() - self.document.varied.len()) {
+            Some(index) => self.document.varied[index].place.clone(),
             None => Path::root().key("variants"),
         }
     }
 
-    /// Validates the varied fields with the rules of `--vary`.
-    fn check_grid(&mut self, set: &[(String, Value)]) -> Vec<Vary> {
+    /// Validates the variants with the rules of `vary`, and the grid as a whole.
+    fn check_grid(&mut self) {
         let place = Path::root().key("vary");
-        let mut vary = Vec::new();
-        for (index, varied) in self.varied.clone().iter().enumerate() {
-            match Vary::new(&varied.path, varied.values.clone()) {
-                Ok(one) if varied.labels.is_empty() || varied.labels.len() == one.values.len() => {
-                    vary.push(one);
-                }
-                Ok(one) => {
-                    let count = one.values.len();
-                    let message =
-                        format!("`labels` must have one entry per value: expected {count}");
-                    self.add(&self.place_of(index).key("labels"), message, None);
-                }
-                Err(why) => self.add(&self.place_of(index), why, None),
-            }
+        if let Some(Err(why)) = self.varied.first().map(VariedField::check) {
+            self.add(&self.place_of(0), why, None);
         }
-        let points = grid_points(set, &vary).map_err(|why| self.add(&place, why, None));
+        let set: Vec<(String, Value)> = self.study.set.clone().into_iter().collect();
+        let points = grid_points(&set, &self.varied).map_err(|why| self.add(&place, why, None));
         // A study must not gain access to files in the scenario's folder, which may differ from its
         // own.
         let of_variants = self.study.variants.iter().flat_map(|variant| &variant.set);
         for (path, value) in of_variants.clone() {
-            if let Err(why) = Vary::new(path, vec![value.clone()]) {
+            if let Err(why) = VariedField::new(path, vec![value.clone()]).check() {
                 self.add(&Path::root().key("variants"), why, None);
             }
         }
@@ -145,7 +135,6 @@ impl Checker<'_> {
             let help = Some("name them in the scenario".to_owned());
             self.add(&place, "a study cannot set or vary the paths of input files", help);
         }
-        vary
     }
 
     /// Checks that each varied value gives a valid scenario. The other varied fields keep their
@@ -162,8 +151,6 @@ impl Checker<'_> {
         let mut points = Vec::new();
         for (index, VariedField { path, values, .. }) in varied.iter().enumerate() {
             let place = self.place_of(index);
-            let is_variant = index == 0 && !study.variants.is_empty();
-            let place = if is_variant { place } else { place.key("values") };
             for (number, value) in values.iter().enumerate() {
                 let mut point = firsts.clone();
                 point.insert(path.clone(), value.clone());
@@ -183,7 +170,7 @@ impl Checker<'_> {
                     // A mistake in a first value is part of most points. Report it once.
                     let message = errors.list()[0].message().to_owned();
                     if reported.insert(message.clone()) {
-                        self.add(&place, message, None);
+                        self.add(&place, message, errors.list()[0].report().help);
                     }
                 }
             }
@@ -192,8 +179,9 @@ impl Checker<'_> {
     }
 
     /// Checks that each plotted measure exists in at least one of `variations`. These are the
-    /// scenario with the study's settings, which may add measures or change the protocol.
-    fn check_measures(&mut self, variations: &[Scenario], catalog: &Catalog) {
+    /// scenario with the study's settings, which may add measures or change the protocol. Returns
+    /// the keys of all that can be plotted.
+    fn check_measures(&mut self, variations: &[Scenario], catalog: &Catalog) -> Vec<String> {
         let mut names = Vec::new();
         for name in variations.iter().flat_map(|scenario| drawable(scenario, catalog)) {
             if !names.contains(&name) {
@@ -202,10 +190,13 @@ impl Checker<'_> {
         }
         for (index, plot) in self.study.measures.iter().enumerate() {
             let place = Path::root().key("measures").index(index);
-            let is_offered = |scenario: &Scenario| is_untaken(&plot.name, scenario, catalog);
-            if !names.contains(&plot.name) && variations.iter().any(is_offered) {
-                let message = format!("the scenario does not measure `{}`", plot.name);
-                let help = format!("add {{ \"name\": \"{}\" }} to its `measures`", plot.name);
+            let name = measure_name(&plot.name);
+            let is_offered = |scenario: &Scenario| offers(scenario, name, catalog);
+            if names.iter().all(|key| measure_name(key) != name)
+                && variations.iter().any(is_offered)
+            {
+                let message = format!("the scenario does not measure `{name}`");
+                let help = format!("add \"{name}\" to its `measures`");
                 self.add(&place.key("name"), message, Some(help));
             } else {
                 self.require(&place.key("name"), "measure", &plot.name, &names);
@@ -214,6 +205,7 @@ impl Checker<'_> {
                 self.require_varied(&place.key("against"), against);
             }
         }
+        names
     }
 
     fn check_published(&mut self) {
@@ -262,7 +254,9 @@ impl Checker<'_> {
             );
             self.add(&place.key("y"), message, None);
         }
-        let is_drawn = |plot: &PlotSpec| plot.name == measure && plot.against == curve.against;
+        let is_drawn = |plot: &PlotSpec| {
+            measure_name(&plot.name) == measure_name(measure) && plot.against == curve.against
+        };
         if !self.study.measures.iter().any(is_drawn) {
             let message = match &curve.against {
                 Some(path) => format!("`{measure}` is not plotted against `{path}`"),
@@ -297,8 +291,10 @@ fn drawable(scenario: &Scenario, catalog: &Catalog) -> Vec<String> {
             .map(|measure| measure.name.clone()),
     );
     for entry in entries {
-        // A protocol's measures are only collected if the scenario names them.
-        let taken = entry.measures.iter().filter(|one| scenario.wants_measure(&one.name));
+        // Apart from the main ones, a protocol's measures are taken only on request.
+        let taken = entry.measures.iter().filter(|one| {
+            entry.main_measures.contains(&&*one.name) || scenario.wants_measure(&one.name)
+        });
         names.extend(taken.map(|one| one.name.clone()));
         for milestone in &entry.milestones {
             names.push(format!("milestones.{}", milestone.name));
@@ -308,11 +304,10 @@ fn drawable(scenario: &Scenario, catalog: &Catalog) -> Vec<String> {
     names
 }
 
-/// Whether a protocol offers this measure but the scenario does not request it.
-fn is_untaken(name: &str, scenario: &Scenario, catalog: &Catalog) -> bool {
-    let mut entries = scenario.protocol.names().filter_map(|name| catalog.protocols.get(name));
-    let known = entries.any(|entry| entry.measures.iter().any(|one| one.name == name));
-    known && !scenario.wants_measure(name)
+/// Whether a protocol of the scenario has this measure.
+fn offers(scenario: &Scenario, name: &str, catalog: &Catalog) -> bool {
+    let entries = scenario.protocol.names().filter_map(|name| catalog.protocols.get(name));
+    entries.flat_map(|entry| &entry.measures).any(|one| measure_name(&one.name) == name)
 }
 
 fn names_input_files(path: &str, value: &Value) -> bool {

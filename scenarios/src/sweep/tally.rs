@@ -269,9 +269,9 @@ impl UnitTally {
             }
         }
         for measure in &criteria.measures {
-            let unfinished = || record.is_unfinished(&measure.name).then_some(f64::INFINITY);
-            if let Some(value) = record.number(&measure.name).or_else(unfinished) {
-                self.values.entry(measure.name.clone()).or_default().push(value);
+            for value in record.values(&measure.name) {
+                let values = self.values.entry(measure.name.clone()).or_default();
+                values.push(value.unwrap_or(f64::INFINITY));
             }
         }
     }

@@ -4,7 +4,7 @@ use super::assertions::AssertionSummary;
 use super::checks::CheckTally;
 use super::plan::UnitInfo;
 use super::tally::{InconclusiveRun, UnitTally, WarningTally};
-use crate::format::{Band, Expect, ExpectedViolation, Statistic};
+use crate::format::{Band, Expect, ExpectedViolation, Statistic, measure_name};
 use crate::load::{Criteria, point_plants_bug};
 use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, Warning, describe_miss};
 use crate::util::quantile::percentile;
@@ -60,7 +60,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     let criteria = &*unit.criteria;
     let mut findings = Vec::new();
     let mut warnings = describe_known(criteria, tally);
-    warnings.extend(describe_warnings(tally));
+    warnings.extend(describe_warnings(criteria, tally));
     if whole {
         warnings.extend(describe_idle_faults(tally));
     }
@@ -160,20 +160,36 @@ fn describe_skipped_bounds(criteria: &Criteria) -> Option<String> {
     })
 }
 
-fn describe_warnings(tally: &UnitTally) -> Vec<String> {
+fn describe_warnings(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
     let describe = |(warning, WarningTally { runs, seed, message }): (&Warning, &WarningTally)| {
         format!("warning: {warning} in {}; seed {seed}: {message}", count_of(*runs, "run"))
     };
-    let others = tally.warnings.iter().filter(|(warning, _)| **warning != Warning::IdleFault);
-    others.map(describe).collect()
+    notable_warnings(criteria, tally).map(describe).collect()
+}
+
+/// The warnings that count even if only some runs have them.
+pub(super) fn notable_warnings<'a>(
+    criteria: &Criteria,
+    tally: &'a UnitTally,
+) -> impl Iterator<Item = (&'a Warning, &'a WarningTally)> {
+    tally.warnings.iter().filter(|(warning, _)| match warning {
+        Warning::IdleFault => false,
+        // Seeds generate heavy loads on purpose.
+        Warning::OverloadedClients => !criteria.is_generated,
+        _ => true,
+    })
 }
 
 /// One seed in which a fault meets work is enough to test it.
+pub(super) fn always_idle_faults(tally: &UnitTally) -> impl Iterator<Item = &WarningTally> {
+    tally.idle_faults.values().filter(|idle| idle.runs == tally.runs)
+}
+
 fn describe_idle_faults(tally: &UnitTally) -> Vec<String> {
     let describe = |WarningTally { seed, message, .. }: &WarningTally| {
         format!("warning: {} in every run; seed {seed}: {message}", Warning::IdleFault)
     };
-    tally.idle_faults.values().filter(|idle| idle.runs == tally.runs).map(describe).collect()
+    always_idle_faults(tally).map(describe).collect()
 }
 
 /// The number of failing runs whose signature `is_wanted`.
@@ -236,9 +252,9 @@ fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Unm
     for measure in &criteria.measures {
         let name = &measure.name;
         let Some(values) = tally.values.get(name).filter(|values| !values.is_empty()) else {
-            // A part may have no successful operation, such as a minority that never answers.
-            if measure.part.is_none() || measure.bounds().next().is_some() {
-                findings.push(not_shown(format!("no run measured `{name}`")));
+            // Without a bound, "did not happen" is a result like any other.
+            if measure.bounds().next().is_some() {
+                findings.push(not_shown(format!("no run measured `{}`", measure_name(name))));
             }
             continue;
         };
@@ -285,8 +301,8 @@ fn check_bound(
         return Some(violated(format!("the {title} of {}", describe_miss(name, lowest, band))));
     }
     let unfinished = values.iter().filter(|value| value.is_infinite()).count();
-    let runs = count_of(unfinished as u64, "run");
-    Some(not_shown(format!("the {title} of `{name}` is unknown, because {runs} never finished")))
+    let (name, cases) = (measure_name(name), count_of(unfinished as u64, "case"));
+    Some(not_shown(format!("the {title} of `{name}` is unknown, because {cases} never finished")))
 }
 
 /// A statistic's title, and its value.

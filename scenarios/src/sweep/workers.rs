@@ -7,6 +7,8 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use seedbed_interface::filter::FILTER_FAILED;
+
 use super::failures::{ShortestFailures, trace_failure};
 use super::outcome::DigestMismatch;
 use super::plan::{Job, SweepPlan, UnitInfo};
@@ -117,8 +119,8 @@ pub(super) struct SweepState {
     pub(super) digests: Option<Vec<(Job, RunDigest)>>,
     /// The number of unexpected failures.
     pub(super) failed: u64,
-    /// Whether a new run has ended with one of the fatal properties.
-    pub(super) has_fatal_run: bool,
+    /// The first new run that has ended with one of the fatal properties.
+    pub(super) fatal_run: Option<RunRecord>,
     pub(super) error: Option<StoreError>,
 }
 
@@ -128,7 +130,7 @@ pub(super) struct Work<'a> {
     pub(super) build: &'a Build,
     pub(super) options: &'a SweepOptions<'a>,
     pub(super) watch: &'a dyn SweepObserver,
-    pub(super) is_study: bool,
+    pub(super) has_own_plots: bool,
     pub(super) turns: Mutex<Turns>,
     pub(super) collected: Mutex<SweepState>,
     pub(super) begun: Stopwatch,
@@ -180,7 +182,7 @@ impl Work<'_> {
         self.must_stop() || {
             let collected = self.locked();
             collected.error.is_some()
-                || collected.has_fatal_run
+                || collected.fatal_run.is_some()
                 || self.options.has_failed_enough(collected.failed)
         }
     }
@@ -196,10 +198,10 @@ impl Work<'_> {
     }
 
     /// The sample depends only on a seed's position, so threads and shards agree on it. A study
-    /// chooses its own plots, and needs no sample.
+    /// that chooses its own plots needs no sample.
     fn series_of(&self, job: Job) -> Option<SeriesOptions> {
         let seeds = SAMPLED_SEEDS.min(SAMPLED_RUNS_MAX / self.plan.units.len() as u64);
-        let is_sampled = self.options.out.is_some() && !self.is_study && job.position < seeds;
+        let is_sampled = self.options.out.is_some() && !self.has_own_plots && job.position < seeds;
         self.options.series.or(is_sampled.then(SeriesOptions::default))
     }
 
@@ -217,6 +219,13 @@ impl Work<'_> {
             let mut collected = self.locked();
             collected.running.remove(&job);
             collected.interrupted.insert(job, record);
+            return;
+        }
+        // This run has no verdict. `--resume` repeats it after the user has repaired the command.
+        if record.property.as_deref() == Some(FILTER_FAILED) {
+            let mut collected = self.locked();
+            collected.running.remove(&job);
+            collected.fatal_run.get_or_insert(record);
             return;
         }
         let (mut failure_report, mut broken) = (None, None);
@@ -241,8 +250,10 @@ impl Work<'_> {
         }
         collected.take(&unit.criteria, job, &row, failure_report);
         collected.broken.extend(broken);
-        if let Some(property) = row.record.property.as_deref() {
-            collected.has_fatal_run |= self.options.fatal_properties.contains(&property);
+        if let Some(property) = row.record.property.as_deref()
+            && self.options.fatal_properties.contains(&property)
+        {
+            collected.fatal_run.get_or_insert(row.record);
         }
         collected.write(job, line);
         self.watch.finished(collected.progress(self.plan));

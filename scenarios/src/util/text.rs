@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use crate::format::Nanos;
 
 /// Whether a measure is in nanoseconds.
-pub(crate) fn is_time_measure(name: &str) -> bool {
+#[must_use]
+pub fn is_time_measure(name: &str) -> bool {
     name.ends_with("_ns") || name.starts_with("milestones")
 }
 

@@ -425,13 +425,8 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"faults\": [ { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \
          \"kinds\": [\"crahs\"], \"times\": [1, 2], \"for\": [\"1s\", \"2s\"] } },",
     ),
-    (
-        "no end",
-        "  \"script\": [ { \"wait\": \"1s\" } ],
-  \"end\": { \"heal_at\": \"20s\", \"settle\": \"10s\" },
-",
-        "",
-    ),
+    ("a varied field without values", "\"nodes\": 5,", "\"vary\": { \"nodes\": [] },"),
+    ("a misspelt varied field", "\"nodes\": 5,", "\"vary\": { \"network.los\": [\"1%\"] },"),
     ("both settle and at_most", "\"settle\": \"10s\"", "\"settle\": \"10s\", \"at_most\": \"60s\""),
     ("no seeds", "\"nodes\"", "\"seeds\": 0, \"nodes\""),
     ("unsupported version", "\"format_version\": 1", "\"format_version\": 2"),

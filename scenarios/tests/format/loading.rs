@@ -45,6 +45,7 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
         "generate",
         "generate_without",
         "known",
+        "vary",
         "optional_workloads",
         "faults_after",
         "names",

@@ -29,7 +29,19 @@ This page lists the [top-level fields](#top-level-fields), the options of each
 examples, see the [tutorial](../guides/tutorial.md) and the [library](../../scenarios/library).
 
 `validate` rejects a number outside its *valid* range, and warns about one outside its
-*usual* range.";
+*usual* range.
+
+## Defaults
+
+Only `protocol` is required. `seedbed validate FILE --print` shows the completed scenario.
+
+- A file without `end`, `script` and `search` gets an end. If it lacks `workloads`, it also gets a
+  light workload. MapReduce gets roles, and an input that lasts until the last fault has begun.
+- The heal follows the last fault after the protocol's time to recover, and at least 10 s.
+  MapReduce heals when its job is done, or after 10 minutes.
+- If `measures` names `time_to_converge_after_heal`, and each fault has a `for`, the heal is at the
+  end of the last fault.
+- Otherwise all points of a `vary` share the latest default end, and the largest default input.";
 
 /// Links to the page that explains a definition.
 fn link(definition: &str) -> String {

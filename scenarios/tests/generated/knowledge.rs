@@ -265,6 +265,9 @@ impl<'s> Writer<'s> {
             ("Condition", "operations") => json!(self.draw.between(1, 30)),
             (_, "kind") => json!(self.draw.one(&names.kinds)),
             ("Measure", "name") => json!(self.draw.one(&names.measures)),
+            ("MeasureOrName", _) if schema["type"] == "string" => {
+                json!(self.draw.one(&names.measures))
+            }
             ("ExpectedViolation", "property") => json!(self.draw.one(&names.properties)),
             ("ExpectedViolation", "message_contains") => json!("n1"),
             (_, "unreachable") if schema["type"] == "string" => {

@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 16] = [
+const FIXED: [&str; 17] = [
     "$schema",
     "$comment",
     "actions",
@@ -38,6 +38,7 @@ const FIXED: [&str; 16] = [
     "generate",
     "generate_without",
     "known",
+    "vary",
     "optional_workloads",
     "faults_after",
     "format_version",

@@ -28,7 +28,7 @@ fn each_side_of_a_partition_is_measured_separately() {
 fn an_invalid_part_is_located() {
     let cases = [
         ("name", json!("availability"), "a part needs a new name"),
-        ("name", json!("ok_ns"), "must end in `_ns` exactly if"),
+        ("name", json!("ok_ns"), "only the name of a time may end in `_ns`"),
         ("part.of", json!("availabilty"), "a part cannot measure `availabilty`"),
         ("part.clients", json!(["n1"]), "`n1` is not a client"),
         ("part.clients", json!(["c11"]), "unknown client `c11`"),

@@ -31,7 +31,7 @@ fn a_slow_catch_up_passes_with_a_warning() {
 #[test]
 fn a_long_job_passes() {
     let settings = json!({ "params.map_rate": "70B/s", "faults": [], "sometimes": {} });
-    assert!(seconds(&passing("mapreduce/quickstart", settings, 0)) > 550);
+    assert!(seconds(&passing("mapreduce/storm", settings, 0)) > 550);
 }
 
 #[test]

@@ -7,11 +7,11 @@ use super::{RunOptions, plan};
 /// The conditions of a run that misses a bound at its end, without the line about that bound.
 fn conditions(mut overrides: Value) -> Vec<String> {
     overrides["workloads"] = json!([{ "adds": { "clients": 1 } }]);
-    overrides["checks"] = json!([{ "latency_p50_ns": { "at_most": "1ns" } }]);
+    overrides["checks"] = json!([{ "latency_p50": { "at_most": "1ns" } }]);
     let mut lines = plan(overrides).run(7, &RunOptions::default()).conditions;
     assert_eq!(
         lines.remove(0),
-        "`latency_p50_ns`: the median time from when an operation is due until it ends"
+        "`latency_p50`: the median time from when an operation is due until it ends"
     );
     lines
 }

@@ -78,7 +78,7 @@ fn job_with(fault: Value) -> RunRecord {
         "faults": [fault],
         "end": { "heal_at": "5s", "settle": "70s" },
     });
-    passing("mapreduce/quickstart", settings, 0)
+    passing("mapreduce/storm", settings, 0)
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn measured(timeout: &str, faults: Value) -> RunRecord {
             { "name": "late_ns", "part": late("latency_p50_ns") },
         ],
     });
-    passing("raft/quickstart", settings, 0)
+    passing("raft/storm", settings, 0)
 }
 
 #[test]

@@ -231,3 +231,20 @@ fn every_quickstart_writes_its_history() {
         }
     }
 }
+
+#[test]
+fn each_protocol_passes_with_nothing_but_a_number_of_hosts() {
+    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let catalog = registry.catalog();
+    for protocol in seedbed_protocols::standard() {
+        let name = protocol.info().name;
+        let with_hosts = |hosts| {
+            let text = format!(r#"{{ "protocol": "{name}", "nodes": {hosts} }}"#);
+            load_text(Path::new("short.json"), &text, &[], &catalog).ok()
+        };
+        let scenario = [5, 2, 12].into_iter().find_map(with_hosts).expect(name).scenario;
+        let record =
+            registry.plans(&scenario).expect(name)[0].run(0, &RunOptions::default()).record;
+        assert_eq!(record.verdict, Verdict::Pass, "{name}: {:?}", record.message);
+    }
+}

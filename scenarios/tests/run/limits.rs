@@ -11,11 +11,12 @@ use serde_json::json;
 
 use super::run;
 
-/// Plans a family's quickstart with space-separated settings, or returns the error.
-fn quickstart(family: &str, settings: &str) -> Result<RunPlan, String> {
+/// Plans a family's storm with space-separated settings, or returns the error.
+fn storm(family: &str, settings: &str) -> Result<RunPlan, String> {
     let registry = Registry::from_iter(seedbed_protocols::standard());
     let path =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("quickstart.json");
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("storm.json");
+    let path = if path.exists() { path } else { path.with_file_name("quickstart.json") };
     let settings: Vec<String> = settings.split(' ').map(str::to_owned).collect();
     let loaded = load(&path, &settings, &registry.catalog()).map_err(|error| error.to_string())?;
     Ok(registry.plans(&loaded.scenario).map_err(|error| error.to_string())?.remove(0))
@@ -50,7 +51,7 @@ fn values_that_cannot_run_are_refused() {
         ("raft", "end.heal_at=18446744073s", "0s to 87600h"),
         ("raft", "workloads[0].log.clients=1000000 limits.memory=1GiB", "`limits.memory`"),
     ] {
-        let error = quickstart(family, setting).err().unwrap_or_default();
+        let error = storm(family, setting).err().unwrap_or_default();
         assert!(error.contains(words), "{setting}: {error}");
     }
 }
@@ -62,7 +63,7 @@ fn messages_nodes_and_payloads_count_as_memory() {
         ("raft", "workloads[0].log.payload=16KiB"),
         ("swim", "nodes=1000 end.settle=100h"),
     ] {
-        let plan = quickstart(family, &format!("{setting} limits.memory=4MiB")).unwrap();
+        let plan = storm(family, &format!("{setting} limits.memory=4MiB")).unwrap();
         let record = plan.run(0, &RunOptions::default()).record;
         assert_limit(&record, "--set limits.memory=8MiB");
         let traced = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
@@ -98,13 +99,13 @@ fn an_incomplete_run_violates_no_bound() {
 #[test]
 fn a_run_without_a_read_is_unknown() {
     let put = r#"script=[{"wait":"3s"},{"ask":{"op":{"put":["k","a"]},"within":"2s"}}]"#;
-    let plan = quickstart("kv", &format!("workloads=[] faults=[] {put}")).unwrap();
+    let plan = storm("kv", &format!("workloads=[] faults=[] {put}")).unwrap();
     assert_limit(&plan.run(0, &RunOptions::default()).record, "no read succeeded");
 }
 
 #[test]
 fn an_unfinished_client_is_described() {
-    let plan = quickstart("raft", "network.loss=100% checks=[]").unwrap();
+    let plan = storm("raft", "network.loss=100% checks=[]").unwrap();
     let message = plan.run(0, &RunOptions::default()).record.message.unwrap();
     assert!(
         message.contains(" still waits for `read the log`. It asked n1. Attempts: 0 refused"),
@@ -117,13 +118,13 @@ fn an_unfinished_client_is_described() {
 fn a_host_with_pending_reads_is_shown() {
     let show = vec!["n3".to_owned()];
     let options = RunOptions { show, until_ns: Some(1_300_000_000), ..RunOptions::default() };
-    let output = quickstart("kv", "faults=[]").unwrap().run(0, &options);
+    let output = storm("kv", "faults=[]").unwrap().run(0, &options);
     assert!(output.shown[0].1["reads"].as_object().is_some_and(|reads| !reads.is_empty()));
 }
 
 #[test]
 fn a_limit_names_the_messages_that_grow() {
-    let plan = quickstart("raft", "params.heartbeat=1us limits.events=50000").unwrap();
+    let plan = storm("raft", "params.heartbeat=1us limits.events=50000").unwrap();
     let record = plan.run(0, &RunOptions::default()).record;
     assert_limit(&record, " `append-entries`, growing: ");
     assert!(!record.message.unwrap().contains("vote"));
@@ -136,25 +137,25 @@ fn an_interrupt_ends_a_run_and_a_search() {
         ..RunOptions::default()
     };
     let search = r#"workloads=[] faults=[] search=[{"ask":[{"op":1},{"op":2}]}]"#;
-    for plan in [quickstart("raft", "seeds=1").unwrap(), quickstart("paxos", search).unwrap()] {
+    for plan in [storm("raft", "seeds=1").unwrap(), storm("paxos", search).unwrap()] {
         let record = plan.run(0, &interrupt(true)).record;
         assert!(record.is_interrupted() && record.events <= 1024, "{record:?}");
     }
-    let plan = quickstart("raft", "seeds=1").unwrap();
+    let plan = storm("raft", "seeds=1").unwrap();
     assert_eq!(plan.run(0, &interrupt(false)).record, plan.run(0, &RunOptions::default()).record);
 }
 
 #[test]
 fn a_search_respects_the_memory_limit() {
     let search = r#"workloads=[] faults=[] search=[{"ask":[{"op":1},{"op":2}],"restarts":2}]"#;
-    let plan = quickstart("paxos", &format!("{search} limits.memory=1MiB")).unwrap();
+    let plan = storm("paxos", &format!("{search} limits.memory=1MiB")).unwrap();
     assert_limit(&plan.run(0, &RunOptions::default()).record, "`limits.memory` is 1MiB");
 }
 
 #[test]
 fn trials_find_options_and_checks_that_cannot_work() {
     let warnings = |family: &str, settings: &str| {
-        let found = trial::warnings(&quickstart(family, settings).unwrap());
+        let found = trial::warnings(&storm(family, settings).unwrap());
         found.iter().map(ToString::to_string).collect::<String>()
     };
     assert_eq!(warnings("raft", "seeds=1"), "");

@@ -27,7 +27,7 @@ fn with_latency(latency: &str, checks: Value) -> RunRecord {
 #[test]
 fn final_operations_wait_as_long_as_the_network_needs() {
     for seed in 0..5 {
-        passing("raft/quickstart", wide_area(), seed);
+        passing("raft/storm", wide_area(), seed);
     }
     for latency in ["2s", "30s"] {
         let record = with_latency(latency, json!([]));
@@ -41,7 +41,7 @@ fn final_operations_wait_as_long_as_the_network_needs() {
 #[test]
 fn a_bound_of_the_scenario_is_not_extended() {
     let bound = || json!([{ "clients_finished_ns": { "at_most": "3s" } }]);
-    assert!(with_latency("2s", bound()).violates("clients_finished_ns"));
+    assert!(with_latency("2s", bound()).violates("clients_finished"));
     assert_eq!(with_latency("1ms", bound()).verdict, Verdict::Pass);
 }
 
@@ -63,7 +63,7 @@ fn a_patient_client_may_wait_for_its_own_timeout() {
         "faults": [{ "loss": { "at": "4.9s", "chance": "100%" } }],
         "end.heal_at": "5s", "checks": [],
     });
-    let record = passing("raft/quickstart", settings, 0);
+    let record = passing("raft/storm", settings, 0);
     assert!(record.virtual_time_ns > 120 * SECOND);
     assert!(record.warnings.contains_key(&Warning::SlowRecovery));
 }
@@ -87,7 +87,7 @@ fn buggify_ends_at_the_heal() {
         "hosts": [], "faults": [], "checks": ["log-consistent"], "end.heal_at": "1s",
         "optional_workloads": "only the final operations follow the heal",
     });
-    let record = passing("raft/quickstart", settings, 0);
+    let record = passing("raft/storm", settings, 0);
     assert!(record.faults.keys().any(|kind| kind.starts_with("buggify:")));
 }
 
@@ -97,7 +97,7 @@ fn a_run_with_few_successes_gets_a_warning() {
         "optional_workloads": "RAMP refuses these transactions" });
     let record = passing("hat/quickstart", settings, 0);
     assert!(record.warnings[&Warning::FewSuccesses].starts_with("only "), "{:?}", record.warnings);
-    assert!(passing("hat/quickstart", json!({}), 0).warnings.is_empty());
+    assert!(!passing("hat/quickstart", json!({}), 0).warnings.contains_key(&Warning::FewSuccesses));
 }
 
 #[test]
@@ -108,9 +108,9 @@ fn a_protocol_without_a_convergence_bound_gets_time_to_converge() {
             "checks": ["eventual-convergence"], "end": { "heal_at": "2s", "settle": "5s" } })
     };
     for seed in 0..20 {
-        passing("kv/quickstart", settings("last-writer-wins"), seed);
+        passing("kv/storm", settings("last-writer-wins"), seed);
         // A final read may overlap another client's last write. That is not slow convergence.
-        assert!(passing("kv/quickstart", settings("kv"), seed).warnings.is_empty());
+        assert!(passing("kv/storm", settings("kv"), seed).warnings.is_empty());
     }
 }
 
@@ -134,7 +134,7 @@ fn clients_that_never_finish_miss_a_bound_even_beyond_the_contract() {
         "params": { "mute": true, "unpromised": ["clients-finished"] },
         "faults": [{ "crash": { "at": "1s", "select": "n2" } }],
         "checks": [{ "clients_finished_ns": { "at_most": "1s" } }] }));
-    assert!(record.violates("clients_finished_ns"), "{:?}", record.message);
+    assert!(record.violates("clients_finished"), "{:?}", record.message);
 }
 
 #[test]

@@ -151,7 +151,7 @@ fn a_stated_deadline_is_missed_in_the_scenario_s_own_world() {
 
     let bound = json!([{ "clients_finished_ns": { "at_most": "2min" } }]);
     let record = sleeper(json!({ "seconds": 10, "rounds": 100, "works": true }), bound);
-    assert!(record.violates("clients_finished_ns"), "{:?}", record.message);
+    assert!(record.violates("clients_finished"), "{:?}", record.message);
 }
 
 #[test]
@@ -199,18 +199,18 @@ fn the_options_of_single_hosts_count_for_the_estimate() {
 fn a_deadline_of_the_clients_holds_without_a_promise_and_despite_a_limit() {
     let deadline = json!({ "clients_finished_ns": { "at_most": "20s" } });
     let unpromised = json!([deadline, { "without": ["clients-finished"] }]);
-    assert!(sleeper(json!({ "seconds": 1 }), unpromised).violates("clients_finished_ns"));
+    assert!(sleeper(json!({ "seconds": 1 }), unpromised).violates("clients_finished"));
 
     let record = crate::run(json!({ "params": { "mute": true }, "limits": { "events": 100_000 },
         "workloads": [{ "adds": { "clients": 2 } }], "checks": [deadline] }));
-    assert!(record.violates("clients_finished_ns"), "{:?}", record.message);
+    assert!(record.violates("clients_finished"), "{:?}", record.message);
 }
 
 #[test]
 fn hosts_that_never_converge_miss_a_bound_on_that_time() {
     let bound = json!([{ "time_to_converge_after_heal_ns": { "at_most": "1s" } }]);
     let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": bound });
-    assert!(raft(changes).record.violates("time_to_converge_after_heal_ns"));
+    assert!(raft(changes).record.violates("time_to_converge_after_heal"));
 }
 
 #[test]
@@ -349,7 +349,7 @@ fn a_bound_on_the_convergence_time_is_a_deadline() {
     // Only `nothing-lost` makes the world fast.
     for checks in [json!([bound]), json!([bound, "nothing-lost"])] {
         let record = run_changed("epidemic", fields.clone(), &json!({ "checks": checks })).record;
-        assert!(record.violates("time_to_converge_after_heal_ns"), "{:?}", record.message);
+        assert!(record.violates("time_to_converge_after_heal"), "{:?}", record.message);
     }
 }
 

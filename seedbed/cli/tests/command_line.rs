@@ -85,7 +85,7 @@ fn a_run_fits_half_a_screen() {
 #[test]
 fn an_error_about_the_protocol_says_what_to_choose() {
     assert!(run("run --protocol rafft", 2).contains("(from `--protocol rafft`)"));
-    assert!(run("sweep --protocol gossip", 2).contains("`epidemic`, `plumtree`"));
+    assert!(run("sweep --protocol crdt", 2).contains("`g-counter`"));
     assert!(run("explain baselines/compared", 2).contains("add --protocol with one of "));
 }
 

@@ -124,7 +124,8 @@ fn apply_diff(file: &Path, diff: &str) {
     fs::write(file, text).expect("a writable folder");
 }
 
-fn check_page(path: &str, adapt: fn(&str) -> String) {
+/// Returns the shell, which has the files that the commands have written.
+fn check_page(path: &str, adapt: fn(&str) -> String) -> Shell {
     let (page, mut shell) = (read(path), Shell::new());
     let mut commands = page.lines().filter_map(|line| line.strip_prefix("$ "));
     assert!(commands.any(|command| !adapt(command).is_empty()), "no command of {path} would run");
@@ -145,6 +146,7 @@ fn check_page(path: &str, adapt: fn(&str) -> String) {
     }
     let golden = snapbox::Data::read_from(&Path::new(ROOT).join(path), None);
     snapbox::assert_data_eq!(parts.join("```"), golden.raw());
+    shell
 }
 
 /// Keeps the result of `shrink` independent of the machine's speed.
@@ -174,15 +176,19 @@ fn an_ellipsis_matches_any_text_but_nothing_else_does() {
 /// builds only the complete program for this test.
 #[test]
 fn readme() {
-    check_page("README.md", |command| match command.strip_prefix("cargo run -- ") {
-        Some(arguments) if runs_studies() => format!("seedbed-core {arguments}"),
-        Some(arguments) if arguments.contains(" raft/") => format!("seedbed {arguments}"),
-        _ => String::new(),
-    });
+    let mut shell =
+        check_page("README.md", |command| match command.strip_prefix("cargo run -- ") {
+            Some(arguments) if runs_studies() => format!("seedbed-core {arguments}"),
+            Some(arguments) => format!("seedbed {arguments}"),
+            None if command.starts_with("cargo ") => String::new(),
+            None if command.contains("--seeds 2000") && !runs_studies() => String::new(),
+            None => command.to_owned(),
+        });
+    let picture = snapbox::Data::read_from(&Path::new(ROOT).join("docs/pictures/fanout.svg"), None);
+    snapbox::assert_data_eq!(shell.run("cat fanout/plot.svg"), picture.raw());
     let text = read("README.md");
     assert!(text.lines().count() <= 100);
     let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
-    let mut shell = Shell::new();
     for link in links.filter(|link| !link.starts_with("https:")) {
         let command = if link.contains(".json") { "seedbed validate" } else { "test -e" };
         shell.succeed(&format!("{command} '{ROOT}/{link}'"));
@@ -207,6 +213,29 @@ fn generated_scenarios() {
 #[test]
 fn tutorial() {
     check_page("docs/guides/tutorial.md", without_time_limit);
+}
+
+#[test]
+fn plots() {
+    check_page("docs/guides/plots.md", str::to_owned);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn mapreduce() {
+    let mut shell = check_page("docs/guides/mapreduce.md", str::to_owned);
+    // The same commands count the words of all documents, as the tools of Unix do.
+    let copy = r#"cp "$file" "$texts/$(echo "$file" | tr ./ --)""#;
+    shell.succeed(&format!(
+        "rm texts/*; texts=$PWD/texts; cd '{ROOT}/docs'; \
+         for file in $(find . -name '*.md'); do {copy}; done"
+    ));
+    shell.succeed("seedbed run count.json --trust --set params.map_rate=50kB/s --out all");
+    shell.succeed(
+        r"cat texts/* | tr -s ' \t' '\n\n' | grep -a . | sort | uniq -c |
+          awk '{ print $2, $1 }' | sort > expected",
+    );
+    shell.succeed("test -s expected && sort all/streaming/* | diff - expected");
 }
 
 #[test]

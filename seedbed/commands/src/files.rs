@@ -7,7 +7,7 @@ use std::{fs, io};
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::library::{ROOT, is_built_in, is_listed};
-use seedbed_scenarios::sweep::{holds_results, write_failure};
+use seedbed_scenarios::sweep::{holds_results, unclaimed_path, write_failure};
 use walkdir::{DirEntry, WalkDir};
 
 use crate::{CommandError, Console, Exit, Testbed};
@@ -135,9 +135,15 @@ pub fn json_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Writes a failure file to a folder, and returns its path.
+/// Writes a failure file to a folder, and returns its path. An error begins with the failure, so
+/// that a full disk cannot hide it.
 pub fn save_failure(folder: &Path, stem: &str, failure: &Failure) -> Result<PathBuf, CommandError> {
-    write_failure(folder, stem, failure).map_err(|error| CommandError::new(Exit::Internal, error))
+    let path = unclaimed_path(folder, stem, failure);
+    let Err(error) = write_failure(&path, failure) else { return Ok(path) };
+    let Failure { seed, property, message, .. } = failure;
+    let text =
+        format!("seed {seed} violates {property}: {message}\ncannot save that failure: {error}");
+    Err(CommandError::new(Exit::Internal, text))
 }
 
 /// Writes a file, and creates its folder if necessary.

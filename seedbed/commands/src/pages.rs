@@ -156,33 +156,54 @@ pub fn write_pages(
     failures: &[(&Path, &FailureReport)],
     jobs: usize,
 ) {
-    if failures.is_empty() {
-        return;
+    // A few pages at a time keep the memory small.
+    for batch in failures.chunks(4 * jobs.max(1)) {
+        save_pages(console, draw_pages(testbed, console, batch, jobs));
     }
-    let (errors, program) = (Mutex::new(Vec::new()), &console.portable_program);
+}
+
+/// The path and the HTML of a page, or the reason why it could not be drawn.
+pub(crate) type DrawnPage = Result<(PathBuf, String), CommandError>;
+
+pub(crate) fn save_pages(console: &Console, pages: Vec<DrawnPage>) {
+    for page in pages {
+        if let Err(error) = page.and_then(|(path, html)| replace_file(&path, html.as_bytes())) {
+            error.report(console);
+        }
+    }
+}
+
+/// Draws the pages of failures, and adds the excerpt of its log to each failure of a program.
+pub(crate) fn draw_pages(
+    testbed: &Testbed,
+    console: &Console,
+    failures: &[(&Path, &FailureReport)],
+    jobs: usize,
+) -> Vec<DrawnPage> {
+    if failures.is_empty() {
+        return Vec::new();
+    }
+    let (pages, program) = (Mutex::new(Vec::new()), &console.portable_program);
     let reruns = Reruns::new(testbed, console, "writing failure pages");
     parallel_for(jobs, failures.len(), &|index| {
         let (path, report) = failures[index];
-        let write = AssertUnwindSafe(|| {
+        let draw = AssertUnwindSafe(|| {
             let window = report.window.as_ref();
             let runs = explain_runs_within(&reruns, program, path, &report.failure, window)?;
             if let Some(original) = runs.last().filter(|_| report.failure.external.is_some()) {
                 report.excerpt.get_or_init(|| excerpt(&original.explained));
             }
-            replace_file(&path.with_extension("html"), page(&runs).as_bytes())
+            Ok((path.with_extension("html"), page(&runs)))
         });
         // Ignore a panic here, because the panic hook has already printed it.
         if has_page(report)
-            && let Ok(Err(error)) = catch_unwind(write)
+            && let Ok(page) = catch_unwind(draw)
         {
-            errors.lock().expect("no thread panics here").push(error);
+            pages.lock().expect("no thread panics here").push(page);
         }
         true
     });
-    drop(reruns);
-    for error in errors.into_inner().unwrap_or_default() {
-        error.report(console);
-    }
+    pages.into_inner().unwrap_or_default()
 }
 
 fn tour_of(unit: &Unit, output: RunOutput, states: Range<u64>) -> PageRun {

@@ -13,6 +13,7 @@ use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
 
 use crate::files::{replace_file, write_file};
+use crate::seed_pages::SeedPages;
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{permissions, shell_path};
 use crate::{CommandError, Console};
@@ -28,6 +29,7 @@ pub fn write_index(
     overview: Overview<'_>,
     problems: &SweepProblems,
     is_complete: bool,
+    seed_pages: Option<SeedPages<'_>>,
 ) {
     let file = out.join("index.html");
     let written =
@@ -35,6 +37,9 @@ pub fn write_index(
             results.sources[0].problems = problems.for_page();
             if is_complete {
                 draw_study(console, out, &results);
+            }
+            if let Some(seed_pages) = seed_pages {
+                seed_pages.write(console, out, &results);
             }
             write(console, &file, &results, &[Some(overview)], &[])
         });
@@ -52,12 +57,9 @@ pub fn write_index(
 
 /// The question and the table of a study. Empty for the results of other sweeps.
 pub fn describe_study(results: &Results, wanted: &[String]) -> String {
-    let Some(study) = results.sources.iter().find_map(|source| source.study.as_ref()) else {
-        return String::new();
-    };
-    let mut text = format!("{}: {}\n\n", study.name, study.about);
+    let mut text = String::new();
     for table in plots::tables(results, wanted) {
-        text += &format!("{}\n{}\n\n", table.to_markdown(), table.caption);
+        text += &format!("{}\n\n{}\n{}\n\n", table.title, table.to_markdown(), table.caption);
     }
     text
 }
@@ -92,8 +94,9 @@ pub fn write(
     let folder = fs::create_dir_all(folder).and_then(|()| folder.canonicalize());
     let folder = folder.map_err(CommandError::disk(file))?;
     let links = |failure: &Path| links_of(&console.program, &folder, failure);
+    let url = |page: &Path| Some(relative_url(&folder, &page.canonicalize().ok()?));
     let write = if file.ends_with("index.html") { replace_file } else { write_file };
-    write(file, page(results, overviews, wanted, &links).as_bytes())
+    write(file, page(results, overviews, wanted, &links, &url).as_bytes())
 }
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {

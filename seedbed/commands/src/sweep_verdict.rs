@@ -73,6 +73,7 @@ fn count_scenarios(verdicts: &[UnitVerdict], summary: &Summary) -> String {
         (0, open) => (open, "not judged yet"),
         (unexpected, _) => (unexpected, "not as expected"),
     };
-    let scenarios = count_of(verdicts.len() as u64, "scenario");
+    let is_grid = verdicts.iter().any(|verdict| verdict.unit.point != verdicts[0].unit.point);
+    let scenarios = count_of(verdicts.len() as u64, if is_grid { "point" } else { "scenario" });
     format!("{count} of {scenarios} {result}, {}", count_of(summary.seeds, "seed"))
 }

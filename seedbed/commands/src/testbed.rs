@@ -5,11 +5,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
 use seedbed_interface::Probe;
-use seedbed_scenarios::Registry;
+use seedbed_interface::filter::{FILTER_PREFIX, set_executor};
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
     Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
-    input_warnings, load_document, load_from, nearest_path,
+    VariedField, input_warnings, load_document, load_from, nearest_path, share_defaults,
+    workload_warnings,
 };
 use seedbed_scenarios::load::Point;
 use seedbed_scenarios::load::Reachable;
@@ -22,6 +23,7 @@ use seedbed_scenarios::load::plan_units;
 use seedbed_scenarios::load::trial;
 use seedbed_scenarios::run::{RunOptions, RunOutput};
 use seedbed_scenarios::sweep::grid_points;
+use seedbed_scenarios::{Registry, RunPlan};
 use seedbed_sim::panic_message;
 use serde_json::Value;
 
@@ -46,6 +48,7 @@ pub struct Testbed {
 impl Testbed {
     /// A testbed with these protocols.
     pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Testbed {
+        set_executor(crate::filters::execute);
         let files = registry.files(allowed);
         Testbed { bench: RegistryRunner::new(registry), commit, files, probe_machine: None }
     }
@@ -80,14 +83,17 @@ impl Testbed {
                         "{name}: {problem}\n  note: these options can run code too:{inputs}"
                     ))
                 })?;
-                if let Some(probe_machine) =
-                    self.probe_machine.filter(|_| !plan.programs.is_empty())
-                {
+                if let Some(probe_machine) = self.probe_machine.filter(|_| needs_sandbox(&plan)) {
                     require_features(probe_machine, "seedbed")?;
                 }
             }
         }
         Ok(())
+    }
+
+    /// Whether the hosts of a unit run external programs.
+    pub(crate) fn needs_sandbox(&self, unit: &Unit) -> bool {
+        self.bench.registry.plans(&unit.scenario).unwrap_or_default().iter().any(needs_sandbox)
     }
 
     /// A paragraph on how to get the built-in protocols that this program lacks. Usually empty.
@@ -184,11 +190,35 @@ impl Testbed {
             return Err(CommandError::bad_file(name, "this is a study: use `sweep`"));
         }
         expect_kind(&path, FileKind::Scenario)?;
-        let loaded = self.load(&path, settings)?;
-        console.print_stderr(&describe_warnings(&loaded));
+        let loaded = self.load_each_value(&path, settings)?.swap_remove(0);
+        console.print_stderr(&(describe_warnings(&loaded) + &describe_single_point(&loaded)));
         let units = units_of(loaded, point_of(settings)?)?;
         self.require_consent(&units)?;
         Ok(units)
+    }
+
+    /// Loads a scenario, and then again with each value of its `vary`. All results have the
+    /// defaults that those values share in a sweep.
+    pub fn load_each_value(
+        &self,
+        file: &Path,
+        settings: &[String],
+    ) -> Result<Vec<LoadedScenario>, Errors> {
+        let mut all = vec![self.load(file, settings)?];
+        for varied in all[0].document.varied.clone() {
+            let VariedField { path, values, .. } = varied.field;
+            let is_set = settings.iter().any(|setting| setting.starts_with(&format!("{path}=")));
+            for value in values {
+                match self.load(file, &[settings, &[format!("{path}={value}")]].concat()) {
+                    Ok(loaded) => all.push(loaded),
+                    // The other settings need to suit only the value that is set.
+                    Err(_) if is_set => {}
+                    Err(errors) => return Err(errors),
+                }
+            }
+        }
+        share_defaults(&self.files, &mut all, &self.bench.catalog)?;
+        Ok(all)
     }
 
     /// Reads a scenario from a JSON value. Error messages use `name` as the file name.
@@ -250,10 +280,16 @@ impl Testbed {
     }
 }
 
+fn needs_sandbox(plan: &RunPlan) -> bool {
+    plan.programs.iter().any(|name| !name.starts_with(FILTER_PREFIX))
+}
+
 /// The warnings that every command prints about a scenario file. Empty if there are none.
 pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     let mut text = String::new();
-    for warning in loaded.removed.iter().chain(&input_warnings(loaded)) {
+    for warning in
+        loaded.removed.iter().chain(&input_warnings(loaded)).chain(&workload_warnings(loaded))
+    {
         text += &format!("warning: {warning}\n");
     }
     if !loaded.dropped.is_empty() {
@@ -264,6 +300,20 @@ pub fn describe_warnings(loaded: &LoadedScenario) -> String {
         );
     }
     text
+}
+
+/// The line about a scenario whose `vary` does not apply. Empty if it has none.
+fn describe_single_point(loaded: &LoadedScenario) -> String {
+    let mut values = Vec::new();
+    for varied in &loaded.document.varied {
+        let path = ScenarioPath::parse(&varied.field.path).unwrap_or_default();
+        values.extend(path.find(loaded.document.value()).map(|value| format!("{path}={value}")));
+    }
+    if values.is_empty() {
+        return String::new();
+    }
+    let (name, values) = (&loaded.scenario.name, values.join(", "));
+    format!("note: {name} runs only with {values}; `sweep` runs all of its `vary`\n")
 }
 
 /// The line about a scenario that does not apply to the chosen protocol.

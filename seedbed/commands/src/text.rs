@@ -6,10 +6,12 @@ use std::path::Path;
 
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::CheckReport;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
+use seedbed_scenarios::sweep::Description;
 pub use seedbed_scenarios::util::text::seconds;
 use seedbed_sim::NODE_PANICKED;
 use serde_json::Value;
@@ -66,21 +68,54 @@ pub fn failure_block(
         let verb = if failure.is_too_slow() { "end" } else { "fail" };
         let _ = write!(text, "  ({seeds} of {of} seeds {verb} this way; shortest: seed {seed})");
     }
-    let _ = writeln!(text, "\n  replay     {}", replay_command(console, path));
+    // The file may not exist yet.
+    let arguments = shell_path(path) + &permissions(failure);
+    let command = |name: &str| format!("{} {name} {arguments}", console.program);
+    let _ = writeln!(text, "\n  replay     {}", command("replay"));
     if failure.external.is_some() {
-        push_field(&mut text, "all logs", &failure_command(console, "export --to log", path));
-        push_field(&mut text, "shrink", &failure_command(console, "shrink", path));
+        push_field(&mut text, "all logs", &command("export --to log"));
+        push_field(&mut text, "shrink", &command("shrink"));
     }
     text
 }
 
-/// The scenario that a seed has generated, with one field or fault per line. It is valid JSON.
+/// The field `defaults`. Empty unless seedbed has completed the scenario.
+pub fn describe_defaults(description: &Description) -> String {
+    let fields = description.defaults.iter().map(|(key, text)| format!("{key}: {text}"));
+    let mut lines: Vec<String> = fields.collect();
+    if !lines.is_empty() {
+        lines.push("`validate FILE --print` shows the completed scenario".to_owned());
+    }
+    let mut text = String::new();
+    push_wrapped(&mut text, "defaults", &lines.join("\n"));
+    text
+}
+
+pub(crate) const WITH_DEFAULT_WORKLOAD: &str = "with the default workload";
+
+/// Adds to the last line of the output that seedbed has chosen the workload, if it has.
+pub fn conclude_with_defaults(console: &Console, units: &[Unit]) {
+    if units.iter().any(|unit| unit.scenario.defaulted.contains(&"workloads")) {
+        console.conclude(WITH_DEFAULT_WORKLOAD.to_owned());
+    }
+}
+
+/// The scenario that a seed has generated.
 pub fn describe_generated(scenario: &Value) -> String {
+    let mut scenario = scenario.clone();
+    if let Some(fields) = scenario.as_object_mut() {
+        fields.remove("about");
+    }
+    format!("// The seed has generated this scenario.\n{}", scenario_text(&scenario))
+}
+
+/// A scenario as valid JSON, with one field or fault per line.
+fn scenario_text(scenario: &Value) -> String {
     let mut lines = Vec::new();
     for (name, value) in scenario.as_object().into_iter().flatten() {
         let items = value.as_array().filter(|items| items.len() > 1 && items[0].is_object());
         let text = match items {
-            _ if ["$schema", "about"].contains(&name.as_str()) => continue,
+            _ if name == "$schema" => continue,
             Some(items) => {
                 let items: Vec<String> = items.iter().map(Value::to_string).collect();
                 format!("[\n    {}\n  ]", items.join(",\n    "))
@@ -89,7 +124,7 @@ pub fn describe_generated(scenario: &Value) -> String {
         };
         lines.push(format!("  \"{name}\": {text}"));
     }
-    format!("// The seed has generated this scenario.\n{{\n{}\n}}\n", lines.join(",\n"))
+    format!("{{\n{}\n}}\n", lines.join(",\n"))
 }
 
 /// Says how to get the backtrace of a panic. Empty for other failures.

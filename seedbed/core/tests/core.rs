@@ -1,11 +1,16 @@
 //! Tests the program of `cargo run`: it does the main job, and says how to get the rest.
 
 mod measures;
+mod questions;
+#[cfg(unix)]
+mod streaming;
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+
+use tempfile::TempDir;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -19,15 +24,38 @@ fn run(folder: &Path, arguments: &str, code: i32) -> String {
     text
 }
 
+/// A new folder with this scenario in `a.json`.
+fn folder_with(scenario: &str) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    fs::write(folder.path().join("a.json"), scenario).unwrap();
+    folder
+}
+
+fn read(folder: &Path, file: &str) -> String {
+    fs::read_to_string(folder.join(file)).unwrap()
+}
+
+/// The first number with this key in a JSON text.
+fn number(json: &str, key: &str) -> Option<f64> {
+    let values = json.split(&format!("\"{key}\":")).skip(1).collect::<Vec<&str>>();
+    values.iter().find_map(|rest| rest.split([',', '}']).next()?.trim().parse().ok())
+}
+
+/// The page of a sweep, without its fold of details.
+fn opening(folder: &Path, out: &str) -> String {
+    read(folder, &format!("{out}/index.html")).split_once("<b>Details</b>").unwrap().0.to_owned()
+}
+
 #[test]
-fn each_core_protocol_gets_a_page_with_plots() {
+fn a_folder_that_cannot_be_written_does_not_hide_a_failure() {
     let folder = tempfile::tempdir().unwrap();
-    for name in ["raft", "kv", "gossip", "mapreduce"] {
-        let text =
-            run(folder.path(), &format!("sweep {name}/quickstart --seeds 3 --out {name}"), 0);
-        assert!(text.contains("page of the sweep: "), "{text}");
-        let page = fs::read_to_string(folder.path().join(name).join("index.html")).unwrap();
-        assert!(page.contains("<svg"), "the page of {name} has no plot");
+    // Unlike a permission, a file in place of the folder also stops root.
+    fs::write(folder.path().join("failures"), "").unwrap();
+    for command in ["run", "sweep --seeds 2"] {
+        let arguments = format!("{command} raft/calm --set params.bug=vote-not-persisted");
+        let text = run(folder.path(), &arguments, 1);
+        let (verdict, error) = text.split_once("error").expect(&text);
+        assert!(verdict.contains("FAIL raft/calm") && error.contains("failures"), "{text}");
     }
 }
 

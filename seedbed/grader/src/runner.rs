@@ -126,7 +126,11 @@ impl Grader<'_> {
         };
         let bar = new_bar(self.console, plan.total, "{wide_bar} {pos}/{len} seeds");
         let observer = TestObserver { grader: self, test, earlier, bar };
-        Ok(run_sweep(&plan, &header, &build, self.testbed, &options, &observer, false)?)
+        let outcome = run_sweep(&plan, &header, &build, self.testbed, &options, &observer, false)?;
+        if let Some(error) = &outcome.write_error {
+            self.console.print_stderr(&format!("warning: cannot save a failure: {error}\n"));
+        }
+        Ok(outcome)
     }
 
     fn mark(

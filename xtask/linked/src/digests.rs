@@ -145,10 +145,10 @@ mod tests {
 
     /// `.ci/run` checks the whole library.
     #[test]
-    fn the_quickstarts_have_their_recorded_digests() {
-        DigestsArgs { part: "quickstart".to_owned(), record: false, record_new: false }
-            .run()
-            .unwrap();
+    fn the_quickstarts_and_storms_have_their_recorded_digests() {
+        for part in ["quickstart", "/storm"] {
+            DigestsArgs { part: part.to_owned(), record: false, record_new: false }.run().unwrap();
+        }
     }
 
     #[test]

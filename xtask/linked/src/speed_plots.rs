@@ -47,7 +47,7 @@ impl SpeedPlotsArgs {
             of_rates("kernel", "The kernel and a hand-written loop", messages, &kernel),
             of_rates("tokio", "One tokio program in three simulators", per_second, &tokio),
             figure("hosts", "The cost of an event", by_hosts, Shape::MarkedLine, hosts),
-            figure("jobs", "Sweeps of the quickstarts", by_jobs, Shape::MarkedLine, jobs),
+            figure("jobs", "Sweeps of the storms", by_jobs, Shape::MarkedLine, jobs),
         ];
         for mut figure in figures {
             figure.source = format!("cargo xtask speed plots, on {cores} cores");
@@ -88,7 +88,7 @@ fn figure(name: &str, title: &str, [x, y]: [Axis; 2], shape: Shape, curves: Curv
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),
-        notes: Vec::new(),
+        note: String::new(),
         source: String::new(),
         if_empty: "There are no measurements.".to_owned(),
     }

@@ -50,7 +50,10 @@ impl SourceTree {
         crate::cargo::build_release(&self.shell()?)
     }
 
-    pub fn quickstart(&self, family: &str) -> PathBuf {
-        self.folder.join(format!("scenarios/library/{family}/quickstart.json"))
+    /// The scenario with random faults. That is the quickstart of an older commit, and of a family
+    /// outside the core.
+    pub fn storm(&self, family: &str) -> PathBuf {
+        let storm = self.folder.join(format!("scenarios/library/{family}/storm.json"));
+        if storm.exists() { storm } else { storm.with_file_name("quickstart.json") }
     }
 }

@@ -9,8 +9,8 @@ use super::checkout::SourceTree;
 use super::sweep::MeasuredSweep;
 use crate::tools::{self, ETCD, TIME, VALGRIND};
 
-/// The quickstarts, with the seeds that take a few seconds.
-const QUICKSTARTS: [(&str, u64); 6] = [
+/// The storms, with the seeds that take a few seconds.
+const STORMS: [(&str, u64); 6] = [
     ("raft", 500),
     ("kv", 500),
     ("gossip", 1_500),
@@ -38,7 +38,7 @@ pub struct CompareArgs {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum SpeedRow {
-    /// The seeds per CPU second of six quickstarts, and their instructions.
+    /// The seeds per CPU second of six storms, and their instructions.
     Sweeps,
     /// The kernel against the hand-written loop.
     Kernel,
@@ -106,8 +106,8 @@ impl Comparison {
     fn sweeps(&self) -> Result<()> {
         let programs = [self.base.build_release()?, self.head.build_release()?];
         println!("\nhead / base   seeds per CPU second   seeds per instruction   events per seed");
-        for (family, seeds) in QUICKSTARTS {
-            let scenario = self.base.quickstart(family);
+        for (family, seeds) in STORMS {
+            let scenario = self.base.storm(family);
             let sweep = |side: usize, seeds| MeasuredSweep::new(&programs[side], &scenario, seeds);
             let time = self.speedup(|side| Ok(1.0 / sweep(side, seeds).time()?.0.cpu_seconds))?;
             let counted_seeds = seeds.div_ceil(VALGRIND_SLOWDOWN).max(4);
@@ -134,7 +134,7 @@ impl Comparison {
     }
 
     fn pages(&self) -> Result<()> {
-        let families = QUICKSTARTS.map(|(family, _)| family.to_owned());
+        let families = STORMS.map(|(family, _)| family.to_owned());
         for (name, tree) in self.trees() {
             println!("\n{name}");
             super::pages::print_costs(&tree.build_release()?, &families)?;
@@ -158,7 +158,7 @@ impl Comparison {
     /// Gossip among five hosts is cheap, so 100,000 seeds take only a few minutes.
     fn memory(&self) -> Result<()> {
         const SEEDS: [u64; 2] = [1_000, 100_000];
-        let scenario = self.base.quickstart("gossip");
+        let scenario = self.base.storm("gossip");
         let options = &["--set=nodes=5", "--set=faults=[]"];
         println!("\npeak memory   {:>8} seeds {:>8} seeds", SEEDS[0], SEEDS[1]);
         for (name, tree) in self.trees() {

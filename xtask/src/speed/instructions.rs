@@ -1,4 +1,4 @@
-//! The gate against slow changes: the instructions per event of the four core quickstarts.
+//! The gate against slow changes: the instructions per event of the four core storms.
 //!
 //! It measures the program of `cargo run`, which CI builds anyway. The counts are recorded, and not
 //! taken from the parent commit, so that many small losses cannot add up.
@@ -17,8 +17,8 @@ use crate::tools::{self, VALGRIND};
 
 const RECORD: &str = "xtask/instructions.json";
 const GROWTH_MAX: f64 = 0.03;
-/// The quickstarts, each with enough seeds to hide the differences between two pages.
-const QUICKSTARTS: [(&str, u64); 4] = [("raft", 10), ("kv", 10), ("gossip", 20), ("mapreduce", 10)];
+/// The storms, each with enough seeds to hide the differences between two pages.
+const STORMS: [(&str, u64); 4] = [("raft", 10), ("kv", 10), ("gossip", 20), ("mapreduce", 10)];
 
 #[derive(Args, Default)]
 pub struct CheckArgs {
@@ -73,8 +73,8 @@ fn count(shell: &Shell) -> Result<CountByFamily> {
     let program = crate::cargo::artifact(shell, "debug/seedbed-core");
     let tree = SourceTree { folder: shell.current_dir() };
     let mut counts = CountByFamily::new();
-    for (family, seeds) in QUICKSTARTS {
-        let scenario = tree.quickstart(family);
+    for (family, seeds) in STORMS {
+        let scenario = tree.storm(family);
         let count = MeasuredSweep::new(&program, &scenario, seeds).count_instructions()?;
         counts.insert(family.to_owned(), count.instructions / count.events);
     }

@@ -15,7 +15,7 @@ use clap::Subcommand;
 pub enum SpeedTask {
     /// Compares the release builds of two commits: CPU time in turn, and instructions.
     Compare(compare::CompareArgs),
-    /// Fails if a core quickstart needs 3 % more instructions per event than were recorded.
+    /// Fails if a core storm needs 3 % more instructions per event than were recorded.
     Check(instructions::CheckArgs),
     /// Measures the CPU time of traces and failure pages, against that of the plain run.
     Pages(pages::PagesArgs),

@@ -73,7 +73,7 @@ fn cost_by_hosts(tree: &SourceTree, program: &Path) -> Result<Curves> {
 fn rate_by_jobs(tree: &SourceTree, program: &Path, cores: usize) -> Result<Curves> {
     let mut curves = Curves::new();
     for (name, family) in [("Raft", "raft"), ("key/value store", "kv")] {
-        let scenario = tree.quickstart(family);
+        let scenario = tree.storm(family);
         for jobs in (1..=2 * cores).filter(|jobs| *jobs <= 4 || jobs.is_power_of_two()) {
             let seeds = 300 * jobs.min(cores) as u64;
             let sweep = MeasuredSweep { jobs, ..MeasuredSweep::new(program, &scenario, seeds) };

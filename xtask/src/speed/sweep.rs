@@ -54,6 +54,8 @@ impl<'a> MeasuredSweep<'a> {
         words.push(format!("--seeds={}", self.seeds));
         words.push(format!("--jobs={}", self.jobs));
         words.push(format!("--out={out}"));
+        // A sweep with a time limit does not repeat its median and worst runs for their pages.
+        words.push("--for=24h".to_owned());
         words.extend(self.options.iter().map(ToString::to_string));
         words
     }

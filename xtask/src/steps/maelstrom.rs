@@ -13,7 +13,7 @@ use crate::{cargo, usage};
 const WRONG: [(&str, &str); 6] = [
     ("2", "unique-ids"),
     ("3c", "nothing-lost"),
-    ("3d", "stable_p50_ns"),
+    ("3d", "stable_p50"),
     ("4", "final-count"),
     ("5b", "logs-consistent"),
     ("6c", "read-committed"),

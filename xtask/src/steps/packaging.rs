@@ -105,7 +105,7 @@ pub fn check_archive(shell: &Shell) -> Result<()> {
     cmd!(shell, "{seedbed} sweep raft/quickstart --out first").run()?;
     let replay = cmd!(shell, "{seedbed} replay raft/bugs/stale-vote-counted --seed 409");
     expect_exit(replay, Exit::Violated)?;
-    cmd!(shell, "{seedbed} sweep kv/quickstart --seeds 2000 --junit junit.xml --out kv").run()?;
+    cmd!(shell, "{seedbed} sweep kv/storm --seeds 2000 --junit junit.xml --out kv").run()?;
     cmd!(shell, "{seedbed} sweep studies/rumor --out rumor").run()?;
     let word_count = root().join("docs/word-count.json");
     cmd!(shell, "{seedbed} run {word_count} --out words").run()?;

@@ -126,7 +126,7 @@ pub fn sweep_library(shell: &Shell) -> Result<()> {
     shell.change_dir(scratch.path());
     cmd!(shell, "{seedbed} validate builtin:").run()?;
     check_sweep(cmd!(shell, "{seedbed} sweep builtin:"))?;
-    Ok(cmd!(shell, "{seedbed} sweep raft/quickstart --seeds 20 --check-determinism").run()?)
+    Ok(cmd!(shell, "{seedbed} sweep raft/storm --seeds 20 --check-determinism").run()?)
 }
 
 pub fn sweep_on_machines(shell: &Shell) -> Result<()> {

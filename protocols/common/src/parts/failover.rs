@@ -3,9 +3,10 @@
 //! A leader is lost when it crashes, steps down or is replaced. A paused, partitioned or hung
 //! leader became useless earlier than that. So a failover starts when the old leader last served:
 //! it committed an entry, or it had none to commit and exchanged messages with a majority.
+//! If an idle leader crashes before any other host has missed it, the failover starts at the crash.
 //! The failover ends when a new leader commits an entry, or has none to commit.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ use crate::{Measure, Protocol, RunTotals};
 const FAILOVER_TIME: &str = "failover_time_ns";
 const FAILOVER_MESSAGES: &str = "failover_messages";
 
-/// The names of the [`measures`], for [`main_measures`](crate::ProtocolInfo::main_measures).
-pub const MEASURES: &[&str] = &[FAILOVER_TIME, FAILOVER_MESSAGES];
+/// The [`measures`] and the latency, for [`main_measures`](crate::ProtocolInfo::main_measures).
+pub const MEASURES: &[&str] = &[FAILOVER_TIME, FAILOVER_MESSAGES, "latency_p50_ns"];
 
 /// How far a node has come in its replicated log.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +31,7 @@ pub struct LogProgress {
     pub is_waiting: bool,
 }
 
-/// Measures the longest failover of a run. The first election is not a failover.
+/// Measures each failover of a run. The first election is not a failover.
 /// Both measures must be main measures, because the second reads the result of the first.
 pub fn measures<P: Protocol>(progress_of: fn(&P) -> LogProgress) -> Vec<Box<dyn Measure<P>>> {
     let failovers = Failovers::default();
@@ -53,7 +54,6 @@ struct Moment {
     messages: u64,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct FailoverCost {
     time: Duration,
     messages: u64,
@@ -63,15 +63,16 @@ struct FailoverCost {
 struct Outages {
     /// The start of the current failover.
     lost_at: Cell<Option<Moment>>,
-    longest: Cell<Option<FailoverCost>>,
+    finished: RefCell<Vec<FailoverCost>>,
 }
 
 impl Outages {
-    fn value(&self, number_of: fn(FailoverCost) -> f64) -> Option<f64> {
-        match self.lost_at.get() {
-            Some(_) => Some(f64::INFINITY),
-            None => self.longest.get().map(number_of),
+    fn values(&self, number_of: fn(&FailoverCost) -> f64) -> Vec<f64> {
+        let mut values: Vec<f64> = self.finished.borrow().iter().map(number_of).collect();
+        if self.lost_at.get().is_some() {
+            values.push(f64::INFINITY);
         }
+        values
     }
 }
 
@@ -82,6 +83,8 @@ struct Failovers {
     outages: Rc<Outages>,
     /// The highest term that has had a leader.
     highest_term: Option<u64>,
+    /// The leader of that term, which may not have served yet.
+    elected: Option<NodeId>,
     highest_commit: u64,
     messages: u64,
 }
@@ -92,6 +95,8 @@ struct ServingLeader {
     served_at: Moment,
     is_waiting: bool,
     contacts: HostMap<PeerContact>,
+    /// The latest message between two other hosts. Followers send these only in elections.
+    bypassed_at: Moment,
 }
 
 /// When the latest message arrived in each direction, while the leader had nothing to commit.
@@ -125,6 +130,19 @@ impl Failovers {
         }
     }
 
+    fn on_leader_crash(&mut self, members: usize, time: SimTime) {
+        let now = Moment { time, messages: self.messages };
+        let lost_at = match self.leader.take() {
+            Some(leader) => {
+                let served_at = leader.last_majority(members);
+                let was_missed = leader.is_waiting || leader.bypassed_at > served_at;
+                if was_missed { served_at } else { now }
+            }
+            None => self.outages.lost_at.get().unwrap_or(now),
+        };
+        self.outages.lost_at.set(Some(lost_at));
+    }
+
     #[inline]
     fn on_message(&mut self, from: NodeId, to: NodeId, time: SimTime) {
         if from == to {
@@ -141,6 +159,8 @@ impl Failovers {
             leader.contacts.get_or_insert_with(to, PeerContact::default).from_leader = now;
         } else if to == leader.host {
             leader.contacts.get_or_insert_with(from, PeerContact::default).to_leader = now;
+        } else {
+            leader.bypassed_at = now;
         }
     }
 
@@ -155,13 +175,21 @@ impl Failovers {
                 leader.served_at = now;
             }
         } else if has_committed || !is_waiting {
+            self.elected = Some(host);
             let contacts = HostMap::default();
-            self.leader = Some(ServingLeader { host, served_at: now, is_waiting, contacts });
-            let cost = self.outages.lost_at.take().map(|lost_at| FailoverCost {
-                time: now.time - lost_at.time,
-                messages: now.messages - lost_at.messages,
+            self.leader = Some(ServingLeader {
+                host,
+                served_at: now,
+                is_waiting,
+                contacts,
+                bypassed_at: now,
             });
-            self.outages.longest.set(self.outages.longest.get().max(cost));
+            if let Some(lost_at) = self.outages.lost_at.take() {
+                self.outages.finished.borrow_mut().push(FailoverCost {
+                    time: now.time - lost_at.time,
+                    messages: now.messages - lost_at.messages,
+                });
+            }
         }
     }
 }
@@ -172,7 +200,7 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
     }
 
     fn about(&self) -> &'static str {
-        "the longest time from the loss of a leader until the next commit"
+        "the time from one loss of a leader until the next commit"
     }
 
     fn watches(&self) -> Watch {
@@ -183,8 +211,8 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
         let failovers = &mut self.failovers;
         match *seen {
             Observation::Received { from, to, .. } => failovers.on_message(from, to, world.now()),
-            Observation::Crashed { host } if failovers.is_leader(host) => {
-                failovers.lose_leader(world.members().len());
+            Observation::Crashed { host } if failovers.elected == Some(host) => {
+                failovers.on_leader_crash(world.members().len(), world.now());
             }
             Observation::Handled { host, node } => {
                 let term = leading_term(node);
@@ -192,6 +220,7 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
                 if has_stepped_down || term > failovers.highest_term {
                     failovers.lose_leader(world.members().len());
                     failovers.highest_term = failovers.highest_term.max(term);
+                    failovers.elected = Some(host);
                 }
                 let progress = (self.progress_of)(node);
                 if term.is_some() && term == failovers.highest_term {
@@ -203,8 +232,12 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
         }
     }
 
-    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
-        self.failovers.outages.value(|cost| cost.time.as_nanos() as f64)
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, P>) -> Option<f64> {
+        self.occurrences(world).into_iter().reduce(f64::max)
+    }
+
+    fn occurrences(&self, _: &View<'_, P>) -> Vec<f64> {
+        self.failovers.outages.values(|cost| cost.time.as_nanos() as f64)
     }
 }
 
@@ -214,7 +247,7 @@ impl<P: Protocol> Measure<P> for FailoverMessages {
     }
 
     fn about(&self) -> &'static str {
-        "the messages that hosts received from each other during the longest failover"
+        "messages between hosts during one failover, without lost ones and client traffic"
     }
 
     fn watches(&self) -> Watch {
@@ -223,7 +256,11 @@ impl<P: Protocol> Measure<P> for FailoverMessages {
 
     fn observe(&mut self, _: &Observation<'_, P>, _: &View<'_, P>) {}
 
-    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
-        self.0.value(|cost| cost.messages as f64)
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, P>) -> Option<f64> {
+        self.occurrences(world).into_iter().reduce(f64::max)
+    }
+
+    fn occurrences(&self, _: &View<'_, P>) -> Vec<f64> {
+        self.0.values(|cost| cost.messages as f64)
     }
 }

@@ -11,9 +11,9 @@ use std::rc::Rc;
 
 use seedbed_interface::{
     AnyParams, AnyProtocol, AnyRun, AnyService, Backlog, ClientHistory, ClientPlan, Contract,
-    Declaration, DecodeError, Exemption, FileRange, HostInfo, InitialFile, InputFile, NameAndAbout,
-    OperationTally, OptionsError, Picture, ProtocolInfo, Setup, Snapshot, Status, TargetedOp,
-    Verdict, Vocabulary, decode, encode,
+    Declaration, DecodeError, Exemption, FileRange, HostInfo, InitialFile, InputFile, Measurement,
+    NameAndAbout, OperationTally, OptionsError, Picture, ProtocolInfo, Setup, Snapshot, Status,
+    TargetedOp, Verdict, Vocabulary, decode, encode,
 };
 use seedbed_sim::{
     ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
@@ -293,12 +293,17 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         self.flows.iter().map(|flow| (flow.name, of_hosts(flow.moved))).collect()
     }
 
-    fn measures(&self) -> Vec<(&'static str, f64)> {
+    fn measures(&self) -> Vec<Measurement> {
         let view = self.sim.view();
         let totals = RunTotals { end: self.sim.now(), messages: self.sim.counts() };
         let value = |active: &SharedMeasure<P>| {
             let measure = active.borrow();
-            Some((measure.name(), measure.value(&totals, &view)?))
+            let value = measure.value(&totals, &view)?;
+            Some(Measurement {
+                key: measure.name(),
+                value,
+                occurrences: measure.occurrences(&view),
+            })
         };
         self.measures.iter().filter_map(value).collect()
     }

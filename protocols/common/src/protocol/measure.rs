@@ -27,7 +27,7 @@ use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
 /// }
 /// ```
 pub trait Measure<N: Node> {
-    /// The name, in snake case and ending in the unit: `leaderless_time_ns`.
+    /// The name, in snake case. A time adds the unit `_ns`, which only JSON records show.
     fn name(&self) -> &'static str;
 
     /// A one-line description.
@@ -42,6 +42,13 @@ pub trait Measure<N: Node> {
     /// The result at the end of the run, or `None` if there was nothing to measure.
     /// `f64::INFINITY` means that the measured interval never ended.
     fn value(&self, run: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64>;
+
+    /// One value for each occurrence, if a run can have several, such as failovers. Sweeps show
+    /// these values. [`Measure::value`] must be the highest, so that a bound holds for each.
+    fn occurrences(&self, world: &View<'_, N>) -> Vec<f64> {
+        let _ = world;
+        Vec::new()
+    }
 }
 
 /// A byte counter for one activity, such as reading input. Plots show it as a rate over time. Each

@@ -32,8 +32,9 @@ pub(super) fn fields(params: &EpidemicParams) -> Declaration {
         let loads = [false, true, true].map(|withdraws| load_and_checks(params, withdraws));
         alternatives.push(Declaration::one_of(loads).params(options));
     }
+    // The scenario `gossip/fan-out` generates the higher fan-outs.
     Declaration::one_of(alternatives)
-        .params(json!({ "withdrawals": withdrawals }))
+        .params(json!({ "fanout": 1, "withdrawals": withdrawals }))
         .nodes(one_of(HOST_COUNTS))
 }
 

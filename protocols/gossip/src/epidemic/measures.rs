@@ -69,7 +69,9 @@ impl Measure<Epidemic> for RumorMeasure {
     fn about(&self) -> &'static str {
         match self.metric {
             RumorMetric::Residue => "the share of hosts that never received the first value",
-            RumorMetric::Traffic => "the number of accepted rumor messages per host",
+            RumorMetric::Traffic => {
+                "accepted rumor messages per host, without polls, feedback and anti-entropy"
+            }
             RumorMetric::AverageDelay => "the mean time until a host received the first value",
             RumorMetric::LastDelay => "the time until the first value reached its last recipient",
         }

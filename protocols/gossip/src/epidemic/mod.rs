@@ -37,6 +37,8 @@
 //! - A withdrawn value is never published again, so updates need no timestamps. Each host expires
 //!   certificates by its own clock. The keepers are computed from the value, not listed in the
 //!   certificate.
+//! - The paper has one partner per cycle. With a higher [`EpidemicParams::fanout`], all contacts of
+//!   a cycle count as one toward `k`.
 //! - Distance is measured on a ring of all hosts. Section 3 uses a real network.
 //!
 //! # Not implemented
@@ -73,7 +75,7 @@ pub use message::{EpidemicMessage, RumorFeedback, Update};
 pub use node::Epidemic;
 pub use params::{AntiEntropy, EpidemicParams, Exchange, Rumors, StopRule, Withdrawals};
 
-use crate::properties::{GossipNode, first_value, state_converged};
+use crate::properties::{GossipNode, first_value, scenario_defaults, state_converged};
 
 impl GossipNode for Epidemic {
     fn values_digest(&self) -> Option<u64> {
@@ -88,6 +90,8 @@ impl Protocol for Epidemic {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: EpidemicParams::schema,
         bugs: bugs::BUGS,
+        aliases: &["gossip"],
+        defaults: scenario_defaults,
         ..ProtocolInfo::new(
             "epidemic",
             "rumor mongering, anti-entropy and direct mail (Demers et al.)",

@@ -14,6 +14,9 @@ options! {
         /// How often a host contacts another one.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pub cycle: Nanos = Nanos::from_millis(100),
+        /// The number of different peers that a host contacts about rumors in each cycle.
+        #[range("1..1000", usual = "1..10")]
+        pub fanout: NonZeroU32 = NonZeroU32::MIN,
         /// Whether all hosts start their cycles at the same wall-clock times, as in the paper.
         pub synchronous: bool = false,
         /// Whether a host immediately broadcasts each update from a client.

@@ -11,6 +11,29 @@ const EXPONENT_MAX: u32 = 64;
 /// The weight of distance 1. Small enough that the sum of all buckets fits in a `u64`.
 const NEAREST_WEIGHT: u64 = 1 << 56;
 
+/// Picks `count` different hosts, or all other members if there are fewer.
+pub(super) fn choose_different(
+    ctx: &mut EpidemicCtx<'_>,
+    nearness: Option<NonZeroU32>,
+    count: u32,
+) -> Vec<NodeId> {
+    let count = (count as usize).min(ctx.members().len().saturating_sub(1));
+    let mut partners = Vec::with_capacity(count);
+    while partners.len() < count {
+        let Some(mut partner) = choose(ctx, nearness) else { break };
+        // With `nearness`, further draws would repeat the closest hosts almost for ever. A repeated
+        // host therefore gives way to the next one on the ring.
+        while nearness.is_some() && (partners.contains(&partner) || partner == ctx.me()) {
+            let members = ctx.members();
+            partner = members[members.partition_point(|host| *host <= partner) % members.len()];
+        }
+        if !partners.contains(&partner) {
+            partners.push(partner);
+        }
+    }
+    partners
+}
+
 /// Picks another host. With `nearness`, it prefers hosts that are close on the ring of all hosts.
 pub(super) fn choose(ctx: &mut EpidemicCtx<'_>, nearness: Option<NonZeroU32>) -> Option<NodeId> {
     let hosts = ctx.members().len();

@@ -1,8 +1,8 @@
 //! Rumor mongering (section 1.4).
 //!
-//! In each cycle, a host contacts one random partner. A rumor stays hot until too many partners
-//! have known it already. That keeps the traffic low, but the rumor can die out before it has
-//! reached all hosts. The share that it misses is the *residue*.
+//! In each cycle, a host contacts `fanout` random partners. A rumor stays hot until too many
+//! partners have known it already. That keeps the traffic low, but the rumor can die out before it
+//! has reached all hosts. The share that it misses is the *residue*.
 
 use seedbed_common::planted;
 use seedbed_sim::{NodeId, Probability};
@@ -72,7 +72,7 @@ impl Epidemic {
             self.is_cycle_scheduled = false;
             return;
         }
-        self.contact_partner(ctx);
+        self.contact_partners(ctx, self.params.fanout.get());
         let delay = self.next_delay(ctx, self.params.cycle.duration());
         ctx.set_timer(EpidemicTimer::Cycle, delay);
     }
@@ -105,11 +105,16 @@ impl Epidemic {
         });
     }
 
-    /// Section 1.4, *push* and *pull*. In push-pull, one message does both.
-    fn contact_partner(&mut self, ctx: &mut EpidemicCtx<'_>) {
+    fn contact_partners(&mut self, ctx: &mut EpidemicCtx<'_>, count: u32) {
         let nearness = self.params.nearness;
         planted!(self, IgnoresDistance => let nearness = None);
-        let Some(partner) = partners::choose(ctx, nearness) else { return };
+        for partner in partners::choose_different(ctx, nearness, count) {
+            self.contact(ctx, partner);
+        }
+    }
+
+    /// Section 1.4, *push* and *pull*. In push-pull, one message does both.
+    fn contact(&mut self, ctx: &mut EpidemicCtx<'_>, partner: NodeId) {
         let exchange = self.rumor_options.exchange;
         let mut has_pushed = false;
         if exchange.pushes() {
@@ -156,15 +161,16 @@ impl Epidemic {
 
     /// Section 1.4, *hunting*: after a refusal, the host may try another partner.
     pub(super) fn on_refused(&mut self, ctx: &mut EpidemicCtx<'_>) {
-        // A refused contact does not count, but a blind host has counted it when it sent.
-        if !self.rumor_options.feedback {
+        // A refused contact does not count, but a blind host has counted it when it sent. With a
+        // higher fan-out the cycle still counts, because its other contacts may have succeeded.
+        if !self.rumor_options.feedback && self.params.fanout.get() == 1 {
             for rumor in &mut self.hot_rumors {
                 rumor.was_shared = false;
             }
         }
         if self.hunts_left > 0 {
             self.hunts_left -= 1;
-            self.contact_partner(ctx);
+            self.contact_partners(ctx, 1);
         }
     }
 }

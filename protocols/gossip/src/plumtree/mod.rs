@@ -61,7 +61,7 @@ pub use message::{PlumtreeMessage, ViewMessage};
 pub use node::Plumtree;
 pub use params::{HyParView, Overlay, PlumtreeParams, Spread};
 
-use crate::properties::{GossipNode, first_value, state_converged};
+use crate::properties::{GossipNode, first_value, scenario_defaults, state_converged};
 
 impl GossipNode for Plumtree {
     fn values_digest(&self) -> Option<u64> {
@@ -73,6 +73,7 @@ impl Protocol for Plumtree {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: PlumtreeParams::schema,
         bugs: bugs::BUGS,
+        defaults: scenario_defaults,
         ..ProtocolInfo::new("plumtree", "self-repairing broadcast trees (Plumtree on HyParView)")
     };
 

@@ -45,7 +45,7 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
-    ProtocolInfo, Tolerance, default_contract, options,
+    ProtocolInfo, ScenarioDefaults, Tolerance, default_contract, options,
 };
 use seedbed_services::kv::Text;
 use seedbed_sim::{Context, Milestone};
@@ -106,6 +106,11 @@ impl Protocol for Ramp {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: RampParams::schema,
         bugs: bugs::BUGS,
+        defaults: |_| {
+            let options = json!({ "clients": 10, "rate": "10/s", "interactive": false });
+            let workloads = Some(json!([{ "transactions": options }]));
+            ScenarioDefaults { workloads, ..ScenarioDefaults::default() }
+        },
         ..ProtocolInfo::new("ramp", "read atomic transactions over partitions, without locks")
     };
 

@@ -29,10 +29,10 @@ use self::journal::JournalEntry;
 use self::workers::WorkerState;
 use crate::bugs::Bug;
 use crate::context::{Ctx, FilePurpose, MessageOf, Setup};
-use crate::jobs::JobSet;
 use crate::message::JobMessage;
 use crate::node::JobTimer;
 use crate::paths::temporary_folder;
+use crate::program::Program;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Coordinator {
@@ -210,7 +210,8 @@ impl Coordinator {
         // Two different jobs in one folder would mix their parts.
         let is_folder_taken =
             self.jobs.iter().any(|job| job.spec != spec && job.spec.folder() == spec.folder());
-        if S::Jobs::find(&spec.run).is_none() || spec.reduces == 0 || is_folder_taken {
+        let is_known = Program::find::<S::Jobs, _>(&spec, ctx.params).is_some();
+        if !is_known || spec.reduces == 0 || is_folder_taken {
             ctx.reject(id);
             return Ok(());
         }

@@ -59,6 +59,7 @@ use seedbed_sim::rng::mix;
 
 use crate::message::Counters;
 use crate::pairs::PairBuffer;
+use crate::streaming::STREAMING;
 
 /// A map function and a reduce function (section 2).
 ///
@@ -86,9 +87,7 @@ pub trait Job {
 
     /// Assigns a key to one of `count` reduce tasks (section 4.1). The default hashes the key.
     fn partition(&self, key: &str, count: u32) -> u32 {
-        let mut digest = Digest::new();
-        digest.fold_bytes(key.as_bytes());
-        (mix(digest.value(), 0) % u64::from(count)) as u32
+        hash_partition(key.as_bytes(), count)
     }
 
     /// The size of the output for blank input, which has a size but no data. By default, both
@@ -96,6 +95,13 @@ pub trait Job {
     fn yields(&self) -> Yields {
         Yields { map: 1000, reduce: 1000 }
     }
+}
+
+/// The default partitioning function.
+pub(crate) fn hash_partition(key: &[u8], count: u32) -> u32 {
+    let mut digest = Digest::new();
+    digest.fold_bytes(key);
+    (mix(digest.value(), 0) % u64::from(count)) as u32
 }
 
 /// The bytes that a job's functions produce per 1000 bytes of blank input.
@@ -124,7 +130,9 @@ pub struct JobNames<J>(PhantomData<J>);
 
 impl<J: JobSet> Programs for JobNames<J> {
     fn known() -> Vec<(&'static str, &'static str)> {
-        J::jobs().iter().map(|job| (job.name(), job.about())).collect()
+        let mut known = vec![(STREAMING, "runs the commands `params.map` and `params.reduce`")];
+        known.extend(J::jobs().iter().map(|job| (job.name(), job.about())));
+        known
     }
 }
 

@@ -6,12 +6,12 @@ use seedbed_services::jobs::AttemptId;
 use seedbed_sim::NodeId;
 
 use super::{Attempt, AttemptStage, Worker, draw_seed};
-use crate::compute::{Computation, Partitions, Split};
+use crate::compute::{Partitions, Split};
 use crate::context::{Ctx, FilePurpose, Setup};
-use crate::jobs::JobSet;
 use crate::message::{Completion, FetchReply, FetchRequest, JobMessage, TaskInput};
 use crate::node::JobTimer;
 use crate::params::processing_time;
+use crate::program::Program;
 
 /// The size of each read past the end of a split, in search of the end of its last line.
 const READ_AHEAD_BYTES: u64 = 4 * 1024;
@@ -80,18 +80,17 @@ impl Worker {
         }
 
         // The simulation computes the output at once, and then lets the time for that pass.
-        let job =
-            S::Jobs::find(&assignment.spec.run).expect("the coordinator checked the job name");
-        let computation = Computation::new(&*job, &assignment.spec);
-        match computation.map(split, text, skipped_lines, draw_seed(ctx, id)) {
+        let program = Program::find::<S::Jobs, _>(&assignment.spec, ctx.params)
+            .expect("the coordinator checked the job name");
+        match program.map(split, text, skipped_lines, draw_seed(ctx, id)) {
             Ok((output, effects)) => {
                 let duration = processing_time(text.len(), ctx.params.map_rate) + effects.pause;
                 *stage = AttemptStage::Mapping { output, counters: effects.counters };
                 ctx.work(JobTimer::Computed(id), duration);
             }
-            Err(crash) => {
+            Err(error) => {
                 let task = *task;
-                self.crash(ctx, task, crash.line);
+                self.fail(ctx, task, error);
             }
         }
     }

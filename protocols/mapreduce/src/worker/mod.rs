@@ -16,17 +16,18 @@ mod map;
 mod reduce;
 mod shuffle;
 
+use seedbed_common::filter::FILTER_FAILED;
 use seedbed_common::{Content, Picture, Tile, planted};
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{AttemptId, JobEvent, Task};
-use seedbed_sim::{NodeId, VecMap, VecSet, codec};
+use seedbed_sim::{NodeId, Obstacle, VecMap, VecSet, codec};
 use serde::Serialize;
 
 use self::locations::KnownLocations;
 use self::map::{MapKey, StoredOutput};
 use self::shuffle::Shuffle;
 use crate::bugs::Bug;
-use crate::compute::Partitions;
+use crate::compute::{Partitions, TaskError};
 use crate::context::{Ctx, FilePurpose, MessageOf, Setup};
 use crate::message::{
     Assignment, Completion, Counters, Heartbeat, JobMessage, RunningAttempt, TaskInput,
@@ -245,9 +246,18 @@ impl Worker {
 
     /// Section 4.6: the user's function has crashed. A signal handler sends a "last gasp" before
     /// the process dies.
-    fn crash<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>, task: Task, line: Option<u64>) {
-        ctx.send(self.coordinator, JobMessage::Gasp { task, line });
-        ctx.crash();
+    fn fail<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>, task: Task, error: TaskError) {
+        match error {
+            TaskError::Crash { line } => {
+                ctx.send(self.coordinator, JobMessage::Gasp { task, line });
+                ctx.crash();
+            }
+            // A real process has failed, which says nothing about the simulated system.
+            TaskError::Command(why) => {
+                let message = format!("{task} failed: {why}");
+                ctx.give_up(Obstacle { property: FILTER_FAILED, message })
+            }
+        }
     }
 }
 

@@ -7,13 +7,12 @@ use seedbed_services::jobs::AttemptId;
 
 use super::{Attempt, AttemptStage, Worker, draw_seed};
 use crate::bugs::Bug;
-use crate::compute::Computation;
 use crate::context::{Ctx, FilePurpose, Setup};
-use crate::jobs::JobSet;
 use crate::message::Assignment;
 use crate::node::JobTimer;
 use crate::params::processing_time;
 use crate::paths::{self, temporary_name};
+use crate::program::Program;
 
 /// Writes the piece of the output that starts at `offset`. An empty output is written too, to
 /// create the file.
@@ -49,10 +48,9 @@ impl Worker {
         let input = shuffle.take_input();
 
         // The simulation computes the output at once, and then lets the time for that pass.
-        let job =
-            S::Jobs::find(&assignment.spec.run).expect("the coordinator checked the job name");
-        let computation = Computation::new(&*job, &assignment.spec);
-        match computation.reduce(&input, draw_seed(ctx, id)) {
+        let program = Program::find::<S::Jobs, _>(&assignment.spec, ctx.params)
+            .expect("the coordinator checked the job name");
+        match program.reduce(&input, draw_seed(ctx, id)) {
             Ok((output, effects)) => {
                 let input_len = input.iter().map(Content::len).sum();
                 let duration = processing_time(input_len, ctx.params.reduce_rate) + effects.pause;
@@ -60,7 +58,7 @@ impl Worker {
                 *stage = AttemptStage::Reducing { output, counters, bytes_written: 0 };
                 ctx.work(JobTimer::Computed(id), duration);
             }
-            Err(crash) => self.crash(ctx, task, crash.line),
+            Err(error) => self.fail(ctx, task, error),
         }
     }
 

@@ -74,6 +74,7 @@ impl Protocol for Kv {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: KvParams::schema,
         bugs: BUGS,
+        aliases: &["key-value", "kv-store"],
         main_measures: Some(failover::MEASURES),
         ..ProtocolInfo::new("kv", "a key/value store on Raft, with sessions")
     };

@@ -6,7 +6,7 @@ use seedbed_raft::protocols;
 /// A lossy network delayed the final reads for too long.
 #[test]
 fn final_reads_finish_on_a_lossy_network() {
-    assert_seeds_pass_with_power_failures(protocols(), "raft/quickstart", &[73, 175, 26703]);
+    assert_seeds_pass_with_power_failures(protocols(), "raft/storm", &[73, 175, 26703]);
 }
 
 /// A partial write was mistaken for bit rot, so the host never rejoined.

@@ -56,9 +56,12 @@ impl ReachMeasure {
         times
     }
 
-    /// The longest time for a value to reach the hosts that still run. It is infinite if one of
-    /// them lacks a value. Withdrawn values need not arrive, so a run with any has no such time.
-    fn spread_time_ns(&self, running: &[NodeId]) -> Option<f64> {
+    /// The time for each value to reach the hosts that still run. It is infinite if one of them
+    /// lacks the value. Withdrawn values need not arrive, so a run with any has no such times.
+    fn spread_times_ns(&self, running: &[NodeId]) -> Vec<f64> {
+        if self.has_withdrawals {
+            return Vec::new();
+        }
         let time = |value: &ValueProgress| {
             let lacks =
                 |host: &NodeId| value.hosts.contains(*host) && !value.reached.contains(*host);
@@ -68,7 +71,7 @@ impl ReachMeasure {
                 (value.last - value.begun).as_nanos() as f64
             }
         };
-        self.values.values().map(time).reduce(f64::max).filter(|_| !self.has_withdrawals)
+        self.values.values().map(time).collect()
     }
 }
 
@@ -87,9 +90,7 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             ReachMetric::Reliability => "the share of hosts that a value reaches, on average",
             ReachMetric::Median => "the median time for a value to reach all hosts",
             ReachMetric::Longest => "the longest time for a value to reach all hosts",
-            ReachMetric::Spread => {
-                "the time that the slowest value takes to reach all running hosts"
-            }
+            ReachMetric::Spread => "the time that one value takes to reach all running hosts",
         }
     }
 
@@ -129,10 +130,15 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             }
             ReachMetric::Median => times.get(times.len() / 2).map(|time| *time as f64),
             ReachMetric::Longest => times.last().map(|time| *time as f64),
-            ReachMetric::Spread => {
-                let running: Vec<NodeId> = world.nodes().map(|(host, _)| host).collect();
-                self.spread_time_ns(&running)
-            }
+            ReachMetric::Spread => self.occurrences(world).into_iter().reduce(f64::max),
         }
+    }
+
+    fn occurrences(&self, world: &View<'_, N>) -> Vec<f64> {
+        if self.metric != ReachMetric::Spread {
+            return Vec::new();
+        }
+        let running: Vec<NodeId> = world.nodes().map(|(host, _)| host).collect();
+        self.spread_times_ns(&running)
     }
 }

@@ -443,7 +443,7 @@ impl LogOptions {
     pub fn plan(&self) -> Result<WorkloadPlan<Log>, OptionsError> {
         let config = client_config(self.clients, self.rate, self.timeout);
         // Keep attempts short, so that clients can retry final reads often on a lossy network. Seed
-        // 26703 of the quickstart lost five replies.
+        // 26703 of `raft/storm` lost five replies.
         let config = eight_attempts(config);
         let payload = self.payload.map(|payload| payload.0 as usize);
         let mut mix = OperationMix::<Log>::new();

@@ -80,15 +80,6 @@ pub(crate) fn check_kinds(kinds: Option<&Vec<String>>, at: &Cursor<'_>) {
     }
 }
 
-pub(super) fn check_chance(chance: Probability, at: &Cursor<'_>) {
-    at.key("chance").error_if(chance == Probability::NEVER, "`chance` must be greater than 0");
-}
-
-fn check_delay(by: &Latency, at: &Cursor<'_>) {
-    check_latency(by, at);
-    at.error_if(by.is_always_zero(), "`by` must be greater than 0");
-}
-
 /// Rejects a host-to-host fault that selects only client traffic.
 fn check_between_hosts(traffic: Traffic<'_>, at: &Cursor<'_>) {
     const HELP: &str = "it affects only messages between hosts";
@@ -127,7 +118,6 @@ shaping_fault! {
 impl FaultSettings for Loss {
     fn check(&self, at: &Cursor<'_>) {
         self.check_traffic(at);
-        check_chance(self.chance, at);
         if let Some(correlation) = self.correlation {
             check_correlation(correlation, &at.key("correlation"));
         }
@@ -150,7 +140,6 @@ shaping_fault! {
 impl FaultSettings for Duplicate {
     fn check(&self, at: &Cursor<'_>) {
         self.check_traffic(at);
-        check_chance(self.chance, at);
         check_between_hosts(self.traffic(), at);
     }
 }
@@ -175,9 +164,8 @@ shaping_fault! {
 impl FaultSettings for Reorder {
     fn check(&self, at: &Cursor<'_>) {
         self.check_traffic(at);
-        check_chance(self.chance, at);
         if let Some(by) = &self.by {
-            check_delay(by, &at.key("by"));
+            check_latency(by, &at.key("by"));
         }
     }
 }
@@ -197,7 +185,7 @@ shaping_fault! {
 impl FaultSettings for Delay {
     fn check(&self, at: &Cursor<'_>) {
         self.check_traffic(at);
-        check_delay(&self.by, &at.key("by"));
+        check_latency(&self.by, &at.key("by"));
     }
 }
 
@@ -220,7 +208,6 @@ shaping_fault! {
 impl FaultSettings for Corrupt {
     fn check(&self, at: &Cursor<'_>) {
         self.check_traffic(at);
-        check_chance(self.chance, at);
         check_between_hosts(self.traffic(), at);
     }
 }
@@ -242,7 +229,6 @@ shaping_fault! {
 impl FaultSettings for Misdirect {
     fn check(&self, at: &Cursor<'_>) {
         self.check_traffic(at);
-        check_chance(self.chance, at);
         check_between_hosts(self.traffic(), at);
     }
 }

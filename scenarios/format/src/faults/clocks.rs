@@ -32,11 +32,7 @@ fault! {
     fault_class: Some(FaultClass::WallClock),
 }
 
-impl FaultSettings for ClockStep {
-    fn check(&self, at: &Cursor<'_>) {
-        at.key("by").error_if(self.by.0 == 0, "`by` must not be 0");
-    }
-}
+impl FaultSettings for ClockStep {}
 
 fault! {
     /// Makes the wall clock, monotonic clock and timers of hosts run faster or slower. The
@@ -61,10 +57,6 @@ fault! {
 impl FaultSettings for ClockDrift {
     fn fault_class(&self) -> Option<FaultClass> {
         Some(FaultClass::drift(self.drift.ppm))
-    }
-
-    fn check(&self, at: &Cursor<'_>) {
-        at.key("drift").error_if(self.drift.ppm == 0, "`drift` must not be 0");
     }
 }
 
@@ -91,7 +83,6 @@ fault! {
 
 impl FaultSettings for ClockStrobe {
     fn check(&self, at: &Cursor<'_>) {
-        at.key("by").error_if(self.by.0 == 0, "`by` must not be 0");
         let at = at.key("period");
         let is_too_long = self.duration.is_some_and(|lasts| lasts < self.period);
         at.error_if(is_too_long, "`period` must be at most `for`, or the clock never jumps back");

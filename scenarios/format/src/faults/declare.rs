@@ -145,7 +145,7 @@ impl CommonFields<'_> {
 }
 
 /// The ranges of a fault's `for`.
-pub(super) const DURATION_RANGES: Ranges = Ranges { valid: "1ns..87600h", usual: "1us..24h" };
+pub(super) const DURATION_RANGES: Ranges = Ranges { valid: "0s..87600h", usual: "1us..24h" };
 
 /// Builds the catalogue entry of a fault kind. The calling file must define the constant `AREA`.
 macro_rules! manual {

@@ -5,7 +5,6 @@
 
 use seedbed_interface::FaultClass;
 
-use super::chances::check_chance;
 use super::declare::{Area, FaultSettings, fault};
 use crate::notation::{is_one, one};
 use crate::ranges::Ranges;
@@ -43,7 +42,6 @@ macro_rules! disk_operation_fault {
 
         impl FaultSettings for $name {
             fn check(&self, at: &Cursor<'_>) {
-                check_chance(self.chance, at);
                 check_files(self.files.as_ref(), at);
             }
         }
@@ -216,15 +214,7 @@ fault! {
     fault_class: None,
 }
 
-impl FaultSettings for DiskSlow {
-    fn check(&self, at: &Cursor<'_>) {
-        let factor = self.factor.is_none_or(|factor| factor == 1.0);
-        if factor && self.by.is_none_or(|by| by == Nanos::ZERO) {
-            let help = "set `factor` above 1, or `by` above 0";
-            at.error_with_help("this fault does not slow the disk", help);
-        }
-    }
-}
+impl FaultSettings for DiskSlow {}
 
 fault! {
     /// The disk stops responding. Syncs and reads block until the fault ends.

@@ -154,14 +154,7 @@ fault! {
     fault_class: None,
 }
 
-impl FaultSettings for Slow {
-    fn check(&self, at: &Cursor<'_>) {
-        if self.factor == Speed::FULL && self.step == Nanos::ZERO {
-            let help = "set `step` (the time per handler call), or `factor` below 1";
-            at.error_with_help("this fault does not slow the host", help);
-        }
-    }
-}
+impl FaultSettings for Slow {}
 
 fault! {
     /// Shuts hosts down gracefully. Pending syncs finish and their messages are sent first. A heal

@@ -18,6 +18,7 @@ mod disks;
 mod hosts;
 mod kind;
 mod network;
+pub(crate) mod neutral;
 mod partitions;
 mod sockets;
 mod trigger;

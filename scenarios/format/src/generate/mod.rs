@@ -234,8 +234,7 @@ fn generate_valid(
     // An error of the first seed is usually one of all seeds.
     complete(&mut document, catalog, streams)
         .map_err(|errors| if seed == 0 { errors } else { name_seed(errors) })?;
-    let scenario = document.decode().map_err(name_seed)?;
-    crate::validate(&document, &scenario, catalog).map_err(name_seed)?;
+    let scenario = crate::decode_valid(&mut document, catalog).map_err(name_seed)?;
     Ok((document, scenario))
 }
 

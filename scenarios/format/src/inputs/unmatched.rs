@@ -1,4 +1,4 @@
-//! Warnings about operations that select no input file.
+//! Warnings about jobs that miss the user's input files or commands.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::path::Path;
 const PREFIX_OPTION: &str = "input";
 
 /// Warns of each `input` that matches no input file. A job without files is valid, but its empty
-/// output proves nothing, and a typo is the likely cause.
+/// output proves nothing, and a typo is the likely cause. Also warns of a `map` that no job runs.
 #[must_use]
 pub fn input_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
     let LoadedScenario { document, scenario, .. } = loaded;
@@ -29,6 +29,13 @@ pub fn input_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
             let message = format!("no input file has a name that starts with `{prefix}`");
             warnings.push(document.error(&path, message, suggest(prefix, names.iter().copied())));
         }
+    }
+    let written = document.value();
+    let runs_commands = |field: &&str| written[field].to_string().contains(r#""run":"streaming""#);
+    if written["params"]["map"].is_string() && !["workloads", "script"].iter().any(runs_commands) {
+        let help = r#"give the job `"run": "streaming"`"#.to_owned();
+        let path = Path::root().key("params").key("map");
+        warnings.push(document.error(&path, "no job runs this command", Some(help)));
     }
     Errors::check(warnings).err().map(|warnings| warnings.reports()).unwrap_or_default()
 }

@@ -5,6 +5,7 @@ use seedbed_interface::CLIENTS_FINISHED;
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, MeasurePart, Since};
 use crate::known::{KnownBug, property_of};
+use crate::measure_name;
 use crate::names::suggest;
 use crate::selector::Selector;
 
@@ -93,7 +94,9 @@ fn check_one(check: &Check, at: &Cursor<'_>) {
         }
         Check::Checker(check) => {
             let known = at.vocabulary.checks.iter().find(|known| known.name == check.name);
-            let inside = at.key(&check.name);
+            // The file has either the name of a measure or its key.
+            let has_key = at.path.key(&check.name).find(at.document.value()).is_some();
+            let inside = at.key(if has_key { &check.name } else { measure_name(&check.name) });
             let at = if check.options.is_null() { at } else { &inside };
             if let Some(known) = known {
                 at.options(known.options.as_ref(), &check.options);
@@ -102,7 +105,7 @@ fn check_one(check: &Check, at: &Cursor<'_>) {
                 let is_disabled = at.scenario.is_without(&check.name);
                 at.error_if(is_disabled, "`without` disables this invariant; remove one of them");
             } else if at.vocabulary.is_complete {
-                let names = at.vocabulary.checks.iter().map(|known| known.name.as_str());
+                let names = at.vocabulary.checks.iter().map(|known| measure_name(&known.name));
                 let invariants = at.vocabulary.invariants.iter().copied();
                 let valid = names.chain(OWN_CHECKS.iter().copied()).chain(invariants);
                 at.unknown_key(format!("unknown check `{}`", check.name), &check.name, valid);
@@ -115,11 +118,11 @@ fn check_part(name: &str, part: &MeasurePart, at: &Cursor<'_>) {
     let uses = at.scenario.measures.iter().filter(|other| other.name == name).count();
     let is_taken = uses > 1 || name.contains('.') || at.vocabulary.measures.contains(&name);
     at.key("name").error_if(is_taken, "a part needs a new name, without a dot");
-    let message = "the name must end in `_ns` exactly if `of` does";
+    let message = "only the name of a time may end in `_ns`";
     at.key("name").error_if(name.ends_with("_ns") != part.of.ends_with("_ns"), message);
     let at = at.key("part");
     if !MeasurePart::MEASURES.contains(&part.of.as_str()) {
-        let help = suggest(&part.of, MeasurePart::MEASURES).unwrap_or_default();
+        let help = suggest(&part.of, MeasurePart::MEASURES.map(measure_name)).unwrap_or_default();
         at.key("of").error_with_help(format!("a part cannot measure `{}`", part.of), help);
     }
     let is_empty = part.until.is_some_and(|until| until <= part.from);

@@ -39,9 +39,12 @@ pub(super) fn check(at: &Cursor<'_>) {
 /// Validates one fault. The cursor points at the outer object, such as `{"crash": ..}`.
 pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     for (selectors, at) in at.selectors() {
-        at.error_if(selectors.is_empty(), "the list of hosts is empty");
+        at.error_if(selectors.is_empty() && !fault.is_neutral(), "the list of hosts is empty");
     }
     let at = &at.key(fault.key());
+    if let Some(neutral) = fault.neutral_value() {
+        at.key(neutral.key).error_if(fault.optional().is_none(), neutral.message);
+    }
     match (fault.common(), place) {
         (Some(common), FaultContext::Placed) => {
             check_placement(&common, matches!(fault, Fault::Message(_)), at);
@@ -166,8 +169,6 @@ pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
         let help = format!("write [{most}, {fewest}]");
         at.key("times")
             .error_with_help(format!("the minimum {fewest} is above the maximum {most}"), help);
-    } else {
-        at.key("times").error_if(most == 0, "the maximum of `times` must be at least 1");
     }
     let (shortest, longest) = random.duration;
     check_range(shortest, longest, &at.key("for"));

@@ -26,14 +26,8 @@ pub(super) fn check(root: &Cursor<'_>) {
     check_inputs(&root.key("inputs"));
     check_workloads(&root.key("workloads"));
     check_silences(&root.key("silences"));
-    match &scenario.end {
-        Some(end) => check_end(end, &root.key("end")),
-        None if scenario.script.is_empty() && scenario.search.is_empty() => {
-            let help =
-                "write `\"end\": {\"heal_at\": \"40s\"}`; `end` is optional only with a script";
-            root.error_with_term("`end` is missing", help, "heal");
-        }
-        None => {}
+    if let Some(end) = &scenario.end {
+        check_end(end, &root.key("end"));
     }
     if let Some(name) = &scenario.faults_after {
         root.key("faults_after").require(NameKind::Milestone, name);

@@ -6,6 +6,7 @@ use seedbed_interface::Tolerance;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, TransportNeeds};
 
 use crate::catalog::{Catalog, Entry, ProtocolEntry, ServiceEntry};
+use crate::measure_name;
 use crate::names::suggest;
 use crate::spec::Scenario;
 
@@ -139,10 +140,11 @@ impl<'a> Vocabulary<'a> {
             NameKind::Measure => ("measure", &self.measures),
             NameKind::Property => ("property", &self.properties),
         };
-        if !self.is_complete || valid.contains(&name) {
+        let names = valid.iter().map(|key| measure_name(key));
+        if !self.is_complete || valid.contains(&name) || names.clone().any(|known| known == name) {
             return None;
         }
-        let help = suggest(name, valid.iter().copied());
+        let help = suggest(measure_name(name), names);
         let help = help.unwrap_or_else(|| format!("it defines no {what}"));
         Some((format!("{} has no {what} `{name}`", self.owner()), help))
     }

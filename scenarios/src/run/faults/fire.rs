@@ -33,8 +33,10 @@ impl FaultInjector {
         let (activated, spans) = (self.activated, self.spans.len());
         let fired = self.fire_fault(&mut own, &firing, world);
         self.faults[fault_id].rng = own.rng;
-        // Make the repair optional, because swarm testing may have disabled the fault to repair.
-        if own.fault.kind().is_repair() && !self.swarm_off.is_empty() {
+        // Make the repair optional, because the fault to repair may be switched off.
+        if own.fault.kind().is_repair()
+            && (!self.swarm_off.is_empty() || self.faults.iter().any(|other| other.switched_off))
+        {
             self.faults[fault_id].optional = true;
         }
         if let Fault::Partition(Partition { flap: Some(flap), .. }) = own.fault

@@ -205,9 +205,14 @@ impl Span {
         is_active && !self.kind.is_repair()
     }
 
-    /// Returns `(from, until, kind)`. A fault that is still active lasts until `end`.
-    pub(crate) fn interval(&self, end: SimTime) -> (u64, u64, String) {
-        (self.from.nanos(), self.until.unwrap_or(end).nanos(), self.kind.to_string())
+    /// The start, unless this is a repair.
+    pub(crate) fn onset(&self) -> Option<SimTime> {
+        (!self.kind.is_repair()).then_some(self.from)
+    }
+
+    /// A fault that is still active lasts until `end`.
+    pub(super) fn until(&self, end: SimTime) -> SimTime {
+        self.until.unwrap_or(end)
     }
 }
 

@@ -3,7 +3,7 @@
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{SimTime, VecSet};
 
-use super::FaultInjector;
+use super::{FaultInjector, Span};
 use crate::format::{Fault, FaultKind, Path, Segment};
 use crate::run::{FaultSource, Reason};
 
@@ -18,7 +18,7 @@ pub(super) struct FaultState {
     pub(super) rng: Rng,
     /// Whether the run can pass even if the fault never takes effect.
     pub(super) optional: bool,
-    /// Whether swarm testing disabled its kind.
+    /// Whether swarm testing disabled its kind, or it has a neutral value.
     pub(super) switched_off: bool,
     /// Whether its trigger has yet to fire.
     pub(super) awaits_condition: bool,
@@ -69,7 +69,7 @@ impl FaultInjector {
             path: path.clone(),
             source,
             optional,
-            switched_off: is_off(fault, &self.swarm_off),
+            switched_off: fault.is_neutral() || is_off(fault, &self.swarm_off),
             awaits_condition: false,
             reached: 0,
             took: 0,
@@ -92,9 +92,24 @@ impl FaultInjector {
         let first = self.add_fault(fault, path, source, false);
         // Swarm testing does not disable the faults of a script.
         for fault in &mut self.faults[first..] {
-            fault.switched_off = false;
+            fault.switched_off = fault.fault.is_neutral();
         }
         first
+    }
+
+    /// The start, the end and the label of each fault, for time series. The label is the kind, with
+    /// the name that the scenario gives to an explicit fault.
+    pub(crate) fn intervals(&self, end: SimTime) -> Vec<(u64, u64, String)> {
+        let interval = |span: &Span| {
+            let fault = span.exposure.fault_id.map(|id| &self.faults[id].fault);
+            let label = match fault.filter(|fault| fault.kind() == span.kind).and_then(Fault::name)
+            {
+                Some(name) => format!("{}: {name}", span.kind),
+                None => span.kind.to_string(),
+            };
+            (span.from.nanos(), span.until(end).nanos(), label)
+        };
+        self.spans.iter().map(interval).collect()
     }
 
     /// Explains a required fault that `end.heal_when` has prevented.

@@ -9,7 +9,7 @@ use seedbed_sim::{HistoryEvent, LatestActivity, MilestoneTimes, SimTime, VecMap}
 use super::standard::count_by_kind;
 use crate::format::Scenario;
 use crate::run::drive::{FinishedRun, RunEnd};
-use crate::run::faults::FaultInjector;
+use crate::run::faults::{FaultInjector, Span};
 use crate::run::world::World;
 
 pub(crate) const CONVERGENCE_AFTER_HEAL: &str = "time_to_converge_after_heal_ns";
@@ -99,10 +99,11 @@ pub(super) fn last_activity<'a>(run: &'a FinishedRun<'_>) -> Option<&'a LatestAc
     run.world.latest_activity().filter(|_| has_idle_end)
 }
 
-/// The end of the time series, if the run has an idle end. The series show all faults, and enough
-/// of the idle part to see its traffic.
+/// The end of the time series, if the run has an idle end. The series show the start of each
+/// fault, and enough of the idle part to see its traffic.
 pub(in crate::run) fn series_end(run: &FinishedRun<'_>) -> Option<SimTime> {
-    let busy_ns = last_activity(run)?.time.max(run.injector.heal_at?).nanos();
+    let onsets = run.injector.spans.iter().filter_map(Span::onset);
+    let busy_ns = onsets.fold(last_activity(run)?.time, SimTime::max).nanos();
     Some(SimTime::from_nanos(busy_ns.saturating_add(busy_ns / 10)))
 }
 
@@ -124,7 +125,9 @@ pub(super) fn costs(run: &FinishedRun<'_>) -> Vec<(&'static str, f64)> {
     let active = last.map_or(all, |last| last.by_kind.iter().sum());
     let until = last.map_or(world.now(), |last| last.time);
     let records = world.records().iter().take_while(|record| record.time <= until);
-    let successes = records.filter(|record| matches!(record.event, HistoryEvent::Ok(_))).count();
+    let successes = records
+        .filter(|record| !record.last && matches!(record.event, HistoryEvent::Ok(_)))
+        .count();
 
     let mut costs = if ends_busy(run) {
         vec![(TIME_UNTIL_IDLE, f64::INFINITY), (MESSAGES_UNTIL_IDLE, f64::INFINITY)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_interface::timing::{Ending, Latency, Timing, latencies, timings};
-use seedbed_sim::{Kernel, SimTime};
+use seedbed_sim::Kernel;
 
 use crate::format::{MeasurePart, Nanos};
 use crate::util::quantile::select_percentile;
@@ -124,15 +124,23 @@ impl Demand {
         (ended > 0).then(|| ok as f64 / ended as f64)
     }
 
-    /// The longest time without a success, from the first operation to the end of the last.
+    /// The longest time without a success. It counts only from when an operation is due, because a
+    /// pause of the clients is not an outage.
     fn longest_silence(&self) -> Option<Duration> {
-        let first = self.timings.iter().map(|timing| timing.sent).min()?;
-        let last = self.timings.iter().map(|timing| timing.ended).max()?;
-        let successes = self.timings.iter().filter(|timing| timing.ending == Ending::Succeeded);
-        let mut times: Vec<SimTime> = successes.map(|timing| timing.ended).collect();
-        times.extend([first, last]);
-        times.sort_unstable();
-        times.windows(2).map(|pair| pair[1] - pair[0]).max()
+        let mut timings: Vec<&Timing> = self.timings.iter().collect();
+        timings.sort_by_key(|timing| timing.ended);
+        // Go back in time. `wanted_since` is when the first of the later operations was due.
+        let mut silence_end = timings.last()?.ended;
+        let mut wanted_since = silence_end;
+        let mut longest = Duration::ZERO;
+        for timing in timings.iter().rev() {
+            if timing.ending == Ending::Succeeded {
+                longest = longest.max(silence_end - wanted_since.max(timing.ended));
+                silence_end = timing.ended;
+            }
+            wanted_since = wanted_since.min(timing.due).min(silence_end);
+        }
+        Some(longest.max(silence_end - wanted_since))
     }
 
     /// Explains a latency that mostly consists of waiting for a busy client.
@@ -147,6 +155,24 @@ impl Demand {
         Some(format!(
             "includes the wait of {operations} for a busy client; service_time_p50 is \
              {service_time}"
+        ))
+    }
+
+    /// Describes a run in which most operations spent most of their time in their client's queue.
+    pub(crate) fn describe_overload(&self) -> Option<String> {
+        let is_queued = |timing: &&Timing| timing.sent - timing.due > timing.ended - timing.sent;
+        if self.timings.iter().filter(is_queued).count() * 2 <= self.timings.len() {
+            return None;
+        }
+        if self.measure(LATENCY_P50)? <= 2.0 * self.measure(SERVICE_TIME_P50)? {
+            return None;
+        }
+        let time = |name| Some(Nanos(self.measure(name)? as u64).approximate());
+        Some(format!(
+            "latency_p50 is {}, but only {} without the wait for a busy client: add `clients`, or \
+             lower `rate`",
+            time(LATENCY_P50)?,
+            time(SERVICE_TIME_P50)?
         ))
     }
 

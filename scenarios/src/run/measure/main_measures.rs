@@ -9,9 +9,9 @@ use super::convergence::{
 };
 use super::standard::measure_names;
 
-/// The main measures of every protocol. They follow its own.
+/// The main measures of every protocol. They follow its own, the most telling first.
 const COSTS: [&str; 4] =
-    [TIME_UNTIL_IDLE, MESSAGES_UNTIL_IDLE, MESSAGES_PER_OPERATION, IDLE_MESSAGE_RATE];
+    [MESSAGES_PER_OPERATION, MESSAGES_UNTIL_IDLE, TIME_UNTIL_IDLE, IDLE_MESSAGE_RATE];
 
 /// A main measure, as the results of a sweep store it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +27,12 @@ impl MainMeasure {
     #[must_use]
     pub fn is_cost(&self) -> bool {
         COSTS.contains(&self.name.as_str())
+    }
+
+    /// Whether this measure counts from the heal, and so says little unless that ends a fault.
+    #[must_use]
+    pub fn follows_heal(&self) -> bool {
+        self.name == CONVERGENCE_AFTER_HEAL
     }
 
     /// The measures that a protocol names, then its convergence time, and then the costs.

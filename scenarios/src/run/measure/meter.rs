@@ -11,7 +11,7 @@ use seedbed_sim::{
 
 use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
-use crate::run::faults::Span;
+use crate::run::faults::FaultInjector;
 use crate::run::measure::standard::open_operations;
 use crate::util::quantile::percentile;
 
@@ -96,8 +96,9 @@ impl SeriesOptions {
         // The command line rejects zero. This guards the division below for other callers.
         let width_ns = self.bin_ns.unwrap_or(NARROWEST_NS).max(1);
         let mut bins = Bins { width_ns, closed: 0 };
-        // Without a heal, the length of the run is unknown.
-        if let Some(EndShape::Heal { at, settle }) = scenario.end.as_ref().map(|end| end.shape()) {
+        // Without a fixed time for the heal, the length of the run is unknown.
+        let end = scenario.end.as_ref().filter(|end| end.heal_when.is_none());
+        if let Some(EndShape::Heal { at, settle }) = end.map(|end| end.shape()) {
             let settle = settle.unwrap_or_default();
             while at.0 / bins.width_ns >= self.bins_max() as u64
                 || at.0.saturating_add(settle.0) / bins.width_ns >= self.recorded_max() as u64
@@ -175,7 +176,7 @@ impl Meter {
         mut self,
         run: &dyn AnyRun,
         took: &[Latency],
-        spans: &[Span],
+        injector: &FaultInjector,
         end: Option<SimTime>,
     ) -> Series {
         self.read(run);
@@ -192,6 +193,8 @@ impl Meter {
         let kinds = kinds.chain([CLIENT_REQUEST, CLIENT_REPLY].map(str::to_owned));
         let mut sent: VecMap<String, Vec<u64>> = kinds.zip(self.rows).collect();
         sent.retain(|_, row| !row.is_empty());
+        let mut faults = injector.intervals(sim.now());
+        faults.retain(|(from_ns, ..)| *from_ns <= until_ns);
         let host_times = sim.host_times();
         // Include hosts that reached a milestone and then left.
         let mut hosts: VecSet<NodeId> = sim.members().iter().copied().collect();
@@ -213,7 +216,7 @@ impl Meter {
             operations,
             latency: took.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
             latency_by_bin: latency_by_bin(took, width_ns),
-            faults: spans.iter().map(|span| span.interval(sim.now())).collect(),
+            faults,
             host_milestones: host_milestones.collect(),
             hosts: hosts.len() as u64,
         }

@@ -27,6 +27,7 @@ pub(super) struct Measurements {
     /// Invariant: no value is infinite. `unfinished` names such measures instead.
     pub(super) measures: VecMap<String, f64>,
     pub(super) unfinished: Vec<String>,
+    pub(super) occurrences: VecMap<String, Vec<Option<f64>>>,
 }
 
 impl Measurements {
@@ -58,17 +59,26 @@ impl Measurements {
         {
             set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
         }
-        let shared = costs(run).into_iter().chain(convergence_time(run));
-        for (name, number) in shared.chain(world.run.measures()) {
+        for (name, number) in costs(run).into_iter().chain(convergence_time(run)) {
             set(name, number);
+        }
+        let mut occurrences = VecMap::new();
+        for own in world.run.measures() {
+            set(own.key, own.value);
+            if own.occurrences.len() > 1 {
+                let finished =
+                    own.occurrences.iter().map(|value| value.is_finite().then_some(*value));
+                occurrences.insert(own.key.to_owned(), finished.collect());
+            }
         }
         let infinite = measures.iter().filter(|(_, number)| number.is_infinite());
         let mut unfinished: Vec<String> = infinite.map(|(name, _)| name.clone()).collect();
         // A violated invariant stops the run at once. That says nothing about convergence.
         if run.end == RunEnd::Violation && !world.violations().is_empty() {
+            occurrences.retain(|name, _| !unfinished.contains(name));
             unfinished.clear();
         }
         measures.retain(|_, number| !number.is_infinite());
-        Measurements { messages, operations, demand, measures, unfinished }
+        Measurements { messages, operations, demand, measures, unfinished, occurrences }
     }
 }

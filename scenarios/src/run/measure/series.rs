@@ -40,7 +40,7 @@ pub struct Series {
     pub latency: Histogram,
     /// The same latencies, by bin of completion.
     pub latency_by_bin: LatencyByBin,
-    /// The start and end of each fault in nanoseconds, and its kind. Repairs (`restart`, `heal`,
+    /// The start and end of each fault in nanoseconds, and its label. Repairs (`restart`, `heal`,
     /// `unclog`) have length zero. Faults that are still active end with the run.
     pub faults: Vec<(u64, u64, String)>,
     /// When each host first reached a milestone, in nanoseconds; hosts that never did are left out.

@@ -26,33 +26,39 @@ const OPERATIONS_INFO: &str = "operations_info";
 pub(crate) const CLIENTS_FINISHED_TIME: &str = "clients_finished_ns";
 
 /// The name and summary of each measure that all protocols share. A scenario can set bounds on them
-/// in `checks`.
+/// in `checks`. A run takes some of them only if its scenario names them.
 pub fn measure_names() -> &'static [(&'static str, &'static str)] {
     &[
-        (MESSAGES_PER_OPERATION, "messages between hosts per successful operation, until idle"),
-        (MESSAGES_UNTIL_IDLE, "messages between hosts until the run is idle"),
+        (
+            MESSAGES_PER_OPERATION,
+            "messages between hosts per successful operation, without clients and the idle end",
+        ),
+        (MESSAGES_UNTIL_IDLE, "messages between hosts, without client traffic and the idle end"),
         (TIME_UNTIL_IDLE, "the time until the work is done and the hosts have converged"),
-        (IDLE_MESSAGE_RATE, "messages between hosts per second, in the idle end"),
+        (
+            IDLE_MESSAGE_RATE,
+            "messages between hosts per second after the work, with the final reads",
+        ),
         (CONVERGENCE_AFTER_HEAL, "the time from the heal until the hosts converge"),
         (CONVERGENCE_FROM_START, "the time from the start until they do, if no heal applies"),
         (LATENCY_P50, "the median time from when an operation is due until it ends"),
         (
             LATENCY_P99,
-            "the 99th percentile of the time from when an operation is due until it ends",
+            "the 99th percentile of the latency; in a run of under 100 operations, the longest",
         ),
-        (SERVICE_TIME_P50, "the median time from sending until an operation ends; only on request"),
-        (SERVICE_TIME_P99, "the 99th percentile of that time; only on request"),
-        ("messages_sent", "messages sent, including client traffic"),
-        ("bytes_sent", "bytes sent, including client traffic"),
+        (SERVICE_TIME_P50, "the median time from sending until an operation ends"),
+        (SERVICE_TIME_P99, "the 99th percentile of the time from sending until an operation ends"),
+        ("messages_sent", "all messages sent in a run, including client traffic and the idle end"),
+        ("bytes_sent", "all bytes sent in a run, including client traffic and the idle end"),
         ("operations_ok", "successful operations"),
         (OPERATIONS_COMMITTED, "committed operations; only with a script"),
         (SEARCH_STATES, "the states that a search has visited"),
         (SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered"),
-        (OPERATIONS_INFO, "operations with an unknown outcome; only on request"),
-        (AVAILABILITY, "the share of due operations that succeed, from 0 to 1; only on request"),
-        (SUCCESS_SHARE, "the share of sent operations that succeed, from 0 to 1; only on request"),
-        (LONGEST_SILENCE, "the longest time without a successful operation"),
-        (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish; only on request"),
+        (OPERATIONS_INFO, "operations with an unknown outcome"),
+        (AVAILABILITY, "the share of due operations that succeed, from 0 to 1"),
+        (SUCCESS_SHARE, "the share of sent operations that succeed, from 0 to 1"),
+        (LONGEST_SILENCE, "the longest time in which clients tried, and none succeeded"),
+        (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish"),
     ]
 }
 

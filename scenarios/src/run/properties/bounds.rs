@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_sim::SimTime;
 use serde::Deserialize;
 
-use crate::format::Band;
+use crate::format::{Band, measure_name};
 use crate::run::drive::{
     Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
 };
@@ -45,7 +45,7 @@ impl MeasureBound {
         Some(start.saturating_add_nanos(self.longest_ns()? as u64).saturating_add_nanos(1))
     }
 
-    /// Present if this bounds the convergence time. The runner knows the start of no other measure.
+    /// Present if this bounds the convergence time. The runner does not know when others start.
     fn interval(&self, world: &World, injector: &FaultInjector) -> Option<ConvergenceInterval> {
         ConvergenceInterval::of(world, injector)
             .filter(|interval| interval.measure() == self.measure)
@@ -59,12 +59,12 @@ impl MeasureBound {
 
     /// The error describes a miss.
     fn judge(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Result<Judgement, String> {
-        let name = &self.measure;
-        if measured.unfinished.contains(name) {
+        let (key, name) = (&self.measure, measure_name(&self.measure));
+        if measured.unfinished.contains(key) {
             if let (Some(longest_ns), Some(elapsed_ns)) = (self.longest_ns(), self.elapsed_ns(run))
                 && elapsed_ns > longest_ns
             {
-                let most = format_measure(name, longest_ns);
+                let most = format_measure(key, longest_ns);
                 return Err(format!(
                     "`{name}` must be at most {most}, but the hosts never converged"
                 ));
@@ -74,7 +74,7 @@ impl MeasureBound {
                 "`{name}` had not finished when the run ended"
             )));
         }
-        let Some(&value) = measured.measures.get(name) else {
+        let Some(&value) = measured.measures.get(key) else {
             return Ok(Judgement::Undecided(format!("this run did not measure `{name}`")));
         };
         // A time that is too long even with the help of the fast world has missed its deadline.
@@ -85,7 +85,7 @@ impl MeasureBound {
         if self.band.contains(value) {
             return Ok(Judgement::Held);
         }
-        Err(describe_miss(name, value, self.band))
+        Err(describe_miss(key, value, self.band))
     }
 }
 
@@ -94,12 +94,12 @@ impl Property for MeasureBound {
     fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
         let deadline = self.missed_at(run.injector.heal_at?)?;
         let measures = run.world.run.measures();
-        let (_, value) = measures.iter().find(|(name, _)| *name == self.measure)?;
-        value.is_infinite().then_some(deadline)
+        let own = measures.iter().find(|own| own.key == self.measure)?;
+        own.value.is_infinite().then_some(deadline)
     }
 
     fn report(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
-        let name = &self.measure;
+        let name = measure_name(&self.measure);
         if !run.has_whole_history() {
             return vec![Finding::of_check(name, Judgement::skipped(ENDED_EARLY))];
         }
@@ -181,13 +181,18 @@ impl Property for ClientsDeadline {
         let most = format_measure(CLIENTS_FINISHED_TIME, self.longest.as_nanos() as f64);
         let message = format!("the clients must finish within {most} of the heal, but never did");
         let context = (&run.world, &run.injector);
-        vec![Finding::miss(Claim::Expectation, CLIENTS_FINISHED_TIME, message, context)]
+        vec![Finding::miss(
+            Claim::Expectation,
+            measure_name(CLIENTS_FINISHED_TIME),
+            message,
+            context,
+        )]
     }
 }
 
-/// Describes a value of the measure `name` that lies outside its bounds.
-pub(crate) fn describe_miss(name: &str, value: f64, band: Band) -> String {
-    let rounded = |number: f64| format_measure(name, number);
+/// Describes a value of the measure `key` that lies outside its bounds.
+pub(crate) fn describe_miss(key: &str, value: f64, band: Band) -> String {
+    let rounded = |number: f64| format_measure(key, number);
     let (relation, bounds) = match band {
         Band::Between((low, high)) => ("between", vec![low.0, high.0]),
         Band::AtMost(high) => ("at most", vec![high.0]),
@@ -195,9 +200,10 @@ pub(crate) fn describe_miss(name: &str, value: f64, band: Band) -> String {
     };
     // Rounding must not make the value look equal to a bound.
     let is_close = bounds.iter().any(|bound| rounded(*bound) == rounded(value));
-    let unit = if is_time_measure(name) { "ns" } else { "" };
+    let unit = if is_time_measure(key) { "ns" } else { "" };
     let show = |number: f64| if is_close { format!("{number}{unit}") } else { rounded(number) };
     let bounds: Vec<String> = bounds.into_iter().map(show).collect();
+    let name = measure_name(key);
     format!("`{name}` is {}, but must be {relation} {}", show(value), bounds.join(" and "))
 }
 
@@ -209,7 +215,7 @@ mod tests {
     fn a_missed_bound_is_rounded_unless_that_hides_the_difference() {
         let band = Band::deserialize(serde_json::json!({ "at_most": 2e9 })).unwrap();
         let text = |value| describe_miss("a_ns", value, band);
-        assert_eq!(text(2_852_980_745.0), "`a_ns` is 2.852s, but must be at most 2s");
-        assert_eq!(text(2e9 + 1.0), "`a_ns` is 2000000001ns, but must be at most 2000000000ns");
+        assert_eq!(text(2_852_980_745.0), "`a` is 2.852s, but must be at most 2s");
+        assert_eq!(text(2e9 + 1.0), "`a` is 2000000001ns, but must be at most 2000000000ns");
     }
 }

@@ -42,8 +42,8 @@ pub(super) fn output_of(
         is_invariant: false,
     });
     if let Some(meter) = run.world.meter.take() {
-        let (spans, end) = (&run.injector.spans, series_end(&run));
-        record.series = Some(meter.finish(&*run.world.run, &latencies, spans, end));
+        let end = series_end(&run);
+        record.series = Some(meter.finish(&*run.world.run, &latencies, &run.injector, end));
     }
 
     let (world, options) = (&run.world, run.request.options);
@@ -118,6 +118,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         milestones_after_heal: world.milestones().filter_map(after_heal).collect(),
         measures: measured.measures,
         unfinished: measured.unfinished,
+        occurrences: measured.occurrences,
         messages: measured.messages,
         received: received_in(world),
         succeeded: succeeded_in(world),
@@ -137,6 +138,11 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
 fn leave_unfinished(record: &mut RunRecord, stalled_for: Duration) {
     let stalled_ns = stalled_for.as_nanos() as u64;
     record.milestones_after_heal.retain(|_, time_ns| *time_ns < stalled_ns);
+    for (_, values) in record.occurrences.iter_mut().filter(|(name, _)| is_time_measure(name)) {
+        for value in values {
+            *value = value.filter(|time_ns| *time_ns < stalled_ns as f64);
+        }
+    }
     let unfinished = &mut record.unfinished;
     record.measures.retain(|name, value| {
         let ends_later = is_time_measure(name) && *value >= stalled_ns as f64;

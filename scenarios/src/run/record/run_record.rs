@@ -64,6 +64,10 @@ pub struct RunRecord {
     /// job that never finished.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished: Vec<String>,
+    /// All values of each measure that occurred several times, such as the time of each failover.
+    /// `None` never finished. `measures` has the highest value.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub occurrences: VecMap<String, Vec<Option<f64>>>,
     /// Message counters.
     pub messages: Messages,
     /// The message kinds that hosts have handled, by role and status.
@@ -170,8 +174,18 @@ impl RunRecord {
         time.map(|time| *time as f64)
     }
 
+    /// Like [`RunRecord::number`], with a value for each occurrence. `None` never finished.
+    #[must_use]
+    pub fn values(&self, name: &str) -> Vec<Option<f64>> {
+        match (self.occurrences.get(name), self.number(name)) {
+            (Some(values), _) => values.clone(),
+            (None, None) if !self.is_unfinished(name) => Vec::new(),
+            (None, value) => vec![value],
+        }
+    }
+
     /// Whether [`RunRecord::number`] has no value because the run ended too early for it.
-    pub(crate) fn is_unfinished(&self, name: &str) -> bool {
+    fn is_unfinished(&self, name: &str) -> bool {
         let lacks = |measure: &str| self.unfinished.iter().any(|other| other == measure);
         match name.split_once('.') {
             Some(("milestones" | "milestones_after_heal", _)) => {
@@ -224,6 +238,8 @@ pub enum Warning {
     IdleFault,
     /// A host has joined, but the checks of convergence read only the initial members.
     UnreadHost,
+    /// The clients cannot keep up with their rate, so latencies show their queues.
+    OverloadedClients,
 }
 
 impl fmt::Display for Warning {
@@ -234,6 +250,7 @@ impl fmt::Display for Warning {
             Warning::FewSuccesses => "few successes",
             Warning::IdleFault => "idle fault",
             Warning::UnreadHost => "unread host",
+            Warning::OverloadedClients => "overloaded clients",
         })
     }
 }

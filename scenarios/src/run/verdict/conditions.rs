@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use seedbed_sim::{NodeId, SimTime};
 use serde_json::Value;
 
-use crate::format::{Nanos, Scenario};
+use crate::format::{Nanos, Scenario, measure_name};
 use crate::run::drive::progress::saturated_link;
 use crate::run::faults::{join_cut, list};
 use crate::run::measure_names;
@@ -36,8 +36,12 @@ impl FailedRun<'_> {
         let own =
             [words.measures, words.milestones, self.world.service.history_measures()].concat();
         // The message of a missed bound or milestone has only its name.
-        let about = measure_names().iter().chain(&own).find(|(name, _)| *name == self.property);
-        let mut lines = Vec::from_iter(about.map(|(name, about)| format!("`{name}`: {about}")));
+        let about = measure_names()
+            .iter()
+            .chain(&own)
+            .find(|(name, _)| measure_name(name) == self.property);
+        let mut lines =
+            Vec::from_iter(about.map(|(_, about)| format!("`{}`: {about}", self.property)));
         lines.extend(saturated_link(self.world));
         lines.extend(self.lost_messages());
         if about.is_some() && self.property.starts_with("latency") {

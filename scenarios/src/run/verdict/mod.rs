@@ -63,8 +63,12 @@ pub(super) fn decide(
         (Verdict::Pass, None)
     };
     let mut warnings = run.warnings.clone();
-    if let (Verdict::Pass, Some(message)) = (verdict, measured.demand.describe_few_successes()) {
-        warnings.insert(Warning::FewSuccesses, message);
+    if verdict == Verdict::Pass {
+        if let Some(message) = measured.demand.describe_few_successes() {
+            warnings.insert(Warning::FewSuccesses, message);
+        } else if let Some(message) = measured.demand.describe_overload() {
+            warnings.insert(Warning::OverloadedClients, message);
+        }
     }
     Conclusion { verdict, reason, violations, checks, warnings }
 }

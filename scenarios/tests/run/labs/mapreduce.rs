@@ -32,7 +32,7 @@ const TESTER: &[(&str, &str)] = &[
     ),
     (
         "A test takes at most 45 s, or 120 s when workers crash",
-        "`job_time_ns` when workers crash; otherwise the clients must finish within a bound in \
+        "`job_time` when workers crash; otherwise the clients must finish within a bound in \
          virtual time",
     ),
     (
@@ -77,7 +77,7 @@ const BROKEN: &[(&str, &str, &str)] = &[
     ("reduce-parallelism", "nodes.worker=1", "reduces_at_once"),
     // MIT's job count test detects backup tasks that start too early.
     ("job-count", "params.backup_after=1s", "map_runs"),
-    ("crash", "nodes.worker=1", "job_time_ns"),
+    ("crash", "nodes.worker=1", "job_time"),
     ("crash", "params.bug=lost-maps-forgotten", "clients-finished"),
     ("crash", "params.bug=maps-taken-twice", "outputs-whole"),
 ];

@@ -62,7 +62,7 @@ const CHECKS: &[(&str, &str)] = &[
     ("operations_ok", "enough operations complete in time"),
     ("operations_info", "a client receives `maybe` at least once"),
     ("jobs-over", "the job finishes and its client is notified"),
-    ("job_time_ns", "the job's duration is within the bounds"),
+    ("job_time", "the job's duration is within the bounds"),
     ("map_runs", "the number of map task executions is within the bounds"),
     ("maps_at_once", "the number of concurrent map tasks is within the bounds"),
     ("reduces_at_once", "the number of concurrently reduced keys is within the bounds"),

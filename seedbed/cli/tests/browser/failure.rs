@@ -65,7 +65,7 @@ fn report_remakes_the_page_and_the_picture_of_the_guide() {
 fn the_page_of_a_sweep_leads_to_its_failures() {
     let folder = scratch("sweep");
     let mut browser = Browser::start(&folder);
-    let scenario = format!("{ROOT}/scenarios/library/raft/quickstart.json");
+    let scenario = format!("{ROOT}/scenarios/library/raft/storm.json");
     let bug = "params.bug=commit-regresses";
     seedbed(
         &folder,
@@ -76,7 +76,7 @@ fn the_page_of_a_sweep_leads_to_its_failures() {
     browser.assert_no_requests();
     browser.click("a[href^=failures][href$=html]");
     unfold(&mut browser);
-    assert_shows(&mut browser, ".command", "/a b/failures/'raft-quickstart-");
+    assert_shows(&mut browser, ".command", "/a b/failures/'raft-storm-");
 }
 
 #[test]

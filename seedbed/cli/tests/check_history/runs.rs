@@ -13,7 +13,7 @@ fn history(lab: &TestDir, scenario: &str, more: &str) -> i32 {
 #[test]
 fn the_history_of_a_run_is_judged_as_the_run_was() {
     let lab = TestDir::new();
-    assert_eq!(history(&lab, "scenarios/library/raft/quickstart.json", "--seed 7"), 0);
+    assert_eq!(history(&lab, "scenarios/library/raft/storm.json", "--seed 7"), 0);
     let text = fs::read_to_string(lab.path("history.jsonl")).expect("the history");
     // Stricter rules apply to final reads, so the file must mark them.
     assert!(text.contains(r#""op":{"read":{"final_read":true}}"#), "{text}");
@@ -26,7 +26,7 @@ fn the_history_of_a_run_is_judged_as_the_run_was() {
 #[test]
 fn the_history_of_a_store_is_judged_as_the_run_was() {
     let lab = TestDir::new();
-    assert_eq!(history(&lab, "scenarios/library/kv/quickstart.json", "--seed 4"), 0);
+    assert_eq!(history(&lab, "scenarios/library/kv/storm.json", "--seed 4"), 0);
     let said = lab.run("check-history history.jsonl --model kv");
     assert_eq!(said.code, 0, "{}{}", said.stdout, said.stderr);
     assert!(said.stdout.starts_with("PASS history.jsonl   kv linearizable\n"), "{}", said.stdout);
@@ -36,7 +36,7 @@ fn the_history_of_a_store_is_judged_as_the_run_was() {
 #[test]
 fn a_changed_log_history_fails() {
     let lab = TestDir::new();
-    assert_eq!(history(&lab, "scenarios/library/raft/quickstart.json", "--seed 7"), 0);
+    assert_eq!(history(&lab, "scenarios/library/raft/storm.json", "--seed 7"), 0);
     let text = fs::read_to_string(lab.path("history.jsonl")).expect("the history");
     let last = text.lines().rfind(|line| line.matches("000000").count() > 20).expect("a read");
     let line = text.rfind(last).expect("the line is in the text");

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Entry, FileKind};
+use seedbed_scenarios::format::{Entry, FileKind, measure_name};
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
@@ -60,7 +60,7 @@ pub struct ModelList {
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
                       invariants bugs protocol bug property source area details models fields \
-                      example needs evidence random params workloads levels";
+                      example needs evidence random measures params workloads levels";
 
 impl ListArgs {
     pub fn execute(
@@ -104,7 +104,9 @@ impl ListArgs {
                 keep_prefix(&mut items, prefix)?;
             }
             if let Some(name) = &self.about {
-                keep_one(&mut items, name)?;
+                let protocol =
+                    testbed.bench.catalog.protocol_name(name).filter(|_| *kind == Kind::Protocols);
+                keep_one(&mut items, protocol.unwrap_or(name))?;
             }
             let name = kind.to_possible_value().map(|value| value.get_name().to_owned());
             lists.push((name.unwrap_or_default(), items));
@@ -189,6 +191,8 @@ fn protocols(testbed: &Testbed) -> Vec<Value> {
             let options = option_lines(&format!("{}.", kind.name), &kind.schema);
             [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
         });
+        let measures = entry.measures.iter().chain(&testbed.bench.catalog.measures);
+        let measures = measures.map(|one| format!("{}: {}", measure_name(&one.name), one.about));
         let transport = entry.transport.iter_names().map(|(need, _)| need.to_lowercase());
         json!({
             "name": name,
@@ -201,6 +205,7 @@ fn protocols(testbed: &Testbed) -> Vec<Value> {
             "message_kinds": entry.kinds,
             "invariants": names(&entry.invariants),
             "bugs": names(&entry.bugs),
+            "measures": measures.collect::<Vec<String>>(),
             "params": option_lines("", &entry.schema),
             "workloads": workloads.collect::<Vec<String>>(),
         })
@@ -220,7 +225,7 @@ fn checks(testbed: &Testbed) -> Vec<Value> {
     add("without", "disables the named invariants", "check", "all");
     let mut add_all = |entries: &[Entry], kind: &str, of: &str| {
         for entry in entries.iter() {
-            add(&entry.name, &entry.about, kind, of);
+            add(measure_name(&entry.name), &entry.about, kind, of);
         }
     };
     for entry in &catalog.checks {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_reports::results;
+use seedbed_reports::results::{self, Results};
 use seedbed_scenarios::sweep::{
     Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge, peek_header,
 };
@@ -12,6 +12,7 @@ use super::sweep_text;
 use crate::flags::{JunitFlag, OutputFlags, ReachedFlag, with_note};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
+use crate::text::WITH_DEFAULT_WORKLOAD;
 use crate::{CommandError, Console, Exit, Format, assertions, ci, junit};
 
 /// The arguments of `merge`.
@@ -39,12 +40,14 @@ impl MergeArgs {
     pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
         let out = self.claim_outputs()?;
         let merged = merge(&self.shards, out)?;
-        if merged.missing.is_none() {
-            print_study(console, out);
+        let results = Results::of_sweep(&peek_header(&out.join("results.jsonl"))?, &merged.summary);
+        if merged.missing.is_none() && results.sources[0].study.is_some() {
+            // The summary has only rounded values.
+            console.print_aside(&describe_study(&results::read(&[out.to_owned()])?, &[]));
         }
         console.print(&match console.format {
             Format::Json => merged.summary.to_text(),
-            Format::Human => sweep_text::describe_merged(console, &merged),
+            Format::Human => sweep_text::describe_merged(console, &merged, &results),
         });
         let mut problems = SweepProblems::default();
         let describe = |unit: &UnitInfo| format!("{} ({})", unit.scenario, unit.protocol);
@@ -86,8 +89,13 @@ impl MergeArgs {
                 .add(junit::write(console, file, "scenarios", &tests), SweepProblems::UNWRITTEN);
         }
         let overview = Overview { tallies: &merged.tallies, verdicts: &merged.verdicts };
-        write_index(console, out, overview, &problems, merged.missing.is_none());
-        Ok(problems.conclude(console, &merged.verdicts, &merged.summary))
+        write_index(console, out, overview, &problems, merged.missing.is_none(), None);
+        let exit = problems.conclude(console, &merged.verdicts, &merged.summary);
+        let mut defaults = results.sources[0].descriptions.values().flat_map(|one| &one.defaults);
+        if defaults.any(|(key, _)| key == "workloads") {
+            console.conclude(WITH_DEFAULT_WORKLOAD.to_owned());
+        }
+        Ok(exit)
     }
 
     /// Checks that the merge may write its files, and returns the folder of `--out`. Even
@@ -107,15 +115,5 @@ impl MergeArgs {
             discard_results(out)?;
         }
         Ok(out)
-    }
-}
-
-/// Prints the question and the table, if the shards belong to a study.
-fn print_study(console: &Console, out: &Path) {
-    let header = peek_header(&out.join("results.jsonl"));
-    if header.is_ok_and(|header| header.study.is_some())
-        && let Ok(results) = results::read(&[out.to_owned()])
-    {
-        console.print_aside(&describe_study(&results, &[]));
     }
 }

@@ -17,6 +17,7 @@ mod schema;
 mod shrink;
 pub mod sweep;
 mod sweep_measures;
+mod sweep_request;
 pub(crate) mod sweep_text;
 mod validate;
 mod validate_hosts;

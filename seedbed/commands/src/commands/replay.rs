@@ -16,6 +16,7 @@ use serde_json::json;
 
 use super::run::exit_of;
 use crate::files::{save_failure, write_file};
+use crate::filters;
 use crate::flags::{
     JobsFlag, NamedRun, OUTPUT, OneRunArgs, OutputFlags, StoredFailure, TraceFlags, with_note,
 };
@@ -83,7 +84,11 @@ impl ReplayArgs {
                     let message = "--bisect needs a failure file: `run` writes one";
                     return Err(CommandError::usage(message));
                 }
-                None => self.compare(&run_twice(unit, *seed, testbed), console),
+                None => {
+                    let repeated = run_twice(unit, *seed, testbed);
+                    filters::reject_failed(&repeated.output.record)?;
+                    self.compare(&repeated, console)
+                }
             });
         }
         Ok(exit)
@@ -113,6 +118,7 @@ impl ReplayArgs {
         let build = testbed.build()?;
         let replay = replay_failure(failure, unit, testbed, &build, self.digest)
             .map_err(|error| CommandError::bad_file(path, error))?;
+        filters::reject_failed(&replay.output.record)?;
         // A service without its files fails too, and may violate the same property.
         if replay.violated_again
             && replay.divergence.is_some()

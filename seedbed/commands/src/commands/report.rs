@@ -17,6 +17,7 @@ use seedbed_scenarios::sweep::{Overview, holds_results, recount};
 use serde_json::{Value, json};
 
 use crate::files::{expect_kind, write_file};
+use crate::filters;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
 };
@@ -227,6 +228,7 @@ fn page_runs(
 ) -> Result<Vec<PageRun>, CommandError> {
     if run.stored.is_none() {
         let record = testbed.run(&run.unit, run.seed, &RunOptions::default()).record;
+        filters::reject_failed(&record)?;
         // A run that could not start has no trace.
         if !record.is_kept() && record.digest != RunDigest::ABORTED {
             return Ok(vec![trace_tour(testbed, &run.unit, run.seed)]);

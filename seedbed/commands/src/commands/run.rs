@@ -6,30 +6,31 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::{FileKind, Nanos, Scenario};
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{
     Interrupt, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
 };
-use seedbed_scenarios::sweep::trace_failure;
+use seedbed_scenarios::sweep::{Description, trace_failure, unclaimed_path, write_failure};
 use seedbed_scenarios::util::canonical;
 use seedbed_sim::NODE_PANICKED;
 use serde_json::json;
 
 use super::crash_points::CrashPointArgs;
 use super::run_text;
-use crate::files::{save_failure, write_file};
+use crate::files::write_file;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag,
     with_note,
 };
-use crate::pages::{has_tour, write_pages, write_tour};
+use crate::pages::{draw_pages, has_tour, save_pages, write_pages, write_tour};
 use crate::signals::{self, STOP};
 use crate::text::{
-    describe_generated, failure_block, failure_command, push_field, push_wrapped, shell_path,
+    conclude_with_defaults, describe_defaults, describe_generated, failure_block, permissions,
+    push_field, push_wrapped, shell_path,
 };
-use crate::{CommandError, Console, Exit, Format, Testbed};
+use crate::{CommandError, Console, Exit, Format, Testbed, filters};
 
 /// The arguments of `run`.
 #[derive(Debug, Args)]
@@ -107,6 +108,7 @@ impl RunArgs {
                 self.run_one(testbed, console, run, has_several)?
             });
         }
+        conclude_with_defaults(console, std::slice::from_ref(&runs[0].unit));
         Ok(exit)
     }
 
@@ -162,11 +164,18 @@ impl RunArgs {
         testbed: &Testbed,
         console: &Console,
         run: &NamedRun,
-        failure_file: Option<&Path>,
+        kept: Option<&(PathBuf, FailureReport)>,
         exit: Exit,
     ) -> String {
-        match failure_file {
-            Some(path) => failure_command(console, "explain", path),
+        match kept {
+            Some((path, report)) => {
+                format!(
+                    "{} explain {}{}",
+                    console.program,
+                    shell_path(path),
+                    permissions(&report.failure)
+                )
+            }
             // One passing run does not prove a fix, and `replay` tries other seeds.
             None if run.stored.is_some() => self.run.suggest(testbed, console, "replay"),
             None if exit == Exit::Success => self.run.suggest(testbed, console, "sweep"),
@@ -175,7 +184,8 @@ impl RunArgs {
         }
     }
 
-    /// Runs one protocol, writes its files, and prints its result.
+    /// Runs one protocol, and prints its result. The files come later, so that an error in writing
+    /// them cannot hide the result.
     fn run_one(
         &self,
         testbed: &Testbed,
@@ -187,9 +197,7 @@ impl RunArgs {
         let options = self.options(&files);
         let output = testbed.run(&run.unit, run.seed, &options);
         let record = &output.record;
-        let mut written = files.write(&output)?;
-        let page = files.prepare_page(&output);
-        written.extend(page.as_deref().map(shell_path));
+        filters::reject_failed(record)?;
         let mut exit =
             if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
         let mut kept = None;
@@ -198,15 +206,14 @@ impl RunArgs {
             exit = exit.or(compare_runs(console, &options, record, &again.record));
             // A failure that occurs only with the options of this command gets no file.
             if again.record.is_kept() {
-                kept = Some((files.keep_failure(run, &report.failure)?, report));
+                kept = Some((files.failure_path(run, &report.failure), report));
             }
         }
 
         // The page takes more runs, so the verdict comes first unless it quotes a program's log.
+        let failures = Vec::from_iter(kept.iter().map(|(path, report)| (path.as_path(), report)));
         let needs_log = !output.programs.is_empty();
-        if let Some((path, report)) = kept.as_ref().filter(|_| needs_log) {
-            write_pages(testbed, console, &[(path, report)], 1);
-        }
+        let early_pages = needs_log.then(|| draw_pages(testbed, console, &failures, 1));
         let mut text = match &kept {
             Some((path, report)) => failure_block(console, report, &record.scenario, None, path),
             None => run_text::headline(console, record),
@@ -214,6 +221,7 @@ impl RunArgs {
         if is_one_of_several {
             push_field(&mut text, "protocol", &run.unit.protocol);
         }
+        text += &describe_defaults(&Description::of(&[&run.unit], &[]));
         text += &run_text::facts(&output, self.verbose.is_set);
         if let Some(stored) = &run.stored
             && is_plain(&options)
@@ -221,23 +229,45 @@ impl RunArgs {
         {
             push_field(&mut text, "warning", "this run differs from the one in the failure file");
         }
-        push_wrapped(&mut text, "wrote", &written.join(", "));
-        let failure_file = kept.as_ref().map(|(path, _)| path.as_path());
-        let next = self.next_command(testbed, console, run, failure_file, exit);
-        push_field(&mut text, "next", &next);
-        if !self.verbose.is_set {
-            push_field(&mut text, "details", run_text::verbose_hint(run.is_generated));
-        }
         console.print_result(|| json!(record), || text);
-        console.print_aside(&run_text::shown_states(&output));
         console.conclude(run_text::conclusion(record, is_one_of_several));
 
-        if let Some((path, report)) = kept.as_ref().filter(|_| !needs_log) {
-            write_pages(testbed, console, &[(path, report)], 1);
-        } else if let Some(page) = page {
+        // A failure file that has named this run stays as it is.
+        if let Some((path, report)) = &kept
+            && run
+                .stored
+                .as_ref()
+                .is_none_or(|stored| stored.path != *path || files.folder.is_some())
+        {
+            write_failure(path, &report.failure)
+                .map_err(|error| CommandError::new(Exit::Internal, error))?;
+        }
+        let mut written = files.write(&output)?;
+        let page = files.prepare_page(&output);
+        written.extend(page.as_deref().map(shell_path));
+        let next = self.next_command(testbed, console, run, kept.as_ref(), exit);
+        self.print_next_steps(console, run, &written, &next);
+        console.print_aside(&run_text::shown_states(&output));
+        match early_pages {
+            Some(pages) => save_pages(console, pages),
+            None => write_pages(testbed, console, &failures, 1),
+        }
+        if let Some(page) = page {
             write_tour(&page, &run.unit, output)?;
         }
         Ok(exit)
+    }
+
+    fn print_next_steps(&self, console: &Console, run: &NamedRun, written: &[String], next: &str) {
+        let mut text = String::new();
+        push_wrapped(&mut text, "wrote", &written.join(", "));
+        push_field(&mut text, "next", next);
+        if !self.verbose.is_set {
+            push_field(&mut text, "details", run_text::verbose_hint(run.is_generated));
+        }
+        if console.format == Format::Human {
+            console.print(&text);
+        }
     }
 }
 
@@ -273,19 +303,19 @@ impl RunFiles {
         (!output.record.is_kept() && has_tour(output)).then_some(file)
     }
 
-    /// Returns a file that has this failure. Without `--out`, it never replaces the file that named
-    /// the run.
-    fn keep_failure(&self, run: &NamedRun, failure: &Failure) -> Result<PathBuf, CommandError> {
+    /// The file for this failure. Without `--out`, another failure never replaces the file that
+    /// named the run.
+    fn failure_path(&self, run: &NamedRun, failure: &Failure) -> PathBuf {
         let stem = match run.stored.as_ref().filter(|_| self.folder.is_none()) {
             Some(stored) if stored.failure.digest == failure.digest => {
-                return Ok(stored.path.clone());
+                return stored.path.clone();
             }
             Some(stored) => {
                 format!("{}-again", stored.path.file_stem().unwrap_or_default().display())
             }
             None => run.unit.file_stem.clone(),
         };
-        save_failure(&self.folder.clone().unwrap_or_default().join("failures"), &stem, failure)
+        unclaimed_path(&self.folder.clone().unwrap_or_default().join("failures"), &stem, failure)
     }
 }
 

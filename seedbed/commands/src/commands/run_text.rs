@@ -1,5 +1,6 @@
 //! The output of `run`. Without `-v` it fits on half a screen.
 
+use seedbed_scenarios::format::measure_name;
 use seedbed_scenarios::run::{RunOutput, RunRecord, Verdict};
 use seedbed_scenarios::util::text::format_measure;
 use seedbed_sim::VecMap;
@@ -26,9 +27,19 @@ fn pairs<T: Copy>(numbers: &VecMap<String, T>, show: fn(&str, T) -> String) -> S
     wrap_list(pairs)
 }
 
-/// Omits the suffix `_ns`, because a duration is shown with its own unit.
-fn describe_measure(name: &str, value: f64) -> String {
-    format!("{} {}", name.strip_suffix("_ns").unwrap_or(name), format_measure(name, value))
+/// A measure that occurred more often shows only its range.
+const VALUES_MAX: usize = 4;
+
+fn describe_measure(record: &RunRecord, key: &str) -> String {
+    let values: Vec<f64> = record.values(key).into_iter().flatten().collect();
+    let show = |value: &f64| format_measure(key, *value);
+    let text = if values.len() > VALUES_MAX {
+        let lowest = values.iter().copied().fold(f64::INFINITY, f64::min);
+        format!("{} to {} ({} times)", show(&lowest), show(&record.measures[key]), values.len())
+    } else {
+        values.iter().map(show).collect::<Vec<String>>().join(" and ")
+    };
+    format!("{} {text}", measure_name(key))
 }
 
 /// The lines below the headline. A fact that qualifies the verdict never depends on `is_verbose`.
@@ -59,8 +70,14 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
             "milestones",
             &pairs(&record.milestones, |name, time| format!("{name} {}", seconds(time))),
         );
-        line("measures", &pairs(&record.measures, describe_measure));
-        line("unfinished", &record.unfinished.join(", "));
+        line(
+            "measures",
+            &wrap_list(record.measures.keys().map(|key| describe_measure(record, key))),
+        );
+        line(
+            "unfinished",
+            &wrap_list(record.unfinished.iter().map(|key| measure_name(key).to_owned())),
+        );
         line("latency", output.backlog.as_deref().unwrap_or_default());
         for choice in &output.drawn {
             line("random", choice);

@@ -5,38 +5,39 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use seedbed_reports::results::Results;
+use seedbed_reports::results::{Results, Source};
 use seedbed_scenarios::failure::FailureReport;
-use seedbed_scenarios::format::{Errors, Nanos, Study, StudyVariant, settings_at};
+use seedbed_scenarios::format::{Errors, Nanos, Study, VariedField};
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
-use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
 use seedbed_scenarios::run::RunOutput;
-use seedbed_scenarios::sweep::study::load_study;
 use seedbed_scenarios::sweep::{
     Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome, SweepPlan,
-    SweepSettings, UnmetCriterion, Vary, discard_results, grid_points, header_of, holds_results,
+    SweepSettings, UnmetCriterion, discard_results, header_of, holds_results, parse_vary,
     read_header, read_rows, run_sweep,
 };
 use seedbed_scenarios::util::canonical;
-use serde_json::{Value, json};
+use serde_json::json;
 
+use super::sweep_request::SweepRequest;
 use super::{determinism, sweep_text};
-use crate::files::{Files, find_files};
 use crate::flags::{
-    ManyRunsFlags, OUTPUT, OutputFlags, ReachedFlag, ScenarioOverrides, Selection, SeriesFlags,
-    VerboseFlag, with_note,
+    ManyRunsFlags, OUTPUT, OutputFlags, ReachedFlag, ScenarioOverrides, SeriesFlags, VerboseFlag,
+    with_note,
 };
 use crate::junit::is_report;
 use crate::next_steps::suggest_next_steps;
-use crate::pages::write_pages;
+use crate::pages::{draw_pages, save_pages, write_pages};
 use crate::progress::Reporter;
 use crate::reruns::ReusingRunner;
+use crate::seed_pages::{self, SeedPages};
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
-use crate::testbed::{describe_skip, describe_warnings, read_settings, require_unique_name};
+use crate::text::{conclude_with_defaults, describe_defaults};
 use crate::{
-    CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, junit, regressions,
+    CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, filters, junit,
+    regressions,
 };
 
 const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
@@ -75,9 +76,10 @@ pub struct SweepArgs {
     output: OutputFlags,
     #[command(flatten)]
     pub(super) overrides: ScenarioOverrides,
-    /// Varies a field over these values: `network.loss=1%,2%`. Repeat the option to sweep a grid.
-    #[arg(long, value_name = "PATH=A,B,C", value_parser = Vary::parse)]
-    vary: Vec<Vary>,
+    /// Varies a field over these values: `network.loss=1%,2%`. The first field is the x axis of the
+    /// plots, and a second one makes their series.
+    #[arg(long, value_name = "PATH=A,B,C", value_parser = parse_vary)]
+    vary: Vec<VariedField>,
     #[command(flatten)]
     series: SeriesFlags,
     #[command(flatten)]
@@ -137,7 +139,8 @@ impl SweepArgs {
     /// Runs the sweep, and writes its results.
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         self.check_outputs(console)?;
-        let asked = self.read_scenarios(testbed, console)?;
+        let asked =
+            SweepRequest::read(testbed, console, self.overrides.select(&self.paths), &self.vary)?;
         let (units, invalid) = asked.load_units(testbed, console)?;
         testbed.require_consent(&units)?;
         let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
@@ -149,7 +152,6 @@ impl SweepArgs {
         let build = testbed.build()?;
         let made = SweepSettings {
             set: &asked.set,
-            vary: &asked.vary,
             series: self.series.options(),
             study: asked.study.as_ref(),
         };
@@ -172,6 +174,7 @@ impl SweepArgs {
         self.warn_of_wider_bins(&plan, console);
         if let Some(out) = self.output.out.as_ref().filter(|_| self.output.overwrite) {
             discard_results(out)?;
+            seed_pages::discard(out);
         }
         let runs = ReusingRunner::new(testbed, self.front_end.finished_run.as_deref());
         let mut outcome =
@@ -181,12 +184,8 @@ impl SweepArgs {
             let exit = determinism::check(testbed, &plan, &mut outcome, options.jobs)?;
             problems.add(exit, "the check of determinism was interrupted");
         }
-
-        // The text of a program's failure quotes the trace for its page.
-        let (of_programs, others): (Vec<_>, Vec<_>) = failures_with_pages(&plan, &outcome)
-            .partition(|(_, report)| report.failure.external.is_some());
-        write_pages(testbed, console, &of_programs, options.jobs);
-        self.print_outcome(console, asked.study.as_ref(), &plan, &outcome, &mut problems);
+        let results = Results::of_sweep(&header, &outcome.summary);
+        self.report_outcome(testbed, console, &results, &plan, &outcome, &mut problems)?;
         let unreached = self.unreached(console, shard, &outcome);
         problems.add(sweep_text::report_unreached(console, &unreached), SweepProblems::UNREACHED);
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
@@ -196,9 +195,11 @@ impl SweepArgs {
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
         // Write these pages last. If a CI job is killed meanwhile, the results are already out.
-        write_pages(testbed, console, &others, options.jobs);
-        write_sweep_page(console, &plan, &outcome, &options, &problems);
+        if outcome.write_error.is_none() {
+            self.write_other_pages(testbed, console, &plan, &outcome, &problems);
+        }
         let exit = problems.conclude(console, &outcome.verdicts, &outcome.summary);
+        conclude_with_defaults(console, &plan.units);
         if exit == Exit::Success && self.is_first_look(&asked) {
             suggest_next_steps(testbed, console, &plan.units[0].scenario.name);
         }
@@ -223,19 +224,71 @@ impl SweepArgs {
         self.output.claim_files(&self.many.junit.file)
     }
 
+    /// Prints the results, and then any error that has ended the sweep.
+    fn report_outcome(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        results: &Results,
+        plan: &SweepPlan,
+        outcome: &SweepOutcome,
+        problems: &mut SweepProblems,
+    ) -> Result<(), CommandError> {
+        // The text of a program's failure quotes the trace for its page.
+        let mut failures = failures_with_pages(plan, outcome);
+        failures.retain(|(_, report)| report.failure.external.is_some());
+        let pages = draw_pages(testbed, console, &failures, self.many.jobs.get());
+        let commands_work = outcome.fatal_run.as_ref().map_or(Ok(()), filters::reject_failed);
+        if commands_work.is_ok() || outcome.summary.fail > 0 {
+            self.print_outcome(console, results, plan, outcome, problems);
+        }
+        match &outcome.write_error {
+            Some(error) => {
+                let exit = CommandError::new(Exit::Internal, error).report(console);
+                problems.add(exit, SweepProblems::UNWRITTEN);
+            }
+            None => save_pages(console, pages),
+        }
+        commands_work
+    }
+
+    /// Writes the page of the sweep, and those of its runs that need no sandbox.
+    fn write_other_pages(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        plan: &SweepPlan,
+        outcome: &SweepOutcome,
+        problems: &SweepProblems,
+    ) {
+        let (units, jobs) = (&plan.units, self.many.jobs.get());
+        let mut failures = failures_with_pages(plan, outcome);
+        failures.retain(|(_, report)| report.failure.external.is_none());
+        write_pages(testbed, console, &failures, jobs);
+        let Some(out) = &self.output.out else { return };
+        let is_complete = is_complete(plan, outcome);
+        // Each page repeats a run, which takes seconds for a sandboxed program.
+        let has_time = is_complete
+            && self.many.time_limit.get().is_none()
+            && !units.iter().any(|unit| testbed.needs_sandbox(unit));
+        let seed_pages = has_time.then_some(SeedPages { testbed, units, jobs });
+        let overview = Overview { tallies: &outcome.tallies, verdicts: &outcome.verdicts };
+        write_index(console, out, overview, problems, is_complete, seed_pages);
+    }
+
     /// Prints the results, and adds the problems that they show.
     fn print_outcome(
         &self,
         console: &Console,
-        study: Option<&Study>,
+        results: &Results,
         plan: &SweepPlan,
         outcome: &SweepOutcome,
         problems: &mut SweepProblems,
     ) {
+        let Source { study, descriptions, .. } = &results.sources[0];
         // The table of a partial study would look like that of a complete one.
-        if let Some(study) = study.filter(|_| is_complete(plan, outcome)) {
-            let results = Results::of_study(study, &outcome.summary.histograms);
-            console.print_aside(&describe_study(&results, &[]));
+        if study.is_some() && (is_complete(plan, outcome) || plan.total.is_none()) {
+            console.print_aside(&describe_study(results, &[]));
         }
         console.print(&match console.format {
             Format::Json => outcome.summary.to_text(),
@@ -245,8 +298,13 @@ impl SweepArgs {
             Format::Human if self.front_end.hides_protocol => {
                 sweep_text::describe_without_protocol(console, plan, outcome, self.verbose.is_set)
             }
-            Format::Human => sweep_text::describe(console, plan, outcome, self.verbose.is_set),
+            Format::Human => {
+                sweep_text::describe(console, plan, outcome, results, self.verbose.is_set)
+            }
         });
+        if let [only] = Vec::from_iter(descriptions.values())[..] {
+            console.print_aside(&describe_defaults(only));
+        }
         console.print_stderr(&sweep_text::ending(self.output.out.as_deref(), outcome));
         if !outcome.broken.is_empty() {
             console.print_stderr(&sweep_text::broken(plan, &outcome.broken));
@@ -273,49 +331,6 @@ impl SweepArgs {
             console.print_stderr(&format!("shard {shard} (detected from {service})\n"));
         }
         shard
-    }
-
-    /// Resolves the paths to scenario files. A study must be the only path.
-    fn read_scenarios(
-        &self,
-        testbed: &Testbed,
-        console: &Console,
-    ) -> Result<SweepRequest, CommandError> {
-        let Selection { paths, settings: set } = self.overrides.select(&self.paths);
-        let found = find_files(testbed, &paths)?;
-        found.report_skipped(console);
-        let Files { scenarios: files, studies, named, .. } = found;
-        let has_folder = named.len() < paths.len();
-        // Studies take long, so those in a folder are skipped.
-        let Some(named) = studies.iter().find(|study| named.contains(study)) else {
-            if files.is_empty() {
-                let message =
-                    "found only studies, which `sweep DIR` skips; name a study file to run it";
-                return Err(CommandError::new(Exit::NothingRan, message));
-            }
-            let set = read_settings(&set)?;
-            return Ok(SweepRequest {
-                files,
-                has_folder,
-                set,
-                vary: self.vary.clone(),
-                study: None,
-            });
-        };
-        let problem = if self.paths.len() > 1 {
-            "it cannot be combined with other paths"
-        } else if !self.vary.is_empty() {
-            "it defines its own grid; omit --vary, or edit a copy of the file"
-        } else {
-            let loaded = load_study(&testbed.files, named, &testbed.bench.catalog)?;
-            let (files, study) = (vec![loaded.scenario], Some(loaded.study));
-            let (mut set, own) = (loaded.set, read_settings(&set)?);
-            set.retain(|(path, _)| own.iter().all(|(other, _)| other != path));
-            set.extend(own);
-            return Ok(SweepRequest { files, has_folder, set, vary: loaded.vary, study });
-        };
-        let message = format!("`{}` is a study: {problem}", named.display());
-        Err(CommandError::usage(message))
     }
 
     /// The findings of `--require-reached`.
@@ -423,7 +438,7 @@ impl SweepArgs {
 fn failures_with_pages<'a>(
     plan: &'a SweepPlan,
     outcome: &'a SweepOutcome,
-) -> impl Iterator<Item = (&'a Path, &'a FailureReport)> {
+) -> Vec<(&'a Path, &'a FailureReport)> {
     let groups = outcome.summary.signatures.iter();
     let shown =
         groups.filter_map(|group| sweep_text::representative(plan, outcome, &group.signature));
@@ -431,21 +446,7 @@ fn failures_with_pages<'a>(
     let shown = shown.filter(|failure| {
         outcome.ended != SweepEnd::TimeUp || sweep_text::is_unexpected(plan, failure)
     });
-    shown.map(|written| (written.path.as_path(), &written.report))
-}
-
-fn write_sweep_page(
-    console: &Console,
-    plan: &SweepPlan,
-    outcome: &SweepOutcome,
-    options: &SweepOptions<'_>,
-    problems: &SweepProblems,
-) {
-    if let Some(out) = &options.out {
-        let SweepOutcome { tallies, verdicts, .. } = outcome;
-        let overview = Overview { tallies, verdicts };
-        write_index(console, out, overview, problems, is_complete(plan, outcome));
-    }
+    shown.map(|written| (written.path.as_path(), &written.report)).collect()
 }
 
 /// Whether all seeds of all shards have run.
@@ -482,75 +483,4 @@ fn pick_failed(file: &Path, units: &[Unit]) -> Result<Seeds, CommandError> {
         file.display()
     );
     Err(CommandError::usage(message))
-}
-
-/// Scenario files, and the grid over which they run.
-#[derive(Debug)]
-pub struct SweepRequest {
-    files: Vec<PathBuf>,
-    /// Whether an argument was a folder.
-    has_folder: bool,
-    /// The settings that apply at every grid point.
-    pub set: Vec<(String, Value)>,
-    /// The axes of the grid.
-    pub vary: Vec<Vary>,
-    /// The study that these values come from, if any.
-    pub study: Option<Study>,
-}
-
-impl SweepRequest {
-    /// Loads every file at every grid point. Returns the units of the valid files and the errors of
-    /// the invalid ones.
-    fn load_units(
-        &self,
-        testbed: &Testbed,
-        console: &Console,
-    ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
-        let points = grid_points(&self.set, &self.vary);
-        let points = points.map_err(CommandError::usage)?;
-        let variants = self.study.as_ref().map_or(&[][..], |study| &study.variants);
-        let (scenarios, wrong) = load_all(&self.files, &points, variants, testbed, console);
-        if scenarios.is_empty() && wrong.is_empty() {
-            let message = "none of these scenarios applies to the protocol";
-            return Err(CommandError::new(Exit::NothingRan, message));
-        }
-        if scenarios.is_empty() || wrong.iter().any(Errors::is_command_line) {
-            return Err(CommandError::Scenarios(wrong));
-        }
-        Ok((plan_units(scenarios).map_err(|error| CommandError::new(Exit::BadFile, error))?, wrong))
-    }
-}
-
-/// Loads each file at each point. Returns the valid scenarios and the errors.
-fn load_all(
-    files: &[PathBuf],
-    points: &[Point],
-    variants: &[StudyVariant],
-    testbed: &Testbed,
-    console: &Console,
-) -> (Vec<ScenarioGrid>, Vec<Errors>) {
-    let (mut right, mut wrong) = (Vec::new(), Vec::new());
-    let mut names = BTreeMap::new();
-    for file in files {
-        let mut warnings = BTreeSet::new();
-        let load = |point: &Point| {
-            let loaded = testbed.load(file, &settings_at(point, variants))?;
-            require_unique_name(&loaded, file, &mut names)?;
-            warnings.insert(describe_warnings(&loaded));
-            let json = loaded.scenario.given.locate(loaded.document.value());
-            Ok((point.clone(), loaded.scenario, json))
-        };
-        match points.iter().map(load).collect::<Result<_, Errors>>() {
-            Ok(scenario) => {
-                console.print_stderr(&String::from_iter(warnings));
-                right.push(scenario);
-            }
-            // With several points, a skip would also drop those at which the scenario applies.
-            Err(errors) if errors.is_skip() && points.len() == 1 => {
-                console.print_stderr(&describe_skip(file, &errors));
-            }
-            Err(errors) => wrong.push(errors),
-        }
-    }
-    (right, wrong)
 }

@@ -1,34 +1,38 @@
-//! The main measures in the output of `sweep` and `merge`.
+//! The measures in the output of `sweep` and `merge`.
 
-use seedbed_reports::{align_columns, measure_rows};
-use seedbed_scenarios::sweep::Summary;
+use seedbed_reports::results::Results;
+use seedbed_reports::{MeasureRow, align_columns, measure_rows};
 
 /// With more units than this, the tables would push the verdicts off the screen.
 const UNITS_MAX: usize = 12;
 
 /// One table for each unit, or only its first measure if there are many units. `names` has the name
 /// of each unit.
-pub fn describe_measures(summary: &Summary, names: &[String], is_verbose: bool) -> String {
-    let is_brief = names.len() > UNITS_MAX && !is_verbose;
-    let heading = |title: &str| [title, "median", "p99"].map(str::to_owned).to_vec();
+pub fn describe_measures(results: &Results, names: &[String], is_verbose: bool) -> String {
+    let mut tables: Vec<(&str, Vec<MeasureRow>)> = Vec::new();
+    for (group, name) in results.groups.iter().zip(names).filter(|(group, _)| group.spread.runs > 0)
+    {
+        let title = if names.len() == 1 { "measure" } else { name };
+        tables.push((title, measure_rows(&results.sources, group)));
+    }
+    if names.len() > UNITS_MAX && !is_verbose {
+        let first_row = |(unit, rows): (&str, Vec<MeasureRow>)| {
+            let row = rows.into_iter().next()?;
+            Some(MeasureRow { name: format!("{unit}: {}", row.name), ..row })
+        };
+        tables = vec![("measure", tables.into_iter().filter_map(first_row).collect())];
+    }
+
+    let has_p99 = tables.iter().flat_map(|(_, rows)| rows).any(|row| row.p99.is_some());
     let (mut cells, mut remarks) = (Vec::new(), Vec::new());
-    for (spread, name) in summary.histograms.iter().zip(names) {
-        let Some(convergence) = summary.convergence.get(&spread.protocol) else { continue };
-        let mut rows = measure_rows(spread, &convergence.measures);
-        if rows.is_empty() {
-            continue;
-        }
-        if is_brief {
-            rows.truncate(1);
-            rows[0].label = format!("{name}: {}", rows[0].label);
-        }
-        if !is_brief || cells.is_empty() {
-            cells.push(heading(if is_brief || names.len() == 1 { "per run" } else { name }));
-            remarks.push(String::new());
-        }
-        for row in rows {
-            cells.push(vec![format!("  {}", row.label), row.median, row.p99]);
-            remarks.push(row.remark);
+    let mut add = |[name, median, p99, max]: [String; 4], remark: String| {
+        cells.push(if has_p99 { vec![name, median, p99, max] } else { vec![name, median, max] });
+        remarks.push(remark);
+    };
+    for (title, rows) in tables.into_iter().filter(|(_, rows)| !rows.is_empty()) {
+        add([title, "median", "p99", "max"].map(str::to_owned), String::new());
+        for MeasureRow { name, median, p99, max, remark, .. } in rows {
+            add([format!("  {name}"), median.text, p99.unwrap_or("-".into()), max.text], remark);
         }
     }
     let mut text = String::new();

@@ -5,12 +5,13 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use seedbed_reports::align_columns;
+use seedbed_reports::results::Results;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
 use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    DigestMismatch, MergeOutcome, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
+    DigestMismatch, MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
     UnitVerdict, UnmetCriterion, WrittenFailure,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
@@ -62,13 +63,14 @@ pub fn describe(
     console: &Console,
     plan: &SweepPlan,
     outcome: &SweepOutcome,
+    results: &Results,
     is_verbose: bool,
 ) -> String {
     let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
-        + &describe_measures(&outcome.summary, &names, is_verbose)
+        + &describe_measures(results, &names, is_verbose)
         + &counts(&outcome.summary)
         + &coverage(plan, outcome, is_verbose)
         + &unreached_line(&outcome.summary, !plan.shard.is_whole())
@@ -97,8 +99,17 @@ pub fn describe_without_protocol(
 /// stays on the screen.
 pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut text = failure_blocks(console, plan, outcome);
-    if outcome.verdicts.iter().any(|verdict| verdict.as_expected != Some(true)) {
+    if outcome
+        .verdicts
+        .iter()
+        .any(|verdict| verdict.as_expected != Some(true) || verdict.shown.is_some())
+    {
         text += &scenario_lines(console, plan, outcome);
+    } else {
+        let overview = Overview { tallies: &outcome.tallies, verdicts: &outcome.verdicts };
+        for warning in overview.describe_warnings() {
+            let _ = writeln!(text, "warning: {warning}");
+        }
     }
     text + &counts(&outcome.summary) + &uncovered_table(plan, outcome)
 }
@@ -222,7 +233,7 @@ pub fn merged_name(verdict: &UnitVerdict) -> String {
 }
 
 /// Formats merged shards. Only the names of their scenarios are available.
-pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
+pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Results) -> String {
     let row = |verdict: &UnitVerdict| {
         vec![merged_name(verdict), format!("{:>12}", count_of(verdict.runs, "seed"))]
     };
@@ -230,7 +241,9 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome) -> String {
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
     let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
     text += &assertions::tables(&merged.verdicts, &names, false);
-    text += &describe_measures(&merged.summary, &names, false);
+    if results.sources[0].study.is_none() {
+        text += &describe_measures(results, &names, false);
+    }
     for signature in &merged.summary.signatures {
         let seeds = count_of(signature.seeds, "seed");
         let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
@@ -491,6 +504,7 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
         // With the same --fail-fast limit, a resumed sweep would stop immediately.
         SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
         SweepEnd::FatalRun => ("stopped, because a run could not start", "with --resume"),
+        SweepEnd::WriteError => ("stopped, because a file could not be written", "with --resume"),
         SweepEnd::Interrupted => ("interrupted", "with --resume"),
     };
     let next = out.map(|out| {

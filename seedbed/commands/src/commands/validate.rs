@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
+use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::format::{unusual_values, zone_warnings};
 use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
@@ -22,6 +23,9 @@ pub struct ValidateArgs {
     /// directly also gets a list of its hosts and a few short trial runs.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
+    /// Prints one scenario as it runs: with its default workload and end, and its inherited fields.
+    #[arg(long)]
+    print: bool,
     #[command(flatten)]
     pub(super) overrides: ScenarioOverrides,
 }
@@ -32,12 +36,15 @@ impl ValidateArgs {
         let files = find_files(testbed, &paths)?;
         files.report_skipped(console);
         let Files { scenarios, studies, named, .. } = files;
+        if self.print {
+            return print_completed(testbed, console, &scenarios, &settings);
+        }
         // List the hosts only of files that are named, because a folder may have hundreds.
         let mut hosts = Vec::new();
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
         let mut skipped = 0;
         for file in &scenarios {
-            match testbed.load(file, &settings) {
+            match testbed.load_each_value(file, &settings).map(|mut all| all.swap_remove(0)) {
                 Err(errors) if errors.is_skip() => {
                     console.print_stderr(&describe_skip(file, &errors));
                     skipped += 1;
@@ -90,4 +97,32 @@ impl ValidateArgs {
             (0, _) => Exit::Success,
         })
     }
+}
+
+fn print_completed(
+    testbed: &Testbed,
+    console: &Console,
+    files: &[PathBuf],
+    settings: &[String],
+) -> Result<Exit, CommandError> {
+    let [file] = files else {
+        return Err(CommandError::usage("--print needs exactly one scenario"));
+    };
+    let points = testbed.load_each_value(file, settings)?;
+    let document = &points[0].document;
+    let mut scenario = document.value().clone();
+    let differs =
+        |key: &&str| points.iter().any(|point| point.document.value()[key] != scenario[key]);
+    // The printed `end` turns the defaults off, except that of the roles.
+    let mut defaulted = points[0].scenario.defaulted.clone();
+    defaulted.retain(|key| *key != "nodes");
+    if let Some(key) = defaulted.into_iter().find(differs) {
+        let note =
+            format!("note: this is one point, because the default `{key}` depends on `vary`\n");
+        console.print_stderr(&note);
+    } else if !document.varied.is_empty() {
+        scenario["vary"] = document.varied.iter().map(|varied| json!(varied.field)).collect();
+    }
+    console.print(&text_of(&scenario));
+    Ok(Exit::Success)
 }

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::{SCENARIO, ScenarioOverrides, Selection};
 use crate::files::{expect_kind, save_failure};
+use crate::filters;
 use crate::pages::write_pages;
 use crate::text::{shell_path, shell_word};
 use crate::{CommandError, Console, Exit, Testbed};
@@ -176,6 +177,7 @@ impl NamedRun {
         }
         let build = testbed.build()?;
         let (output, report) = trace_failure(testbed, &self.unit, self.seed, &build);
+        filters::reject_failed(&output.record)?;
         if !output.record.is_kept() {
             let RunRecord { scenario, seed, .. } = output.record;
             let message = format!(

@@ -15,7 +15,8 @@ use super::{DESTINATIONS, OUTPUT};
 use crate::{CommandError, Console, Format};
 
 /// A sweep would replace these entries of a folder, or mix its results with them.
-const RESULT_NAMES: [&str; 7] = [
+const RESULT_NAMES: [&str; 8] = [
+    "seeds",
     "failures",
     "index.html",
     "marks.json",

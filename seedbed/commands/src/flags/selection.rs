@@ -110,13 +110,13 @@ impl ScenarioOverrides {
         flags.map(|(flag, value)| format!("{flag} {}", shell_word(value))).collect()
     }
 
-    /// Rejects a `--protocol` that names only a folder of the library, such as `gossip`, and
+    /// Rejects a `--protocol` that names only a folder of the library, such as `crdt`, and
     /// suggests the protocols of its service. The loader reports all other unknown names.
     pub(crate) fn reject_folder(&self, testbed: &Testbed) -> Result<(), CommandError> {
         let Some(name) = self.protocol.as_deref() else { return Ok(()) };
         let catalog = &testbed.bench.catalog;
         let is_missing = catalog.missing.iter().any(|missing| missing.names.contains(&name));
-        if is_missing || catalog.protocols.contains_key(name) {
+        if is_missing || catalog.protocol_name(name).is_some() {
             return Ok(());
         }
         let quickstart = Path::new(ROOT).join(name).join("quickstart.json");

@@ -26,6 +26,7 @@ use serde_json::{Value, json};
 pub use self::simulation::run_test;
 use crate::commands::{cores, sweep_text};
 use crate::console::escape;
+use crate::filters;
 use crate::flags::{ManyRunsFlags, ScenarioOverrides, SetFlag};
 use crate::progress::Reporter;
 use crate::signals::STOP;
@@ -243,7 +244,12 @@ fn sweep(
     let header = header_of(plan, build, &SweepSettings::default());
     let console = Console::quiet(String::new());
     let reporter = Reporter::new(&console, None);
-    Ok(run_sweep(plan, &header, build, testbed, &options, &reporter, false)?)
+    let outcome = run_sweep(plan, &header, build, testbed, &options, &reporter, false)?;
+    if let Some(error) = &outcome.write_error {
+        eprintln!("cannot save the failure: {error}");
+    }
+    outcome.fatal_run.as_ref().map_or(Ok(()), filters::reject_failed)?;
+    Ok(outcome)
 }
 
 /// Runs the first seeds twice, to detect a dependence on `HashMap` order or the like. The sweep

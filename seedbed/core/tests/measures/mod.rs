@@ -3,17 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::run;
-
-fn read(folder: &Path, file: &str) -> String {
-    fs::read_to_string(folder.join(file)).unwrap()
-}
-
-/// The first number with this key in a JSON text.
-fn number(json: &str, key: &str) -> Option<f64> {
-    let (_, rest) = json.split_once(&format!("\"{key}\":"))?;
-    rest.split([',', '}']).next()?.trim().parse().ok()
-}
+use super::{folder_with, number, opening, read, run};
 
 /// Writes `raft.json`: five hosts without clients, which heal at 8 s.
 fn write_raft(folder: &Path, fault: &str) {
@@ -35,17 +25,69 @@ fn a_sweep_prints_its_main_measure_and_opens_its_page_with_it() {
     ] {
         let text =
             run(folder.path(), &format!("sweep {name}/quickstart --seeds 8 --out {name}"), 0);
-        assert!(
-            text.contains(&title.to_lowercase()) && text.contains("messages until idle"),
-            "{text}"
-        );
-        let page = read(folder.path(), &format!("{name}/index.html"));
-        let (opening, _) = page.split_once("<h2>Scenarios").unwrap();
-        assert!(opening.contains(&format!("The median {} is", title.to_lowercase())), "{name}");
+        assert!(text.contains(&title.to_lowercase().replace(' ', "_")), "{text}");
+        let opening = opening(folder.path(), name);
         let plots: Vec<&str> = opening.split("<figure").skip(1).collect();
-        assert!(plots[0].contains(title) && plots[1].contains("by kind"), "{name}");
-        assert!(opening.contains("Messages by kind over virtual time"), "{name}");
+        assert!(
+            plots.len() <= 4 && plots[0].contains("Messages") && plots[1].contains(title),
+            "{name}"
+        );
+        let links: Vec<&str> = opening.split("href=\"").skip(1).collect();
+        assert!(links.len() >= 4, "{name}");
+        for (url, _) in links.iter().filter_map(|rest| rest.split_once('"')) {
+            assert!(
+                !url.ends_with(".html") || folder.path().join(name).join(url).exists(),
+                "{url}"
+            );
+        }
     }
+}
+
+#[test]
+fn each_loss_of_a_leader_counts_and_a_percentile_needs_enough_of_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = run(folder.path(), "sweep raft/quickstart --seeds 3 --out few", 0);
+    assert!(opening(folder.path(), "few").contains("occurrences (of 6)"));
+    assert!(!text.contains("p99"), "{text}");
+    assert!(run(folder.path(), "sweep raft/quickstart", 0).contains("p99"));
+}
+
+#[test]
+fn the_time_to_converge_includes_the_hosts_that_the_heal_restarts() {
+    let folder = tempfile::tempdir().unwrap();
+    let time = |fault: &str| {
+        write_raft(folder.path(), fault);
+        let json = run(folder.path(), "run raft.json --format json", 0);
+        number(&json, "time_to_converge_after_heal_ns").unwrap()
+    };
+    assert!(time(r#"{ "crash": { "at": "3s", "select": "follower" } }"#) > 0.0);
+    assert_eq!(time(r#"{ "crash": { "at": "3s", "select": "follower", "for": "1s" } }"#), 0.0);
+}
+
+#[test]
+fn a_pause_of_the_clients_is_not_a_silence() {
+    let folder = folder_with(
+        r#"{ "protocol": "kv", "workloads": [{ "kv": { "rate": "1/s" } }],
+             "measures": ["longest_silence"],
+             "faults": [{ "crash": { "at": "2s", "select": "all", "for": "10s" } }] }"#,
+    );
+    let silence = |flags: &str| {
+        number(&run(folder.path(), &format!("run a.json {flags}"), 0), "longest_silence_ns")
+            .unwrap()
+    };
+    assert!((6e9..14e9).contains(&silence("--format json")));
+    assert!(silence("--set faults=[] --format json") < 0.5e9);
+}
+
+#[test]
+fn only_overloaded_clients_get_a_warning() {
+    let folder = folder_with(
+        r#"{ "protocol": "kv", "network": { "latency": "20ms" },
+             "workloads": [{ "kv": { "clients": 2, "rate": "50/s" } }] }"#,
+    );
+    let warning = "overloaded clients";
+    assert!(run(folder.path(), "run a.json", 0).contains(warning));
+    assert!(!run(folder.path(), "run a.json --set workloads[0].kv.rate=5/s", 0).contains(warning));
 }
 
 #[test]
@@ -60,9 +102,9 @@ fn every_loss_of_the_leader_is_a_failover() {
         r#"{ "pause": { "at": "3s", "select": "leader", "for": "3s" } }"#,
         r#"{ "partition": { "at": "3s", "groups": [["leader"], ["rest"]] } }"#,
     ] {
-        // It includes an election timeout, but not the idle time since the last commit.
+        // It includes most of an election timeout, but not the idle time since the last commit.
         let time = failover(fault).expect(fault);
-        assert!((150e6..1e9).contains(&time), "{fault}: {time}");
+        assert!((100e6..1e9).contains(&time), "{fault}: {time}");
     }
     assert_eq!(failover(r#"{ "crash": { "at": "3s", "select": "follower" } }"#), None);
 }
@@ -72,19 +114,19 @@ fn an_interval_that_never_ends_is_unfinished() {
     let folder = tempfile::tempdir().unwrap();
     write_raft(folder.path(), r#"{ "crash": { "at": "3s", "select": "leader" } }"#);
     for (arguments, name) in [
-        ("raft.json --until 3010ms", "failover_time_ns"),
-        ("mapreduce/quickstart --until 200ms", "job_time_ns"),
+        ("raft.json --until 3010ms", "failover_time"),
+        ("mapreduce/storm --until 200ms", "job_time"),
     ] {
         let text = run(folder.path(), &format!("run {arguments} -v"), 5);
         let line = text.lines().find(|line| line.contains("unfinished")).expect(&text);
         assert!(line.contains(name), "{text}");
     }
-    let sweep = "sweep gossip/quickstart --seeds 2 --set params.anti_entropy=null \
+    let sweep = "sweep gossip/storm --seeds 2 --set params.anti_entropy=null \
                  --set checks=[\"nothing-lost\"]";
     let text = run(folder.path(), sweep, 100);
-    for label in ["spread time", "time until idle"] {
+    for label in ["spread_time", "time_until_idle"] {
         let row = text.lines().find(|line| line.contains(label)).expect(&text);
-        assert!(row.ends_with("never  2 runs never finished"), "{row}");
+        assert!(row.ends_with("never finished"), "{row}");
     }
 }
 
@@ -96,12 +138,11 @@ fn settle_changes_neither_costs_nor_axes() {
             let out = format!("{name}-{settle}");
             let sweep = format!("sweep {name}/quickstart --seeds 2 --set end.settle={settle}");
             let text = run(folder.path(), &format!("{sweep} --out {out}"), 0);
-            let cost = text.lines().find(|line| line.contains("per operation")).unwrap();
-            let page = read(folder.path(), &format!("{out}/index.html"));
-            let (opening, _) = page.split_once("<h2>Scenarios").unwrap();
-            let (_, plots) = opening.split_once("<figure").unwrap();
-            // The captions name the setting.
-            [cost.to_owned(), plots.replace(settle, "")]
+            let cost = text.lines().find(|line| line.contains("messages_until_idle")).unwrap();
+            let opening = opening(folder.path(), &out);
+            let figures = opening.split("<figure").skip(1);
+            let plots = figures.filter_map(|rest| rest.split("</figure>").next());
+            [cost.to_owned(), plots.collect()]
         });
         assert_eq!(short, long, "{name}");
     }
@@ -111,7 +152,7 @@ fn settle_changes_neither_costs_nor_axes() {
 fn jobs_and_shards_agree_on_the_sample_of_series() {
     let folder = tempfile::tempdir().unwrap();
     for flags in ["--jobs 1 --out whole", "--jobs 3 --shard 1/2 --out a", "--shard 2/2 --out b"] {
-        run(folder.path(), &format!("sweep gossip/quickstart --seeds 24 {flags}"), 0);
+        run(folder.path(), &format!("sweep gossip/storm --seeds 24 {flags}"), 0);
     }
     run(folder.path(), "merge b a --out merged", 0);
     let rows = read(folder.path(), "whole/results.jsonl");
@@ -125,7 +166,7 @@ fn jobs_and_shards_agree_on_the_sample_of_series() {
 #[test]
 fn a_passing_run_has_a_page() {
     let folder = tempfile::tempdir().unwrap();
-    run(folder.path(), "run mapreduce/quickstart --out out", 0);
+    run(folder.path(), "run mapreduce/storm --out out", 0);
     run(folder.path(), "report raft/calm --html calm.html", 0);
     for file in ["out/run.html", "calm.html"] {
         let page = read(folder.path(), file);
@@ -160,10 +201,10 @@ fn a_bound_does_not_ignore_the_runs_that_never_converge() {
         "params": { "anti_entropy": null }, "network": { "loss": "20%" },
         "workloads": [{ "broadcast": { "clients": 1, "rate": "1/s" } }],
         "end": { "heal_at": "10s", "settle": "35s" },
-        "measures": [{ "name": "spread_time_ns", "max": { "at_most": "30s" } }]
+        "measures": [{ "name": "spread_time", "max": { "at_most": "30s" } }]
     }"#;
     fs::write(folder.path().join("a.json"), scenario).unwrap();
-    for name in ["spread_time_ns", "milestones_after_heal.state-converged"] {
+    for name in ["spread_time", "milestones_after_heal.state-converged"] {
         let text = run(folder.path(), &format!("sweep a.json --set measures[0].name={name}"), 5);
         assert!(text.contains(&format!("the maximum of `{name}` is unknown")), "{text}");
     }

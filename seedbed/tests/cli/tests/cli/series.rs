@@ -119,9 +119,10 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
     assert_eq!(head["study"]["name"], json!("hosts"));
     assert_eq!(head["study"]["published"][0]["points"][0]["numbers"]["mean"], json!(30.0));
     assert_eq!(head["grid"]["vary"], json!([["nodes", [2, 3, 5]]]));
-    // A study cannot be combined with other files or with `--vary`.
+    // A study cannot be combined with other files. `--vary` replaces its values.
     assert_eq!(lab.run("sweep study.json fine.json").code, 2);
-    assert_eq!(lab.run("sweep study.json --vary nodes=3").code, 2);
+    lab.expect(0, "sweep study.json --vary nodes=3,4 --seeds 1 --out varied");
+    assert_eq!(rows(&lab, "varied").len(), 2);
     assert_eq!(lab.run("run study.json").code, 3);
     lab.expect(0, "sweep study.json --seeds 1 --series --out series");
     assert_eq!(rows(&lab, "series").len(), 3);
@@ -134,8 +135,8 @@ fn study_errors_have_a_location() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     study(&lab, "shape.json", |study| study["measurez"] = json!([]));
+    study(&lab, "labels.json", |study| study["vary"][0]["labels"] = json!(["two"]));
     study(&lab, "meaning.json", |study| {
-        study["vary"][0]["labels"] = json!(["two"]);
         study["measures"][0]["name"] = json!("message_sent");
         study["measures"][0]["against"] = json!("node");
         study["published"][0]["points"][0] =
@@ -153,7 +154,7 @@ fn study_errors_have_a_location() {
             { "against": "loss", "x": [1], "y": [1, 2] },
         ]);
     });
-    let files = ["shape", "meaning", "values", "fixed", "curves"];
+    let files = ["shape", "labels", "meaning", "values", "fixed", "curves"];
     let lines = files.map(|file| format!("validate {file}.json"));
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     crate::golden::assert_golden("studies.txt", &crate::golden::page(&lab, &lines));
@@ -189,5 +190,5 @@ fn compare_counts_what_was_never_reached() {
     let line = said.lines().find(|line| line.trim_start().starts_with("milestones.restarted"));
     let words: Vec<&str> = line.expect("a line about restarts").split_whitespace().collect();
     assert_eq!(words[1..3], ["30", "0"], "{said}");
-    assert_eq!(words[4..6], ["-", "-"], "{said}");
+    assert_eq!(words[5..7], ["-", "-"], "{said}");
 }

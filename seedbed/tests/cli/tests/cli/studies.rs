@@ -23,10 +23,10 @@ fn the_table_comes_first_with_or_without_a_folder() {
     let lab = lab(|_| {});
     let start = "hosts: How many messages?
 
-|          | messages sent |
-| -------- | ------------- |
-| nodes 2  | 10            |
-| nodes 13 | 780           |
+| hosts | messages_sent |
+| ----- | ------------- |
+| 2     | 10            |
+| 13    | 780           |
 ";
     for shard in ["1", "2"] {
         let line = format!("sweep study.json --shard {shard}/2 --out {shard}");
@@ -37,7 +37,7 @@ fn the_table_comes_first_with_or_without_a_folder() {
         assert!(text.starts_with(start), "{line}\n{text}");
     }
     let page = lab.read("out/index.html");
-    let parts = ["How many messages?", "<td>780</td>", "<svg", "runs in all"];
+    let parts = ["How many messages?", "<svg", "<td>780</td>", "runs in all"];
     assert!(parts.map(|part| page.find(part).expect(part)).is_sorted());
 }
 

@@ -34,7 +34,7 @@ fn the_page_links_to_the_failure_that_the_sweep_prints() {
     let failed =
         format!("<b>{}</b> failed unexpectedly", lab.read_json("out/summary.json")["fail"]);
     let replay = format!("replay out/{}", link.replace(".html", ".json"));
-    shows(&lab, "out/index.html", &["2 of 2 scenarios: not as expected", &failed, &replay]);
+    shows(&lab, "out/index.html", &["fails: not as expected", &failed, &replay]);
     lab.expect(0, "report out --html out/again.html");
     assert_eq!(lab.read("out/again.html"), lab.read("out/index.html"));
 
@@ -69,6 +69,9 @@ fn merged_shards_get_the_page_of_the_whole_sweep() {
     shows(&lab, "one/index.html", &["Incomplete: 30 of 60 runs"]);
     lab.expect_words(100, "merge one two --out merged", "merged/index.html");
     assert!(!links(&lab, "merged/index.html").is_empty());
+    // A merge runs nothing, so it lacks the pages of the median and the worst seeds.
+    fs::remove_dir_all(lab.path("whole/seeds")).unwrap();
+    lab.expect(0, "report whole --html whole/index.html --overwrite");
     assert_eq!(
         lab.read("merged/index.html").replace("merged", "whole"),
         lab.read("whole/index.html")

@@ -1,0 +1,204 @@
+//! Chooses the measures that a sweep shows first, and summarizes them for people.
+
+use seedbed_scenarios::format::measure_name;
+use seedbed_scenarios::util::sample::Sample;
+use seedbed_scenarios::util::text::is_time_measure;
+
+use super::context::{PlotContext, count_of};
+use super::titles;
+use super::unit::format_value;
+use crate::figure::grouped;
+use crate::results::{ExampleRun, Group, Quantity, Source};
+
+/// The first screen shows further main measures only until it has this many.
+const HEADLINE_MEASURES: usize = 5;
+
+/// Whether `count` values are enough for a quantile: 10 for p90, and 100 for p99.
+pub(super) fn supports_quantile(count: u64, thousandths: u64) -> bool {
+    thousandths <= 500 || count.saturating_mul(1000 - thousandths) >= 1000
+}
+
+/// The values of one quantity in a group, with the runs that lack one.
+pub(super) struct Observations<'a> {
+    pub sample: Option<&'a Sample>,
+    /// The number of ranks. Those beyond the sample have no value, and count as the highest.
+    pub total: u64,
+    /// The number of intervals that never ended.
+    pub unfinished: u64,
+    measured_runs: u64,
+    runs: u64,
+    /// Whether a run without a value had nothing to measure.
+    is_event: bool,
+}
+
+impl<'a> Observations<'a> {
+    pub(super) fn of(source: &Source, group: &'a Group, quantity: &Quantity) -> Self {
+        let (spread, key, sample) = (&group.spread, quantity.key(), group.sample(quantity));
+        let unfinished = spread.unfinished.get(&key).copied().unwrap_or(0);
+        let occurrences = sample.map_or(0, Sample::count).saturating_add(unfinished);
+        let repeats = spread.repeats.get(&key).copied().unwrap_or(0);
+        // Only a main measure tells a run that never finished from one with nothing to measure.
+        let is_main = source.measures_of(spread).1.iter().any(|main| main.name == key);
+        Observations {
+            sample,
+            total: if is_main { occurrences } else { spread.runs.saturating_add(repeats) },
+            unfinished,
+            measured_runs: occurrences.saturating_sub(repeats),
+            runs: spread.runs,
+            is_event: is_main || key.starts_with("milestones"),
+        }
+    }
+
+    pub(super) fn has_happened(&self) -> bool {
+        self.measured_runs > 0
+    }
+
+    pub(super) fn quantile(&self, thousandths: u64) -> Option<f64> {
+        self.sample?.quantile(thousandths, self.total)
+    }
+
+    /// The text in place of a quantile without a value.
+    pub(super) fn absence(&self) -> &'static str {
+        if self.unfinished > 0 {
+            "never"
+        } else if self.is_event {
+            "did not happen"
+        } else {
+            "no value"
+        }
+    }
+
+    /// Accounts for the missing values. Empty if there are none.
+    pub(super) fn remark(&self) -> String {
+        let mut parts = Vec::new();
+        if self.has_happened() && self.measured_runs < self.runs {
+            let runs = count_of(self.runs, "run");
+            parts.push(format!("only in {} of {runs}", grouped(self.measured_runs)));
+        }
+        if self.unfinished > 0 {
+            let (unfinished, total) = (grouped(self.unfinished), grouped(self.total));
+            parts.push(format!("{unfinished} of {total} never finished"));
+        }
+        parts.join("; ")
+    }
+}
+
+/// One measure of a group of runs, formatted for people.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MeasureRow {
+    /// The name, as in a scenario.
+    pub name: String,
+    /// A one-line description.
+    pub about: String,
+    /// The lowest value.
+    pub min: ShownValue,
+    /// The median.
+    pub median: ShownValue,
+    /// The 99th percentile, if there are at least 100 values.
+    pub p99: Option<String>,
+    /// The highest value.
+    pub max: ShownValue,
+    /// Accounts for the missing values. Empty if there are none.
+    pub remark: String,
+}
+
+/// A statistic of a measure.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ShownValue {
+    /// The value with its unit, `never`, `did not happen` or `no value`.
+    pub text: String,
+    /// A run with this value, if it is worth a look.
+    pub run: Option<ExampleRun>,
+}
+
+impl MeasureRow {
+    pub(super) fn new(source: &Source, group: &Group, quantity: &Quantity) -> MeasureRow {
+        let key = quantity.key();
+        let exact = Observations::of(source, group, quantity);
+        // A plain sweep keeps only histograms. Round exact values too, so that all outputs agree.
+        let round = |sample: &Sample| Sample::of_histogram(&sample.clone().into(), sample.parts());
+        let rounded = exact.sample.filter(|_| source.study.is_none()).map(round);
+        let shown = Observations { sample: rounded.as_ref().or(exact.sample), ..exact };
+        let text = |thousandths| match shown.quantile(thousandths) {
+            Some(value) => format_value(&key, value),
+            None => shown.absence().to_owned(),
+        };
+        let examples = group.examples.get(&key);
+        let run_at = |rank| examples?.near(exact.quantile(rank).unwrap_or(f64::INFINITY));
+        // Times and costs are worst at their highest. A share of successes is worst at its lowest.
+        let is_own = source.measures_of(&group.spread).0.iter().any(|own| own.name == key);
+        let lowest = run_at(0).filter(|_| is_own && !is_time_measure(&key));
+        let has_p99 = shown.has_happened() && supports_quantile(shown.total, 990);
+        MeasureRow {
+            name: measure_name(&key).to_owned(),
+            about: about(source, group, quantity).unwrap_or_else(|| titles::label(quantity)),
+            min: ShownValue { text: text(0), run: lowest },
+            median: ShownValue { text: text(500), run: run_at(500) },
+            p99: has_p99.then(|| text(990)),
+            max: ShownValue { text: text(1000), run: run_at(1000) },
+            remark: shown.remark(),
+        }
+    }
+}
+
+/// The one-line description of a measure, if the results have it.
+pub(super) fn about(source: &Source, group: &Group, quantity: &Quantity) -> Option<String> {
+    let ((own, main), key) = (source.measures_of(&group.spread), quantity.key());
+    let of_own = own.iter().find(|measure| measure.name == key).and_then(|own| own.about.clone());
+    of_own.or_else(|| Some(main.iter().find(|measure| measure.name == key)?.about.clone()))
+}
+
+/// The scenario's own measures, and then the main ones that any of the `groups` has.
+pub(super) fn all_measures(sources: &[Source], groups: &[&Group]) -> Vec<Quantity> {
+    let (mut own_keys, mut main_measures) = (Vec::new(), Vec::new());
+    for group in groups {
+        let (own, main) = sources[group.source].measures_of(&group.spread);
+        own_keys.extend(own.iter().map(|measure| &measure.name));
+        main_measures.extend(main);
+    }
+    main_measures
+        .retain(|main| groups.iter().any(|group| group.spread.occurrences(&main.name) > 0));
+    // Only a measure that all protocols have can compare them.
+    let is_shared = |name: &str| {
+        let mut lists =
+            groups.iter().map(|group| sources[group.source].measures_of(&group.spread).1);
+        lists.all(|list| list.iter().any(|main| main.name == name))
+    };
+    main_measures.sort_by_cached_key(|main| (!is_shared(&main.name), main.is_cost()));
+    let mut all = Vec::new();
+    for key in own_keys.into_iter().chain(main_measures.iter().map(|main| &main.name)) {
+        let quantity = Quantity::parse(key);
+        if !all.contains(&quantity) {
+            all.push(quantity);
+        }
+    }
+    all
+}
+
+/// The measures of the first screen. Of the costs that all protocols have, it needs only one.
+pub(super) fn headline(context: &PlotContext<'_>) -> Vec<Quantity> {
+    let (own, main) = context.first_source().measures_of(&context.members[0].group.spread);
+    let is_calm_at_heal = context.description().is_some_and(|facts| facts.is_calm_at_heal);
+    let mut has_cost = false;
+    let mut measures = context.measures();
+    measures.retain(|quantity| {
+        let key = quantity.key();
+        let is_wanted = match main.iter().find(|measure| measure.name == key) {
+            Some(measure) if measure.is_cost() => !std::mem::replace(&mut has_cost, true),
+            Some(measure) if measure.follows_heal() => !is_calm_at_heal,
+            _ => true,
+        };
+        is_wanted || own.iter().any(|measure| measure.name == key)
+    });
+    if context.members.len() > 1 {
+        measures.truncate(HEADLINE_MEASURES.max(own.len()));
+    }
+    measures
+}
+
+/// The rows of a group: the scenario's own measures, and then the main ones that any run took.
+#[must_use]
+pub fn measure_rows(sources: &[Source], group: &Group) -> Vec<MeasureRow> {
+    let row = |quantity| MeasureRow::new(&sources[group.source], group, quantity);
+    all_measures(sources, &[group]).iter().map(row).collect()
+}

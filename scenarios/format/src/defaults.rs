@@ -1,0 +1,281 @@
+//! Completes a scenario with the fields that its file leaves out.
+//!
+//! The fields become part of the document. A failure file therefore has them too, and does not
+//! change when the shrinker removes a fault.
+
+use std::time::Duration;
+
+use seedbed_interface::{ScenarioDefaults, ScenarioOutline};
+use serde_json::{Value, json};
+
+use crate::{
+    Catalog, Document, ErrorReport, Errors, FORMAT_VERSION, Fault, Files, HostSet, LoadedScenario,
+    Nanos, Nodes, Path, Placement, Scenario, SequenceStep, load_document, measure_name,
+};
+
+/// The least time from the last fault until the heal.
+const AFTERMATH_MIN: Duration = Duration::from_secs(10);
+/// The longest time for which the heal waits until the work is finished.
+const WORK_TIME_MAX: Duration = Duration::from_secs(600);
+/// The measure that counts from the heal.
+const TIME_AFTER_HEAL: &str = "time_to_converge_after_heal";
+/// The assumed time until the condition of a `when` holds.
+const TRIGGER_TIME: Duration = Duration::from_secs(3);
+/// A periodic fault without an end fires at least this often.
+const REPEATS: u64 = 5;
+
+pub(crate) fn default_nodes() -> Nodes {
+    Nodes::Plain(HostSet::Count(5))
+}
+
+/// Adds `format_version` and `name`, which scenarios and studies share.
+pub(crate) fn add_heading(document: &mut Document) {
+    let stem = document.sources[0].path.file_stem().unwrap_or_default().to_string_lossy();
+    let name = stem.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
+    let fields = document.value.as_object_mut().expect("a document is an object");
+    fields.entry("format_version").or_insert(FORMAT_VERSION.into());
+    fields.entry("name").or_insert(name.into());
+}
+
+/// Replaces each alias of a protocol with its main name.
+pub(crate) fn resolve_aliases(document: &mut Document, catalog: &Catalog) {
+    let resolve = |name: &mut Value| {
+        if let Some(main) = name.as_str().and_then(|name| catalog.protocol_name(name)) {
+            *name = main.into();
+        }
+    };
+    if let Some(replaced) = &mut document.replaced_protocol {
+        resolve(replaced);
+    }
+    match document.value.get_mut("protocol") {
+        Some(Value::Array(names)) => {
+            for name in names.iter_mut() {
+                resolve(name);
+            }
+            // With several protocols, `params` is keyed by their names.
+            if names.len() > 1
+                && let Some(Value::Object(params)) = document.value.get_mut("params")
+            {
+                for (name, own) in std::mem::take(params) {
+                    params.insert(catalog.protocol_name(&name).unwrap_or(&name).to_owned(), own);
+                }
+            }
+        }
+        Some(name) => resolve(name),
+        None => {}
+    }
+}
+
+/// Adds the missing hosts, inputs, workloads and end, and decodes the result.
+pub(crate) fn decode_completed(
+    document: &mut Document,
+    catalog: &Catalog,
+) -> Result<Scenario, Errors> {
+    let written = document.decode()?;
+    let missing = missing_fields(&written, document, catalog);
+    if missing.is_empty() {
+        return Ok(written);
+    }
+    let mut defaulted = Vec::new();
+    for (key, value) in missing {
+        document.value[key] = value;
+        defaulted.push(key);
+    }
+    Ok(Scenario { defaulted, ..document.decode()? })
+}
+
+fn missing_fields(
+    scenario: &Scenario,
+    document: &Document,
+    catalog: &Catalog,
+) -> Vec<(&'static str, Value)> {
+    let period = FaultPeriod::of_scenario(scenario);
+    let defaults_of = |name: &str| {
+        let defaults = catalog.protocols.get(name)?.defaults.as_ref()?;
+        let (hosts, params) = (scenario.nodes.count(), scenario.params_of(name));
+        Some((defaults.0)(&ScenarioOutline { hosts, params, last_fault: period.last_start }))
+    };
+    let of_protocols = scenario.protocol.names().filter_map(defaults_of);
+    let defaults = of_protocols.max_by_key(|defaults| defaults.aftermath).unwrap_or_default();
+
+    let mut fields = Vec::new();
+    if let (Nodes::Plain(HostSet::Count(_)), Some(roles)) = (&scenario.nodes, &defaults.roles) {
+        fields.push(("nodes", roles.clone()));
+    } else if document.value.get("nodes").is_none() {
+        fields.push(("nodes", scenario.nodes.count().into()));
+    }
+    // To set or vary the end must not take the workload away.
+    let is_end_chosen =
+        !document.origins.contains_key("end") && document.chooses(&Path::root().key("end"));
+    let has_own_end = scenario.end.is_some() && !is_end_chosen;
+    if has_own_end || !scenario.script.is_empty() || !scenario.search.is_empty() {
+        return fields;
+    }
+    let end = Some(default_end(scenario, document.value(), &defaults, &period));
+    let ScenarioDefaults { inputs, workloads, .. } = defaults;
+    for (key, default) in [("inputs", inputs), ("workloads", workloads), ("end", end)] {
+        if let (true, Some(default)) = (document.value[key].is_null(), default) {
+            fields.push((key, default));
+        }
+    }
+    fields
+}
+
+fn default_end(
+    scenario: &Scenario,
+    written: &Value,
+    defaults: &ScenarioDefaults,
+    period: &FaultPeriod,
+) -> Value {
+    let has_usual_work = match (written.get("workloads"), &defaults.workloads) {
+        (Some(own), Some(usual)) => workload_names(own) == workload_names(usual),
+        _ => true,
+    };
+    let after_faults = |time| whole_seconds(period.end.saturating_add(time));
+    let mut end = if heals_with_last_fault(scenario) {
+        json!({ "heal_at": Nanos(period.end.as_nanos() as u64) })
+    } else if let Some(milestone) = defaults.finished_when.filter(|_| has_usual_work) {
+        json!({ "heal_at": after_faults(WORK_TIME_MAX), "heal_when": milestone })
+    } else {
+        let aftermath = defaults.aftermath.unwrap_or_default().max(AFTERMATH_MIN);
+        json!({ "heal_at": after_faults(aftermath) })
+    };
+    if let Some(settle) = defaults.settle {
+        end["settle"] = json!(whole_seconds(settle));
+    }
+    end
+}
+
+fn workload_names(workloads: &Value) -> Vec<&String> {
+    let entries = workloads.as_array().into_iter().flatten().filter_map(Value::as_object);
+    entries.flat_map(|entry| entry.keys()).collect()
+}
+
+/// Whether the scenario asks how long the hosts need after its faults, and these end by themselves.
+/// At a later heal, the hosts would have converged already.
+fn heals_with_last_fault(scenario: &Scenario) -> bool {
+    let period = FaultPeriod::of_scenario(scenario);
+    scenario.measures.iter().any(|measure| measure_name(&measure.name) == TIME_AFTER_HEAL)
+        && scenario.faults.iter().all(|fault| fault.duration().is_some())
+        && period.end > period.last_start
+}
+
+/// Warns of a short file that has lost its default workload, because it has an `end`.
+#[must_use]
+pub fn workload_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
+    let LoadedScenario { document, scenario, .. } = loaded;
+    let has_field = |key: &&str| document.value.get(key).is_some();
+    let has_work = ["workloads", "script", "search"].iter().any(has_field);
+    let is_short = !document.origins.contains_key("format_version");
+    if has_work || !is_short || !document.origins.contains_key("end") || scenario.template.is_some()
+    {
+        return Vec::new();
+    }
+    let message = "a scenario with an `end` gets no default workload, so this one has no clients";
+    let help = "add `workloads`, which may be `[]`, or remove `end`".to_owned();
+    Errors::from(document.error(&Path::root().key("end"), message, Some(help))).reports()
+}
+
+/// Rounds up.
+fn whole_seconds(time: Duration) -> Nanos {
+    Nanos(u64::try_from(time.as_nanos().next_multiple_of(1_000_000_000)).unwrap_or(u64::MAX))
+}
+
+/// The extent of some faults. A fault that lasts until the heal counts with its start.
+#[derive(Default)]
+struct FaultPeriod {
+    last_start: Duration,
+    end: Duration,
+}
+
+impl FaultPeriod {
+    fn of_scenario(scenario: &Scenario) -> FaultPeriod {
+        let mut period = FaultPeriod::default();
+        for fault in &scenario.faults {
+            period.add_fault(fault, last_firing(fault), scenario.nodes.count());
+        }
+        for silence in &scenario.silences {
+            period.add(silence.at.duration(), silence.duration.duration());
+        }
+        for action in &scenario.actions {
+            period.add(action.at.duration(), Duration::ZERO);
+        }
+        period
+    }
+
+    fn add(&mut self, start: Duration, length: Duration) {
+        self.last_start = self.last_start.max(start);
+        self.end = self.end.max(start.saturating_add(length));
+    }
+
+    fn add_fault(&mut self, fault: &Fault, mut start: Duration, hosts: u64) {
+        match fault {
+            Fault::Random(random) => {
+                self.add(random.until.duration(), random.duration.1.duration())
+            }
+            Fault::RollingRestart(rolling) => {
+                let turn = rolling.down.0.saturating_add(rolling.gap.0);
+                self.add(start, Duration::from_nanos(turn.saturating_mul(hosts)));
+            }
+            Fault::Sequence(sequence) => {
+                for step in &sequence.steps {
+                    match step {
+                        SequenceStep::Wait(time) => start = start.saturating_add(time.duration()),
+                        SequenceStep::Fault(inner) => self.add_fault(inner, start, hosts),
+                    }
+                }
+            }
+            _ => self.add(start, fault.duration().unwrap_or_default().duration()),
+        }
+    }
+}
+
+fn last_firing(fault: &Fault) -> Duration {
+    match fault.common().unwrap_or_default().placement() {
+        Placement::Inline => Duration::ZERO,
+        Placement::At(at) => at.duration(),
+        Placement::When { after, .. } => TRIGGER_TIME + after.duration(),
+        Placement::Every(every) => {
+            let first = every.from.unwrap_or(every.period).duration();
+            let repeats = every.times.unwrap_or(REPEATS).saturating_sub(1);
+            let last = first + Duration::from_nanos(every.period.0.saturating_mul(repeats));
+            every.until.map_or(last, Nanos::duration)
+        }
+    }
+}
+
+/// Gives all points of a grid the latest default `end`, and the largest default `inputs`.
+/// Otherwise a plot would show the effect of the defaults, and not that of the varied field.
+///
+/// # Errors
+/// Fails if a point is invalid with these values.
+pub fn share_defaults(
+    files: &dyn Files,
+    points: &mut [LoadedScenario],
+    catalog: &Catalog,
+) -> Result<(), Errors> {
+    let length: fn(&Scenario) -> u64 =
+        |scenario| scenario.end.as_ref().map_or(0, |end| end.faults_end().0);
+    let file_count: fn(&Scenario) -> u64 = |scenario| scenario.given.files.len() as u64;
+    for (key, size_of) in [("end", length), ("inputs", file_count)] {
+        let has_default = |point: &LoadedScenario| {
+            let scenario = &point.scenario;
+            let is_fixed = key == "end" && heals_with_last_fault(scenario);
+            scenario.defaulted.contains(&key) && scenario.template.is_none() && !is_fixed
+        };
+        let candidates = points.iter().filter(|point| has_default(point));
+        let Some(largest) = candidates.max_by_key(|point| size_of(&point.scenario)) else {
+            continue;
+        };
+        let shared = largest.document.value[key].clone();
+        for point in points.iter_mut() {
+            if has_default(point) && point.document.value[key] != shared {
+                point.document.value[key] = shared.clone();
+                let defaulted = std::mem::take(&mut point.scenario.defaulted);
+                let again = load_document(files, point.document.clone(), catalog)?;
+                point.scenario = Scenario { defaulted, ..again.scenario };
+            }
+        }
+    }
+    Ok(())
+}

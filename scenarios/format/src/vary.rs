@@ -1,0 +1,153 @@
+//! The field `vary` of scenarios and studies.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use seedbed_interface::decode;
+use serde::de::{MapAccess, SeqAccess};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_with::skip_serializing_none;
+
+use crate::notation::{Notations, deserialize_by_notations, is_default, read_list};
+use crate::{Document, Errors, Path, Segment, Setting};
+
+/// Fields that describe the sweep as a whole, and so must be equal at all points.
+const FIXED_FIELDS: [&str; 6] = ["name", "seeds", "expect", "sometimes", "measures", "vary"];
+
+/// A field that is varied.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct VariedField {
+    /// Its path in the scenario: `params.election_timeout`.
+    pub path: String,
+    /// Its values, in the order in which tables and legends show them.
+    pub values: Vec<Value>,
+    /// The label of each value. Defaults to the value itself.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub labels: Vec<String>,
+    /// The title of its axis and its column. Defaults to the path in words.
+    pub title: Option<String>,
+}
+
+impl VariedField {
+    /// A field without labels and title.
+    #[must_use]
+    pub fn new(path: &str, values: Vec<Value>) -> VariedField {
+        VariedField { path: path.trim().to_owned(), values, ..VariedField::default() }
+    }
+
+    /// Checks the field, and returns its parsed path.
+    ///
+    /// # Errors
+    /// Fails if the field cannot be varied, or if the list is empty or has duplicates.
+    pub fn check(&self) -> Result<Path, String> {
+        let VariedField { path, values, labels, .. } = self;
+        let parsed = Path::parse(path)?;
+        if matches!(parsed.0.first(), Some(Segment::Key(key)) if FIXED_FIELDS.contains(&&**key)) {
+            return Err(format!("`{path}` cannot be varied: all points must share it"));
+        }
+        if values.is_empty() {
+            return Err(format!("`{path}` has no values"));
+        }
+        for (index, value) in values.iter().enumerate() {
+            if values[..index].contains(value) {
+                return Err(format!("{value} is listed twice"));
+            }
+        }
+        if !labels.is_empty() && labels.len() != values.len() {
+            let count = values.len();
+            return Err(format!("`labels` must have one entry per value: expected {count}"));
+        }
+        Ok(parsed)
+    }
+}
+
+/// The value of `vary`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct VariedFields(pub Vec<VariedField>);
+
+impl Notations for VariedFields {
+    const EXPECTED: &str = "an object that maps paths to lists of values";
+
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        read_list(list).map(VariedFields)
+    }
+
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        let mut fields = Vec::new();
+        while let Some((path, values)) = object.next_entry()? {
+            fields.push(VariedField { path, values, ..VariedField::default() });
+        }
+        Ok(VariedFields(fields))
+    }
+}
+
+deserialize_by_notations!(VariedFields);
+
+impl JsonSchema for VariedFields {
+    fn schema_name() -> Cow<'static, str> {
+        "VariedFields".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "An object that maps paths to lists of values, or a list of fields. \
+                            The first field is the x axis, and the others make the series.",
+            "anyOf": [
+                {
+                    "type": "object",
+                    "properties": { "$comment": {} },
+                    "additionalProperties": { "type": "array" },
+                },
+                { "type": "array", "items": generator.subschema_for::<VariedField>() },
+            ],
+        })
+    }
+}
+
+/// A varied field of a file.
+#[derive(Clone, Debug)]
+pub struct WrittenField {
+    /// The field.
+    pub field: VariedField,
+    /// The place of its list of values in the file.
+    pub place: Path,
+    /// The parsed path of the field.
+    pub(crate) target: Path,
+}
+
+/// Reads `vary`, in the order of the file.
+pub(crate) fn read(document: &Document) -> Result<Vec<WrittenField>, Errors> {
+    let Some(written) = document.value.get("vary") else { return Ok(Vec::new()) };
+    let root = Path::root().key("vary");
+    Errors::check(
+        document.errors_at(&root, written, &|value| decode::<VariedFields>(value).err()),
+    )?;
+    let VariedFields(fields) = decode(written).unwrap_or_default();
+    let mut all = Vec::new();
+    for (index, field) in fields.into_iter().enumerate() {
+        let entry = if written.is_array() { root.index(index) } else { root.key(&field.path) };
+        let target = field.check().map_err(|why| document.error(&entry, why, None))?;
+        let place = if written.is_array() { entry.key("values") } else { entry };
+        all.push(WrittenField { field, place, target });
+    }
+    // A JSON object does not keep the order of its keys.
+    all.sort_by_key(|one| document.source_of("vary").place(&one.place, false).span.start);
+    Ok(all)
+}
+
+/// Removes `vary` from a scenario. A varied field that has no value yet gets its first one.
+pub(crate) fn choose_point(document: &mut Document) -> Result<(), Errors> {
+    if document.value.as_object_mut().and_then(|fields| fields.remove("vary")).is_none() {
+        return Ok(());
+    }
+    for WrittenField { field, target, .. } in document.varied.clone() {
+        if target.find(&document.value).is_none() {
+            let text = format!("{}={}", field.path, field.values[0]);
+            document.apply(Setting::parse(&text)?)?;
+        }
+    }
+    Ok(())
+}

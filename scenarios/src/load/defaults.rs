@@ -1,0 +1,41 @@
+//! The general rules for the fields that neither a scenario nor its protocol supplies.
+
+use seedbed_interface::{AnyProtocol, AnyService, Contract, ScenarioDefaults, ScenarioOutline};
+use serde_json::{Value, json};
+
+use crate::run::setup::topology::NO_ROLE;
+
+/// At this rate, these clients keep up until an operation takes about half a second.
+const CLIENTS: u32 = 10;
+const RATE: &str = "10/s";
+
+pub(super) fn defaults_of(
+    protocol: &dyn AnyProtocol,
+    contract: &Contract,
+    outline: &ScenarioOutline<'_>,
+) -> ScenarioDefaults {
+    let info = protocol.info();
+    let own = (info.defaults)(outline);
+    let roles = match info.roles {
+        [] | [(NO_ROLE, _), ..] => None,
+        _ if own.roles.is_some() => own.roles,
+        [(only, _)] => Some(json!({ *only: outline.hosts })),
+        [(first, _), (second, _), ..] => {
+            Some(json!({ *first: 1, *second: outline.hosts.saturating_sub(1) }))
+        }
+    };
+    ScenarioDefaults {
+        roles,
+        workloads: own.workloads.or_else(|| light_workload(protocol.service())),
+        aftermath: own.aftermath.or(Some(contract.recovery_time())),
+        ..own
+    }
+}
+
+/// The first workload of the service. Without a `rate`, its clients would send as fast as they can.
+fn light_workload(service: &dyn AnyService) -> Option<Value> {
+    let ((name, _), _) = service.workloads().into_iter().next()?;
+    let candidates = [json!({ "clients": CLIENTS, "rate": RATE }), json!({})];
+    let is_valid = |options: &Value| matches!(service.plan(name, options), Some(Ok(_)));
+    candidates.into_iter().find(is_valid).map(|options| json!([{ name: options }]))
+}

@@ -1,0 +1,108 @@
+//! Describes a scenario in a few lines, so that results say what was run.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::format::{Fault, Path, Scenario, VariedField};
+use crate::load::Unit;
+use crate::util::text::abridge;
+
+/// The fields that say most about a run, in the order in which they are shown.
+const FIELDS: [&str; 9] =
+    ["protocol", "nodes", "params", "network", "inputs", "workloads", "faults", "generate", "end"];
+const FIELD_CHARS_MAX: usize = 200;
+
+/// The main facts of a scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Description {
+    /// The scenario's own sentence.
+    pub about: String,
+    /// The key and the text of each main field that the file gives.
+    pub written: Vec<(String, String)>,
+    /// The same for the fields that have their default.
+    pub defaults: Vec<(String, String)>,
+    /// Whether each fault ends before the heal.
+    pub is_calm_at_heal: bool,
+}
+
+impl Description {
+    /// Describes the values that all `units` of one scenario share.
+    #[must_use]
+    pub fn of(units: &[&Unit], varied: &[VariedField]) -> Description {
+        let hide_varied = |unit: &&Unit| {
+            let mut json = Value::clone(&unit.json);
+            for path in varied.iter().filter_map(|field| Path::parse(&field.path).ok()) {
+                if let Some(value) = path.find_mut(&mut json) {
+                    *value = "varied".into();
+                }
+            }
+            // Only a baseline has this field, so the faults of the points would differ.
+            let faults = json.get_mut("faults").and_then(Value::as_array_mut).into_iter().flatten();
+            for fault in faults.filter_map(Value::as_object_mut) {
+                for fields in fault.values_mut().filter_map(Value::as_object_mut) {
+                    fields.remove("optional");
+                }
+            }
+            json
+        };
+        let points: Vec<Value> = units.iter().map(hide_varied).collect();
+        let scenario = &units[0].scenario;
+        let mut description = Description {
+            about: scenario.about.clone(),
+            is_calm_at_heal: units.iter().all(|unit| is_calm_at_heal(&unit.scenario)),
+            ..Description::default()
+        };
+        for key in FIELDS {
+            let Some(value) = points[0].get(key) else { continue };
+            let is_shared = points.iter().all(|point| point[key] == *value);
+            let text = if is_shared { in_words(value) } else { "varied".to_owned() };
+            let field = (key.to_owned(), abridge(&text, FIELD_CHARS_MAX));
+            if scenario.defaulted.contains(&key) {
+                description.defaults.push(field);
+            } else {
+                description.written.push(field);
+            }
+        }
+        description
+    }
+}
+
+fn is_calm_at_heal(scenario: &Scenario) -> bool {
+    let heal_at = scenario.end.as_ref().and_then(|end| end.heal_at).unwrap_or_default();
+    let ends_early = |fault: &Fault| match fault.common().and_then(|common| common.at) {
+        Some(at) => fault.duration().is_some_and(|lasts| at.0.saturating_add(lasts.0) < heal_at.0),
+        None => false,
+    };
+    scenario.template.is_none() && scenario.all_faults().iter().all(|(_, fault)| ends_early(fault))
+}
+
+/// A value without the punctuation of JSON: `crash (at 1s, select leader)`.
+#[must_use]
+pub fn in_words(value: &Value) -> String {
+    let is_number = |value: &Value| {
+        value.is_number() || value.as_str().is_some_and(|text| text.starts_with(char::is_numeric))
+    };
+    let nested = |value: &Value| match value {
+        Value::Object(_) | Value::Array(_) if !is_number(&value[0]) => {
+            format!("({})", in_words(value))
+        }
+        _ => in_words(value),
+    };
+    let parts: Vec<String> = match value {
+        Value::Null => return "off".to_owned(),
+        Value::String(text) => return text.clone(),
+        Value::Bool(_) | Value::Number(_) => return value.to_string(),
+        Value::Array(items) => match &items[..] {
+            [low, high] if is_number(low) && is_number(high) => {
+                return format!("{}\u{2013}{}", in_words(low), in_words(high));
+            }
+            [Value::Object(_), ..] => items.iter().map(in_words).collect(),
+            _ => items.iter().map(nested).collect(),
+        },
+        Value::Object(fields) if fields.is_empty() => return "defaults".to_owned(),
+        Value::Object(fields) => {
+            fields.iter().map(|(key, value)| format!("{key} {}", nested(value))).collect()
+        }
+    };
+    if parts.is_empty() { "none".to_owned() } else { parts.join(", ") }
+}

@@ -1,0 +1,137 @@
+//! Short scenarios, and the ways to vary them.
+
+use std::fs;
+use std::path::Path;
+
+use super::{folder_with, number, opening, read, run};
+
+fn table(text: &str) -> Vec<&str> {
+    text.lines().filter(|line| line.starts_with('|')).collect()
+}
+
+fn digest(folder: &Path, arguments: &str) -> String {
+    let text = run(folder, &format!("run {arguments}"), 0);
+    let (_, rest) = text.split_once("  digest ").expect(&text);
+    rest.split_whitespace().next().unwrap().to_owned()
+}
+
+fn measure(folder: &Path, setting: &str, key: &str) -> f64 {
+    number(&run(folder, &format!("run a.json --set {setting} --format json"), 0), key).unwrap()
+}
+
+#[test]
+fn a_protocol_and_a_fault_make_a_scenario() {
+    for protocol in ["raft", "key-value", "gossip", "mapreduce"] {
+        let fault = r#"{ "crash": { "at": "20s", "select": "n2" } }"#;
+        let folder =
+            folder_with(&format!(r#"{{ "protocol": "{protocol}", "faults": [{fault}] }}"#));
+        // A fault after the work would make the runs vacuous.
+        let text = run(folder.path(), "sweep a.json --seeds 3", 0);
+        assert!(text.contains("with the default workload") && !text.contains("warning"), "{text}");
+        let completed = run(folder.path(), "validate a.json --print", 0);
+        assert!(completed.contains("workloads") && completed.contains("heal_at"), "{completed}");
+        fs::write(folder.path().join("b.json"), completed).unwrap();
+        assert_eq!(digest(folder.path(), "a.json"), digest(folder.path(), "b.json"));
+    }
+}
+
+#[test]
+fn only_an_end_in_the_file_turns_the_default_workload_off() {
+    let folder = folder_with(r#"{ "protocol": "raft" }"#);
+    let text = run(folder.path(), "run a.json --set end.heal_at=3s", 0);
+    assert!(text.contains("with the default workload"), "{text}");
+    let folder = folder_with(r#"{ "protocol": "raft", "end": { "heal_at": "3s" } }"#);
+    assert!(run(folder.path(), "run a.json", 0).contains("has no clients"));
+}
+
+#[test]
+fn the_default_heal_does_not_cure_a_straggler() {
+    let folder = folder_with(
+        r#"{ "protocol": "mapreduce",
+             "faults": [{ "slow": { "at": "0s", "select": "n2", "factor": 0.01 } }] }"#,
+    );
+    assert!(measure(folder.path(), "params.backup_after=null", "job_time_ns") > 100e9);
+    assert!(measure(folder.path(), "params.backup_after=5s", "job_time_ns") < 50e9);
+}
+
+#[test]
+fn a_time_after_the_heal_counts_from_the_end_of_the_last_fault() {
+    let folder = folder_with(
+        r#"{ "protocol": "gossip", "measures": ["time_to_converge_after_heal"],
+             "faults": [{ "partition": { "at": "1s", "halves": true, "for": "2s" } }] }"#,
+    );
+    assert!(run(folder.path(), "validate a.json --print", 0).contains(r#""heal_at": "3s""#));
+    assert!(measure(folder.path(), "nodes=10", "time_to_converge_after_heal_ns") > 0.0);
+}
+
+#[test]
+fn the_flag_the_field_and_a_study_give_the_same_table() {
+    let folder = folder_with(r#"{ "protocol": "raft" }"#);
+    let vary = r#""vary": { "nodes": [3, 5], "network.loss": ["0%", "5%"] }"#;
+    for (file, field) in [("own", r#""protocol": "raft""#), ("study", r#""scenario": "a.json""#)] {
+        fs::write(folder.path().join(format!("{file}.json")), format!("{{ {field}, {vary} }}"))
+            .unwrap();
+    }
+    let sweep = |arguments: &str| run(folder.path(), &format!("sweep {arguments} --seeds 2"), 0);
+    let expected = sweep("a.json --vary nodes=3,5 --vary network.loss=0%,5% --out out");
+    assert_eq!(table(&expected).len(), 2 + 4, "{expected}");
+    assert_eq!(table(&sweep("own.json")), table(&expected));
+    assert_eq!(table(&sweep("study.json")), table(&expected));
+    assert!((2..=4).contains(&opening(folder.path(), "out").matches("<figure").count()));
+}
+
+#[test]
+fn each_protocol_of_a_comparison_gets_its_own_workload() {
+    let folder = folder_with(r#"{ "vary": { "protocol": ["raft", "kv", "gossip"] } }"#);
+    let text = run(folder.path(), "sweep a.json --seeds 2", 0);
+    assert_eq!(table(&text).len(), 2 + 3, "{text}");
+}
+
+#[test]
+fn a_neutral_value_is_a_baseline_only_if_it_is_chosen() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "measures": ["failover_time"],
+             "faults": [{ "pause": { "at": "2s", "select": "leader", "for": "0s" } }] }"#,
+    );
+    let text = run(folder.path(), "sweep a.json --seeds 2 --vary faults[0].pause.for=0s,2s", 0);
+    let [_, _, baseline, paused] = table(&text)[..] else { panic!("{text}") };
+    assert!(baseline.contains("did not happen") && !paused.contains("did not"), "{text}");
+    run(folder.path(), "run a.json", 3);
+    run(folder.path(), "sweep a.json --vary faults[0].pause.at=1s,2s", 3);
+}
+
+#[test]
+fn a_single_run_repeats_its_point_of_the_sweep() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "faults": [{ "crash": { "select": "leader" } }],
+             "vary": { "faults[0].crash.at": ["1s", "2s", "9s"] } }"#,
+    );
+    run(folder.path(), "sweep a.json --seeds 1 --out out", 0);
+    let rows = read(folder.path(), "out/results.jsonl");
+    assert!(rows.contains(&digest(folder.path(), "a.json")));
+    assert!(rows.contains(&digest(folder.path(), "a.json --set faults[0].crash.at=2s")));
+}
+
+#[test]
+fn a_sweep_of_several_files_runs_all_points_of_each() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "vary": { "params.bug": [null, "vote-not-persisted"] } }"#,
+    );
+    for shard in [1, 2] {
+        run(
+            folder.path(),
+            &format!("sweep a.json raft/calm --seeds 2 --shard {shard}/2 --out {shard}"),
+            100,
+        );
+    }
+    let text = run(folder.path(), "merge 1 2 --out all", 100);
+    assert!(text.contains("4 pass, 2 fail"), "{text}");
+}
+
+#[test]
+fn a_wider_fan_out_spreads_a_value_sooner() {
+    let folder =
+        folder_with(r#"{ "protocol": "gossip", "nodes": 30, "params": { "rumors": { "k": 8 } } }"#);
+    let time = |setting| measure(folder.path(), setting, "spread_time_ns");
+    assert!(time("params.fanout=6") < time("params.fanout=1") / 2.0);
+}
