@@ -525,9 +525,9 @@ impl<'s> Writer<'s> {
         if let Some(rates) = options.get("rate") {
             written.insert("rate".to_owned(), self.draw.one(rates).clone());
         }
-        // At a high rate, the largest payloads would reach the limit on memory.
+        // Each read copies the log. At a high rate, 1 KiB would reach the limit on memory.
         if let Some(payload) = written.get_mut("payload") {
-            *payload = json!("1KiB");
+            *payload = json!("128B");
         }
         self.clients += written.get("clients").and_then(Value::as_u64).unwrap_or(0);
         json!({ name: written })

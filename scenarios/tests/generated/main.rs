@@ -71,7 +71,7 @@ fn run_twice(plan: &RunPlan, seed: u64) -> RunRecord {
 enum Outcome {
     Refused(String),
     Ended(Verdict),
-    /// The run reached a limit.
+    /// The run of this scenario reached a limit.
     ReachedLimit(String),
 }
 
@@ -91,7 +91,7 @@ fn load_and_run(registry: &Registry, catalog: &Catalog, scenario: &Value, number
     let property = record.property.unwrap_or_default();
     assert_ne!(property, "node-panicked", "{:?}", record.message);
     match record.verdict {
-        Verdict::Unknown if property == "limits" => Outcome::ReachedLimit(property),
+        Verdict::Unknown if property == "limits" => Outcome::ReachedLimit(scenario.to_string()),
         ended => Outcome::Ended(ended),
     }
 }
@@ -113,6 +113,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
     ("Scenario.actions", "the tests of the playground cover it"),
     ("Scenario.known", "the tests of the command line cover it"),
+    ("Scenario.vary", "the tests of the command line cover it"),
     ("Scenario.names", "`tests/run/names.rs` covers it"),
     ("Crash.only", "the tests of programs cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
@@ -138,6 +139,7 @@ fn is_exempt(form: &str) -> bool {
     form.ends_with(".$comment")
         || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug", "NamedHost"]
             .contains(&owner)
+        || ["VariedFields", "VariedField"].contains(&owner)
         || ACTION_DEFINITIONS.contains(&owner)
         || INPUT_DEFINITIONS.contains(&owner)
         || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)
