@@ -85,12 +85,12 @@ pub enum LwwMessage {
     /// The keys that one operation changed.
     Changes(Vec<Entry>),
     /// The sender's full state.
-    Everything(Vec<Entry>),
+    FullState(Vec<Entry>),
 }
 
 impl fmt::Display for LwwMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (LwwMessage::Changes(entries) | LwwMessage::Everything(entries)) = self;
+        let (LwwMessage::Changes(entries) | LwwMessage::FullState(entries)) = self;
         f.write_str(&words::list(entries))
     }
 }
@@ -134,7 +134,7 @@ impl Node for LastWriterWins {
     }
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, _: NodeId, message: LwwMessage) {
-        let (LwwMessage::Changes(entries) | LwwMessage::Everything(entries)) = message;
+        let (LwwMessage::Changes(entries) | LwwMessage::FullState(entries)) = message;
         for entry in entries {
             self.merge(ctx, entry);
         }
@@ -146,7 +146,7 @@ impl Node for LastWriterWins {
         if !peers.is_empty() && !self.timestamps.is_empty() {
             let peer = peers[ctx.rng().below(peers.len() as u64) as usize];
             let entries = self.timestamps.keys().map(|key| self.entry(key)).collect();
-            ctx.send(peer, LwwMessage::Everything(entries));
+            ctx.send(peer, LwwMessage::FullState(entries));
         }
         ctx.set_timer(Exchange, self.params.exchange.duration());
     }

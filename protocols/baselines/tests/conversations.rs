@@ -15,7 +15,7 @@ fn last_writer_wins_replies_before_it_replicates() {
             { "ask": { "among": "n2", "op": { "get": "x" }, "within": "1s" } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).hide(&["everything"]).assert_transcript(str![[r#"
+    Conversation::new(protocols(), scenario).hide(&["full-state"]).assert_transcript(str![[r#"
    10 o1#1 submits to n1: put x "1"
    10 n1 -> n2, n3: changes (x "1" at 0.010s on n1)
    30 o2#2 asks: get x
@@ -42,7 +42,7 @@ fn last_writer_wins_loses_a_write_to_a_slow_clock() {
         ],
         "expect": { "violation": { "property": "linearizable", "within_seeds": 1 } }
     }"#;
-    Conversation::new(protocols(), scenario).hide(&["everything"]).assert_transcript(str![[r#"
+    Conversation::new(protocols(), scenario).hide(&["full-state"]).assert_transcript(str![[r#"
  1000 fault: clock step by -500ms n2
  1000 o1#1 asks: put x "first"
  1000 n1 -> n2: changes (x "first" at 1.000s on n1)
@@ -72,7 +72,7 @@ fn a_backup_takes_over_with_all_acknowledged_writes() {
             { "ask": { "among": "n3", "op": { "get": "x" }, "within": "1s" } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).since("200ms").hide(&["alive"]).assert_transcript(
+    Conversation::new(protocols(), scenario).since("200ms").hide(&["heartbeat"]).assert_transcript(
         str![[r#"
   210 o1#1 asks: put x "1"
   210 n1 -> n2, n3: change (epoch 0 of n1, change 1, o1#1 put x "1")
@@ -116,7 +116,7 @@ fn a_partition_loses_an_acknowledged_write() {
     }"#;
     Conversation::new(protocols(), scenario)
         .since("200ms")
-        .hide(&["alive"])
+        .hide(&["heartbeat"])
         .assert_transcript(str![[r#"
   200 fault: partition isolates n1
   454 n2 takes over as the primary of epoch 1

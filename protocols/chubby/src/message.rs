@@ -32,7 +32,7 @@ pub enum ChubbyMessage {
         token: Token,
     },
     /// The guarded store's reply.
-    Stored {
+    StoreReply {
         /// The client's operation.
         id: OpId,
         /// The position of the write, or a refusal.
@@ -121,7 +121,7 @@ impl fmt::Display for ChubbyMessage {
             Self::ToLibrary(session, SessionReply::Expired) => write!(f, "session {session}"),
             Self::ToLibrary(session, reply) => write!(f, "session {session}, {reply}"),
             Self::Store { id, lock, token } => write!(f, "{id}, lock {lock}, token {token}"),
-            Self::Stored { id, ret } => write!(f, "{id}, {ret}"),
+            Self::StoreReply { id, ret } => write!(f, "{id}, {ret}"),
         }
     }
 }

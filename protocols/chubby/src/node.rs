@@ -84,11 +84,11 @@ impl Node for Chubby {
             }
             ChubbyMessage::Store { id, lock, token } => {
                 match self.store.write(ctx, GuardedWrite { lock, token }, self.params.bug) {
-                    Ok(ret) => ctx.send(from, ChubbyMessage::Stored { id, ret }),
+                    Ok(ret) => ctx.send(from, ChubbyMessage::StoreReply { id, ret }),
                     Err(_) => ctx.crash(),
                 }
             }
-            ChubbyMessage::Stored { id, ret } => ctx.reply(id, ret),
+            ChubbyMessage::StoreReply { id, ret } => ctx.reply(id, ret),
         }
     }
 

@@ -101,7 +101,8 @@ fn the_store_refuses_the_token_of_a_paused_holder() {
             { "ask": { "among": "n2", "op": { "store": ["leader", 1] }, "within": "1s" } }
         ]
     }"#;
-    conversation(scenario).only(&["store", "stored", "expired"]).assert_transcript(str![[r#"
+    conversation(scenario).only(&["store", "store-reply", "expired"]).assert_transcript(str![[
+        r#"
  1000 o1#1 asks: acquire leader
  1004 o1#1 returns token 1
  1005 fault: pause n2
@@ -122,7 +123,8 @@ fn the_store_refuses_the_token_of_a_paused_holder() {
  9016 n2 reports the expiry of a session
  9016 o1#4 returns refused
 pass
-"#]]);
+"#
+    ]]);
 }
 
 /// The cell is down for longer than the lease, so the session is in jeopardy. The new master finds

@@ -67,14 +67,14 @@ options! {
 #[message(display, size = DirectoryMessage::wire_size)]
 pub enum DirectoryMessage {
     /// A request to the server.
-    Ask {
+    FileRequest {
         /// Stays the same when the request is resent.
         id: OpId,
         /// The operation.
         op: FileOp,
     },
     /// The server's reply.
-    Told {
+    FileReply {
         /// The request that this answers.
         id: OpId,
         /// The result.
@@ -97,8 +97,8 @@ pub enum DirectoryMessage {
         /// The number of the retry.
         retry: u32,
     },
-    /// The reply to `Probe`. If it arrives before `Told`, the earlier copies were probably lost.
-    Probed {
+    /// The reply to `Probe`. If it arrives before `FileReply`, the earlier copies were probably lost.
+    ProbeReply {
         /// The request.
         id: OpId,
         /// The number of the retry.
@@ -110,9 +110,9 @@ impl DirectoryMessage {
     /// The encoded size, plus the size of any blank content.
     fn wire_size(&self) -> u64 {
         let blank_bytes = match self {
-            Self::Ask { op, .. } => op.weight(),
-            Self::Told { ret, .. } | Self::Durable { ret, .. } => ret.weight(),
-            Self::Probe { .. } | Self::Probed { .. } => 0,
+            Self::FileRequest { op, .. } => op.weight(),
+            Self::FileReply { ret, .. } | Self::Durable { ret, .. } => ret.weight(),
+            Self::Probe { .. } | Self::ProbeReply { .. } => 0,
         };
         codec::size_of(self) + blank_bytes
     }
@@ -121,10 +121,10 @@ impl DirectoryMessage {
 impl fmt::Display for DirectoryMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Ask { id, op } => write!(f, "{op}, request {id}"),
-            Self::Told { id, ret } => write!(f, "{ret}, request {id}"),
+            Self::FileRequest { id, op } => write!(f, "{op}, request {id}"),
+            Self::FileReply { id, ret } => write!(f, "{ret}, request {id}"),
             Self::Durable { id, .. } => write!(f, "request {id}"),
-            Self::Probe { id, retry } | Self::Probed { id, retry } => {
+            Self::Probe { id, retry } | Self::ProbeReply { id, retry } => {
                 write!(f, "retry {retry} of request {id}")
             }
         }
@@ -160,7 +160,7 @@ impl PendingRequest {
 
     fn ask(&mut self, id: OpId) -> DirectoryMessage {
         self.last_sent = self.retries;
-        DirectoryMessage::Ask { id, op: self.op.clone() }
+        DirectoryMessage::FileRequest { id, op: self.op.clone() }
     }
 }
 
@@ -198,7 +198,7 @@ impl Node for Directory {
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: DirectoryMessage) {
         // After a disk error the server sends no reply, so the caller retries.
         match message {
-            DirectoryMessage::Ask { id, op } => {
+            DirectoryMessage::FileRequest { id, op } => {
                 let Some(server) = &mut self.server else { return };
                 if let Err(error) = server.on_request(ctx, from, id, &op) {
                     ctx.note(|| format!("{op} failed: {error}"));
@@ -212,16 +212,16 @@ impl Node for Directory {
                     ctx.crash();
                 }
             }
-            DirectoryMessage::Told { id, ret } => {
+            DirectoryMessage::FileReply { id, ret } => {
                 if self.pending.remove(&id).is_some() {
                     ctx.cancel_timer(Retry(id));
                     ctx.reply(id, ret);
                 }
             }
             DirectoryMessage::Probe { id, retry } => {
-                ctx.send(from, DirectoryMessage::Probed { id, retry });
+                ctx.send(from, DirectoryMessage::ProbeReply { id, retry });
             }
-            DirectoryMessage::Probed { id, retry } => {
+            DirectoryMessage::ProbeReply { id, retry } => {
                 if let Some(request) = self.pending.get_mut(&id)
                     && retry > request.last_sent
                 {

@@ -74,7 +74,7 @@ impl FileServer {
             // A duplicate gets the cached reply. Executing it again could undo newer writes.
             Some(RequestState::Completed(ret)) => {
                 ctx.sync();
-                ctx.send(caller, DirectoryMessage::Told { id, ret: ret.clone() });
+                ctx.send(caller, DirectoryMessage::FileReply { id, ret: ret.clone() });
             }
             // The reply follows when the sync has finished.
             Some(RequestState::Syncing) => {}
@@ -83,7 +83,7 @@ impl FileServer {
                 ctx.sync();
                 // A read-only request is safe to repeat, so it bypasses the cache.
                 if let FileOp::Read(..) | FileOp::List(_) | FileOp::Length(_) = op {
-                    ctx.send(caller, DirectoryMessage::Told { id, ret });
+                    ctx.send(caller, DirectoryMessage::FileReply { id, ret });
                 } else {
                     let previous = self.requests.insert(id, RequestState::Syncing);
                     assert!(previous.is_none(), "a cached request must not be executed again");
@@ -106,7 +106,7 @@ impl FileServer {
         self.cache_reply(id, ret.clone());
         journal::append(&mut ctx.disk(), REPLY_JOURNAL, &(id, &ret))?;
         ctx.sync();
-        ctx.send(caller, DirectoryMessage::Told { id, ret });
+        ctx.send(caller, DirectoryMessage::FileReply { id, ret });
         Ok(())
     }
 
@@ -251,7 +251,10 @@ mod tests {
             (FileOp::Snapshot(a(), b()), vec![("a", 1), ("b", 1)]),
         ] {
             let host = NodeId::host(0);
-            let ask = |number, op| DirectoryMessage::Ask { id: OpId { client: host, number }, op };
+            let ask = |number, op| DirectoryMessage::FileRequest {
+                id: OpId { client: host, number },
+                op,
+            };
             let mut server = NodeHarness::<Directory>::new(host, 1, DirectoryParams::default(), 0);
             server.boot();
             server.message(host, ask(1, FileOp::Append(a(), vec![1].into())));

@@ -75,10 +75,14 @@ impl Node for Gfs {
 
     fn on_message(&mut self, ctx: &mut Ctx<'_>, from: NodeId, message: GfsMessage) {
         match message {
-            GfsMessage::Told { call, reply } => self.client.on_master_reply(ctx, call, reply),
-            GfsMessage::Found { call, data } => self.client.on_read_reply(ctx, call, data),
-            GfsMessage::Pushed { call } => self.client.on_pushed(ctx, from, call),
-            GfsMessage::Changed { call, outcome } => self.client.on_write_reply(ctx, call, outcome),
+            GfsMessage::MetadataReply { call, reply } => {
+                self.client.on_master_reply(ctx, call, reply)
+            }
+            GfsMessage::ReadReply { call, data } => self.client.on_read_reply(ctx, call, data),
+            GfsMessage::PushReply { call } => self.client.on_pushed(ctx, from, call),
+            GfsMessage::WriteReply { call, outcome } => {
+                self.client.on_write_reply(ctx, call, outcome)
+            }
             message => {
                 if let Err(error) = self.role.on_message(ctx, from, message) {
                     crash_on_disk_error(ctx, &error);

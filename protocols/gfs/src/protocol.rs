@@ -299,7 +299,7 @@ impl StorageCosts for Gfs {
 
     fn repair_bytes(message: &GfsMessage) -> u64 {
         match message {
-            GfsMessage::Copied { data: Some(data), .. } => data.content.len(),
+            GfsMessage::CopyReply { data: Some(data), .. } => data.content.len(),
             _ => 0,
         }
     }

@@ -18,8 +18,8 @@ fn a_record_append_gets_a_lease_pushes_the_data_and_writes() {
                        "within": "1s" } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).hide(&["beat", "followed"]).assert_transcript(str![[
-        r#"
+    Conversation::new(protocols(), scenario).hide(&["heartbeat", "log-reply"]).assert_transcript(
+        str![[r#"
   100 o1#1 asks: append to log: "a"
   100 n4 -> n5: ask (primary of log, last chunk, request n4#1.1/1)
   110 n5 asks [n3, n1, n2] to move chunk 1 to version 1048576
@@ -50,8 +50,8 @@ fn a_record_append_gets_a_lease_pushes_the_data_and_writes() {
   232 n3 -> n4: changed (written at offset 0, request n4#1.1/1)
   242 o1#1 returns at 0
 pass
-"#
-    ]]);
+"#]],
+    );
 }
 
 /// After a restart the master has a checkpoint, but no log. The invariant `names-durable` must
@@ -68,14 +68,15 @@ fn a_repeated_create_after_a_restart_is_durable() {
             { "ask": { "among": "n4", "op": { "create": "log" }, "within": "1s" } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).since("1s").only(&["told"]).assert_transcript(str![[
-        r#"
+    Conversation::new(protocols(), scenario)
+        .since("1s")
+        .only(&["metadata-reply"])
+        .assert_transcript(str![[r#"
  1087 o1#2 asks: create log
  1092 n5 -> n4: told (done, request n4#1.2/1)
  1096 o1#2 returns done
 pass
-"#
-    ]]);
+"#]]);
 }
 
 /// The first read asks the master. The second finds the location in the client's cache.
@@ -95,8 +96,8 @@ fn only_the_first_read_involves_the_master() {
                        "within": "1s" } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).hide(&["beat"]).since("1s").assert_transcript(str![[
-        r#"
+    Conversation::new(protocols(), scenario).hide(&["heartbeat"]).since("1s").assert_transcript(
+        str![[r#"
  1243 o1#2 asks: read f from 0, 2 bytes
  1243 n4 -> n5: ask (replicas of f, index 0, request n4#1.2/1)
  1253 n5 -> n4: told (chunk 1, version 1048576, replicas [n3, n1, n2], request n4#1.2/1)
@@ -108,8 +109,8 @@ fn only_the_first_read_involves_the_master() {
  1293 n2 -> n4: found ("cd", request n4#1.3/1)
  1303 o1#3 returns "cd"
 pass
-"#
-    ]]);
+"#]],
+    );
 }
 
 /// Section 3.3: n1 misses the mutation, so the append fails although n2 and n3 have the record. The
@@ -129,7 +130,7 @@ fn a_retried_append_leaves_a_duplicate() {
         ]
     }"#;
     Conversation::new(protocols(), scenario)
-        .only(&["change", "applied", "changed", "revoke", "grant"])
+        .only(&["write-request", "apply-reply", "write-reply", "revoke", "grant"])
         .hide_notes(&["version", "lease"])
         .assert_transcript(str![[r#"
   100 o1#1 asks: append to log: "a"
@@ -170,7 +171,7 @@ fn a_replica_that_missed_a_lease_is_replaced() {
         ]
     }"#;
     Conversation::new(protocols(), scenario)
-        .only(&["discard", "clone", "copy", "copied", "cloned"])
+        .only(&["discard", "clone", "copy", "copy-reply", "clone-reply"])
         .since("1s")
         .assert_transcript(str![[r#"
  1000 n3 crashes
@@ -216,7 +217,7 @@ fn a_restarted_master_waits_out_the_old_lease() {
         ]
     }"#;
     Conversation::new(protocols(), scenario)
-        .only(&["ask", "tell-all"])
+        .only(&["metadata-request", "report-request"])
         .hide_notes(&["stores", "logs", "asks"])
         .assert_transcript(str![[r#"
   100 o1#1 asks: append to log: "a"

@@ -25,7 +25,7 @@ pub enum HatMessage {
         at_least: Option<WriteId>,
     },
     /// The reply to `get`.
-    Got {
+    GetReply {
         /// The step that reads.
         step: StepId,
         /// The write with its siblings, or `None` if the key has no value.
@@ -46,7 +46,7 @@ pub enum HatMessage {
     /// Between replicas: the sender has these writes on disk, and the receiver must store them too.
     Replicate(Vec<WriteSet>),
     /// The reply to `replicate`: the sender has these writes on disk.
-    Stored(Vec<WriteId>),
+    ReplicateAck(Vec<WriteId>),
 }
 
 /// Identifies a read, write or commit, so that a coordinator can ignore late replies.
@@ -82,13 +82,14 @@ impl fmt::Display for HatMessage {
             HatMessage::Get { step, key, at_least: Some(id) } => {
                 write!(f, "{}, key {key}, at least {id}", step.request)
             }
-            HatMessage::Got { step, found: None } => write!(f, "{}, no value", step.request),
-            HatMessage::Got { step, found: Some(writes) } | HatMessage::Put { step, writes } => {
+            HatMessage::GetReply { step, found: None } => write!(f, "{}, no value", step.request),
+            HatMessage::GetReply { step, found: Some(writes) }
+            | HatMessage::Put { step, writes } => {
                 write!(f, "{}, {writes}", step.request)
             }
             HatMessage::PutAck { step } => write!(f, "{}", step.request),
             HatMessage::Replicate(sets) => f.write_str(&list(sets)),
-            HatMessage::Stored(ids) => f.write_str(&list(ids)),
+            HatMessage::ReplicateAck(ids) => f.write_str(&list(ids)),
         }
     }
 }

@@ -84,7 +84,7 @@ impl Hat {
                 let found = self.replica.read(ctx, &key, at_least).cloned();
                 // The reply must not show a write that a crash could take back.
                 ctx.sync();
-                ctx.send(from, HatMessage::Got { step, found });
+                ctx.send(from, HatMessage::GetReply { step, found });
             }
             HatMessage::Put { step, writes } => {
                 // The coordinator keeps no copy, so only this replica is known to have the writes.
@@ -94,11 +94,11 @@ impl Hat {
             HatMessage::Replicate(sets) => {
                 let ids = sets.iter().map(|set| set.id).collect();
                 self.store_and_sync(ctx, from, sets)?;
-                ctx.send(from, HatMessage::Stored(ids));
+                ctx.send(from, HatMessage::ReplicateAck(ids));
             }
-            HatMessage::Stored(ids) => self.on_stored(ctx, from, &ids)?,
+            HatMessage::ReplicateAck(ids) => self.on_stored(ctx, from, &ids)?,
             // To the coordinator.
-            HatMessage::Got { step, found } => self.on_reply(ctx, from, step, found),
+            HatMessage::GetReply { step, found } => self.on_reply(ctx, from, step, found),
             HatMessage::PutAck { step } => self.on_reply(ctx, from, step, None),
         }
         Ok(())

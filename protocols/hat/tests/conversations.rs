@@ -41,7 +41,7 @@ fn hat_reads_the_pending_sibling_of_a_visible_write() {
         "protocol": "hat", "nodes": 2, "network": { "latency": "1ms" },
         "script": [
             { "wait": "10ms" },
-            { "delay": { "by": "100ms", "from": "n1", "kinds": ["replicate", "stored"] } },
+            { "delay": { "by": "100ms", "from": "n1", "kinds": ["replicate", "replicate-ack"] } },
             { "ask": { "among": "n1", "within": "1s", "op": { "run": [
                 { "write": ["a", 1] }, { "write": ["b", 1] }
             ] } } },
@@ -92,8 +92,9 @@ fn hat_loses_an_update_during_a_partition() {
             ] } } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).only(&["replicate", "stored"]).assert_transcript(
-        str![[r#"
+    Conversation::new(protocols(), scenario)
+        .only(&["replicate", "replicate-ack"])
+        .assert_transcript(str![[r#"
    10 fault: partition {n1}|{n2} for 100ms
    10 o1#1 asks: transaction [read a, write a 1]
    10 n1 -> n2 (cut): replicate ([a = 1] with stamp 10001.n1)
@@ -109,8 +110,7 @@ fn hat_loses_an_update_during_a_partition() {
   262 o1#3 asks: transaction [read a]
   262 o1#3 returns [2]
 pass
-"#]],
-    );
+"#]]);
 }
 
 /// n1 stores a, and n2 stores b. A write takes two rounds, and a read without a concurrent write
@@ -205,7 +205,8 @@ fn ramp_partitions_finish_the_write_of_a_crashed_coordinator() {
             ] } } }
         ]
     }"#;
-    Conversation::new(protocols(), scenario).hide(&["get", "got"]).assert_transcript(str![[r#"
+    Conversation::new(protocols(), scenario).hide(&["get", "get-reply"]).assert_transcript(str![[
+        r#"
    10 fault: partition isolates n2 of prepared
    10 o1#1 submits to n2: transaction [write a 1, write b 1]
    10 n2 -> n1: prepare (o1#1, [b = 1] with stamp 10000.n2)
@@ -225,5 +226,6 @@ fn ramp_partitions_finish_the_write_of_a_crashed_coordinator() {
   370 o2#2 asks: transaction [read a, read b]
   372 o2#2 returns [1, 1]
 pass
-"#]]);
+"#
+    ]]);
 }

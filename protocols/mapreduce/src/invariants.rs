@@ -33,7 +33,7 @@ pub(crate) const OUTPUT_COMPARED: &str = "output-compared";
 pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<JobInvariant<F, J>> {
     let reference = SharedRuns::default();
     vec![
-        commit_once().given(Premise::Message("ended")),
+        commit_once().given(Premise::Message("completion")),
         outputs_whole(reference.clone()).given(Premise::Result(OUTPUT_COMPARED)),
         outputs_complete(reference.clone()).given(Premise::Milestone(OUTPUT_COMPARED)),
         counters_exact(reference).given(Premise::Milestone(OUTPUT_COMPARED)),

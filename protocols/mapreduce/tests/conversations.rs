@@ -19,7 +19,7 @@ fn a_job_maps_shuffles_reduces_and_commits() {
         ]
     }"#;
     Conversation::new(protocols(), scenario)
-        .hide(&["beat", "heard", "kept", "files/"])
+        .hide(&["heartbeat", "completion-ack", "output-synced", "files/"])
         .hide_notes(&["as started", "as finished"])
         .assert_transcript(str![[r#"
   100 o1#1 asks: run wc
@@ -59,7 +59,7 @@ fn a_completed_map_task_runs_again_when_its_worker_dies() {
         ]
     }"#;
     Conversation::new(protocols(), scenario)
-        .only(&["run", "fetch"])
+        .only(&["assignment", "fetch"])
         .hide_notes(&["as started", "as finished"])
         .assert_transcript(str![[r#"
   100 o1#1 asks: run wc
@@ -99,7 +99,7 @@ fn a_backup_task_overtakes_a_straggler() {
         ]
     }"#;
     Conversation::new(protocols(), scenario)
-        .only(&["run", "ended", "stop"])
+        .only(&["assignment", "completion", "cancel-attempt"])
         .hide_notes(&["as started", "as finished"])
         .assert_transcript(str![[r#"
   100 o1#1 asks: run wc

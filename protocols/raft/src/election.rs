@@ -138,7 +138,12 @@ impl Raft {
         self.send_after_sync(ctx, me, Message::VoteReply { term, granted: true });
         let EntryId { index: last_index, term: last_term } = self.log.last();
         let is_transfer = cause == Cause::Transfer;
-        self.send_to_voters(ctx, |_| Message::Vote { term, last_index, last_term, is_transfer });
+        self.send_to_voters(ctx, |_| Message::RequestVote {
+            term,
+            last_index,
+            last_term,
+            is_transfer,
+        });
     }
 
     pub(crate) fn on_vote_reply(&mut self, ctx: &mut Ctx<'_>, from: NodeId, granted: bool) {

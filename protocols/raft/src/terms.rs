@@ -24,7 +24,7 @@ impl Raft {
             (Message::PreVoteReply { has_leader: true, .. }, Role::Follower(follower)) => {
                 follower.hosts_with_leader.insert(from);
             }
-            (Message::PreVote { .. } | Message::Vote { .. }, Role::Leader(leader)) => {
+            (Message::PreVote { .. } | Message::RequestVote { .. }, Role::Leader(leader)) => {
                 if let Some(slot) = leader.slot_of(from) {
                     leader.progress[slot].throttle.on_campaign();
                 }
@@ -62,7 +62,7 @@ impl Raft {
             (Message::PreVoteReply { granted, .. }, Role::Follower(_)) => {
                 self.on_pre_vote_reply(ctx, from, granted);
             }
-            (Message::Vote { last_index, last_term, .. }, _) => {
+            (Message::RequestVote { last_index, last_term, .. }, _) => {
                 self.on_vote(ctx, from, EntryId { index: last_index, term: last_term });
             }
             (Message::VoteReply { granted, .. }, Role::Candidate(_)) => {
@@ -125,7 +125,9 @@ impl Raft {
                 planted!(self, PreVoteHidesTerm => return);
                 ctx.send(from, Message::PreVoteReply { term, granted: false, has_leader: false });
             }
-            Message::Vote { .. } => ctx.send(from, Message::VoteReply { term, granted: false }),
+            Message::RequestVote { .. } => {
+                ctx.send(from, Message::VoteReply { term, granted: false })
+            }
             // The election timer keeps running. A deposed leader must not prevent an election.
             Message::AppendEntries(append) => {
                 planted!(self, StaleAppendAccepted => return bugs::accept_stale(self, ctx, append));

@@ -271,7 +271,7 @@ pub(super) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str
     let mut name = message.short_kind();
     if let Some(stem) = name.strip_suffix("-reply") {
         let request = message.reply_to.map(|index| graph.messages[index].short_kind());
-        name = request.filter(|kind| kind.starts_with(stem)).unwrap_or(stem);
+        name = request.filter(|kind| kind.contains(stem)).unwrap_or(stem);
     }
     name.strip_suffix("-request").unwrap_or(name)
 }

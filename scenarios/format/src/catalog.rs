@@ -152,7 +152,7 @@ pub struct ProtocolEntry {
     pub selectors: Vec<Entry>,
     /// Its milestones.
     pub milestones: Vec<Entry>,
-    /// Its message kinds, including nested ones (`raft/vote`). Client message kinds are common to
+    /// Its message kinds, including nested ones (`raft/request-vote`). Client message kinds are common to
     /// all protocols.
     pub kinds: Vec<String>,
     /// Its planted bugs, the values of `params.bug`.

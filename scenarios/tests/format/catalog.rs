@@ -57,7 +57,7 @@ fn raft() -> ProtocolEntry {
         about: "Raft".to_owned(),
         selectors: entries(&["leader", "follower", "candidate"]),
         milestones: entries(&["leader-elected", "leader-deposed"]),
-        kinds: ["vote", "vote-reply", "append-entries"].map(str::to_owned).to_vec(),
+        kinds: ["request-vote", "vote-reply", "append-entries"].map(str::to_owned).to_vec(),
         bugs: entries(&["vote-twice", "commit-old-term"]),
         invariants: entries(&["election-safety", "log-matching", "commit-rule"]),
         measures: entries(&["leaderless_time"]),

@@ -46,7 +46,7 @@ impl PrimaryBackup {
     /// Without a store, this message asks for a snapshot.
     fn send_ack(&self, ctx: &mut Ctx<'_>) {
         let applied = self.store.as_ref().map(|store| store.applied);
-        ctx.send(self.epoch.primary(), BackupMessage::Have { epoch: self.epoch, applied });
+        ctx.send(self.epoch.primary(), BackupMessage::ChangeAck { epoch: self.epoch, applied });
     }
 }
 
@@ -59,7 +59,7 @@ impl PrimaryBackup {
             // the read. Read now: the confirmation does not cover changes that arrive later.
             Some(store) if op.is_read() => {
                 self.pending_reads.insert(id, store.keys.read(op));
-                ctx.send(primary, BackupMessage::MayRead { epoch: self.epoch, id });
+                ctx.send(primary, BackupMessage::ReadRequest { epoch: self.epoch, id });
             }
             _ => ctx.try_elsewhere(id, Some(primary)),
         }

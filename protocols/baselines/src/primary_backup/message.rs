@@ -39,7 +39,7 @@ impl fmt::Display for Epoch {
 #[message(display)]
 pub enum BackupMessage {
     /// A heartbeat from any host to all others.
-    Alive {
+    Heartbeat {
         /// The sender's epoch, or `None` if the sender has no store.
         epoch: Option<Epoch>,
     },
@@ -52,36 +52,37 @@ pub enum BackupMessage {
         op: KvOp,
     },
     /// A backup acknowledges changes, or asks for a snapshot.
-    Have {
+    ChangeAck {
         epoch: Epoch,
         /// The number of changes that the backup has applied, or `None` if it has no store.
         applied: Option<u64>,
     },
     /// A snapshot of the primary's store.
-    Copy { epoch: Epoch, store: Box<Store> },
+    Snapshot { epoch: Epoch, store: Box<Store> },
     /// A backup asks the primary to confirm a read.
-    MayRead { epoch: Epoch, id: OpId },
+    ReadRequest { epoch: Epoch, id: OpId },
     /// The primary confirms a read: the backup has read only fully replicated changes.
-    Read { epoch: Epoch, id: OpId },
+    ReadReply { epoch: Epoch, id: OpId },
 }
 
 impl BackupMessage {
     /// The sender's epoch. Only the heartbeat of a host without a store has none.
     pub(super) fn epoch(&self) -> Option<Epoch> {
         match *self {
-            BackupMessage::Alive { epoch } => epoch,
+            BackupMessage::Heartbeat { epoch } => epoch,
             BackupMessage::Change { epoch, .. }
-            | BackupMessage::Have { epoch, .. }
-            | BackupMessage::Copy { epoch, .. }
-            | BackupMessage::MayRead { epoch, .. }
-            | BackupMessage::Read { epoch, .. } => Some(epoch),
+            | BackupMessage::ChangeAck { epoch, .. }
+            | BackupMessage::Snapshot { epoch, .. }
+            | BackupMessage::ReadRequest { epoch, .. }
+            | BackupMessage::ReadReply { epoch, .. } => Some(epoch),
         }
     }
 
     pub(super) fn sender_has_store(&self) -> bool {
         !matches!(
             self,
-            BackupMessage::Alive { epoch: None } | BackupMessage::Have { applied: None, .. }
+            BackupMessage::Heartbeat { epoch: None }
+                | BackupMessage::ChangeAck { applied: None, .. }
         )
     }
 }
@@ -90,19 +91,19 @@ impl fmt::Display for BackupMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let changes = |count: u64| words::count(count, "change", "changes");
         match self {
-            BackupMessage::Alive { epoch: Some(epoch) } => write!(f, "{epoch}"),
-            BackupMessage::Alive { epoch: None } => f.write_str("no store"),
+            BackupMessage::Heartbeat { epoch: Some(epoch) } => write!(f, "{epoch}"),
+            BackupMessage::Heartbeat { epoch: None } => f.write_str("no store"),
             BackupMessage::Change { epoch, sequence, id, op } => {
                 write!(f, "{epoch}, change {sequence}, {id} {op}")
             }
-            BackupMessage::Have { epoch, applied: Some(applied) } => {
+            BackupMessage::ChangeAck { epoch, applied: Some(applied) } => {
                 write!(f, "{epoch}, {}", changes(*applied))
             }
-            BackupMessage::Have { epoch, applied: None } => write!(f, "{epoch}, no store"),
-            BackupMessage::Copy { epoch, store } => {
+            BackupMessage::ChangeAck { epoch, applied: None } => write!(f, "{epoch}, no store"),
+            BackupMessage::Snapshot { epoch, store } => {
                 write!(f, "{epoch}, store after {}", changes(store.applied))
             }
-            BackupMessage::MayRead { epoch, id } | BackupMessage::Read { epoch, id } => {
+            BackupMessage::ReadRequest { epoch, id } | BackupMessage::ReadReply { epoch, id } => {
                 write!(f, "{epoch}, {id}")
             }
         }

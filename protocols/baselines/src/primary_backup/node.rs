@@ -105,15 +105,17 @@ impl Node for PrimaryBackup {
             self.become_backup(ctx, epoch);
         }
         match message {
-            BackupMessage::Alive { .. } => {}
+            BackupMessage::Heartbeat { .. } => {}
             BackupMessage::Change { sequence, id, op, .. } => {
                 self.on_change(ctx, sequence, id, &op)
             }
-            BackupMessage::Have { applied: Some(applied), .. } => self.on_ack(ctx, from, applied),
-            BackupMessage::Have { applied: None, .. } => self.send_snapshot(ctx, from),
-            BackupMessage::Copy { store, .. } => self.on_snapshot(ctx, *store),
-            BackupMessage::MayRead { id, .. } => self.on_may_read(ctx, from, id),
-            BackupMessage::Read { id, .. } => self.on_read_confirmed(ctx, id),
+            BackupMessage::ChangeAck { applied: Some(applied), .. } => {
+                self.on_ack(ctx, from, applied)
+            }
+            BackupMessage::ChangeAck { applied: None, .. } => self.send_snapshot(ctx, from),
+            BackupMessage::Snapshot { store, .. } => self.on_snapshot(ctx, *store),
+            BackupMessage::ReadRequest { id, .. } => self.on_may_read(ctx, from, id),
+            BackupMessage::ReadReply { id, .. } => self.on_read_confirmed(ctx, id),
         }
     }
 
@@ -125,7 +127,7 @@ impl Node for PrimaryBackup {
         }
         // The heartbeat also announces the epoch of a new primary.
         let epoch = self.store.is_some().then_some(self.epoch);
-        ctx.broadcast(BackupMessage::Alive { epoch });
+        ctx.broadcast(BackupMessage::Heartbeat { epoch });
         ctx.set_timer(Heartbeat, self.params.heartbeat.duration());
     }
 

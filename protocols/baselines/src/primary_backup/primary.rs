@@ -106,7 +106,7 @@ impl PrimaryBackup {
         {
             self.snapshots.start_transfer(backup, store.applied, store);
             let store = Box::new(store.clone());
-            ctx.send(backup, BackupMessage::Copy { epoch: self.epoch, store });
+            ctx.send(backup, BackupMessage::Snapshot { epoch: self.epoch, store });
         }
     }
 
@@ -129,7 +129,7 @@ impl PrimaryBackup {
             match recipient {
                 Recipient::Client(answer) => ctx.answer(id, answer),
                 Recipient::Backup(backup) => {
-                    ctx.send(backup, BackupMessage::Read { epoch: self.epoch, id });
+                    ctx.send(backup, BackupMessage::ReadReply { epoch: self.epoch, id });
                 }
             }
         }

@@ -43,7 +43,7 @@ impl Colossus {
             ctx.disk().charge_io(fragment.content.weight());
         }
 
-        let reply = ColossusMessage::Stored { client, id: fragment.id };
+        let reply = ColossusMessage::StoreReply { client, id: fragment.id };
         planted!(self, FragmentNotSynced => {
             ctx.send(from, reply);
             return Ok(());
@@ -97,7 +97,7 @@ impl Colossus {
             // The sync makes the reply wait for the time that the disk takes to read.
             ctx.disk().charge_io(fragment.content.weight());
             ctx.sync();
-            ctx.send(from, ColossusMessage::Fetched { client, fragment });
+            ctx.send(from, ColossusMessage::FetchReply { client, fragment });
         }
     }
 }

@@ -37,11 +37,11 @@ pub enum ColossusMessage {
     /// To a D server: keep this fragment.
     Store { client: NodeId, fragment: Fragment },
     /// From a D server: the fragment is durable.
-    Stored { client: NodeId, id: FragmentId },
+    StoreReply { client: NodeId, id: FragmentId },
     /// To a D server: send this fragment, unless the client has moved on from the operation `op`.
     Fetch { op: OpId, id: FragmentId },
     /// Answers `Fetch`, if the D server has an intact copy.
-    Fetched { client: NodeId, fragment: Fragment },
+    FetchReply { client: NodeId, fragment: Fragment },
     /// Answers `Fetch`, if a later operation of the same client has fetched a fragment.
     Superseded { op: OpId },
     /// From the custodian to a D server.
@@ -56,7 +56,7 @@ impl ColossusMessage {
         match self {
             // The byte of this variant's index does not count.
             Self::Bigtable(inner) => inner.wire_size(encoded - 1),
-            Self::Store { fragment, .. } | Self::Fetched { fragment, .. } => {
+            Self::Store { fragment, .. } | Self::FetchReply { fragment, .. } => {
                 encoded + fragment.content.weight()
             }
             _ => encoded,
@@ -75,10 +75,10 @@ impl fmt::Display for ColossusMessage {
         match self {
             // Bigtable's keys appear as the names of their files.
             Self::Bigtable(inner) => f.write_str(&name_of(&inner.to_string())),
-            Self::Store { fragment, .. } | Self::Fetched { fragment, .. } => {
+            Self::Store { fragment, .. } | Self::FetchReply { fragment, .. } => {
                 write!(f, "{}, {}", fragment.id, count(fragment.content.len(), "byte", "bytes"))
             }
-            Self::Stored { id, .. } | Self::Fetch { id, .. } => write!(f, "{id}"),
+            Self::StoreReply { id, .. } | Self::Fetch { id, .. } => write!(f, "{id}"),
             Self::Superseded { op } => write!(f, "{op}"),
             Self::Ping | Self::Pong => Ok(()),
         }

@@ -203,7 +203,7 @@ impl StorageCosts for Colossus {
 
     /// The custodian is the only client that is a host.
     fn repair_bytes(message: &ColossusMessage) -> u64 {
-        let ColossusMessage::Fetched { client, fragment } = message else { return 0 };
+        let ColossusMessage::FetchReply { client, fragment } = message else { return 0 };
         let is_custodian = !client.is_client() && !client.is_operator();
         if is_custodian { fragment.content.len() } else { 0 }
     }

@@ -96,8 +96,10 @@ impl Node for Colossus {
             ColossusMessage::Ping => ctx.send(from, ColossusMessage::Pong),
 
             // From a D server.
-            ColossusMessage::Stored { client, id } => self.on_stored(ctx, from, client, id),
-            ColossusMessage::Fetched { client, fragment } => self.on_fetched(ctx, client, fragment),
+            ColossusMessage::StoreReply { client, id } => self.on_stored(ctx, from, client, id),
+            ColossusMessage::FetchReply { client, fragment } => {
+                self.on_fetched(ctx, client, fragment)
+            }
             ColossusMessage::Superseded { op } => self.on_superseded(ctx, op),
             ColossusMessage::Pong => self.custodian.on_pong(from),
         }

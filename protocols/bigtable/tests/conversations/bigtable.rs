@@ -123,7 +123,7 @@ pass
 const PAUSED_WRITER: &str = r#""script": [
     { "wait": "2s" },
     { "ask": { "among": "n2", "op": { "put": ["k1", "a"] }, "within": "1s" } },
-    { "loss": { "chance": "100%", "from": "n7", "kinds": ["gfs/ask", "gfs/push"] } },
+    { "loss": { "chance": "100%", "from": "n7", "kinds": ["gfs/metadata-request", "gfs/push"] } },
     { "submit": { "to": "n7", "op": { "put": ["k1", "b"] } } },
     { "wait": "50ms" },
     { "pause": { "select": "n7" } },

@@ -16,7 +16,7 @@ fn conversation(script: &str) -> Conversation {
             "script": {script}
         }}"#
     );
-    let kinds = ["store", "stored", "fetch", "fetched", "bigtable/row"];
+    let kinds = ["store", "store-reply", "fetch", "fetch-reply", "bigtable/row"];
     Conversation::new(protocols(), &scenario).only(&kinds).since("3s")
 }
 

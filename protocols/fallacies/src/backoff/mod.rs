@@ -27,7 +27,7 @@ pub enum RowMessage {
         expected_version: u64,
     },
     /// The reply to [`RowMessage::Write`].
-    Written {
+    WriteReply {
         /// False if another writer came first.
         has_succeeded: bool,
     },
@@ -39,8 +39,8 @@ impl fmt::Display for RowMessage {
             RowMessage::Read => Ok(()),
             RowMessage::Version { version } => write!(f, "version {version}"),
             RowMessage::Write { expected_version } => write!(f, "if version {expected_version}"),
-            RowMessage::Written { has_succeeded: true } => f.write_str("success"),
-            RowMessage::Written { has_succeeded: false } => f.write_str("conflict"),
+            RowMessage::WriteReply { has_succeeded: true } => f.write_str("success"),
+            RowMessage::WriteReply { has_succeeded: false } => f.write_str("conflict"),
         }
     }
 }
@@ -101,12 +101,12 @@ impl Node for Contender {
             }
             RowMessage::Write { expected_version } => {
                 let has_succeeded = self.server.compare_and_set(expected_version);
-                ctx.send(from, RowMessage::Written { has_succeeded });
+                ctx.send(from, RowMessage::WriteReply { has_succeeded });
             }
-            RowMessage::Written { has_succeeded: true } => {
+            RowMessage::WriteReply { has_succeeded: true } => {
                 self.writer.finished_after = Some(ctx.monotonic_clock());
             }
-            RowMessage::Written { has_succeeded: false } => self.back_off(ctx),
+            RowMessage::WriteReply { has_succeeded: false } => self.back_off(ctx),
         }
     }
 

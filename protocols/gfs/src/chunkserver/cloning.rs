@@ -118,7 +118,7 @@ impl Chunkserver {
     ) -> DiskResult {
         let data = self.read(ctx, chunk, version, offset..offset + self.params.piece.0)?;
         ctx.sync();
-        ctx.send(target, GfsMessage::Copied { chunk, version, offset, data });
+        ctx.send(target, GfsMessage::CopyReply { chunk, version, offset, data });
         Ok(())
     }
 
@@ -163,7 +163,7 @@ impl Chunkserver {
         self.clones.remove(&chunk);
         ctx.cancel_timer(GfsTimer::Clone(chunk));
         remove_file_if_present(ctx, chunk)?;
-        let failure = GfsMessage::Cloned { chunk, version: NO_VERSION, succeeded: false };
+        let failure = GfsMessage::CloneReply { chunk, version: NO_VERSION, succeeded: false };
         ctx.send(self.masters[0], failure);
         Ok(())
     }
@@ -181,7 +181,7 @@ impl Chunkserver {
         self.replicas.insert(chunk, Replica { awaits_sync: true, ..Replica::new(file) });
         self.report_complete_clone(ctx, chunk, version);
         // A heartbeat must not overtake that report. This copy arrives after the sync.
-        ctx.send(ctx.me(), GfsMessage::Cloned { chunk, version, succeeded: true });
+        ctx.send(ctx.me(), GfsMessage::CloneReply { chunk, version, succeeded: true });
         Ok(())
     }
 
@@ -198,7 +198,7 @@ impl Chunkserver {
     fn report_complete_clone(&mut self, ctx: &mut Ctx<'_>, chunk: ChunkId, version: Version) {
         self.offered_at = ctx.monotonic_clock();
         ctx.sync();
-        ctx.send(self.masters[0], GfsMessage::Cloned { chunk, version, succeeded: true });
+        ctx.send(self.masters[0], GfsMessage::CloneReply { chunk, version, succeeded: true });
     }
 }
 

@@ -87,7 +87,7 @@ impl Chunkserver {
         };
         let clock = ctx.monotonic_clock();
         ctx.sync();
-        ctx.send(master, GfsMessage::Prepared { chunk, version, succeeded, clock });
+        ctx.send(master, GfsMessage::PrepareReply { chunk, version, succeeded, clock });
         Ok(())
     }
 
@@ -138,7 +138,7 @@ impl Chunkserver {
         replica.become_primary(version, expires, secondaries);
         self.leased_chunks.insert(chunk);
         ctx.note(|| format!("holds the lease on chunk {chunk} for {}", words::duration(duration)));
-        ctx.send(master, GfsMessage::Granted(lease));
+        ctx.send(master, GfsMessage::GrantReply(lease));
     }
 
     /// Section 3.1: requests for extensions are piggybacked on heartbeats. Only leases that are in
@@ -179,7 +179,7 @@ impl Chunkserver {
             replica.lease = None;
             replica.revoked_version = replica.revoked_version.max(lease.version);
         }
-        ctx.send(master, GfsMessage::Revoked(lease));
+        ctx.send(master, GfsMessage::RevokeReply(lease));
     }
 
     /// Whether this host holds any lease at local time `now`.

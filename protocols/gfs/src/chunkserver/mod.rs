@@ -159,9 +159,9 @@ impl Chunkserver {
                 let data = self.read(ctx, chunk, version, range)?;
                 // The reply leaves when the disk has finished the read.
                 ctx.sync();
-                ctx.send(from, GfsMessage::Found { call, data });
+                ctx.send(from, GfsMessage::ReadReply { call, data });
             }
-            GfsMessage::TellAll => self.owes_full_report = true,
+            GfsMessage::ReportRequest => self.owes_full_report = true,
             GfsMessage::Probe { boot } => self.on_probe(ctx, from, boot),
             GfsMessage::Discard(replicas, seen) => self.on_discard(ctx, replicas, seen)?,
 
@@ -171,16 +171,18 @@ impl Chunkserver {
             GfsMessage::Grant { chunk, version, start, secondaries } => {
                 self.on_grant(ctx, from, ChunkVersion { chunk, version }, start, secondaries);
             }
-            GfsMessage::Extended { leases, start } => self.on_extended(leases, start),
+            GfsMessage::LeaseExtension { leases, start } => self.on_extended(leases, start),
             GfsMessage::Revoke(lease) => self.on_revoke(ctx, from, lease),
 
             GfsMessage::Push { call, piece, chain } => self.on_push(ctx, call, piece, chain),
-            GfsMessage::Change { call, chunk, version, offset } => {
+            GfsMessage::WriteRequest { call, chunk, version, offset } => {
                 self.on_write_request(ctx, call, chunk, version, offset)?;
             }
             GfsMessage::Apply(mutation) => self.on_apply(ctx, from, *mutation)?,
-            GfsMessage::Applied { call, succeeded: true } => self.on_confirmed(ctx, from, call),
-            GfsMessage::Applied { call, succeeded: false } => self.on_secondary_failed(ctx, call),
+            GfsMessage::ApplyReply { call, succeeded: true } => self.on_confirmed(ctx, from, call),
+            GfsMessage::ApplyReply { call, succeeded: false } => {
+                self.on_secondary_failed(ctx, call)
+            }
             GfsMessage::Durable { call } => self.on_confirmed(ctx, ctx.me(), call),
 
             GfsMessage::Clone { chunk, version, source } => {
@@ -190,29 +192,29 @@ impl Chunkserver {
             GfsMessage::Copy { chunk, version, offset } => {
                 self.on_copy(ctx, from, chunk, version, offset)?;
             }
-            GfsMessage::Copied { chunk, version, offset, data } => {
+            GfsMessage::CopyReply { chunk, version, offset, data } => {
                 self.on_copied(ctx, from, chunk, version, offset, data)?;
             }
 
-            GfsMessage::Cloned { chunk, version, .. } if from == ctx.me() => {
+            GfsMessage::CloneReply { chunk, version, .. } if from == ctx.me() => {
                 planted!(self, CloneNotReported => return Ok(()));
                 self.on_clone_durable(chunk, version);
             }
 
             // These are meant for masters and clients.
-            GfsMessage::Ask { .. }
-            | GfsMessage::Told { .. }
-            | GfsMessage::Found { .. }
-            | GfsMessage::Pushed { .. }
-            | GfsMessage::Changed { .. }
-            | GfsMessage::Prepared { .. }
-            | GfsMessage::Granted(_)
-            | GfsMessage::Revoked(_)
-            | GfsMessage::Beat(_)
-            | GfsMessage::Probed { .. }
-            | GfsMessage::Cloned { .. }
+            GfsMessage::MetadataRequest { .. }
+            | GfsMessage::MetadataReply { .. }
+            | GfsMessage::ReadReply { .. }
+            | GfsMessage::PushReply { .. }
+            | GfsMessage::WriteReply { .. }
+            | GfsMessage::PrepareReply { .. }
+            | GfsMessage::GrantReply(_)
+            | GfsMessage::RevokeReply(_)
+            | GfsMessage::Heartbeat(_)
+            | GfsMessage::ProbeReply { .. }
+            | GfsMessage::CloneReply { .. }
             | GfsMessage::Log { .. }
-            | GfsMessage::Followed { .. } => {}
+            | GfsMessage::LogReply { .. } => {}
         }
         Ok(())
     }
@@ -311,7 +313,7 @@ impl Chunkserver {
         };
         let copies = std::iter::repeat_n(Box::new(heartbeat), self.masters.len());
         for (master, copy) in self.masters.iter().zip(copies) {
-            ctx.send(*master, GfsMessage::Beat(copy));
+            ctx.send(*master, GfsMessage::Heartbeat(copy));
         }
         if std::mem::take(&mut self.owes_full_report) {
             self.offered_at = now;
@@ -322,7 +324,7 @@ impl Chunkserver {
     fn on_probe(&mut self, ctx: &mut Ctx<'_>, master: NodeId, boot: u32) {
         self.owes_full_report = true;
         let next = HeartbeatId { incarnation: ctx.incarnation(), clock: ctx.monotonic_clock() };
-        ctx.send(master, GfsMessage::Probed { boot, next });
+        ctx.send(master, GfsMessage::ProbeReply { boot, next });
     }
 
     /// The master has found these replicas orphaned, stale or excess.

@@ -120,7 +120,7 @@ impl Chunkserver {
             ctx.send(next, GfsMessage::Push { call, piece, chain });
         }
         if must_acknowledge {
-            ctx.send(call.client, GfsMessage::Pushed { call });
+            ctx.send(call.client, GfsMessage::PushReply { call });
         }
     }
 
@@ -163,7 +163,7 @@ impl Chunkserver {
         let is_duplicate = self.finished_mutations.get(call).is_some();
         let succeeded = is_duplicate || self.apply_if_current(ctx, mutation)?;
         ctx.sync();
-        ctx.send(primary, GfsMessage::Applied { call, succeeded });
+        ctx.send(primary, GfsMessage::ApplyReply { call, succeeded });
         Ok(())
     }
 
@@ -194,7 +194,7 @@ impl Chunkserver {
     ) -> DiskResult {
         // A resent request must not be applied again. It gets the same reply, now or later.
         if let Some(&outcome) = self.finished_mutations.get(call) {
-            ctx.send(call.client, GfsMessage::Changed { call, outcome });
+            ctx.send(call.client, GfsMessage::WriteReply { call, outcome });
             return Ok(());
         }
         if self.pending_mutations.contains_key(&call) {
@@ -205,12 +205,12 @@ impl Chunkserver {
         let now = ctx.monotonic_clock();
         let replica = self.replicas.get_mut(&chunk);
         let Some(replica) = replica.filter(|replica| replica.is_primary(version, now)) else {
-            ctx.send(call.client, GfsMessage::Changed { call, outcome: Outcome::NotPrimary });
+            ctx.send(call.client, GfsMessage::WriteReply { call, outcome: Outcome::NotPrimary });
             return Ok(());
         };
         // The buffer may have evicted the data.
         let Some(content) = self.pushed_data.get(call).and_then(PushBuffer::complete) else {
-            ctx.send(call.client, GfsMessage::Changed { call, outcome: Outcome::Failed });
+            ctx.send(call.client, GfsMessage::WriteReply { call, outcome: Outcome::Failed });
             return Ok(());
         };
 
@@ -299,7 +299,7 @@ impl Chunkserver {
         let pending = self.pending_mutations.remove(&call);
         assert!(pending.is_some(), "only a pending mutation can finish");
         self.finished_mutations.insert(call, outcome);
-        ctx.send(call.client, GfsMessage::Changed { call, outcome });
+        ctx.send(call.client, GfsMessage::WriteReply { call, outcome });
     }
 
     /// Fails the mutations that have timed out, and resends the others in case a message was lost.

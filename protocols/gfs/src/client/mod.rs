@@ -226,7 +226,7 @@ impl Client {
         };
         operation.stage = Stage::AskingMaster;
         let call = CallId { client: ctx.me(), operation: number, step: operation.step };
-        ctx.send(master, GfsMessage::Ask { call, request });
+        ctx.send(master, GfsMessage::MetadataRequest { call, request });
     }
 
     pub(crate) fn on_master_reply(&mut self, ctx: &mut Ctx<'_>, call: CallId, reply: Reply) {

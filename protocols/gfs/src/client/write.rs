@@ -42,7 +42,7 @@ impl Operation {
         };
         let primary = location.replicas[0];
         let ChunkLocation { chunk, version, .. } = *location;
-        ctx.send(primary, GfsMessage::Change { call, chunk, version, offset });
+        ctx.send(primary, GfsMessage::WriteRequest { call, chunk, version, offset });
     }
 }
 

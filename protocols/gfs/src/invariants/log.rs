@@ -21,7 +21,7 @@ pub(super) fn names_durable() -> Box<dyn Invariant<Gfs>> {
     invariant::<Gfs>("names-durable", about, Watch::SENT | Watch::RECEIVED, move |seen, world| {
         match *seen {
             Observation::Received {
-                message: GfsMessage::Ask { call, request: Request::Namespace(op) },
+                message: GfsMessage::MetadataRequest { call, request: Request::Namespace(op) },
                 ..
             } => {
                 requested.insert(*call, op.clone());
@@ -29,7 +29,7 @@ pub(super) fn names_durable() -> Box<dyn Invariant<Gfs>> {
             }
             Observation::Sent {
                 from,
-                message: GfsMessage::Told { call, reply: Reply::Done(FileRet::Done) },
+                message: GfsMessage::MetadataReply { call, reply: Reply::Done(FileRet::Done) },
                 ..
             } => {
                 let Some(op) = requested.remove(call) else { return Ok(()) };
@@ -115,19 +115,19 @@ pub(super) fn shadows_current() -> Box<dyn Invariant<Gfs>> {
         match *seen {
             Observation::Received {
                 to,
-                message: GfsMessage::Ask { call, request: Request::Namespace(op) },
+                message: GfsMessage::MetadataRequest { call, request: Request::Namespace(op) },
                 ..
             } => {
                 if let Some(master) = master_on(to) {
                     tracker.on_request(master, *call, op);
                 }
             }
-            Observation::Received { from, to, message: &GfsMessage::Followed { position } } => {
+            Observation::Received { from, to, message: &GfsMessage::LogReply { position } } => {
                 if let Some(master) = master_on(to) {
                     tracker.on_report(master, from, position);
                 }
             }
-            Observation::Sent { from, message: GfsMessage::Told { call, .. }, .. } => {
+            Observation::Sent { from, message: GfsMessage::MetadataReply { call, .. }, .. } => {
                 if let Some(change) = tracker.changes.remove(call)
                     && let Some(master) = master_on(from)
                 {
@@ -206,7 +206,7 @@ impl ShadowTracker {
 pub(super) fn checkpoint_durable() -> Box<dyn Invariant<Gfs>> {
     let about = "a master deletes old log files only when a later checkpoint is durable";
     invariant::<Gfs>("checkpoint-durable", about, Watch::RECEIVED, |seen, world| {
-        let Observation::Received { from, to, message: GfsMessage::Followed { position }, .. } =
+        let Observation::Received { from, to, message: GfsMessage::LogReply { position }, .. } =
             *seen
         else {
             return Ok(());

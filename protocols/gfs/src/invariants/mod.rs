@@ -29,7 +29,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Gfs>>> {
         one_primary().given(Premise::Message("grant")),
         snapshots_frozen().given(Premise::Message("grant")),
         log::names_durable(),
-        log::shadows_current().given(Premise::Message("followed")),
+        log::shadows_current().given(Premise::Message("log-reply")),
         log::checkpoint_durable(),
         last_replica_kept().given(Premise::Message("discard")),
     ]
@@ -79,10 +79,10 @@ fn stale_not_named() -> Box<dyn Invariant<Gfs>> {
         if let Some(record) = tracker.observe(from, message) {
             last_records.insert(record.chunk, record);
         }
-        if let GfsMessage::Change { chunk, offset: Some(_), .. } = message {
+        if let GfsMessage::WriteRequest { chunk, offset: Some(_), .. } = message {
             overwritten.insert(*chunk);
         }
-        let GfsMessage::Told { reply: Reply::Location(location), .. } = message else {
+        let GfsMessage::MetadataReply { reply: Reply::Location(location), .. } = message else {
             return Ok(());
         };
         let ChunkLocation { chunk, version, replicas, .. } = location;
@@ -141,15 +141,15 @@ impl AppendTracker {
             {
                 self.add_piece(*call, piece);
             }
-            GfsMessage::Change { call, chunk, version, offset: None } => {
+            GfsMessage::WriteRequest { call, chunk, version, offset: None } => {
                 let lease = ChunkVersion { chunk: *chunk, version: *version };
                 self.in_flight.get_mut(call)?.lease = Some(lease);
             }
             // A later write may overwrite this one, so only appends can be checked.
-            GfsMessage::Change { call, offset: Some(_), .. } => {
+            GfsMessage::WriteRequest { call, offset: Some(_), .. } => {
                 self.in_flight.remove(call);
             }
-            GfsMessage::Changed { call, outcome: Outcome::WrittenAt(offset) } => {
+            GfsMessage::WriteReply { call, outcome: Outcome::WrittenAt(offset) } => {
                 let PushedRecord { content, lease } = self.in_flight.remove(call)?;
                 let ChunkVersion { chunk, version } = lease?;
                 return Some(AppendedRecord { chunk, version, offset: *offset, content });
@@ -222,7 +222,7 @@ impl DurableReplicas {
 fn one_primary() -> Box<dyn Invariant<Gfs>> {
     let about = "at most one chunkserver holds a chunk's lease at a time";
     invariant::<Gfs>("one-primary", about, Watch::SENT, |seen, world| {
-        let Observation::Sent { from, message: GfsMessage::Granted(granted), .. } = *seen else {
+        let Observation::Sent { from, message: GfsMessage::GrantReply(granted), .. } = *seen else {
             return Ok(());
         };
         let chunk = granted.chunk;
@@ -246,13 +246,17 @@ fn snapshots_frozen() -> Box<dyn Invariant<Gfs>> {
     let watch = Watch::SENT | Watch::RECEIVED;
     invariant::<Gfs>("snapshots-frozen", about, watch, move |seen, world| match *seen {
         Observation::Received {
-            message: GfsMessage::Ask { call, request: Request::Namespace(FileOp::Snapshot(_, to)) },
+            message:
+                GfsMessage::MetadataRequest {
+                    call,
+                    request: Request::Namespace(FileOp::Snapshot(_, to)),
+                },
             ..
         } => {
             targets.insert(*call, to.clone());
             Ok(())
         }
-        Observation::Sent { from, message: GfsMessage::Told { call, .. }, .. } => {
+        Observation::Sent { from, message: GfsMessage::MetadataReply { call, .. }, .. } => {
             let Some(target) = targets.remove(call) else { return Ok(()) };
             let Some(master) = world.node(from).and_then(Gfs::master) else { return Ok(()) };
             for &chunk in master.namespace.file(&target).unwrap_or_default() {
@@ -260,7 +264,7 @@ fn snapshots_frozen() -> Box<dyn Invariant<Gfs>> {
             }
             Ok(())
         }
-        Observation::Sent { message: GfsMessage::Granted(lease), .. } => {
+        Observation::Sent { message: GfsMessage::GrantReply(lease), .. } => {
             ensure_frozen_if_shared(world, lease.chunk)
         }
         _ => Ok(()),

@@ -42,7 +42,7 @@ impl Master {
             let state = ChunkserverState { incarnation, may_be_outdated, ..Default::default() };
             self.chunkservers.insert(from, state);
             if !heartbeat.is_full_report {
-                ctx.send(from, GfsMessage::TellAll);
+                ctx.send(from, GfsMessage::ReportRequest);
             }
         }
         let chunkserver = self.chunkservers.get_mut(&from).expect("inserted above");
@@ -75,7 +75,7 @@ impl Master {
         }
         let leases = self.extend_leases(ctx, from, heartbeat.leases_to_extend);
         if !leases.is_empty() {
-            ctx.send(from, GfsMessage::Extended { leases, start: heartbeat.clock });
+            ctx.send(from, GfsMessage::LeaseExtension { leases, start: heartbeat.clock });
         }
     }
 

@@ -211,7 +211,7 @@ impl OperationLog {
         }
         // This message arrives after the sync, and triggers `delete_files_before`.
         ctx.sync();
-        ctx.send(ctx.me(), GfsMessage::Followed { position: self.checkpoint });
+        ctx.send(ctx.me(), GfsMessage::LogReply { position: self.checkpoint });
         Ok(())
     }
 

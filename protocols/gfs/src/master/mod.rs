@@ -129,48 +129,48 @@ impl Master {
         // clone before `Cloned` does.
         let was_repairing = !self.repair_queue.is_empty() && self.clones().next().is_some();
         match message {
-            GfsMessage::Ask { call, request } => self.on_request(ctx, call, request)?,
-            GfsMessage::Beat(heartbeat) => self.on_heartbeat(ctx, from, *heartbeat),
-            GfsMessage::Prepared { chunk, version, succeeded, clock } => {
+            GfsMessage::MetadataRequest { call, request } => self.on_request(ctx, call, request)?,
+            GfsMessage::Heartbeat(heartbeat) => self.on_heartbeat(ctx, from, *heartbeat),
+            GfsMessage::PrepareReply { chunk, version, succeeded, clock } => {
                 self.on_prepared(ctx, from, chunk, version, succeeded, clock)?;
             }
-            GfsMessage::Granted(lease) => self.on_granted(ctx, from, lease),
-            GfsMessage::Revoked(lease) => self.on_revoked(ctx, from, lease)?,
-            GfsMessage::Cloned { chunk, version, succeeded } => {
+            GfsMessage::GrantReply(lease) => self.on_granted(ctx, from, lease),
+            GfsMessage::RevokeReply(lease) => self.on_revoked(ctx, from, lease)?,
+            GfsMessage::CloneReply { chunk, version, succeeded } => {
                 self.on_cloned(ctx, from, chunk, version, succeeded)?;
             }
             GfsMessage::Log { position, update } if self.is_shadow => {
                 self.on_log_update(ctx, from, position, *update)?;
             }
-            GfsMessage::Followed { position } if from == ctx.me() => {
+            GfsMessage::LogReply { position } if from == ctx.me() => {
                 log::delete_files_before(ctx, position)?;
             }
-            GfsMessage::Followed { position } => {
+            GfsMessage::LogReply { position } => {
                 self.log.on_shadow_progress(ctx, &self.namespace, from, position);
             }
-            GfsMessage::Probed { boot, next } => self.on_probed(ctx, from, boot, next),
+            GfsMessage::ProbeReply { boot, next } => self.on_probed(ctx, from, boot, next),
             // These are meant for chunkservers, clients or shadows.
-            GfsMessage::Told { .. }
+            GfsMessage::MetadataReply { .. }
             | GfsMessage::Read { .. }
-            | GfsMessage::Found { .. }
+            | GfsMessage::ReadReply { .. }
             | GfsMessage::Push { .. }
-            | GfsMessage::Pushed { .. }
-            | GfsMessage::Change { .. }
-            | GfsMessage::Changed { .. }
+            | GfsMessage::PushReply { .. }
+            | GfsMessage::WriteRequest { .. }
+            | GfsMessage::WriteReply { .. }
             | GfsMessage::Apply(_)
-            | GfsMessage::Applied { .. }
+            | GfsMessage::ApplyReply { .. }
             | GfsMessage::Durable { .. }
             | GfsMessage::Prepare { .. }
             | GfsMessage::Grant { .. }
             | GfsMessage::Revoke(_)
-            | GfsMessage::Extended { .. }
-            | GfsMessage::TellAll
+            | GfsMessage::LeaseExtension { .. }
+            | GfsMessage::ReportRequest
             | GfsMessage::Probe { .. }
             | GfsMessage::Unthrottle(_)
             | GfsMessage::Discard(..)
             | GfsMessage::Clone { .. }
             | GfsMessage::Copy { .. }
-            | GfsMessage::Copied { .. }
+            | GfsMessage::CopyReply { .. }
             | GfsMessage::Log { .. } => {}
         }
         if was_repairing && self.repair_queue.is_empty() {
@@ -185,7 +185,7 @@ impl Master {
         self.detect_dead_chunkservers(ctx);
         if self.is_shadow {
             // The report also tells the master that this shadow is alive.
-            ctx.send(master, GfsMessage::Followed { position: self.namespace.position() });
+            ctx.send(master, GfsMessage::LogReply { position: self.namespace.position() });
         } else {
             self.log.update_shadows(ctx, &self.params, &self.namespace);
             self.check_leases(ctx)?;
@@ -224,7 +224,7 @@ impl Master {
         }
 
         ctx.sync();
-        ctx.send(master, GfsMessage::Followed { position: namespace.position() });
+        ctx.send(master, GfsMessage::LogReply { position: namespace.position() });
         Ok(())
     }
 

@@ -30,12 +30,12 @@ impl Master {
                 let knows_no_replica = matches!(&reply, Reply::Location(location)
                     if location.replicas.is_empty() && location.version != NO_VERSION);
                 if !knows_no_replica {
-                    ctx.send(call.client, GfsMessage::Told { call, reply });
+                    ctx.send(call.client, GfsMessage::MetadataReply { call, reply });
                 }
             }
             Request::Namespace(FileOp::List(prefix)) => {
                 let reply = Reply::Done(FileRet::Listed(self.list(&prefix)));
-                ctx.send(call.client, GfsMessage::Told { call, reply });
+                ctx.send(call.client, GfsMessage::MetadataReply { call, reply });
             }
             // Section 5.1.3: a shadow serves only the two read-only requests above.
             Request::Namespace(_) | Request::Lease { .. } if self.is_shadow => {}
@@ -51,7 +51,7 @@ impl Master {
     }
 
     pub(super) fn reply_when_durable(&mut self, ctx: &mut Ctx<'_>, call: CallId, reply: Reply) {
-        self.send_when_durable(ctx, call.client, GfsMessage::Told { call, reply });
+        self.send_when_durable(ctx, call.client, GfsMessage::MetadataReply { call, reply });
     }
 
     /// Section 2.4: translates a file name and a chunk index into a handle and its replicas.

@@ -13,27 +13,27 @@ use super::{
 impl Display for GfsMessage {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Ask { call, request } => write!(f, "{request}, {call}"),
-            Self::Told { call, reply } => write!(f, "{reply}, {call}"),
+            Self::MetadataRequest { call, request } => write!(f, "{request}, {call}"),
+            Self::MetadataReply { call, reply } => write!(f, "{reply}, {call}"),
             Self::Read { call, chunk, version, range } => {
                 let (start, end) = (range.start, range.end);
                 write!(f, "chunk {chunk}, version {version}, bytes {start} to {end}, {call}")
             }
-            Self::Found { call, data } => write!(f, "{}, {call}", describe_data(data)),
+            Self::ReadReply { call, data } => write!(f, "{}, {call}", describe_data(data)),
             Self::Push { call, piece, chain } if chain.is_empty() => write!(f, "{piece}, {call}"),
             Self::Push { call, piece, chain } => {
                 write!(f, "{piece}, forward to {}, {call}", words::bracketed(chain))
             }
-            Self::Pushed { call } | Self::Durable { call } => call.fmt(f),
-            Self::Change { call, chunk, version, offset: Some(offset) } => {
+            Self::PushReply { call } | Self::Durable { call } => call.fmt(f),
+            Self::WriteRequest { call, chunk, version, offset: Some(offset) } => {
                 write!(f, "chunk {chunk}, version {version}, write at offset {offset}, {call}")
             }
-            Self::Change { call, chunk, version, offset: None } => {
+            Self::WriteRequest { call, chunk, version, offset: None } => {
                 write!(f, "chunk {chunk}, version {version}, record append, {call}")
             }
-            Self::Changed { call, outcome } => write!(f, "{outcome}, {call}"),
+            Self::WriteReply { call, outcome } => write!(f, "{outcome}, {call}"),
             Self::Apply(mutation) => mutation.fmt(f),
-            Self::Applied { call, succeeded } => write!(f, "{}, {call}", result(*succeeded)),
+            Self::ApplyReply { call, succeeded } => write!(f, "{}, {call}", result(*succeeded)),
             Self::Prepare { chunk, version, origin, must_verify } => {
                 write!(f, "chunk {chunk}, version {version}")?;
                 if *must_verify {
@@ -45,19 +45,19 @@ impl Display for GfsMessage {
                     Some(Origin::CopyOf(shared)) => write!(f, ", copy of chunk {shared}"),
                 }
             }
-            Self::Prepared { chunk, version, succeeded, .. } => {
+            Self::PrepareReply { chunk, version, succeeded, .. } => {
                 write!(f, "chunk {chunk}, version {version}, {}", result(*succeeded))
             }
             Self::Grant { chunk, version, secondaries, .. } => {
                 let secondaries = words::bracketed(secondaries);
                 write!(f, "chunk {chunk}, version {version}, secondaries {secondaries}")
             }
-            Self::Granted(lease) | Self::Revoke(lease) | Self::Revoked(lease) => {
+            Self::GrantReply(lease) | Self::Revoke(lease) | Self::RevokeReply(lease) => {
                 write!(f, "chunk {}, version {}", lease.chunk, lease.version)
             }
-            Self::Beat(heartbeat) => heartbeat.fmt(f),
-            Self::Extended { leases, .. } => f.write_str(&words::list(leases)),
-            Self::TellAll => Ok(()),
+            Self::Heartbeat(heartbeat) => heartbeat.fmt(f),
+            Self::LeaseExtension { leases, .. } => f.write_str(&words::list(leases)),
+            Self::ReportRequest => Ok(()),
             Self::Discard(replicas, _) => f.write_str(&words::list(replicas)),
             Self::Clone { chunk, version, source } => {
                 write!(f, "chunk {chunk}, version {version}, source {source}")
@@ -65,17 +65,17 @@ impl Display for GfsMessage {
             Self::Copy { chunk, version, offset } => {
                 write!(f, "chunk {chunk}, version {version}, offset {offset}")
             }
-            Self::Copied { chunk, offset, data, .. } => {
+            Self::CopyReply { chunk, offset, data, .. } => {
                 write!(f, "chunk {chunk}, offset {offset}, {}", describe_data(data))
             }
-            Self::Cloned { chunk, version, succeeded: true } => {
+            Self::CloneReply { chunk, version, succeeded: true } => {
                 write!(f, "chunk {chunk}, version {version}")
             }
-            Self::Cloned { chunk, succeeded: false, .. } => write!(f, "chunk {chunk}, failed"),
+            Self::CloneReply { chunk, succeeded: false, .. } => write!(f, "chunk {chunk}, failed"),
             Self::Log { position, update } => write!(f, "{update}, after position {position}"),
             Self::Unthrottle(chunk) => write!(f, "chunk {chunk}"),
-            Self::Probe { boot } | Self::Probed { boot, .. } => write!(f, "boot {boot}"),
-            Self::Followed { position } => write!(f, "log position {position}"),
+            Self::Probe { boot } | Self::ProbeReply { boot, .. } => write!(f, "boot {boot}"),
+            Self::LogReply { position } => write!(f, "log position {position}"),
         }
     }
 }

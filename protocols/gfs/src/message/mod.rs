@@ -17,14 +17,14 @@ use crate::namespace::{ChunkId, LogRecord, Namespace, Version};
 #[message(display, adjust_size = GfsMessage::wire_size)]
 pub enum GfsMessage {
     /// Step 1, client to master: a request for metadata.
-    Ask {
+    MetadataRequest {
         /// Identifies the request.
         call: CallId,
         /// The request.
         request: Request,
     },
-    /// Step 2, master to client: the reply to `Ask`.
-    Told {
+    /// Step 2, master to client: the reply to `MetadataRequest`.
+    MetadataReply {
         /// The request that this answers.
         call: CallId,
         /// The reply.
@@ -42,7 +42,7 @@ pub enum GfsMessage {
         range: Range<u64>,
     },
     /// The reply to `Read`.
-    Found {
+    ReadReply {
         /// The request that this answers.
         call: CallId,
         /// `None` if the replica is missing, stale or corrupt.
@@ -58,12 +58,12 @@ pub enum GfsMessage {
         chain: Vec<NodeId>,
     },
     /// Chunkserver to client: all pushed data has arrived.
-    Pushed {
+    PushReply {
         /// Identifies the mutation.
         call: CallId,
     },
     /// Step 4, client to primary: the write request for the pushed data.
-    Change {
+    WriteRequest {
         /// Identifies the mutation and its pushed data.
         call: CallId,
         /// The chunk to mutate.
@@ -73,8 +73,8 @@ pub enum GfsMessage {
         /// `None` for a record append, where the primary chooses the offset.
         offset: Option<u64>,
     },
-    /// Step 7, primary to client: the reply to `Change`.
-    Changed {
+    /// Step 7, primary to client: the reply to `WriteRequest`.
+    WriteReply {
         /// Identifies the mutation.
         call: CallId,
         /// The result.
@@ -83,7 +83,7 @@ pub enum GfsMessage {
     /// Step 5, primary to secondary: apply this mutation.
     Apply(Box<Mutation>),
     /// Step 6, secondary to primary: the reply to `Apply`.
-    Applied {
+    ApplyReply {
         /// Identifies the mutation.
         call: CallId,
         /// Whether the mutation is durable on the secondary.
@@ -107,7 +107,7 @@ pub enum GfsMessage {
         must_verify: bool,
     },
     /// The reply to `Prepare`.
-    Prepared {
+    PrepareReply {
         /// The chunk to lease.
         chunk: ChunkId,
         /// The new version.
@@ -123,28 +123,28 @@ pub enum GfsMessage {
         chunk: ChunkId,
         /// The version of the lease.
         version: Version,
-        /// The start of the lease on the receiver's clock, as it reported in `Prepared`.
+        /// The start of the lease on the receiver's clock, as it reported in `PrepareReply`.
         start: Duration,
         /// The other replicas that have this version.
         secondaries: Vec<NodeId>,
     },
     /// Primary to master: the lease is accepted.
-    Granted(ChunkVersion),
+    GrantReply(ChunkVersion),
     /// Master to primary: give up the lease.
     Revoke(ChunkVersion),
     /// The reply to `Revoke`: the sender no longer acknowledges mutations under this lease.
-    Revoked(ChunkVersion),
+    RevokeReply(ChunkVersion),
     /// Chunkserver to master and shadows: the periodic HeartBeat message.
-    Beat(Box<Heartbeat>),
+    Heartbeat(Box<Heartbeat>),
     /// Master to primary: leases are extended, as a heartbeat requested.
-    Extended {
+    LeaseExtension {
         /// The extended leases.
         leases: Vec<ChunkVersion>,
         /// Their new start on the receiver's clock, as it reported in the heartbeat.
         start: Duration,
     },
     /// Master to chunkserver: list all replicas in the next heartbeat.
-    TellAll,
+    ReportRequest,
     /// Master to chunkserver: delete these replicas, unless they now have a higher version. The
     /// master has decided this with the heartbeats up to the given one.
     Discard(Vec<ChunkVersion>, HeartbeatId),
@@ -167,7 +167,7 @@ pub enum GfsMessage {
         offset: u64,
     },
     /// The reply to `Copy`.
-    Copied {
+    CopyReply {
         /// The chunk to clone.
         chunk: ChunkId,
         /// The version in the request. A late reply must not complete a later clone.
@@ -179,7 +179,7 @@ pub enum GfsMessage {
     },
     /// Chunkserver to master: the clone has ended. After a success, the chunkserver also sends this
     /// to itself, to learn when the replica is durable.
-    Cloned {
+    CloneReply {
         /// The cloned chunk.
         chunk: ChunkId,
         /// The version of the new replica. Meaningless after a failure.
@@ -196,7 +196,7 @@ pub enum GfsMessage {
     },
     /// Shadow to master: this much of the operation log is stored. A master or shadow also sends it
     /// to itself after a sync, to learn when a checkpoint is durable.
-    Followed {
+    LogReply {
         /// The number of records.
         position: u64,
     },
@@ -209,7 +209,7 @@ pub enum GfsMessage {
         boot: u32,
     },
     /// The reply to `Probe`.
-    Probed {
+    ProbeReply {
         /// The incarnation in the request.
         boot: u32,
         /// No later heartbeat has a lower id.
@@ -221,8 +221,8 @@ impl GfsMessage {
     /// The size of the blank content, which counts on the wire but is not encoded.
     pub fn blank_bytes(&self) -> u64 {
         match self {
-            GfsMessage::Found { data: Some(data), .. }
-            | GfsMessage::Copied { data: Some(data), .. } => data.content.weight(),
+            GfsMessage::ReadReply { data: Some(data), .. }
+            | GfsMessage::CopyReply { data: Some(data), .. } => data.content.weight(),
             GfsMessage::Push { piece, .. } => piece.content.weight(),
             _ => 0,
         }

@@ -38,8 +38,10 @@ fn push(call: CallId, len: usize) -> GfsMessage {
 /// Pushes a record of `len` bytes, and asks the primary to append it.
 fn append(primary: &mut NodeHarness<Gfs>, call: CallId, len: usize) -> Vec<EffectOf<Gfs>> {
     primary.message(CLIENT, push(call, len));
-    primary
-        .message(CLIENT, GfsMessage::Change { call, chunk: CHUNK, version: VERSION, offset: None })
+    primary.message(
+        CLIENT,
+        GfsMessage::WriteRequest { call, chunk: CHUNK, version: VERSION, offset: None },
+    )
 }
 
 fn apply(call: CallId, version: Version) -> GfsMessage {
@@ -50,14 +52,14 @@ fn apply(call: CallId, version: Version) -> GfsMessage {
 
 fn outcome_in(effects: Vec<EffectOf<Gfs>>) -> Option<Outcome> {
     sent(effects).into_iter().find_map(|(_, message)| match message {
-        GfsMessage::Changed { outcome, .. } => Some(outcome),
+        GfsMessage::WriteReply { outcome, .. } => Some(outcome),
         _ => None,
     })
 }
 
 /// Confirms a mutation on all three replicas. Returns the reply, which must follow the last one.
 fn confirm_everywhere(primary: &mut NodeHarness<Gfs>, call: CallId) -> Option<Outcome> {
-    let applied = GfsMessage::Applied { call, succeeded: true };
+    let applied = GfsMessage::ApplyReply { call, succeeded: true };
     assert_eq!(outcome_in(primary.message(A, GfsMessage::Durable { call })), None);
     assert_eq!(outcome_in(primary.message(B, applied.clone())), None);
     outcome_in(primary.message(C, applied))
@@ -81,7 +83,7 @@ fn the_primary_replies_when_every_replica_has_the_mutation() {
 fn one_failed_secondary_fails_the_mutation() {
     let mut primary = primary();
     append(&mut primary, call(1), 10);
-    let effects = primary.message(C, GfsMessage::Applied { call: call(1), succeeded: false });
+    let effects = primary.message(C, GfsMessage::ApplyReply { call: call(1), succeeded: false });
     assert_eq!(outcome_in(effects), Some(Outcome::Failed));
 }
 
@@ -107,7 +109,7 @@ fn a_record_that_does_not_fit_pads_the_chunk() {
 
     let read = GfsMessage::Read { call: call(3), chunk: CHUNK, version: VERSION, range: 0..0 };
     let replies = sent(primary.message(CLIENT, read));
-    let [(_, GfsMessage::Found { data: Some(data), .. })] = &replies[..] else {
+    let [(_, GfsMessage::ReadReply { data: Some(data), .. })] = &replies[..] else {
         panic!("{replies:?}")
     };
     assert_eq!(data.chunk_len, 1_000);
@@ -119,7 +121,7 @@ fn a_mutation_of_another_version_is_refused() {
     for version in [VERSION - 1, VERSION] {
         chunkserver.message(CLIENT, push(call(version), 10));
         let replies = sent(chunkserver.message(B, apply(call(version), version)));
-        let [(_, GfsMessage::Applied { succeeded, .. })] = replies[..] else {
+        let [(_, GfsMessage::ApplyReply { succeeded, .. })] = replies[..] else {
             panic!("{replies:?}")
         };
         assert_eq!(succeeded, version == VERSION, "version {version}");
@@ -132,21 +134,22 @@ fn a_late_creation_does_not_disturb_a_clone() {
     let mut target = boot(A);
     target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: 8, source: B });
     let replies = sent(target.message(MASTER, CREATE_CHUNK));
-    let [(_, GfsMessage::Prepared { chunk: CHUNK, version: VERSION, succeeded: false, .. })] =
+    let [(_, GfsMessage::PrepareReply { chunk: CHUNK, version: VERSION, succeeded: false, .. })] =
         replies[..]
     else {
         panic!("{replies:?}")
     };
 
     let data = Some(ChunkData { content: vec![5; 20].into(), chunk_len: 20 });
-    let reports =
-        sent(target.message(B, GfsMessage::Copied { chunk: CHUNK, version: 8, offset: 0, data }));
-    let (MASTER, GfsMessage::Cloned { chunk: CHUNK, version: 8, succeeded: true }) = reports[0]
+    let reports = sent(
+        target.message(B, GfsMessage::CopyReply { chunk: CHUNK, version: 8, offset: 0, data }),
+    );
+    let (MASTER, GfsMessage::CloneReply { chunk: CHUNK, version: 8, succeeded: true }) = reports[0]
     else {
         panic!("{reports:?}")
     };
     let pieces = sent(target.message(B, GfsMessage::Copy { chunk: CHUNK, version: 8, offset: 0 }));
-    let [(_, GfsMessage::Copied { data: Some(data), .. })] = &pieces[..] else {
+    let [(_, GfsMessage::CopyReply { data: Some(data), .. })] = &pieces[..] else {
         panic!("{pieces:?}")
     };
     assert_eq!(data.chunk_len, 20);
@@ -159,7 +162,7 @@ fn a_late_piece_of_an_earlier_clone_is_ignored() {
     target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: 7, source: B });
     target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: 8, source: B });
     let data = Some(ChunkData { content: vec![5; 20].into(), chunk_len: 20 });
-    let late = GfsMessage::Copied { chunk: CHUNK, version: 7, offset: 0, data };
+    let late = GfsMessage::CopyReply { chunk: CHUNK, version: 7, offset: 0, data };
     assert!(sent(target.message(B, late)).is_empty());
 }
 
@@ -175,7 +178,7 @@ fn delays(effects: &[EffectOf<Gfs>]) -> Vec<Duration> {
 /// A piece of 100 bytes of a large chunk.
 fn copied(offset: u64) -> GfsMessage {
     let data = Some(ChunkData { content: vec![5; 100].into(), chunk_len: 1_000 });
-    GfsMessage::Copied { chunk: CHUNK, version: VERSION, offset, data }
+    GfsMessage::CopyReply { chunk: CHUNK, version: VERSION, offset, data }
 }
 
 #[test]
@@ -206,14 +209,15 @@ fn the_timeout_of_a_piece_follows_the_last_round_trip() {
 fn heartbeats_omit_a_clone_until_it_is_durable() {
     let reported_count = |target: &mut NodeHarness<Gfs>| {
         let messages = sent(target.timer(GfsTimer::Heartbeat));
-        let [(_, GfsMessage::Beat(heartbeat))] = &messages[..] else { panic!("{messages:?}") };
+        let [(_, GfsMessage::Heartbeat(heartbeat))] = &messages[..] else { panic!("{messages:?}") };
         heartbeat.reports.len()
     };
     let mut target = boot(A);
     target.message(MASTER, GfsMessage::Clone { chunk: CHUNK, version: VERSION, source: B });
     let data = Some(ChunkData { content: vec![5; 20].into(), chunk_len: 20 });
     let mut messages = sent(
-        target.message(B, GfsMessage::Copied { chunk: CHUNK, version: VERSION, offset: 0, data }),
+        target
+            .message(B, GfsMessage::CopyReply { chunk: CHUNK, version: VERSION, offset: 0, data }),
     );
     assert_eq!(reported_count(&mut target), 0);
 
@@ -261,7 +265,7 @@ fn each_piece_is_forwarded_as_it_arrives() {
         assert_eq!(chain[..], [C]);
         // Only the last piece is acknowledged.
         if offset == 200 {
-            assert!(matches!(replies, [(CLIENT, GfsMessage::Pushed { .. })]), "{replies:?}");
+            assert!(matches!(replies, [(CLIENT, GfsMessage::PushReply { .. })]), "{replies:?}");
         } else {
             assert!(replies.is_empty(), "{replies:?}");
         }

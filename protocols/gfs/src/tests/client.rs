@@ -10,11 +10,13 @@ use crate::message::{ChunkData, ChunkLocation, Reply};
 /// Answers the client's request to the master, and returns the id of the read that follows.
 fn send_location(client: &mut NodeHarness<Gfs>, effects: Vec<EffectOf<Gfs>>) -> CallId {
     let requests = sent(effects);
-    let [(MASTER, GfsMessage::Ask { call, .. })] = requests[..] else { panic!("{requests:?}") };
+    let [(MASTER, GfsMessage::MetadataRequest { call, .. })] = requests[..] else {
+        panic!("{requests:?}")
+    };
     let location =
         ChunkLocation { chunk: 2, version: 1, index: 0, chunk_count: 1, replicas: vec![A, B] };
     let reply = Reply::Location(location);
-    let reads = sent(client.message(MASTER, GfsMessage::Told { call, reply }));
+    let reads = sent(client.message(MASTER, GfsMessage::MetadataReply { call, reply }));
     let [(_, GfsMessage::Read { call, .. })] = reads[..] else { panic!("{reads:?}") };
     call
 }
@@ -31,6 +33,6 @@ fn a_late_reply_to_a_retried_read_counts() {
     send_location(&mut client, retry);
 
     let data = Some(ChunkData { content: b"abc".to_vec().into(), chunk_len: 3 });
-    let effects = client.message(A, GfsMessage::Found { call: first_read, data });
+    let effects = client.message(A, GfsMessage::ReadReply { call: first_read, data });
     assert!(effects.iter().any(|effect| matches!(effect, Effect::Reply { .. })), "{effects:?}");
 }

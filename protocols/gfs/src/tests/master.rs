@@ -22,7 +22,8 @@ fn master_with_file() -> NodeHarness<Gfs> {
         master.message(host, full_report(&[]));
     }
     let replies = sent(master.message(CLIENT, create(1, "log")));
-    let [(_, GfsMessage::Told { reply: Reply::Done(FileRet::Done), .. })] = replies[..] else {
+    let [(_, GfsMessage::MetadataReply { reply: Reply::Done(FileRet::Done), .. })] = replies[..]
+    else {
         panic!("{replies:?}")
     };
     master
@@ -30,20 +31,20 @@ fn master_with_file() -> NodeHarness<Gfs> {
 
 fn create(operation: u64, file: &str) -> GfsMessage {
     let request = Request::Namespace(FileOp::Create(file.to_owned()));
-    GfsMessage::Ask { call: call(operation), request }
+    GfsMessage::MetadataRequest { call: call(operation), request }
 }
 
 fn lease_request(failed_version: Option<Version>) -> GfsMessage {
     let request = Request::Lease { file: "log".to_owned(), index: None, failed_version };
-    GfsMessage::Ask { call: call(2), request }
+    GfsMessage::MetadataRequest { call: call(2), request }
 }
 
 fn prepared(chunk: ChunkId, version: Version) -> GfsMessage {
-    GfsMessage::Prepared { chunk, version, succeeded: true, clock: Duration::ZERO }
+    GfsMessage::PrepareReply { chunk, version, succeeded: true, clock: Duration::ZERO }
 }
 
 fn full_report(replicas: &[ChunkVersion]) -> GfsMessage {
-    GfsMessage::Beat(Box::new(Heartbeat {
+    GfsMessage::Heartbeat(Box::new(Heartbeat {
         incarnation: 1,
         clock: Duration::ZERO,
         reports: replicas.to_vec(),
@@ -98,7 +99,7 @@ fn grant_lease(master: &mut NodeHarness<Gfs>) -> Offer {
     assert_eq!(*primary, hosts[0]);
     assert_eq!(*granted, version);
     assert_eq!(secondaries[..], hosts[1..]);
-    master.message(*primary, GfsMessage::Granted(ChunkVersion { chunk: CHUNK, version }));
+    master.message(*primary, GfsMessage::GrantReply(ChunkVersion { chunk: CHUNK, version }));
     Offer { hosts, version }
 }
 
@@ -169,8 +170,10 @@ fn stale_replicas_are_neither_listed_nor_kept() {
     assert_eq!(discarded[..], [stale]);
 
     let request = Request::Locate { file: "log".to_owned(), index: None };
-    let replies = sent(master.message(CLIENT, GfsMessage::Ask { call: call(3), request }));
-    let [(_, GfsMessage::Told { reply: Reply::Location(location), .. })] = &replies[..] else {
+    let replies =
+        sent(master.message(CLIENT, GfsMessage::MetadataRequest { call: call(3), request }));
+    let [(_, GfsMessage::MetadataReply { reply: Reply::Location(location), .. })] = &replies[..]
+    else {
         panic!("{replies:?}")
     };
     assert_eq!(location.replicas, hosts);
@@ -185,7 +188,7 @@ fn the_chunk_with_the_fewest_replicas_is_cloned_first() {
     for index in [0, 1] {
         let request =
             Request::Lease { file: "log".to_owned(), index: Some(index), failed_version: None };
-        let ask = GfsMessage::Ask { call: call(u64::from(index) + 10), request };
+        let ask = GfsMessage::MetadataRequest { call: call(u64::from(index) + 10), request };
         for (host, message) in sent(master.message(CLIENT, ask)) {
             if let GfsMessage::Prepare { chunk, version, .. } = message {
                 master.message(host, prepared(chunk, version));
@@ -217,25 +220,27 @@ fn a_reply_waits_until_the_shadows_have_the_record() {
     let roles = ["master", "shadow", "chunkserver", "chunkserver", "chunkserver", "client"];
     let shadow = NodeId::host(1);
     let mut master = boot_with(MASTER, &roles, GfsParams::default());
-    master.message(shadow, GfsMessage::Followed { position: 0 });
+    master.message(shadow, GfsMessage::LogReply { position: 0 });
 
     let first = sent(master.message(CLIENT, create(1, "one")));
     assert!(matches!(first[..], [(_, GfsMessage::Log { position: 0, .. })]), "{first:?}");
     let second = sent(master.message(CLIENT, create(2, "two")));
     assert!(second.is_empty(), "the second record waits for the next batch: {second:?}");
 
-    let effects = master.message(shadow, GfsMessage::Followed { position: 1 });
+    let effects = master.message(shadow, GfsMessage::LogReply { position: 1 });
     assert_eq!(outputs(&effects)[0], "sync", "a shadow gets only durable records");
     let after_first = sent(effects);
-    let [(_, GfsMessage::Log { position: 1, .. }), (_, GfsMessage::Told { call: answered, .. })] =
-        after_first[..]
+    let [
+        (_, GfsMessage::Log { position: 1, .. }),
+        (_, GfsMessage::MetadataReply { call: answered, .. }),
+    ] = after_first[..]
     else {
         panic!("{after_first:?}")
     };
     assert_eq!(answered, call(1));
 
-    let after_second = sent(master.message(shadow, GfsMessage::Followed { position: 2 }));
-    let [(_, GfsMessage::Told { call: answered, .. })] = after_second[..] else {
+    let after_second = sent(master.message(shadow, GfsMessage::LogReply { position: 2 }));
+    let [(_, GfsMessage::MetadataReply { call: answered, .. })] = after_second[..] else {
         panic!("{after_second:?}")
     };
     assert_eq!(answered, call(2));
@@ -289,8 +294,10 @@ fn a_shadow_forgets_the_replicas_of_an_old_version() {
     report_chunk(&mut shadow, &[B], 2);
 
     let request = Request::Locate { file: "log".to_owned(), index: None };
-    let replies = sent(shadow.message(CLIENT, GfsMessage::Ask { call: call(1), request }));
-    let [(_, GfsMessage::Told { reply: Reply::Location(location), .. })] = &replies[..] else {
+    let replies =
+        sent(shadow.message(CLIENT, GfsMessage::MetadataRequest { call: call(1), request }));
+    let [(_, GfsMessage::MetadataReply { reply: Reply::Location(location), .. })] = &replies[..]
+    else {
         panic!("{replies:?}")
     };
     assert_eq!(location.replicas, [B]);

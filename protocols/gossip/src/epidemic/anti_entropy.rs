@@ -20,7 +20,7 @@ impl Epidemic {
             } else if options.exchange.pushes() {
                 self.full_state(ctx, options.exchange.pulls())
             } else {
-                EpidemicMessage::Everything { updates: Vec::new(), wants_reply: true }
+                EpidemicMessage::FullState { updates: Vec::new(), wants_reply: true }
             };
             ctx.send(partner, message);
         }
@@ -81,7 +81,7 @@ impl Epidemic {
         let updates = self.updates_since(ctx, 0);
         // Only this message repairs a difference of any age.
         assert!(updates.len() >= self.known.len(), "the full state has every value");
-        EpidemicMessage::Everything { updates, wants_reply }
+        EpidemicMessage::FullState { updates, wants_reply }
     }
 
     fn recent_updates(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {
@@ -89,7 +89,7 @@ impl Epidemic {
         let window_cycles = window.map_or(0, |window| window.0 / self.params.cycle.0);
         let first_cycle = self.current_cycle(ctx).saturating_sub(window_cycles);
         let updates = self.updates_since(ctx, first_cycle);
-        EpidemicMessage::Recent { updates, checksum: self.checksum, wants_reply }
+        EpidemicMessage::RecentUpdates { updates, checksum: self.checksum, wants_reply }
     }
 
     /// The values that arrived in `first_cycle` or later, and all active death certificates.

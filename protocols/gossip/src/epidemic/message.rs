@@ -47,15 +47,15 @@ pub enum EpidemicMessage {
     /// The reply to `Rumors`, unless the hosts are *blind*.
     Feedback(Vec<RumorFeedback>),
     /// Pulls the receiver's hot rumors.
-    Ask,
+    Pull,
     /// Rejects `Rumors` because the connection limit for this cycle is reached.
-    Refused,
-    /// Rejects `Ask` because the connection limit for this cycle is reached.
-    Busy,
+    PushRefusal,
+    /// Rejects `Pull` because the connection limit for this cycle is reached.
+    PullRefusal,
     /// Anti-entropy: the checksum of the sender's values (section 1.3).
     Checksum(u64),
     /// Anti-entropy: the sender's full state (section 1.3).
-    Everything {
+    FullState {
         /// All values and active death certificates. Empty if the sender only pulls.
         updates: Vec<Update>,
         /// Whether the receiver should send its own state in return.
@@ -64,7 +64,7 @@ pub enum EpidemicMessage {
     /// Direct mail: an update that the sender got from a client (section 1.2).
     Mail(Update),
     /// Anti-entropy: the sender's *recent update list* (section 1.3).
-    Recent {
+    RecentUpdates {
         /// The recent values, and all active death certificates.
         updates: Vec<Update>,
         /// The checksum of all of the sender's values.
@@ -82,15 +82,15 @@ pub(super) const REFUSED_KIND: usize = 3;
 impl fmt::Display for EpidemicMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Rumors { updates, .. } | Self::Everything { updates, .. } => {
+            Self::Rumors { updates, .. } | Self::FullState { updates, .. } => {
                 f.write_str(&describe_updates(updates))
             }
             Self::Feedback(verdicts) => f.write_str(&words::list(verdicts)),
-            Self::Ask | Self::Refused | Self::Busy => Ok(()),
+            Self::Pull | Self::PushRefusal | Self::PullRefusal => Ok(()),
             // The low bits are enough for a reader to tell two checksums apart.
             Self::Checksum(checksum) => write!(f, "{:04x}", *checksum as u16),
             Self::Mail(update) => write!(f, "{update}"),
-            Self::Recent { updates, checksum, .. } => {
+            Self::RecentUpdates { updates, checksum, .. } => {
                 write!(f, "{}, checksum {:04x}", describe_updates(updates), *checksum as u16)
             }
         }

@@ -88,15 +88,15 @@ impl Node for Epidemic {
                 self.on_rumors(ctx, from, &updates, wants_reply);
             }
             EpidemicMessage::Feedback(verdicts) => self.on_feedback(&verdicts),
-            EpidemicMessage::Ask => self.on_ask(ctx, from),
-            EpidemicMessage::Refused | EpidemicMessage::Busy => self.on_refused(ctx),
+            EpidemicMessage::Pull => self.on_ask(ctx, from),
+            EpidemicMessage::PushRefusal | EpidemicMessage::PullRefusal => self.on_refused(ctx),
 
             // Anti-entropy.
             EpidemicMessage::Checksum(checksum) => self.on_checksum(ctx, from, checksum),
-            EpidemicMessage::Everything { updates, wants_reply } => {
+            EpidemicMessage::FullState { updates, wants_reply } => {
                 self.on_full_state(ctx, from, updates, wants_reply);
             }
-            EpidemicMessage::Recent { updates, checksum, wants_reply } => {
+            EpidemicMessage::RecentUpdates { updates, checksum, wants_reply } => {
                 self.on_recent_updates(ctx, from, &updates, checksum, wants_reply);
             }
         }

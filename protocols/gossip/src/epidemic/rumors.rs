@@ -121,7 +121,7 @@ impl Epidemic {
             has_pushed = self.send_rumors(ctx, partner, exchange.pulls());
         }
         if exchange.pulls() && !has_pushed {
-            ctx.send(partner, EpidemicMessage::Ask);
+            ctx.send(partner, EpidemicMessage::Pull);
         }
     }
 
@@ -188,7 +188,7 @@ impl Epidemic {
         let options = self.rumor_options;
         let is_reply = options.exchange.pulls() && !wants_reply;
         if !is_reply && !self.admit_contact(ctx) {
-            return ctx.send(from, EpidemicMessage::Refused);
+            return ctx.send(from, EpidemicMessage::PushRefusal);
         }
 
         // The reply and the verdicts describe the state before this message.
@@ -212,7 +212,7 @@ impl Epidemic {
         if self.admit_contact(ctx) {
             self.send_rumors(ctx, from, false);
         } else {
-            ctx.send(from, EpidemicMessage::Busy);
+            ctx.send(from, EpidemicMessage::PullRefusal);
         }
     }
 

@@ -21,7 +21,7 @@ pub enum PlumtreeMessage {
     /// The digest of the sender's values.
     Compare(u64),
     /// The reply to a `Compare` whose digest differs.
-    Everything {
+    FullState {
         /// All of the sender's values.
         values: Vec<u64>,
         /// Whether the receiver should send its own values in return.
@@ -75,8 +75,8 @@ pub enum ViewMessage {
 impl fmt::Display for PlumtreeMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Everything { values, .. } if values.is_empty() => f.write_str("no values"),
-            Self::Values(values) | Self::Announce(values) | Self::Everything { values, .. } => {
+            Self::FullState { values, .. } if values.is_empty() => f.write_str("no values"),
+            Self::Values(values) | Self::Announce(values) | Self::FullState { values, .. } => {
                 f.write_str(&words::list(values.iter().map(|value| format!("value {value}"))))
             }
             Self::Graft(value) => write!(f, "value {value}"),

@@ -110,7 +110,7 @@ impl Node for Plumtree {
                     self.send_all_values(ctx, from, true);
                 }
             }
-            PlumtreeMessage::Everything { values, wants_reply } => {
+            PlumtreeMessage::FullState { values, wants_reply } => {
                 self.on_all_values(ctx, from, &values, wants_reply);
             }
             PlumtreeMessage::View(message) => {
@@ -310,7 +310,7 @@ impl Plumtree {
 
     fn send_all_values(&self, ctx: &mut PlumtreeCtx<'_>, to: NodeId, wants_reply: bool) {
         let values = self.known.iter().copied().collect();
-        ctx.send(to, PlumtreeMessage::Everything { values, wants_reply });
+        ctx.send(to, PlumtreeMessage::FullState { values, wants_reply });
     }
 
     fn on_all_values(

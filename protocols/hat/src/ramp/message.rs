@@ -23,7 +23,7 @@ pub enum RampMessage {
         keys: VecMap<Text, WantedVersion>,
     },
     /// The reply to `get`.
-    Got {
+    GetReply {
         /// The round of the request.
         round: RoundId,
         /// A key is missing if the partition has no such version of it.
@@ -162,10 +162,10 @@ impl fmt::Display for RampMessage {
                 });
                 write!(f, "{}, {}", round.request, list(keys))
             }
-            RampMessage::Got { round, versions } if versions.is_empty() => {
+            RampMessage::GetReply { round, versions } if versions.is_empty() => {
                 write!(f, "{}, no versions", round.request)
             }
-            RampMessage::Got { round, versions } => {
+            RampMessage::GetReply { round, versions } => {
                 let versions = versions.iter().map(|(key, version)| version.describe(key));
                 write!(f, "{}, {}", round.request, list(versions))
             }

@@ -77,7 +77,7 @@ impl Ramp {
             // To the partition. No request waits for another transaction.
             RampMessage::Get { round, keys } => {
                 let versions = self.partition.get(keys, self.params.variant);
-                sync_and_reply(ctx, from, RampMessage::Got { round, versions });
+                sync_and_reply(ctx, from, RampMessage::GetReply { round, versions });
             }
             RampMessage::Prepare { round, write } => {
                 let is_refused = self.partition.prepare(ctx, write)? == WriteStatus::Discarded;
@@ -97,7 +97,7 @@ impl Ramp {
                 self.partition.on_status(ctx, from, stamp, status)?;
             }
             // To the coordinator.
-            RampMessage::Got { round, versions } => self.on_reply(ctx, from, round, versions),
+            RampMessage::GetReply { round, versions } => self.on_reply(ctx, from, round, versions),
             RampMessage::Prepared { round, is_refused: true } => self.on_refusal(ctx, round),
             RampMessage::Prepared { round, is_refused: false }
             | RampMessage::Committed { round } => self.on_reply(ctx, from, round, VecMap::new()),

@@ -33,7 +33,7 @@ impl Coordinator {
             return Ok(());
         }
         let Some(job) = self.jobs.get(task.job as usize) else {
-            ctx.send(worker, JobMessage::Forget { job: task.job });
+            ctx.send(worker, JobMessage::DiscardJob { job: task.job });
             return Ok(());
         };
         // The coordinator has restarted, and has not created the tasks again yet.
@@ -41,7 +41,7 @@ impl Coordinator {
             return Ok(());
         }
 
-        ctx.send(worker, JobMessage::Heard(attempt));
+        ctx.send(worker, JobMessage::CompletionAck(attempt));
         self.forget_attempt(worker, attempt, task);
         if let Some(tasks) = self.jobs[task.job as usize].tasks(task.kind) {
             if tasks.has_result(task.number) {
@@ -67,7 +67,7 @@ impl Coordinator {
         attempts: Vec<PlacedAttempt>,
     ) {
         for PlacedAttempt { attempt, worker } in attempts {
-            ctx.send(worker, JobMessage::Stop(attempt));
+            ctx.send(worker, JobMessage::CancelAttempt(attempt));
             self.forget_attempt(worker, attempt, task);
         }
     }
@@ -134,7 +134,7 @@ impl Coordinator {
         let all_maps_completed = job.is_running() && job.maps.are_all_completed();
         if !entries.is_empty() || all_maps_completed {
             let locations = OutputLocations { start, entries, all_maps_completed };
-            ctx.send(worker, JobMessage::Places(Box::new(locations)));
+            ctx.send(worker, JobMessage::MapLocations(Box::new(locations)));
         }
     }
 }

@@ -98,21 +98,21 @@ impl Coordinator {
         message: MessageOf<S>,
     ) -> DiskResult {
         match message {
-            JobMessage::Beat(heartbeat) => self.on_heartbeat(ctx, from, *heartbeat),
-            JobMessage::Ended(completion) => self.on_completion(ctx, from, *completion)?,
-            JobMessage::Gasp { task, line } => self.on_last_gasp(task, line),
-            JobMessage::Lost { task, worker } => self.on_output_lost(ctx, task, worker),
+            JobMessage::Heartbeat(heartbeat) => self.on_heartbeat(ctx, from, *heartbeat),
+            JobMessage::Completion(completion) => self.on_completion(ctx, from, *completion)?,
+            JobMessage::LastGasp { task, line } => self.on_last_gasp(task, line),
+            JobMessage::FetchFailed { task, worker } => self.on_output_lost(ctx, task, worker),
             // These are meant for workers or the file system.
             JobMessage::Files(_)
-            | JobMessage::Run(_)
-            | JobMessage::Heard(_)
-            | JobMessage::Stop(_)
-            | JobMessage::Forget { .. }
-            | JobMessage::Tell { .. }
-            | JobMessage::Places(_)
+            | JobMessage::Assignment(_)
+            | JobMessage::CompletionAck(_)
+            | JobMessage::CancelAttempt(_)
+            | JobMessage::DiscardJob { .. }
+            | JobMessage::ReportRequest { .. }
+            | JobMessage::MapLocations(_)
             | JobMessage::Fetch(_)
-            | JobMessage::Fetched(_)
-            | JobMessage::Kept(_) => {}
+            | JobMessage::FetchReply(_)
+            | JobMessage::OutputSynced(_) => {}
         }
         Ok(())
     }

@@ -37,7 +37,7 @@ impl Coordinator {
             let job = &self.jobs[task.job as usize];
             let input = job.input_of(task);
             let assignment = Assignment { attempt, task, spec: job.spec.clone(), input };
-            ctx.send(worker, JobMessage::Run(Box::new(assignment)));
+            ctx.send(worker, JobMessage::Assignment(Box::new(assignment)));
         }
     }
 

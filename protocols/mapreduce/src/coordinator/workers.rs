@@ -77,11 +77,11 @@ impl Coordinator {
         for job in heartbeat.jobs_with_output {
             let is_needed = self.jobs.get(job as usize).is_some_and(|job| !job.is_finished());
             if !is_needed {
-                ctx.send(worker, JobMessage::Forget { job });
+                ctx.send(worker, JobMessage::DiscardJob { job });
             } else if is_new {
                 // The worker was presumed dead, or the coordinator has restarted. Its map outputs
                 // may save running those tasks again.
-                ctx.send(worker, JobMessage::Tell { job });
+                ctx.send(worker, JobMessage::ReportRequest { job });
             }
         }
         if let Some(cursor) = heartbeat.known_locations {
@@ -132,7 +132,7 @@ impl Coordinator {
         if tasks.is_some_and(|tasks| tasks.is_idle(task.number)) {
             self.track_attempt(worker, attempt, task, ctx.monotonic_clock());
         } else {
-            ctx.send(worker, JobMessage::Stop(attempt));
+            ctx.send(worker, JobMessage::CancelAttempt(attempt));
         }
     }
 }

@@ -11,19 +11,23 @@ impl<M: Message> Display for JobMessage<M> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Files(inner) => inner.describe(f),
-            Self::Beat(heartbeat) => heartbeat.fmt(f),
-            Self::Ended(completion) => write!(f, "{}, {}", completion.task, completion.attempt),
-            Self::Gasp { task, line: Some(line) } => write!(f, "{task}, line at offset {line}"),
-            Self::Gasp { task, line: None } => task.fmt(f),
-            Self::Lost { task, worker } => write!(f, "output of {task} on {worker}"),
-            Self::Run(assignment) => assignment.fmt(f),
-            Self::Heard(attempt) | Self::Stop(attempt) | Self::Kept(attempt) => attempt.fmt(f),
-            Self::Forget { job } | Self::Tell { job } => write!(f, "job {job}"),
-            Self::Places(locations) => locations.fmt(f),
+            Self::Heartbeat(heartbeat) => heartbeat.fmt(f),
+            Self::Completion(completion) => {
+                write!(f, "{}, {}", completion.task, completion.attempt)
+            }
+            Self::LastGasp { task, line: Some(line) } => write!(f, "{task}, line at offset {line}"),
+            Self::LastGasp { task, line: None } => task.fmt(f),
+            Self::FetchFailed { task, worker } => write!(f, "output of {task} on {worker}"),
+            Self::Assignment(assignment) => assignment.fmt(f),
+            Self::CompletionAck(attempt)
+            | Self::CancelAttempt(attempt)
+            | Self::OutputSynced(attempt) => attempt.fmt(f),
+            Self::DiscardJob { job } | Self::ReportRequest { job } => write!(f, "job {job}"),
+            Self::MapLocations(locations) => locations.fmt(f),
             Self::Fetch(request) => {
                 write!(f, "maps {} for {}", words::bracketed(&request.maps), request.task)
             }
-            Self::Fetched(reply) => reply.fmt(f),
+            Self::FetchReply(reply) => reply.fmt(f),
         }
     }
 }

@@ -22,47 +22,47 @@ pub enum JobMessage<M> {
     /// A message of the file system.
     Files(#[message(embedded = FILES)] M),
     /// Worker to coordinator: a heartbeat, which also asks for work.
-    Beat(Box<Heartbeat>),
-    /// Worker to coordinator: an attempt has completed. It is resent until `Heard` arrives.
-    Ended(Box<Completion>),
+    Heartbeat(Box<Heartbeat>),
+    /// Worker to coordinator: an attempt has completed. It is resent until `CompletionAck` arrives.
+    Completion(Box<Completion>),
     /// Worker to coordinator: the "last gasp" just before a task crashes the worker (section 4.6).
-    Gasp {
+    LastGasp {
         /// The task that crashes.
         task: Task,
         /// The offset of the input line, if the map function crashes.
         line: Option<u64>,
     },
     /// Reduce worker to coordinator: a map output cannot be fetched.
-    Lost {
+    FetchFailed {
         /// The map task.
         task: Task,
         /// The worker that should have its output.
         worker: NodeId,
     },
     /// Coordinator to worker: run an attempt of a task.
-    Run(Box<Assignment>),
-    /// Coordinator to worker: acknowledges `Ended`.
-    Heard(AttemptId),
+    Assignment(Box<Assignment>),
+    /// Coordinator to worker: acknowledges `Completion`.
+    CompletionAck(AttemptId),
     /// Coordinator to worker: cancel an attempt.
-    Stop(AttemptId),
+    CancelAttempt(AttemptId),
     /// Coordinator to worker: discard all data of a job.
-    Forget {
+    DiscardJob {
         /// The job's number.
         job: u32,
     },
     /// Coordinator to worker: report the completed map tasks again.
-    Tell {
+    ReportRequest {
         /// The job's number.
         job: u32,
     },
     /// Coordinator to reduce worker: the locations of map outputs.
-    Places(Box<OutputLocations>),
+    MapLocations(Box<OutputLocations>),
     /// Reduce worker to map worker: send one partition of some map outputs.
     Fetch(FetchRequest),
     /// The reply to `Fetch`.
-    Fetched(Box<FetchReply>),
+    FetchReply(Box<FetchReply>),
     /// A worker sends this to itself after a sync, to learn when a map output is on its disk.
-    Kept(AttemptId),
+    OutputSynced(AttemptId),
 }
 
 impl<M: Message> JobMessage<M> {
@@ -70,7 +70,7 @@ impl<M: Message> JobMessage<M> {
     fn wire_size(&self) -> u64 {
         match self {
             JobMessage::Files(inner) => 1 + inner.size(),
-            JobMessage::Fetched(reply) => {
+            JobMessage::FetchReply(reply) => {
                 codec::size_of(self) + reply.partitions.iter().map(Content::weight).sum::<u64>()
             }
             _ => codec::size_of(self),

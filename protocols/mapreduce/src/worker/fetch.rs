@@ -158,6 +158,6 @@ fn report_lost<S: Setup>(
 ) {
     for number in maps {
         let task = Task { job, kind: TaskKind::Map, number };
-        ctx.send(coordinator, JobMessage::Lost { task, worker });
+        ctx.send(coordinator, JobMessage::FetchFailed { task, worker });
     }
 }

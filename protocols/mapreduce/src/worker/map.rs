@@ -54,7 +54,7 @@ pub(super) fn store_output<S: Setup>(ctx: &mut Ctx<'_, '_, S>, id: AttemptId, ou
     ctx.disk().charge_io(output.total_len());
     ctx.sync();
     let me = ctx.me();
-    ctx.send(me, JobMessage::Kept(id));
+    ctx.send(me, JobMessage::OutputSynced(id));
 }
 
 impl Worker {
@@ -146,6 +146,6 @@ impl Worker {
                 None => reply.missing.push(map),
             }
         }
-        ctx.send(to, JobMessage::Fetched(Box::new(reply)));
+        ctx.send(to, JobMessage::FetchReply(Box::new(reply)));
     }
 }

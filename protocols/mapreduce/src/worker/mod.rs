@@ -124,23 +124,23 @@ impl Worker {
         message: MessageOf<S>,
     ) {
         match message {
-            JobMessage::Run(assignment) => self.start_attempt(ctx, *assignment),
-            JobMessage::Stop(id) => self.cancel_attempt(ctx, id),
-            JobMessage::Heard(id) => {
+            JobMessage::Assignment(assignment) => self.start_attempt(ctx, *assignment),
+            JobMessage::CancelAttempt(id) => self.cancel_attempt(ctx, id),
+            JobMessage::CompletionAck(id) => {
                 self.unacknowledged.remove(&id);
             }
-            JobMessage::Forget { job } => self.forget_job(ctx, job),
-            JobMessage::Tell { job } => self.report_map_outputs_again(ctx, job),
-            JobMessage::Kept(id) => self.on_map_output_stored(ctx, id),
+            JobMessage::DiscardJob { job } => self.forget_job(ctx, job),
+            JobMessage::ReportRequest { job } => self.report_map_outputs_again(ctx, job),
+            JobMessage::OutputSynced(id) => self.on_map_output_stored(ctx, id),
             JobMessage::Fetch(request) => self.serve_fetch(ctx, from, &request),
-            JobMessage::Places(locations) => self.on_locations(ctx, *locations),
-            JobMessage::Fetched(reply) => self.on_fetched(ctx, from, *reply),
+            JobMessage::MapLocations(locations) => self.on_locations(ctx, *locations),
+            JobMessage::FetchReply(reply) => self.on_fetched(ctx, from, *reply),
             // These are meant for the coordinator or the file system.
             JobMessage::Files(_)
-            | JobMessage::Beat(_)
-            | JobMessage::Ended(_)
-            | JobMessage::Gasp { .. }
-            | JobMessage::Lost { .. } => {}
+            | JobMessage::Heartbeat(_)
+            | JobMessage::Completion(_)
+            | JobMessage::LastGasp { .. }
+            | JobMessage::FetchFailed { .. } => {}
         }
     }
 
@@ -220,7 +220,7 @@ impl Worker {
         jobs_with_output.dedup();
         let incarnation = ctx.incarnation();
         let heartbeat = Heartbeat { incarnation, running, known_locations, jobs_with_output };
-        ctx.send(self.coordinator, JobMessage::Beat(Box::new(heartbeat)));
+        ctx.send(self.coordinator, JobMessage::Heartbeat(Box::new(heartbeat)));
     }
 
     /// Reports an attempt whose output has been stored.
@@ -234,13 +234,13 @@ impl Worker {
         let completion = Completion { attempt, task, incarnation: ctx.incarnation(), counters };
         self.unacknowledged.insert(attempt, completion.clone());
         ctx.deliver(JobEvent::Ends(task, attempt));
-        ctx.send(self.coordinator, JobMessage::Ended(Box::new(completion.clone())));
+        ctx.send(self.coordinator, JobMessage::Completion(Box::new(completion.clone())));
         completion
     }
 
     fn resend_completions<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>) {
         for completion in self.unacknowledged.values() {
-            ctx.send(self.coordinator, JobMessage::Ended(Box::new(completion.clone())));
+            ctx.send(self.coordinator, JobMessage::Completion(Box::new(completion.clone())));
         }
     }
 
@@ -249,7 +249,7 @@ impl Worker {
     fn fail<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>, task: Task, error: TaskError) {
         match error {
             TaskError::Crash { line } => {
-                ctx.send(self.coordinator, JobMessage::Gasp { task, line });
+                ctx.send(self.coordinator, JobMessage::LastGasp { task, line });
                 ctx.crash();
             }
             // A real process has failed, which says nothing about the simulated system.

@@ -19,16 +19,16 @@ pub struct Beat {
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
 #[message(display)]
 pub enum HeartbeatMessage {
-    /// The counters that the sender knows. The receiver replies with `Answer`.
-    Beats(Vec<Beat>),
+    /// The counters that the sender knows. The receiver replies with `HeartbeatsReply`.
+    Heartbeats(Vec<Beat>),
     /// The counters that the sender knows. Needs no reply.
-    Answer(Vec<Beat>),
+    HeartbeatsReply(Vec<Beat>),
 }
 
 impl HeartbeatMessage {
     pub(super) fn beats(&self) -> &[Beat] {
         match self {
-            HeartbeatMessage::Beats(beats) | HeartbeatMessage::Answer(beats) => beats,
+            HeartbeatMessage::Heartbeats(beats) | HeartbeatMessage::HeartbeatsReply(beats) => beats,
         }
     }
 }

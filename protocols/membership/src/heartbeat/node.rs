@@ -80,8 +80,8 @@ impl Node for Heartbeat {
         }
 
         // The paper has no reply. With one, each member hears from a peer in every period.
-        if matches!(message, HeartbeatMessage::Beats(_)) {
-            ctx.send(from, HeartbeatMessage::Answer(self.beats_for(ctx, from)));
+        if matches!(message, HeartbeatMessage::Heartbeats(_)) {
+            ctx.send(from, HeartbeatMessage::HeartbeatsReply(self.beats_for(ctx, from)));
         }
     }
 
@@ -139,7 +139,7 @@ impl GroupMember for Heartbeat {
         self.has_left = true;
         self.count += 1;
         for peer in self.live_peers() {
-            ctx.send(peer, HeartbeatMessage::Answer(self.beats_for(ctx, peer)));
+            ctx.send(peer, HeartbeatMessage::HeartbeatsReply(self.beats_for(ctx, peer)));
         }
         self.report_own_status(ctx, MemberStatus::Left);
     }
@@ -198,7 +198,7 @@ impl Heartbeat {
             // The peer may know a higher count from before a restart.
             let count = self.count.max(listed.count.saturating_add(1));
             let leave = Beat { member: me, count, has_left: true };
-            ctx.send(peer, HeartbeatMessage::Answer(vec![leave]));
+            ctx.send(peer, HeartbeatMessage::HeartbeatsReply(vec![leave]));
         }
     }
 
@@ -222,7 +222,7 @@ impl Heartbeat {
 
     fn gossip_with_one_of(&self, ctx: &mut HeartbeatCtx<'_>, hosts: &[NodeId]) {
         if let Some(&host) = ctx.rng().pick(hosts) {
-            ctx.send(host, HeartbeatMessage::Beats(self.beats_for(ctx, host)));
+            ctx.send(host, HeartbeatMessage::Heartbeats(self.beats_for(ctx, host)));
         }
     }
 

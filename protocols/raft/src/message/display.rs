@@ -35,7 +35,7 @@ impl Message {
                 write_flag(f, has_leader, "has a leader")
             }
             Message::UnreachableVoter { host, .. } => write!(f, ", voter {host}"),
-            Message::Vote { last_index, last_term, is_transfer, .. } => {
+            Message::RequestVote { last_index, last_term, is_transfer, .. } => {
                 write!(f, ", last {}", EntryId { index: last_index, term: last_term })?;
                 write_flag(f, is_transfer, "leadership transfer")
             }

@@ -48,7 +48,7 @@ pub enum Message {
         host: NodeId,
     },
     /// RequestVote: a candidate asks for a vote (section 5.2).
-    Vote {
+    RequestVote {
         /// The term in which the sender is a candidate.
         term: Term,
         /// The candidate's last log index, or 0 if its log is empty.
@@ -59,7 +59,7 @@ pub enum Message {
         /// 3.10). Hosts with an active leader ignore all other candidates.
         is_transfer: bool,
     },
-    /// The reply to [`Message::Vote`]. A candidate also sends one to itself, so that its own vote
+    /// The reply to [`Message::RequestVote`]. A candidate also sends one to itself, so that its own vote
     /// counts only when it is durable.
     VoteReply {
         /// The sender's term after handling the request. A higher term ends the candidacy.
@@ -212,7 +212,7 @@ impl Message {
             Message::PreVote { term, .. }
             | Message::PreVoteReply { term, .. }
             | Message::UnreachableVoter { term, .. }
-            | Message::Vote { term, .. }
+            | Message::RequestVote { term, .. }
             | Message::VoteReply { term, .. }
             | Message::AppendEntries(Append { term, .. })
             | Message::AppendReply { term, .. }
@@ -228,6 +228,6 @@ impl Message {
 
     /// Whether this is a pre-vote or vote request. Requests in a leadership transfer do not count.
     pub fn is_candidacy(&self) -> bool {
-        matches!(self, Message::PreVote { .. } | Message::Vote { is_transfer: false, .. })
+        matches!(self, Message::PreVote { .. } | Message::RequestVote { is_transfer: false, .. })
     }
 }

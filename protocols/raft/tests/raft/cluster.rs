@@ -203,7 +203,7 @@ impl Cluster {
 
     fn elect(&mut self, chosen: NodeId) {
         let links = self.links(|from, _| from != chosen);
-        let kinds = vec![self.kind("pre-vote"), self.kind("vote")];
+        let kinds = vec![self.kind("pre-vote"), self.kind("request-vote")];
         let hold = self.sim.inject(Fault::CutKinds(links.into(), kinds)).expect("there are others");
         self.until_leads(chosen);
         self.sim.release(hold);

@@ -148,7 +148,7 @@ pub(super) fn append_outcome(effects: &Effects) -> AppendOutcome {
 }
 
 pub(super) fn vote(term: Term, last: (Index, Term)) -> Message {
-    Message::Vote { term, last_index: last.0, last_term: last.1, is_transfer: false }
+    Message::RequestVote { term, last_index: last.0, last_term: last.1, is_transfer: false }
 }
 
 pub(super) fn grants(effects: &Effects) -> bool {

@@ -100,7 +100,7 @@ impl CrashTest {
         let last_term = u64::MAX;
         self.harness.message(
             candidate,
-            Message::Vote { term, last_index: 0, last_term, is_transfer: true },
+            Message::RequestVote { term, last_index: 0, last_term, is_transfer: true },
         );
     }
 
@@ -182,7 +182,7 @@ fn filled() -> (NodeHarness<Raft>, Vec<Entry>) {
         let append = Append { term: 1, prev_index, prev_term, commit: 0, round: 0, entries };
         harness.message(NodeId::host(1), Message::AppendEntries(append));
     }
-    let vote = Message::Vote { term: 2, last_index: 6, last_term: 1, is_transfer: true };
+    let vote = Message::RequestVote { term: 2, last_index: 6, last_term: 1, is_transfer: true };
     harness.message(NodeId::host(2), vote);
     harness.complete_syncs();
     (harness, entries)

@@ -387,7 +387,8 @@ fn the_target_of_a_transfer_is_not_ignored() {
     harness.complete_syncs();
     assert!(matches!(harness.node().role(), Role::Candidate(_)));
     let mut other = follower(params(), 2, &[1, 2]);
-    let ask = |is_transfer| Message::Vote { term: 3, last_index: 2, last_term: 2, is_transfer };
+    let ask =
+        |is_transfer| Message::RequestVote { term: 3, last_index: 2, last_term: 2, is_transfer };
     assert_eq!(sent(&other.message(OTHERS[1], ask(false))), []);
     assert!(grants(&other.message(OTHERS[1], ask(true))));
 }

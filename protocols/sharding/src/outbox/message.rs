@@ -42,7 +42,7 @@ pub enum OutboxMessage {
         versions: ReadSet,
     },
     /// To a session: the origin has decided.
-    Ended {
+    TransactionResult {
         /// The origin.
         group: GroupId,
         /// The transaction that has ended.
@@ -96,7 +96,7 @@ impl fmt::Display for OutboxMessage {
             OutboxMessage::Versions { group, tx, versions } => {
                 write!(f, "{tx}, from group {group}, {}", describe_values(versions))
             }
-            OutboxMessage::Ended { group, tx, outcome } => {
+            OutboxMessage::TransactionResult { group, tx, outcome } => {
                 write!(f, "{tx}, from group {group}, {outcome}")
             }
         }

@@ -69,7 +69,7 @@ impl Node for Outbox {
                 self.groups.note_leader(group, from);
                 self.on_versions(ctx, tx, versions);
             }
-            OutboxMessage::Ended { group, tx, outcome } => {
+            OutboxMessage::TransactionResult { group, tx, outcome } => {
                 self.groups.note_leader(group, from);
                 self.on_ended(ctx, tx, outcome);
             }
@@ -159,7 +159,7 @@ impl Outbox {
             ctx.reached(milestone);
         }
         if let Some(outcome) = effect.outcome {
-            ctx.send(tx.host, OutboxMessage::Ended { group, tx, outcome });
+            ctx.send(tx.host, OutboxMessage::TransactionResult { group, tx, outcome });
         }
         // A message that has changed nothing is a duplicate, so the first answer may have gone to
         // the wrong host.

@@ -126,7 +126,7 @@ impl GroupLeader<'_> {
     }
 
     pub(super) fn tell_session(&mut self, ctx: &mut SpannerCtx<'_>, tx: TxId, decision: Decision) {
-        let ended = SpannerMessage::Ended { group: self.group, tx, decision };
+        let ended = SpannerMessage::TransactionResult { group: self.group, tx, decision };
         self.host.send_after_commit_wait(ctx, decision.commit_timestamp(), tx.host, ended);
     }
 

@@ -36,7 +36,7 @@ fn outcomes_agree() -> Box<dyn Invariant<Spanner>> {
     let about = "a transaction has one outcome, and commits only if all its groups have prepared";
     let watches = Watch::HANDLED | Watch::SENT;
     invariant::<Spanner>("outcomes-agree", about, watches, move |seen, _| match *seen {
-        Sent { from, message: &SpannerMessage::Ended { tx, decision, .. }, .. } => {
+        Sent { from, message: &SpannerMessage::TransactionResult { tx, decision, .. }, .. } => {
             outcomes.check_agreement(tx, decision, from)
         }
         Handled { host, node } => outcomes.on_step(host, node),
@@ -172,7 +172,8 @@ fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanner>> {
     invariant::<Spanner>("external-consistency", about, watches, move |seen, world| match *seen {
         Handled { host, node } => order.on_step(host, node, world),
         Received {
-            message: &SpannerMessage::Ended { tx, decision: Decision::Commit(timestamp), .. },
+            message:
+                &SpannerMessage::TransactionResult { tx, decision: Decision::Commit(timestamp), .. },
             ..
         } => {
             order.newest = order.newest.max(Some(AcknowledgedCommit { timestamp, tx }));

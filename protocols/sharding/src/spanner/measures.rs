@@ -182,7 +182,7 @@ fn awaits_reply_to_session(message: &SpannerMessage) -> bool {
 
 fn is_part_of_commit(message: &SpannerMessage) -> bool {
     match message {
-        SpannerMessage::Ended { .. } => true,
+        SpannerMessage::TransactionResult { .. } => true,
         SpannerMessage::ToGroup(envelope) => matches!(
             envelope.request,
             GroupRequest::Prepare(_) | GroupRequest::Vote { .. } | GroupRequest::Outcome(_)

@@ -57,7 +57,7 @@ pub enum SpannerMessage {
         tx: TxId,
     },
     /// To a session: the coordinator's decision.
-    Ended {
+    TransactionResult {
         /// The coordinator.
         group: GroupId,
         /// The transaction that has ended.
@@ -162,7 +162,7 @@ impl fmt::Display for SpannerMessage {
             }
             SpannerMessage::Wounded(tx) => write!(f, "{tx}"),
             SpannerMessage::LockProbe { group, tx } => write!(f, "{tx}, from group {group}"),
-            SpannerMessage::Ended { group, tx, decision } => {
+            SpannerMessage::TransactionResult { group, tx, decision } => {
                 write!(f, "{tx}, from group {group}, {decision}")
             }
         }

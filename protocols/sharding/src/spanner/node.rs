@@ -90,7 +90,7 @@ impl Node for Spanner {
                     ctx.send(from, GroupRequest::Release.into_message(group, tx));
                 }
             }
-            SpannerMessage::Ended { group, tx, decision } => {
+            SpannerMessage::TransactionResult { group, tx, decision } => {
                 self.groups.note_leader(group, from);
                 self.on_ended(ctx, tx, decision);
             }

@@ -189,7 +189,8 @@ fn a_new_leader_waits_for_the_end_of_the_old_lease() {
             { "ask": { "among": "n2", "within": "2s", "op": { "run": [{ "write": ["k1", 1] }] } } }
         ]
     }"#;
-    conversation(scenario).only(&["ended"]).since("900ms").assert_transcript(str![[r#"
+    conversation(scenario).only(&["transaction-result"]).since("900ms").assert_transcript(str![[
+        r#"
   950 n1 logs a lease of group 0 until 1950.606 ms
  1100 n1 crashes
  1100 fault: crash n1
@@ -201,7 +202,8 @@ fn a_new_leader_waits_for_the_end_of_the_old_lease() {
  1956 n3 -> n2: ended (o1#1, from group 0, commit at 1950.606 ms)
  1957 o1#1 returns done
 pass
-"#]]);
+"#
+    ]]);
 }
 
 /// The planted bug skips the commit wait. The first write returns while its timestamp is still in
