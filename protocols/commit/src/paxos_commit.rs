@@ -76,16 +76,19 @@ pub enum PaxosCommitMessage {
     /// Asks a participant for its vote.
     Prepare,
     /// A participant's vote. This is phase 2a of ballot 0 in its own instance.
+    #[message(accepts = *_0)]
     Vote(bool),
     /// A leader asks the acceptors to promise its ballot in all instances.
     P1a(Ballot),
     /// An acceptor promises the ballot, and reports the values that it has accepted.
+    #[message(accepts = true)]
     P1b(Ballot, Vec<AcceptedVote>),
     /// A leader proposes a value in each instance.
     P2a(Ballot, Vec<bool>),
     /// An acceptor has accepted the values of this ballot. It sends the outcome that they imply.
     P2b(Ballot, Decision),
     /// An acceptor has promised this higher ballot.
+    #[message(accepts = false)]
     Nack(Ballot),
     /// All instances have chosen yes.
     Commit,

@@ -61,8 +61,10 @@ pub enum ThreePhaseMessage {
     /// Phase 1: the coordinator asks for a vote.
     CanCommit,
     /// A participant is prepared.
+    #[message(accepts = true)]
     Yes,
     /// A participant has aborted.
+    #[message(accepts = false)]
     No,
     /// Phase 2: all participants have voted yes. This is not yet a decision.
     PreCommit,

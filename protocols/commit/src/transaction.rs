@@ -97,6 +97,13 @@ impl<B: Message + fmt::Display> Message for CommitMessage<B> {
         }
     }
 
+    fn accepts(&self) -> Option<bool> {
+        match &self.phase {
+            Phase::Work | Phase::WorkDone => None,
+            Phase::Commit(body) => body.accepts(),
+        }
+    }
+
     fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{self}")
     }

@@ -100,6 +100,7 @@ pub enum TwoPhaseMessage {
     /// Phase 1: the coordinator asks for a vote.
     Prepare,
     /// A participant's answer to `prepare`.
+    #[message(accepts = !matches!(_0, Vote::No))]
     Vote(Vote),
     /// Phase 2: the coordinator has decided to commit.
     Commit,

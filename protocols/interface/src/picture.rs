@@ -35,7 +35,8 @@ pub struct Picture {
 }
 
 impl Picture {
-    /// Draws a single value. The first badge also labels the host itself.
+    /// Draws a single value. The first badge also labels the host itself. A later one that is
+    /// [pending](Tile::pending), such as a tally of votes, stands below that label.
     pub fn badge(&mut self, name: &str, tile: Tile) {
         self.shape(name, ShapeKind::Badge).set("", tile);
     }

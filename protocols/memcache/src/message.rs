@@ -54,8 +54,10 @@ pub enum MemcacheMessage {
     /// Web host to cache server: looks up a key. The reply is `Hit`, `Miss` or `Wait`.
     Get { tag: RequestTag, key: Text, wants_lease: bool },
     /// The cache server has the key.
+    #[message(accepts = true)]
     Hit { tag: RequestTag, key: Text, row: Row },
     /// The cache server lacks the key. `is_marked` is true if the key has a remote marker.
+    #[message(accepts = false)]
     Miss { tag: RequestTag, key: Text, lease: Option<LeaseToken>, is_marked: bool },
     /// A miss, while the key's last lease is too recent for another. `stale` is the deleted value.
     Wait { tag: RequestTag, stale: Option<Text> },
@@ -64,6 +66,7 @@ pub enum MemcacheMessage {
     /// Like `Set`, with a value from the warm cluster. The reply is `Done` or `NotStored`.
     Add { tag: RequestTag, key: Text, row: Row, lease: Option<LeaseToken> },
     /// The cache server refuses an `Add`, because the key was deleted a moment ago.
+    #[message(accepts = false)]
     NotStored { tag: RequestTag },
     /// Web host to cache server: announces a write that the region's database will lack at first.
     SetMarker { tag: RequestTag, key: Text, writer: OpId },

@@ -91,13 +91,16 @@ pub enum MultiPaxosMessage<O: Operation> {
     P1a { ballot: Ballot, applied: Slot },
     /// Phase 1b: the acceptor promises that. It reports its votes in the slots that neither it nor
     /// the scout has applied.
+    #[message(accepts = true)]
     P1b { ballot: Ballot, applied: Slot, votes: Votes<O> },
     /// Phase 2a, like `AppendEntries` with one entry: the leader asks for a vote in one slot. It
     /// names no previous entry, because slots are independent.
     P2a { ballot: Ballot, slot: Slot, command: Command<O> },
     /// Phase 2b: the acceptor has voted for the command that this ballot proposed in the slot.
+    #[message(accepts = true)]
     P2b { ballot: Ballot, slot: Slot },
     /// The acceptor refuses a request, because it has promised the higher ballot `promised`.
+    #[message(accepts = false)]
     Preempted { promised: Ballot },
     /// A follower forwards a client's read to the leader. The leader's own proposal is `p2a`.
     Propose { command: Command<O> },

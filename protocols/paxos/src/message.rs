@@ -15,12 +15,15 @@ pub enum PaxosMessage {
     /// Phase 1a: a proposer asks the acceptors to refuse all ballots below `ballot`.
     Prepare { instance: u64, ballot: Ballot },
     /// Phase 1b: an acceptor promises that, and reports its last vote.
+    #[message(accepts = true)]
     Promise { instance: u64, ballot: Ballot, last_vote: Option<Vote<u64>> },
     /// Phase 2a: the proposer asks the acceptors to vote for `value`.
     Accept { instance: u64, ballot: Ballot, value: u64 },
     /// Phase 2b: an acceptor has voted for `value`.
+    #[message(accepts = true)]
     Accepted { instance: u64, ballot: Ballot, value: u64 },
     /// An acceptor refuses a request, because it has promised the higher ballot `promised`.
+    #[message(accepts = false)]
     Nack { instance: u64, promised: Ballot },
     /// A majority has voted for `value` in one ballot, so it is chosen.
     Decided { instance: u64, value: u64 },

@@ -2,13 +2,18 @@
 
 use seedbed_common::{Picture, Tile, words};
 
-use crate::{Entry, Raft};
+use crate::{Entry, Raft, Role};
 
 impl Raft {
     /// `describe` adds an entry's content to its tile. Only the application can decode a command.
     pub(crate) fn draw(&self, picture: &mut Picture, describe: fn(Tile, &Entry) -> Tile) {
         picture.badge("term", Tile::new(self.term).color(self.term));
         picture.badge("voted for", Tile::new(words::or_none(self.voted_for)));
+        if let Role::Candidate(candidate) = self.role() {
+            let tally =
+                format!("{} of {} votes", candidate.votes.len(), self.members().voters.len());
+            picture.badge("election", Tile::new(tally).pending());
+        }
         // The entry at the base stands for all that the snapshot has replaced.
         let indexes = self.log.base().max(1)..self.log.last_index() + 1;
         let slot_at = |index| {

@@ -15,6 +15,7 @@ use syn::parse_quote;
 /// | attribute | on | effect |
 /// |---|---|---|
 /// | `kind = "name"` | variant, struct | Sets the name of the kind. Variants may share one. |
+/// | `accepts = *granted` | variant | A reply says yes or no. The first unnamed field is `_0`. |
 /// | `flatten` | field | Takes the kinds of this field, which is a message itself. |
 /// | `embedded = "raft"` | field | The same for an embedded protocol: `raft/append-entries`. |
 /// | `display` | enum, struct | Traces and explanations show `Display`, in place of `Debug`. |

@@ -1,11 +1,11 @@
 //! Parses a type and generates its implementation of `Message`.
 
 use proc_macro2::TokenStream;
-use quote::quote;
+use quote::{format_ident, quote};
 use syn::meta::ParseNestedMeta;
 use syn::{
     Attribute, Data, DeriveInput, Error, Expr, Fields, Ident, LitStr, Member, Path, Result, Type,
-    parse_quote,
+    Variant, parse_quote,
 };
 
 /// Generates the implementation or a compile error. `sim` is the path to `seedbed_sim`.
@@ -19,6 +19,8 @@ struct Case {
     /// The match pattern without its fields, such as `Self::Vote`.
     pattern: TokenStream,
     kind: Kind,
+    /// Its match arm in `Message::accepts`, if the variant has that setting.
+    accepts: Option<TokenStream>,
 }
 
 enum Kind {
@@ -77,26 +79,53 @@ fn type_settings(input: &DeriveInput) -> Result<TypeSettings> {
 fn cases(input: &DeriveInput, own_kind: Option<String>) -> Result<Vec<Case>> {
     let cases = match &input.data {
         Data::Struct(data) => vec![case(quote!(Self), &input.ident, own_kind, &data.fields)?],
-        Data::Enum(data) => {
-            let cases = data.variants.iter().map(|variant| {
-                let mut kind = None;
-                read(&variant.attrs, |meta| {
-                    if !meta.path.is_ident("kind") {
-                        return Err(meta.error("expected `kind = \"name\"`"));
-                    }
-                    kind = Some(kind_name(&meta)?);
-                    Ok(())
-                })?;
-                let name = &variant.ident;
-                case(quote!(Self::#name), name, kind, &variant.fields)
-            });
-            cases.collect::<Result<_>>()?
-        }
+        Data::Enum(data) => data.variants.iter().map(case_of_variant).collect::<Result<_>>()?,
         Data::Union(_) => {
             return Err(Error::new_spanned(&input.ident, "a message must be an enum or a struct"));
         }
     };
     Ok(cases)
+}
+
+fn case_of_variant(Variant { attrs, ident: name, fields, .. }: &Variant) -> Result<Case> {
+    let mut kind = None;
+    let mut accepts = None;
+    read(attrs, |meta| {
+        if meta.path.is_ident("kind") {
+            kind = Some(kind_name(&meta)?);
+        } else if meta.path.is_ident("accepts") {
+            let condition: Expr = meta.value()?.parse()?;
+            let bindings = fields.members().map(|member| match &member {
+                Member::Named(field) => quote!(#field),
+                Member::Unnamed(position) => {
+                    let variable = format_ident!("_{}", position.index);
+                    quote!(#position: #variable)
+                }
+            });
+            accepts = Some(quote!(Self::#name { #(#bindings),* } => Some(#condition),));
+        } else {
+            return Err(meta.error("expected `kind = \"name\"` or `accepts = condition`"));
+        }
+        Ok(())
+    })?;
+    Ok(Case { accepts, ..case(quote!(Self::#name), name, kind, fields)? })
+}
+
+/// The method `accepts`. A variant with an inner message asks that one.
+fn accepts_method(cases: &[Case], sim: &Path) -> TokenStream {
+    let arms = cases.iter().map(|Case { pattern, kind, accepts }| match (accepts, kind) {
+        (None, Kind::Inner(inner)) => {
+            let field = &inner.field;
+            quote!(#pattern { #field: inner, .. } => #sim::Message::accepts(inner),)
+        }
+        _ => quote!(#accepts),
+    });
+    quote! {
+        #[allow(unused_variables, unreachable_patterns)]
+        fn accepts(&self) -> ::core::option::Option<bool> {
+            match self { #(#arms)* _ => ::core::option::Option::None }
+        }
+    }
 }
 
 fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
@@ -116,6 +145,7 @@ fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
         None => quote!(kinds.extend(<#message as #sim::Message>::kinds());),
     });
     let size = size_methods(size, sim);
+    let accepts = accepts_method(&cases, sim);
     let describe = has_display.then(|| {
         quote! {
             fn describe(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
@@ -162,6 +192,7 @@ fn implement(mut input: DeriveInput, sim: &Path) -> Result<TokenStream> {
             }
 
             #size
+            #accepts
             #describe
         }
     })
@@ -199,7 +230,7 @@ fn arms(cases: &[Case], sim: &Path) -> (Vec<String>, Vec<TokenStream>, TokenStre
     }
     let own = names.len();
     let mut first = quote!(#own);
-    let arms = cases.iter().map(|Case { pattern, kind }| match kind {
+    let arms = cases.iter().map(|Case { pattern, kind, .. }| match kind {
         Kind::Named(name) => {
             let index = names.iter().position(|other| other == name);
             quote!(#pattern { .. } => #index,)
@@ -243,7 +274,7 @@ fn case(pattern: TokenStream, name: &Ident, kind: Option<String>, fields: &Field
         Some(inner) => Kind::Inner(Box::new(inner)),
         None => Kind::Named(kind.unwrap_or_else(|| kebab_case(&name.to_string()))),
     };
-    Ok(Case { pattern, kind })
+    Ok(Case { pattern, kind, accepts: None })
 }
 
 /// Calls `take` for each setting inside `#[message(...)]`.
@@ -323,7 +354,7 @@ mod tests {
                     A,
                 }
             )),
-            "expected `kind = \"name\"`"
+            "expected `kind = \"name\"` or `accepts = condition`"
         );
         assert_eq!(
             error(parse_quote!(

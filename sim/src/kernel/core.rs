@@ -249,6 +249,7 @@ pub(crate) struct Core {
 #[derive(Clone, Debug)]
 pub(crate) struct Reached {
     pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
     pub(crate) first: Option<SimTime>,
     pub(crate) after_heal: Option<SimTime>,
 }
@@ -418,7 +419,7 @@ impl Core {
     /// Marks a milestone as reached. Records the first time overall and the first after the heal.
     pub(crate) fn reach(&mut self, index: usize) {
         let is_healed = self.healed_at.is_some();
-        let Reached { name, first, after_heal } = &mut self.milestones[index];
+        let Reached { name, about, first, after_heal } = &mut self.milestones[index];
         if first.is_some() && (!is_healed || after_heal.is_some()) {
             return;
         }
@@ -426,8 +427,8 @@ impl Core {
         if is_healed {
             after_heal.get_or_insert(self.now);
         }
-        let name = *name;
-        self.trace(None, TraceEvent::Milestone { name }, &name);
+        let (name, about) = (*name, *about);
+        self.trace(None, TraceEvent::Milestone { name }, &about);
         self.condition_holds(Condition::Milestone(index));
     }
 

@@ -69,6 +69,8 @@ pub(crate) trait Nodes {
     fn ports(&self, payload: u32) -> PacketPorts;
     /// The payload as text, for traces.
     fn text(&self, payload: u32) -> String;
+    /// See [`Message::accepts`](crate::Message::accepts).
+    fn accepts(&self, payload: u32) -> Option<bool>;
     /// The tag of a timer as text, for traces.
     fn timer_text(&self, host: NodeId, timer: u32) -> String;
     /// A client operation as text, for traces.

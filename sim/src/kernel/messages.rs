@@ -75,6 +75,14 @@ impl ClientMessage {
         ClientMessage { id, body: Body::Reply(answer), digest, size }
     }
 
+    fn accepts(&self) -> Option<bool> {
+        match self.body {
+            Body::Reply(Answer::Done(_) | Answer::DoneWithoutDedup(_)) => Some(true),
+            Body::Reply(Answer::TryElsewhere { .. } | Answer::Rejected) => Some(false),
+            Body::Reply(Answer::Unknown) | Body::Request(_) => None,
+        }
+    }
+
     fn text(&self, nodes: &dyn Nodes) -> String {
         match &self.body {
             Body::Request(op) => format!("{} {}", self.id, nodes.op_text(op)),
@@ -398,8 +406,14 @@ impl Kernel {
     pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate, end: Option<EndId>) {
         self.number_message(slot);
         if self.core.tracer.is_some() {
-            let InFlight { from, to, kind, .. } = *self.core.messages.get(slot);
+            let message @ InFlight { from, to, kind, payload, .. } = *self.core.messages.get(slot);
+            let accepts = if message.is_of_client() {
+                self.core.client_messages.get(payload).accepts()
+            } else {
+                self.nodes.accepts(payload)
+            };
             let what = TraceEvent::Sent {
+                accepts,
                 to,
                 kind: &self.core.kind_name(kind),
                 message_id: self.core.message_id(slot),

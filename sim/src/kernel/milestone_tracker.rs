@@ -100,10 +100,6 @@ impl<N: Node> MilestoneTracker<N> {
         milestones
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.entries.iter().map(|entry| entry.milestone.name)
-    }
-
     fn reset_pending(&mut self, complete: &[bool]) {
         let is_asked = |entry: &MilestoneState<N>| {
             !matches!(entry.milestone.rule, Rule::Reported | Rule::EachHost(_))

@@ -234,9 +234,12 @@ impl Kernel {
     }
 
     /// Declares the milestones. The order must match the indices that [`Nodes`] uses.
-    pub(crate) fn declare_milestones(&mut self, names: impl Iterator<Item = &'static str>) {
-        let awaited = |name| Reached { name, first: None, after_heal: None };
-        self.core.milestones = names.map(awaited).collect();
+    pub(crate) fn declare_milestones(
+        &mut self,
+        names_and_descriptions: Vec<(&'static str, &'static str)>,
+    ) {
+        let awaited = |(name, about)| Reached { name, about, first: None, after_heal: None };
+        self.core.milestones = names_and_descriptions.into_iter().map(awaited).collect();
     }
 
     /// Starts recording when each host reaches these milestones.

@@ -104,8 +104,8 @@ impl<N: Node> Sim<N> {
         all.extend(milestones);
         // Spare hosts come last.
         let members = core.hosts.iter().rposition(|host| !host.is_spare);
+        self.kernel.declare_milestones(all.iter().map(|one| (one.name, one.about)).collect());
         let milestones = MilestoneTracker::new(all, members.map_or(0, |last| last + 1));
-        self.kernel.declare_milestones(milestones.names());
         self.nodes_mut().milestones = milestones;
     }
 

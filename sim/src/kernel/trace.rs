@@ -95,6 +95,8 @@ pub enum TraceEvent<'a> {
         message_id: u32,
         /// The network's decision.
         fate: MessageFate,
+        /// For a reply: whether it accepts its request.
+        accepts: Option<bool>,
         /// The operation of a client request or reply.
         operation: Option<OpId>,
         /// For a TCP socket: the port of this host, and that of the peer.

@@ -423,6 +423,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         format_truncated(format_args!("{}", Described(self.effects.payloads.get(payload))))
     }
 
+    fn accepts(&self, payload: u32) -> Option<bool> {
+        self.effects.payloads.get(payload).accepts()
+    }
+
     fn timer_text(&self, host: NodeId, timer: u32) -> String {
         N::describe_timer(self.hosts[host.index()].timers[timer as usize].tag.clone())
     }

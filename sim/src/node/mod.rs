@@ -246,6 +246,12 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
         Debug::fmt(self, f)
     }
 
+    /// Whether this reply accepts or refuses its request. `None` for any other message. Pages mark
+    /// the two outcomes. The derive macro takes `#[message(accepts = *granted)]` on a variant.
+    fn accepts(&self) -> Option<bool> {
+        None
+    }
+
     /// The size on the wire in bytes. Defaults to the length of [`codec::encode`].
     fn size(&self) -> u64 {
         codec::size_of(self)
@@ -370,12 +376,11 @@ impl<R> Answer<R> {
 impl<R: fmt::Display> fmt::Display for Answer<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Answer::Done(ret) => ret.fmt(f),
+            Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => ret.fmt(f),
             Answer::TryElsewhere { hint: Some(host) } => write!(f, "try {host}"),
             Answer::TryElsewhere { hint: None } => f.write_str("try another host"),
             Answer::Rejected => f.write_str("rejected"),
             Answer::Unknown => f.write_str("outcome unknown"),
-            Answer::DoneWithoutDedup(ret) => write!(f, "{ret}, not deduplicated"),
         }
     }
 }

@@ -39,6 +39,7 @@ pub enum CassandraMessage {
         ballot: Ballot,
     },
     /// Paxos, phase 1b: the replica has promised the ballot.
+    #[message(accepts = true)]
     Promise {
         /// The number of the request.
         request: u64,
@@ -55,11 +56,13 @@ pub enum CassandraMessage {
         proposal: Proposal,
     },
     /// Paxos, phase 2b: the replica has accepted the proposal.
+    #[message(accepts = true)]
     Accepted {
         /// The number of the request.
         request: u64,
     },
     /// Refuses a `Prepare` or a `Propose`.
+    #[message(accepts = false)]
     Nack {
         /// The number of the request.
         request: u64,

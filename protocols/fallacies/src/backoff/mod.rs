@@ -27,6 +27,7 @@ pub enum RowMessage {
         expected_version: u64,
     },
     /// The reply to [`RowMessage::Write`].
+    #[message(accepts = *has_succeeded)]
     WriteReply {
         /// False if another writer came first.
         has_succeeded: bool,

@@ -126,7 +126,7 @@ impl Chunkserver {
         let ChunkVersion { chunk, version } = lease;
         let Some(replica) = self.replicas.get_mut(&chunk) else { return };
 
-        // The lease counts from this host's `Prepared`, not from now. A delayed grant therefore
+        // The lease counts from this host's `PrepareReply`, not from now. A delayed grant therefore
         // cannot outlast the time for which the master waits.
         let duration = self.params.lease.duration();
         let expires = start + duration;

@@ -154,7 +154,7 @@ impl Master {
             return if must_wait { ReportDecision::Ignore } else { ReportDecision::Reject };
         }
 
-        // During a version change, the `Prepared` replies determine the replicas.
+        // During a version change, the replies to `Prepare` determine the replicas.
         if let Activity::Preparing { .. } = state.activity {
             return ReportDecision::Ignore;
         }

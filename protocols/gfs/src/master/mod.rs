@@ -126,7 +126,7 @@ impl Master {
         message: GfsMessage,
     ) -> DiskResult {
         // The milestone is checked around every message, because a heartbeat may report a finished
-        // clone before `Cloned` does.
+        // clone before `CloneReply` does.
         let was_repairing = !self.repair_queue.is_empty() && self.clones().next().is_some();
         match message {
             GfsMessage::MetadataRequest { call, request } => self.on_request(ctx, call, request)?,

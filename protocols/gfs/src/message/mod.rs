@@ -83,6 +83,7 @@ pub enum GfsMessage {
     /// Step 5, primary to secondary: apply this mutation.
     Apply(Box<Mutation>),
     /// Step 6, secondary to primary: the reply to `Apply`.
+    #[message(accepts = *succeeded)]
     ApplyReply {
         /// Identifies the mutation.
         call: CallId,
@@ -107,6 +108,7 @@ pub enum GfsMessage {
         must_verify: bool,
     },
     /// The reply to `Prepare`.
+    #[message(accepts = *succeeded)]
     PrepareReply {
         /// The chunk to lease.
         chunk: ChunkId,
@@ -179,6 +181,7 @@ pub enum GfsMessage {
     },
     /// Chunkserver to master: the clone has ended. After a success, the chunkserver also sends this
     /// to itself, to learn when the replica is durable.
+    #[message(accepts = *succeeded)]
     CloneReply {
         /// The cloned chunk.
         chunk: ChunkId,

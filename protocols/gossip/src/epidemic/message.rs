@@ -49,8 +49,10 @@ pub enum EpidemicMessage {
     /// Pulls the receiver's hot rumors.
     Pull,
     /// Rejects `Rumors` because the connection limit for this cycle is reached.
+    #[message(accepts = false)]
     PushRefusal,
     /// Rejects `Pull` because the connection limit for this cycle is reached.
+    #[message(accepts = false)]
     PullRefusal,
     /// Anti-entropy: the checksum of the sender's values (section 1.3).
     Checksum(u64),

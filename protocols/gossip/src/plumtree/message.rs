@@ -51,9 +51,11 @@ pub enum ViewMessage {
     },
     /// Accepts a join or neighbour request.
     #[message(kind = "neighbour-reply")]
+    #[message(accepts = true)]
     Accepted,
     /// Rejects a neighbour request because the active view is full.
     #[message(kind = "neighbour-reply")]
+    #[message(accepts = false)]
     Refused,
     /// The receiver is no longer in the sender's active view.
     Disconnect,

@@ -37,6 +37,7 @@ pub enum RampMessage {
         write: PreparedWrite,
     },
     /// The reply to `prepare`.
+    #[message(accepts = !is_refused)]
     Prepared {
         /// The round of the request.
         round: RoundId,

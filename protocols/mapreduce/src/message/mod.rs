@@ -60,6 +60,7 @@ pub enum JobMessage<M> {
     /// Reduce worker to map worker: send one partition of some map outputs.
     Fetch(FetchRequest),
     /// The reply to `Fetch`.
+    #[message(accepts = _0.missing.is_empty())]
     FetchReply(Box<FetchReply>),
     /// A worker sends this to itself after a sync, to learn when a map output is on its disk.
     OutputSynced(AttemptId),

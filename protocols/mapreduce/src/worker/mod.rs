@@ -265,7 +265,7 @@ impl Worker {
 impl Worker {
     fn start_attempt<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, assignment: Assignment) {
         let Assignment { attempt: id, task, .. } = assignment;
-        // A late duplicate of `run` must not start a cancelled attempt again. That attempt would
+        // A duplicate assignment must not start a cancelled attempt again. That attempt would
         // take the replies to its earlier reads and writes for those of the new ones.
         let is_duplicate = !self.started.insert(id);
         if is_duplicate {

@@ -46,6 +46,7 @@ pub enum Body {
         sequence: u32,
     },
     /// The reply to a ping, sent directly or forwarded by a helper.
+    #[message(accepts = true)]
     Ack {
         /// Copied from the ping.
         sequence: u32,
@@ -54,6 +55,7 @@ pub enum Body {
     },
     /// A helper reports that the target did not reply in time. The requester then knows that the
     /// helper is reachable (Lifeguard).
+    #[message(accepts = false)]
     Nack {
         /// The probe's sequence number.
         sequence: u32,

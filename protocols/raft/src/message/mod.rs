@@ -32,6 +32,7 @@ pub enum Message {
         is_cut_off_from_leader: bool,
     },
     /// The reply to [`Message::PreVote`]. It is neither binding nor persisted.
+    #[message(accepts = *granted)]
     PreVoteReply {
         /// The sender's term, so that a lagging host can catch up.
         term: Term,
@@ -61,6 +62,7 @@ pub enum Message {
     },
     /// The reply to [`Message::RequestVote`]. A candidate also sends one to itself, so that its own vote
     /// counts only when it is durable.
+    #[message(accepts = *granted)]
     VoteReply {
         /// The sender's term after handling the request. A higher term ends the candidacy.
         term: Term,
@@ -70,6 +72,7 @@ pub enum Message {
     /// AppendEntries: new entries for a follower's log, or none, as a heartbeat (section 5.3).
     AppendEntries(Append),
     /// The reply to [`Message::AppendEntries`].
+    #[message(accepts = matches!(outcome, AppendOutcome::Matched { .. }))]
     AppendReply {
         /// The sender's term: a higher one deposes the leader.
         term: Term,
@@ -122,6 +125,7 @@ pub enum Message {
         read_id: ReadId,
     },
     /// The reply to [`Message::ReadIndex`].
+    #[message(accepts = read_index.is_some())]
     ReadIndexReply {
         /// The leader's term.
         term: Term,

@@ -74,8 +74,10 @@ pub enum EntityMessage {
     /// share unchanged until `confirm` or `cancel`.
     Reserve(Share),
     /// The answer to `reserve` if the keys are reserved.
+    #[message(accepts = true)]
     Reserved,
     /// The answer to `reserve` if they are not.
+    #[message(accepts = false)]
     Refused,
     /// From the origin: applies the reserved writes.
     Confirm,

@@ -251,6 +251,8 @@ pub struct Message {
     pub arrived_ns: Option<u64>,
     /// The outcome.
     pub fate: Fate,
+    /// For a reply: whether it accepts its request.
+    pub accepts: Option<bool>,
     /// Whether the network made it as a duplicate.
     pub is_copy: bool,
     /// Whether the network changed its content or its receiver.

@@ -306,6 +306,7 @@ impl GraphBuilder {
             producer,
             sent,
             fate: fate(line),
+            accepts: line.accepts,
             reply_to: received.filter(|request| self.graph.messages[*request].from == to),
             operation: self.operation(line),
             ..Message::default()

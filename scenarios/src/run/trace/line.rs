@@ -34,7 +34,9 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
         E::Resume => plain(K::Resume),
         // The recorder only learns the cause of the later `sent` line from this one, and drops it.
         E::Queued { .. } => plain(K::Sent),
-        E::Sent { to, kind, ports, .. } => on_socket(to, ports, named(K::Sent, kind)),
+        E::Sent { to, kind, ports, accepts, .. } => {
+            on_socket(to, ports, TraceLine { accepts, ..named(K::Sent, kind) })
+        }
         E::Copied { .. } => plain(K::Copied),
         E::Corrupted { .. } => plain(K::Corrupted),
         E::Misdirected { to, .. } => with_peer(to, plain(K::Misdirected)),

@@ -230,6 +230,9 @@ pub struct TraceLine {
     /// For a sent message, what the network did with it. For a dropped message, why it was dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fate: Option<MessageFate>,
+    /// For a sent reply: whether it accepts its request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepts: Option<bool>,
     /// The client operation, such as `c1#7`.
     #[serde(skip_serializing_if = "Option::is_none", with = "ByName")]
     pub operation: Option<OpId>,
