@@ -178,6 +178,10 @@ impl Encoder {
     }
 }
 
+fn exact_length((least, most): (usize, Option<usize>)) -> Option<usize> {
+    most.filter(|most| *most == least)
+}
+
 /// Methods for values without parts. Each passes its arguments to a method of the encoder.
 macro_rules! scalars {
     ($($method:ident($($name:tt: $type:ty),*) => $add:ident($kind:ident, $content:expr),)+) => {$(
@@ -260,14 +264,27 @@ impl Serializer for &mut Encoder {
         I: IntoIterator<Item: Serialize>,
     {
         let mut items = items.into_iter();
-        let (least, most) = items.size_hint();
-        let length = if most == Some(least) { most } else { None };
-        let omitted = self.open_collection(CellKind::List, length);
+        let omitted = self.open_collection(CellKind::List, exact_length(items.size_hint()));
         if omitted > 0 {
             items.nth(omitted - 1);
         }
         for item in items {
             self.part("", &item);
+        }
+        self.close();
+        Ok(())
+    }
+
+    /// Like `collect_seq`.
+    fn collect_map<K: Serialize, V: Serialize, I>(self, entries: I) -> EncodeResult
+    where
+        I: IntoIterator<Item = (K, V)>,
+    {
+        let entries = entries.into_iter();
+        let omitted = self.open_collection(CellKind::Map, exact_length(entries.size_hint()));
+        for (key, value) in entries.skip(omitted) {
+            self.part("", &key);
+            self.part("", &value);
         }
         self.close();
         Ok(())

@@ -171,7 +171,12 @@ fn counters_exact<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvaria
         reference.add_new_jobs(world);
         let Some(ExpectedRun { counters, .. }) = reference.runs.get(&op) else { return Ok(()) };
         ensure(actual == counters, || {
-            let message = format!("the job's counters are {actual:?}, but should be {counters:?}");
+            let [actual, counters] = [actual, counters].map(|all| {
+                seedbed_common::words::bracketed(
+                    all.iter().map(|(name, count)| format!("{name} {count}")),
+                )
+            });
+            let message = format!("the job's counters are {actual}, but should be {counters}");
             InvariantError::new(message).item(op)
         })
     })

@@ -340,7 +340,11 @@ struct ShownEntries<'a>(&'a Log);
 
 impl Serialize for ShownEntries<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.0.entries.iter().map(ShownEntry))
+        let Log { base, entries, .. } = self.0;
+        // Without an overflow check, a trace skips the early entries in constant time.
+        let with_index =
+            |(offset, entry)| (base.index.wrapping_add(offset as Index + 1), ShownEntry(entry));
+        serializer.collect_map(entries.iter().enumerate().map(with_index))
     }
 }
 
@@ -360,11 +364,13 @@ struct ShownPayload<'a>(&'a Payload);
 
 impl Serialize for ShownPayload<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // A trace serializes the log after every step. It formats numbers and bytes only if they
+        // A trace serializes the log after every step. It formats bytes only if they
         // changed, which is much cheaper than formatting each entry here.
         match self.0 {
             Payload::Noop => serializer.serialize_str("no-op"),
-            Payload::Command(Command::Number(number)) => serializer.serialize_u64(*number),
+            Payload::Command(number @ Command::Number(_)) => {
+                serializer.collect_str(&format_args!("{number:?}"))
+            }
             Payload::Command(Command::Bytes(bytes)) => serializer.serialize_bytes(bytes),
             payload => serializer.collect_str(payload),
         }

@@ -108,6 +108,7 @@ pub struct Candidate {
 pub struct Leader {
     /// `nextIndex[]` and `matchIndex[]` of every other member, sorted by host. A follower's
     /// position in this list is its *slot*.
+    #[serde(serialize_with = "crate::view::progress_by_host")]
     pub progress: Vec<Progress>,
     /// The last durable index of the leader's own log.
     pub persisted: Index,

@@ -1,8 +1,9 @@
 //! Draws a server's state, like the logs in Figures 6 to 8 of the paper.
 
 use seedbed_common::{Picture, Tile, words};
+use serde::{Serialize, Serializer};
 
-use crate::{Entry, Raft, Role};
+use crate::{Entry, Progress, Raft, Role};
 
 impl Raft {
     /// `describe` adds an entry's content to its tile. Only the application can decode a command.
@@ -30,4 +31,12 @@ impl Raft {
         });
         log.mark("commit index", self.commit + 1);
     }
+}
+
+/// People look for a follower by its name, as in `progress[n2]`, and not by its slot.
+pub(crate) fn progress_by_host<S: Serializer>(all: &[Progress], to: S) -> Result<S::Ok, S::Error> {
+    if !to.is_human_readable() {
+        return all.serialize(to);
+    }
+    to.collect_map(all.iter().map(|progress| (progress.host, progress)))
 }

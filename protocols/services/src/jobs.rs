@@ -129,7 +129,7 @@ pub enum JobEvent {
     Committed(Task, AttemptId),
 }
 
-/// The format in traces: `map 2 of job 0 as started (attempt 1.9)`.
+/// The format in traces: `map 2 of job 0 as started (attempt 9)`.
 impl fmt::Display for JobEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (task, attempt, stage) = match self {
@@ -142,9 +142,29 @@ impl fmt::Display for JobEvent {
 }
 
 /// Identifies a task attempt: the coordinator's incarnation in the high 32 bits, then a counter.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(transparent)]
 pub struct AttemptId(pub u64);
+
+impl AttemptId {
+    /// The counter, such as `9`. After a restart of the coordinator: `2/9`.
+    fn name(self) -> String {
+        match (self.0 >> 32, self.0 as u32) {
+            (1, count) => count.to_string(),
+            (incarnation, count) => format!("{incarnation}/{count}"),
+        }
+    }
+}
+
+impl Serialize for AttemptId {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if serializer.is_human_readable() {
+            serializer.serialize_str(&self.name())
+        } else {
+            serializer.serialize_u64(self.0)
+        }
+    }
+}
 
 impl fmt::Debug for AttemptId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -154,7 +174,7 @@ impl fmt::Debug for AttemptId {
 
 impl fmt::Display for AttemptId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "attempt {}.{}", self.0 >> 32, self.0 as u32)
+        write!(f, "attempt {}", self.name())
     }
 }
 

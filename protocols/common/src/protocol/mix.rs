@@ -5,6 +5,7 @@ use std::rc::Rc;
 use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Service, Target, Workload};
 
 use crate::WorkloadPlan;
+use crate::parts::numbering::unique_value;
 use crate::units::{Nanos, Probability, Rate};
 
 /// The operations that clients choose from. A client goes through them in order, and picks each
@@ -51,9 +52,9 @@ impl<S: Service, K> ClientState<'_, S, K> {
         *self.count
     }
 
-    /// Returns a number that is unique across all calls and all clients.
+    /// Returns a number that is unique across all calls and all clients; see [`unique_value`].
     pub fn unique(&mut self) -> u64 {
-        u64::from(self.number) << 32 | self.count()
+        unique_value(self.number, self.count())
     }
 }
 

@@ -1,5 +1,6 @@
 //! The workloads of `messages`.
 
+use seedbed_common::parts::numbering::unique_value;
 use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
     ClientState, OperationMix, WorkloadKind, WorkloadPlan, client_config, options, workload_options,
@@ -53,10 +54,6 @@ workload_options! {
         commits: Probability = Probability::NEVER,
     }
 }
-
-/// The values of client 1 start after this number, those of client 2 after twice this number, and
-/// so on. 2000000007 is then the seventh message of c2.
-const VALUES_PER_CLIENT: u64 = 1_000_000_000;
 
 /// A polling client's next offset in each partition.
 type Positions = VecMap<u32, Offset>;
@@ -130,7 +127,7 @@ impl Workload<Messages> for ProduceClient {
             records.push(ProducerRecord {
                 partition: rng.below(options.partitions.into()) as u32,
                 key: options.keys.map(|keys| rng.below(keys.into()) as u32),
-                value: u64::from(client.number + 1) * VALUES_PER_CLIENT + self.sent,
+                value: unique_value(client.number, self.sent),
                 size: options.size.0 as u32,
             });
         }

@@ -125,8 +125,14 @@ pub(super) fn check() -> CheckKind<Kv> {
 fn require_fresh(staleness: &Staleness<'_>) -> InvariantResult {
     let Some(write) = staleness.first else { return Ok(()) };
     let read = staleness.read;
-    let age = Nanos(staleness.age_ns()).approximate();
-    let text = format!("`{}` missed `{}`, acknowledged {age} earlier", read.op, write.op);
+    let when = match staleness.age_ns() {
+        0 => "just before".to_owned(),
+        age_ns => format!("{} earlier", Nanos(age_ns).approximate()),
+    };
+    let text = format!(
+        "`{}` returned an old value, although `{}` was acknowledged {when}",
+        read.op, write.op
+    );
     violation(InvariantError::new(text).item(write.id).item(read.id))
 }
 

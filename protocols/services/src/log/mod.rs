@@ -100,7 +100,7 @@ pub enum Log {}
 
 /// A command in the log. Clones share their data, because each read returns the whole log and a
 /// history can hold thousands of reads.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
     /// A number.
@@ -126,12 +126,28 @@ impl fmt::Display for Command {
     }
 }
 
+/// The checker's messages use this text. The first command of client 2 is `c2-1`, as in the store.
+impl fmt::Debug for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Command::Number(number) => {
+                match (number / COMMANDS_PER_CLIENT, number % COMMANDS_PER_CLIENT) {
+                    (client @ 1..=1_000_000, count @ 1..) => write!(f, "c{client}-{count}"),
+                    _ => write!(f, "{number}"),
+                }
+            }
+            Command::Text(text) => write!(f, "{text:?}"),
+            Command::Bytes(_) => write!(f, "0x{self}"),
+        }
+    }
+}
+
 impl Command {
     /// The command for people. `Display` writes all of it, because checkers compare that text.
     /// This method writes only the length of encoded operations and long texts.
     pub fn summary(&self) -> String {
         match self {
-            Command::Number(number) => number.to_string(),
+            Command::Number(_) => format!("{self:?}"),
             Command::Text(text) => words::bytes(text.as_bytes()),
             Command::Bytes(bytes) => words::count(bytes.len(), "byte", "bytes"),
         }

@@ -101,20 +101,48 @@ fn is_noise(change: &Change, topic: &Topic) -> bool {
         || values(change).all(|value| is_empty(value))
 }
 
-/// The end of a path. A compound key such as `{"host":"n1","step":2}` becomes `n1/2`.
+/// The end of a path, as [`readable_path`] writes it. A long id keeps only its last digits.
 pub(super) fn short_path(path: &str) -> String {
     let parts: Vec<&str> = path.split('.').collect();
     let last = parts.len().saturating_sub(4);
-    let named = parts[..=last].iter().rposition(|part| part.starts_with(char::is_alphabetic));
-    let parts = parts[named.unwrap_or(0)..].iter().map(|part| match part.contains('{') {
-        true => part
-            .split([':', ','])
-            .filter_map(|piece| words(piece).find(|word| word.contains(char::is_numeric)))
-            .collect::<Vec<_>>()
-            .join("/"),
-        false => part.trim_end_matches(['"', '}', ']']).to_owned(),
-    });
-    parts.collect::<Vec<String>>().join(".")
+    let named = parts[..=last].iter().rposition(|part| !is_key(part));
+    let parts = parts[named.unwrap_or(0)..].iter().map(|part| short_key(part));
+    readable_path(&parts.collect::<Vec<String>>().join("."))
+}
+
+/// A compound key such as `{"host":"n1","step":2}` becomes `n1/2`.
+fn short_key(part: &str) -> String {
+    let short = |word: &str| match is_large(word) {
+        true => format!("\u{2026}{}", &word[word.len() - 3..]),
+        false => word.to_owned(),
+    };
+    if !part.contains('{') {
+        return short(part.trim_matches(['"', '}', '[', ']']));
+    }
+    let pieces = part.split([':', ',']);
+    let numbers = pieces.filter_map(|piece| words(piece).find(|word| is_key(word)));
+    numbers.map(short).collect::<Vec<_>>().join("/")
+}
+
+/// Whether a part of a path is an index or a key such as `n2`, and not the name of a field.
+fn is_key(part: &str) -> bool {
+    part.contains(char::is_numeric) && !part.contains('_')
+}
+
+/// The path of a field with its indexes and keys in brackets: `log.entries[21].term`.
+#[must_use]
+pub fn readable_path(path: &str) -> String {
+    let mut text = String::new();
+    for part in path.split('.') {
+        if is_key(part) {
+            text.extend(["[", part, "]"]);
+        } else if text.is_empty() {
+            text.push_str(part);
+        } else {
+            text.extend([".", part]);
+        }
+    }
+    text
 }
 
 impl FieldRanking {

@@ -58,7 +58,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use self::cited::Citation;
+pub use self::exchanges::TimedRequest;
 pub use self::faults::Effort;
+pub use self::fields::readable_path;
 pub use self::graph::{
     Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
 };
