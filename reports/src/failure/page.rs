@@ -98,7 +98,7 @@ fn details(explained: &ExplainedRun) -> Markup {
             }
         }
         @for wait in &explanation.waits { p { (wait.text) } }
-        h2 { "Faults" @if !explanation.is_tour { " needed" } }
+        h2 { "Faults" }
         p { (explanation.faults.join("\n")) }
         @for section in sections(explained) {
             h2 { (section.title) }

@@ -63,8 +63,7 @@ pub fn picture(explained: &ExplainedRun) -> String {
         sheet.text("note", MARGIN, y, "Waiting");
         y = paragraph(&mut sheet, PROSE, indent, y, &wait.text);
     }
-    let label = if explanation.is_tour { "Faults" } else { "Faults needed to reproduce" };
-    let faults = format!("{label}: {}", explanation.faults.join("; "));
+    let faults = explanation.faults.join("; ").replace(":;", ":");
     y = paragraph(&mut sheet, NOTE, MARGIN, y + 4.0, &faults);
     sheet.finish(&explanation.title, WIDTH, y)
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_sim::Probability;
+
 use crate::format::Nanos;
 
 /// Whether a measure is in nanoseconds.
@@ -30,6 +32,27 @@ pub fn count_of(count: u64, noun: &str) -> String {
 #[must_use]
 pub fn pluralize(count: u64, noun: &str) -> String {
     format!("{noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// A probability as `12.5%`.
+pub(crate) fn percent(chance: Probability) -> String {
+    format!("{}%", (chance.ratio() * 1e8).round() / 1e6)
+}
+
+/// A text for a medium without a font for code. A name loses its backticks, and a phrase gets
+/// single quotes in their place.
+#[must_use]
+pub fn plain(text: &str) -> String {
+    let mut plain = String::new();
+    let mut rest = text;
+    while let Some((before, opened)) = rest.split_once('`')
+        && let Some((code, after)) = opened.split_once('`')
+    {
+        let quote = if code.is_empty() || code.contains(' ') { "'" } else { "" };
+        plain.extend([before, quote, code, quote]);
+        rest = after;
+    }
+    plain + rest
 }
 
 /// Virtual time: `3.412s`.
@@ -139,6 +162,11 @@ pub(crate) fn shorten_durations(text: String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_pairs_of_backticks_are_replaced() {
+        assert_eq!(plain("`get x` missed `x`, ` alone"), "'get x' missed x, ` alone");
+    }
 
     #[test]
     fn short_times_are_shown_to_the_nanosecond() {

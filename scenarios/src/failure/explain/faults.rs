@@ -115,7 +115,7 @@ pub(super) fn test_without_any(
         return None;
     }
     let loss = if record.messages.lost > 0 { LOSS_REMARK } else { "" };
-    Some(format!("none: the run also fails without any injected fault{loss}"))
+    Some(format!("The failure needs none of the injected faults{loss}."))
 }
 
 fn signature_of(record: &RunRecord) -> Option<String> {
@@ -198,7 +198,7 @@ fn disarm(scenario: &mut Value, step: &Path, kinds: &[FaultKind]) {
 }
 
 fn describe(fault: &FaultSpan) -> String {
-    format!("{} at {}", fault.text, seconds(fault.from_ns))
+    format!("at {}: {}", seconds(fault.from_ns), fault.text)
 }
 
 impl EventGraph {
@@ -244,11 +244,12 @@ impl EventGraph {
             let mut datagrams = self.messages.iter().filter(|message| message.ports.is_none());
             let is_lossy = datagrams.any(|message| message.fate == Fate::Lost);
             let loss = if is_lossy { LOSS_REMARK } else { "" };
-            return vec![format!("none was injected before the violation{loss}")];
+            return vec![format!("No fault was injected before the violation{loss}.")];
         }
         // The code of a test injects these faults, so no edit of the scenario removes one.
         if self.is_directed_by_test {
-            let mut lines = vec!["perhaps only some of the test's faults:".to_owned()];
+            let mut lines =
+                vec!["The test injected these faults. Some may not be needed:".to_owned()];
             lines.extend(faults.into_iter().take(REMOVALS_MAX as usize).map(describe));
             return lines;
         }
@@ -259,31 +260,34 @@ impl EventGraph {
             {
                 lines.push(match faults.iter().filter(is_same).count() {
                     1 => describe(fault),
-                    count => format!("{} (the last of {count})", describe(fault)),
+                    count => format!("{} (the last of {count} such faults)", describe(fault)),
                 });
             }
-        }
-        if let [only] = faults[..]
-            && only.is_needed == Some(false)
-        {
-            lines.push(format!("none: the run also fails without {}", describe(only)));
-        } else if lines.is_empty()
-            && faults.iter().any(|fault| fault.is_needed == Some(false))
-            && !faults.iter().any(|fault| fault.is_in_needed_group)
-        {
-            lines.push("no single fault: the run still fails when any one is removed".to_owned());
-            let latest = faults.iter().take(LATEST_FAULTS_MAX).map(|fault| describe(fault));
-            lines.push(format!("the latest: {}", latest.collect::<Vec<String>>().join("; ")));
         }
         let grouped: Vec<_> = faults.iter().filter(|fault| fault.is_in_needed_group).collect();
         if let Some(last) = grouped.first() {
             let count = count_of(grouped.len() as u64, "earlier fault");
-            lines.push(format!("at least one of {count}, up to {}", describe(last)));
+            lines.push(format!("until {}: at least one of {count}", seconds(last.from_ns)));
+        }
+        if !lines.is_empty() {
+            let noun = if lines.len() == 1 { "this fault" } else { "these faults" };
+            lines.insert(0, format!("The failure needs {noun}:"));
+        } else if let [only] = faults[..]
+            && only.is_needed == Some(false)
+        {
+            lines.push(format!("The run also fails without its only fault ({}).", only.text));
+        } else if faults.iter().any(|fault| fault.is_needed == Some(false)) {
+            lines.push(
+                "The run still fails if any one fault is removed. The latest are:".to_owned(),
+            );
+            lines.extend(faults.iter().take(LATEST_FAULTS_MAX).map(|fault| describe(fault)));
         }
         // The scenario is invalid without such a fault, for example because a later step names it.
         let fixed =
             faults.iter().find(|fault| fault.is_needed.is_none() && !fault.is_in_needed_group);
-        lines.extend(fixed.map(|fault| format!("cannot be removed: {}", describe(fault))));
+        lines.extend(fixed.map(|fault| {
+            format!("The scenario does not run without the fault {}", describe(fault))
+        }));
         lines
     }
 
@@ -294,7 +298,7 @@ impl EventGraph {
         if lines.is_empty() {
             return self.needed_faults(time_ns);
         }
-        lines.insert(0, "perhaps only some of these; `explain` and `shrink` test them:".to_owned());
+        lines.insert(0, "Some of these faults may not be needed; shrinking tests them:".to_owned());
         lines
     }
 

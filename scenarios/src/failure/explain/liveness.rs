@@ -42,7 +42,7 @@ impl Selection<'_> {
         if let Some(fault) = lasting
             .rfind(|fault| fault.from_ns < fault.until_ns && fault.symptom() != Symptom::Crash)
         {
-            self.findings.push(format!("The fault `{}` is still active.", fault.text));
+            self.findings.push(format!("One fault is still active: {}.", fault.text));
         }
         for lane in victims.iter() {
             self.outage(*lane, self.last);

@@ -120,8 +120,7 @@ pub struct Explanation {
     pub past: Vec<bool>,
     /// The decisive stretch: the times of the first step and of the violation.
     pub stretch_ns: (u64, u64),
-    /// The faults needed to reproduce the failure, one per line. If there are none, a single line
-    /// gives the reason.
+    /// A sentence that says whether the failure needs faults, and then one line for each.
     pub faults: Vec<String>,
 }
 

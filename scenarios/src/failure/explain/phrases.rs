@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use super::graph::{Event, EventGraph, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
 use crate::run::RoleKind;
-use crate::util::text::abridge_around;
+use crate::util::text::{abridge_around, plain};
 use seedbed_sim::OutcomeKind;
 
 /// The maximum number of characters of a message or value in a sentence.
@@ -195,7 +195,7 @@ impl EventGraph {
             (None, _) => {}
         }
         let notes = event.best_notes(topic).into_iter();
-        parts.extend(notes.map(|note| shorten(note, topic, 2 * CONTENT_MAX)));
+        parts.extend(notes.map(|note| shorten(&plain(note), topic, 2 * CONTENT_MAX)));
         parts.extend(event.stalls.iter().cloned());
         let departures =
             &self.messages[self.messages.partition_point(|message| message.sent < index)..];
@@ -224,12 +224,15 @@ impl EventGraph {
             Trigger::Restart => "restarts".to_owned(),
             Trigger::PowerFailure => with_details("loses power", &text),
             Trigger::Reboot => with_details("reboots its machine", &text),
-            Trigger::ProcessCrash => with_details("has a process crash", &text),
+            Trigger::ProcessCrash => with_details("crashes without losing power", &text),
             Trigger::Stop => "stops".to_owned(),
             Trigger::Pause => "is paused".to_owned(),
             Trigger::Resume => "resumes".to_owned(),
-            Trigger::Message => format!("handles its own message {text}"),
-            Trigger::Timer => format!("handles timer {text}"),
+            Trigger::Message => format!("receives {text} from itself"),
+            Trigger::Timer if text.matches(' ').count() > 1 || text.contains(char::is_numeric) => {
+                format!("fires a timer ({text})")
+            }
+            Trigger::Timer => format!("fires its {text} timer"),
             Trigger::Durable => "completes a sync".to_owned(),
             Trigger::Synced => "learns that its sync has completed".to_owned(),
             Trigger::DiskError => format!("gets a disk error ({text})"),

@@ -10,7 +10,7 @@ use super::graph::{Event, EventGraph, Message, Trigger};
 use super::layers::Layers;
 use super::topic::{Topic, identifiers, is_alike, is_lane_name, operation_ids, words};
 use crate::run::{RunRecord, ViolationPoint};
-use crate::util::text::seconds;
+use crate::util::text::{plain, seconds};
 
 /// The maximum number of steps that the rules for particular patterns may take. An explanation has
 /// at most this many steps if one of those rules has found the cause.
@@ -335,7 +335,7 @@ impl<'a> Selection<'a> {
     pub(super) fn cite(&mut self, event: usize, note: &str) {
         let (time, name) = (seconds(self.time(event)), self.graph.actor(event));
         self.propose(Weight::Decisive, event);
-        self.findings.push(format!("At {time}, {name} {note}."));
+        self.findings.push(format!("At {time}, {name} {}.", plain(note)));
     }
 
     /// Explains a measure that is out of bounds. No single event causes that, so the explanation
@@ -350,7 +350,7 @@ impl<'a> Selection<'a> {
         if let Some(lane) = (0..graph.lanes.len()).max_by_key(count) {
             self.last_notes(lane, 0);
             let name = &graph.lanes[lane].name;
-            let text = format!("The steps are a sample from {name}, which wrote the most notes.");
+            let text = format!("The steps are a sample from {name}, the busiest host.");
             self.findings.extend(self.proposals.first().map(|_| text));
             self.follow(&[lane], self.last, PATTERN_STEPS_MAX / 2);
             self.explanation.hosts = self.host_states(&[lane]);

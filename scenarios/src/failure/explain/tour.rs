@@ -70,5 +70,9 @@ fn title_of(record: &RunRecord) -> String {
 fn list_faults(record: &RunRecord) -> String {
     let counts: Vec<String> =
         record.faults.iter().map(|(kind, times)| format!("{kind} {times}")).collect();
-    if counts.is_empty() { "none".to_owned() } else { counts.join(", ") }
+    if counts.is_empty() {
+        "No fault was injected.".to_owned()
+    } else {
+        format!("Injected faults: {}", counts.join(", "))
+    }
 }

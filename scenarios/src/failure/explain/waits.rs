@@ -126,11 +126,11 @@ fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usi
             graph.messages[last].fate,
         ) {
             (Some(reply), _) if reply.fate.is_loss() => {
-                format!("the reply is {}", reply.fate.phrase())
+                format!("replied, but the reply did not arrive ({})", reply.fate.phrase())
             }
-            (Some(reply), _) => reply.phrase(topic),
-            (None, Fate::Delivered) => "no direct reply".to_owned(),
-            (None, fate) => fate.phrase().to_owned(),
+            (Some(reply), _) => format!("replied with {}", reply.phrase(topic)),
+            (None, Fate::Delivered) => "did not reply directly".to_owned(),
+            (None, fate) => format!("did not receive it ({})", fate.phrase()),
         };
         let name = graph.lanes[*lane].name.clone();
         match outcomes.iter_mut().find(|known| known.0 == outcome) {
@@ -153,12 +153,12 @@ fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usi
         false => format!("{} {sent}", from.name),
     };
     if let Some(content) = message.phrase(topic).strip_prefix(message.short_kind()) {
-        text += &format!("{}{content}.", if content.is_empty() { "" } else { ", such as" });
+        text += &format!("{}{content}.", if content.is_empty() { "" } else { ", last with" });
     }
     let (unusual, usual): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.2 == last);
     let usual = usual.into_iter().max_by_key(|outcome| outcome.1.len());
     for (outcome, names, _) in unusual.into_iter().chain(usual.filter(|_| outcomes.len() <= 3)) {
-        text += &format!(" {}: {outcome}.", join(names));
+        text += &format!(" {} {outcome}.", join(names));
     }
     (Wait { from: message.from, to, text }, last)
 }

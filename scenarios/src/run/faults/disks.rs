@@ -140,7 +140,7 @@ fn describe(fault: &DiskFault) -> String {
         let times = rate.times_max.map(|times| format!(", at most {times},")).unwrap_or_default();
         let chance = rate.chance.ratio();
         let chance = (chance * 1e7).round() / 1e7;
-        return format!("{what} of {chance}{times}{}", in_files(fault));
+        return format!("{what} with chance {chance}{times}{}", in_files(fault));
     }
     match &fault.trouble {
         FailureMode::BitRot { places, .. } => {

@@ -61,7 +61,7 @@ impl FaultInjector {
                 (CrashTiming::Point(number), format!("at crash point {number}"))
             }
             (None, Some(_), Some(kind)) => {
-                (CrashTiming::Send(world.kind_index(kind)), format!("after a {kind}"))
+                (CrashTiming::Send(world.kind_index(kind)), format!("after it sends {kind}"))
             }
             (None, Some(moment), None) => {
                 let (at, what) = crash_timing(moment);

@@ -260,10 +260,13 @@ impl FaultInjector {
         let timers = world.pending_timers(host);
         let Some((entry, _)) = timers.iter().find(|(_, text)| text == name) else {
             let names: Vec<&String> = timers.iter().map(|(_, text)| text).collect();
-            return Err(format!("{host} has not set the timer `{name}`; its timers are {names:?}"));
+            return Err(format!(
+                "{host} has not set the timer `{name}`; its timers are [{}]",
+                names.join(", ")
+            ));
         };
         world.expire_timer(host, *entry);
-        let text = format!("fire the timer {name} of {host}");
+        let text = format!("time out {host} ({name})");
         Ok(self.trace_action(FaultKind::Timer, &[host], text, world))
     }
 

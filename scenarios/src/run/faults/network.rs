@@ -13,6 +13,7 @@ use super::sockets::describe_ports;
 use crate::format::{self, Bandwidth, Clog, MessageFault, Size, Targets, Throttle};
 use crate::run::setup::network::capacity;
 use crate::run::world::World;
+use crate::util::text::percent;
 
 impl Resolver<'_> {
     /// The hosts of a swizzle-clog. The default is a random half of the members, but at least two.
@@ -45,7 +46,7 @@ impl Resolver<'_> {
         let (receivers, to_text) = end(to)?;
         let text = match (from, to) {
             (None, None) => "everywhere".to_owned(),
-            (Some(_), _) | (_, Some(_)) => format!("{from_text} -> {to_text}"),
+            (Some(_), _) | (_, Some(_)) => format!("from {from_text} to {to_text}"),
         };
         Some((Links::between(&NodeSet::new(&senders), &NodeSet::new(&receivers)), text))
     }
@@ -73,13 +74,13 @@ impl Resolver<'_> {
         let (links, mut place) = self.links(ends, &self.injector.topology.endpoints())?;
         let kinds = kind_indices(traffic.kinds, self.world)?;
         if !kinds.is_empty() {
-            place = format!("{place} of {}", traffic.kinds.join(", "));
+            place = format!("{place} (only {} messages)", traffic.kinds.join(", "));
         }
         let ports = self.port_filter(traffic.ports);
         place.push_str(&describe_ports(traffic.ports));
         let what = match effect_of(&shaping) {
             None => "delay".to_owned(),
-            Some((what, of)) => format!("{what} of {of}"),
+            Some((what, of)) => format!("{what} of {}", percent(of)),
         };
         // The salt comes from the fault's own stream, so other faults do not change it.
         let shaping = Shaping { salt: self.rng.next(), kinds, ports, ..shaping };
@@ -111,8 +112,11 @@ impl Resolver<'_> {
             format::MessageAction::Duplicate => "duplication".to_owned(),
             format::MessageAction::Delay(by) => format!("delay by {by}"),
         };
-        let text =
-            format!("{effect} of `{name}` message {nth} from {} to {}", list(&from), list(&to));
+        let text = format!(
+            "{effect} of {name} message number {nth} from {} to {}",
+            list(&from),
+            list(&to)
+        );
         let rule = MessageRule { from, to, kind: Some(kind), nth: *nth, action };
         Some(FaultTarget::of_links(text, Fault::Message(rule)))
     }

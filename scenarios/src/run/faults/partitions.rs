@@ -78,7 +78,7 @@ fn only_kinds(mut target: FaultTarget, kinds: &[u16], names: &[String]) -> Fault
             *hold = Hold::of_links(Fault::CutKinds(std::mem::take(links), kinds.to_vec()));
         }
     }
-    FaultTarget { text: format!("{} of {}", target.text, names.join(", ")), ..target }
+    FaultTarget { text: format!("{} (only {} messages)", target.text, names.join(", ")), ..target }
 }
 
 fn target_cut(text: String, links: Links, groups: Vec<Vec<NodeId>>) -> FaultTarget {
@@ -120,11 +120,11 @@ fn links_across(groups: &[Vec<NodeId>]) -> Links {
 /// Isolates each host with a separate hold, so that healing one leaves the others fully isolated.
 pub(super) fn target_isolation(hosts: &[NodeId], members: &NodeSet) -> FaultTarget {
     let cut = |host: NodeId| Fault::Cut(links_of(&[host], members));
-    FaultTarget::of_hosts("partition isolates", hosts, cut)
+    FaultTarget::of_hosts("isolate", hosts, cut)
 }
 
 pub(super) fn target_one_way(from: &[NodeId], to: &[NodeId]) -> FaultTarget {
-    let text = format!("partition {} -x-> {}", list(from), list(to));
+    let text = format!("one-way partition from {} to {}", list(from), list(to));
     target_cut(text, Links::between(&NodeSet::new(from), &NodeSet::new(to)), Vec::new())
 }
 

@@ -225,10 +225,10 @@ fn message_name(kind: u16, world: &World) -> &str {
 
 fn describe(Occurrence { host, event, .. }: Occurrence, world: &World) -> String {
     match event {
-        StepEvent::Milestone(name) => format!("when {host} reaches `{name}`"),
-        StepEvent::Role(name) => format!("when {host} becomes `{name}`"),
+        StepEvent::Milestone(name) => format!("when {host} reaches {name}"),
+        StepEvent::Role(name) => format!("when {host} becomes {name}"),
         StepEvent::Message { kind, .. } => {
-            format!("when {host} sends `{}`", message_name(kind, world))
+            format!("when {host} sends {}", message_name(kind, world))
         }
         StepEvent::Disk(_) => format!("when {host} changes a file"),
     }

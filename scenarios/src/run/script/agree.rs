@@ -8,6 +8,7 @@ use std::time::Duration;
 use seedbed_sim::NodeId;
 use serde_json::Value;
 
+use super::ask::brief;
 use super::program::{Program, StepResult};
 use super::submit::Acceptance;
 use crate::format::Agree;
@@ -51,7 +52,8 @@ impl Program<'_, '_, '_> {
         let last = std::mem::replace(&mut self.last_index, index);
         match &step.index {
             Some(allowed) if !allowed.allow(index, last) => {
-                let message = format!("{op} was committed at index {index}, expected {allowed}");
+                let message =
+                    format!("{} was committed at index {index}, expected {allowed}", brief(&op));
                 self.fail("agree", path, &message)
             }
             Some(_) | None => Ok(()),
@@ -78,11 +80,12 @@ impl Program<'_, '_, '_> {
 
     fn describe_failure(&self, step: &Agree, op: &Value, taken: &[Acceptance]) -> String {
         match taken.last() {
-            None => format!("no host accepted {op} within {}", step.within),
+            None => format!("no host accepted {} within {}", brief(op), step.within),
             Some((host, index, _)) => {
                 let count = self.shared().ledger.borrow().count(*index, op);
                 format!(
-                    "{host} accepted {op} at index {index}, and {count} of {} hosts applied it",
+                    "{host} accepted {} at index {index}, and {count} of {} hosts applied it",
+                    brief(op),
                     step.on
                 )
             }

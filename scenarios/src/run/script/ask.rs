@@ -9,6 +9,7 @@ use super::program::{Program, StepResult};
 use crate::format::{Answered, Ask, Nanos};
 use crate::run::setup::build::duration;
 use crate::run::world::Reply;
+use crate::util::text::abridge;
 
 /// The timeout after which the next host is tried.
 const ATTEMPT_MAX: Duration = Duration::from_millis(250);
@@ -34,12 +35,13 @@ impl Program<'_, '_, '_> {
         let before = self.answered_last.take();
         let parsed = self.parse_op(&op, path);
         let number = self.shared().driver.world.ask(parsed, before.map(|(number, _)| number));
+        let op = abridge(&self.shared().driver.world.describe_request(number), BRIEF_MAX);
         let first = before.map(|(_, host)| host).filter(|host| hosts.contains(host));
         let (host, ret) = match self.answer_of(&hosts, first, number, deadline).await {
             (host, Reply::Returned(ret)) => (host, ret),
             (host, last) => {
                 self.shared().driver.world.give_up(number);
-                let (op, within) = (brief(&op), step.within);
+                let within = step.within;
                 let message = match last {
                     Reply::Refused(_) => {
                         format!("{op} did not succeed within {within}; {host} refused it")
@@ -48,7 +50,7 @@ impl Program<'_, '_, '_> {
                         let waited = Nanos((self.now() - begun).as_nanos() as u64).approximate();
                         format!("{host} gave up after {waited}; the outcome of {op} is unknown")
                     }
-                    _ => format!("operation {op} was not answered within {within}"),
+                    _ => format!("{op} was not answered within {within}"),
                 };
                 return self.fail("ask", path, &message);
             }
@@ -57,13 +59,12 @@ impl Program<'_, '_, '_> {
         if let Some(earliest) = step.not_before
             && self.now() < begun + duration(earliest)
         {
-            let message = format!("{} was answered within {earliest}", brief(&op));
+            let message = format!("{op} was answered within {earliest}");
             return self.fail("ask", path, &message);
         }
         match &step.ret {
             Some(wanted) if *wanted != ret => {
-                let message =
-                    format!("{} returned {}, expected {}", brief(&op), brief(&ret), brief(wanted));
+                let message = format!("{op} returned {}, expected {}", brief(&ret), brief(wanted));
                 self.fail("ask", path, &message)
             }
             Some(_) | None => Ok(()),
@@ -142,10 +143,11 @@ impl Program<'_, '_, '_> {
     }
 }
 
-fn brief(value: &Value) -> String {
-    let text = value.to_string();
-    match text.char_indices().nth(BRIEF_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text,
+/// An operation or result of a script without its braces: `{"value": "a"}` becomes `value "a"`.
+pub(super) fn brief(value: &Value) -> String {
+    let only_field = value.as_object().filter(|fields| fields.len() == 1);
+    match only_field.and_then(|fields| fields.iter().next()) {
+        Some((name, inner)) => format!("{name} {}", brief(inner)),
+        None => abridge(&value.to_string(), BRIEF_MAX),
     }
 }

@@ -132,7 +132,7 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
     if let Some(omission) = &graph.omission {
         text += &format!("\n{omission}\n");
     }
-    text + "\nFaults needed to reproduce\n" + &indented(&explanation.faults.join("\n"), 2)
+    text + "\n" + &explanation.faults.join("\n  ") + "\n"
 }
 
 /// The hosts of each role: ` (chunkserver n1..n5, master n6)`.
