@@ -148,7 +148,7 @@ impl Selection<'_> {
         if let Some((event, status)) = rival {
             self.propose(Weight::Essential, since);
             self.propose(Weight::Decisive, event);
-            self.propose(Weight::Decisive, answer);
+            self.blame(answer);
             self.findings.insert(0, format!("{text}, while {} was {status}.", graph.actor(event)));
         } else if is_local && own.epoch.is_some() {
             self.findings.push(format!("{text}, without waiting for another host."));

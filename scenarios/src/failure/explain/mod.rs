@@ -99,6 +99,9 @@ pub struct Explanation {
     pub clue: Option<String>,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
     pub violation: Option<usize>,
+    /// The first step that shows a known kind of mistake, such as acting on a late reply. Later
+    /// steps are probably its symptoms. `None` if the trace shows no such step.
+    pub origin: Option<usize>,
     /// The time of the violation. If a history check failed, this is the end of the last
     /// conflicting operation.
     pub time_ns: u64,

@@ -54,8 +54,8 @@ impl Selection<'_> {
                     && other.to != lane
             });
             if let Some(rival) = rival {
-                self.propose(Weight::Decisive, rival.producer);
-                self.propose(Weight::Decisive, message.producer);
+                self.propose(Weight::Decisive, rival.producer.min(message.producer));
+                self.blame(rival.producer.max(message.producer));
                 let [from, first, second] =
                     [message.from, lane, rival.to].map(|index| &graph.lanes[index].name);
                 let phrase = message.phrase(&self.topic);
@@ -105,9 +105,41 @@ impl Selection<'_> {
         } else {
             return;
         };
-        self.propose(Weight::Decisive, event);
+        self.blame(event);
         self.is_solved = true;
         self.findings.insert(if message.is_late { 0 } else { self.findings.len() }, finding);
+    }
+
+    /// Reports a step that acts on a delayed message whose sender has crashed meanwhile. Among many
+    /// needed faults, that is usually a coincidence.
+    pub(super) fn outlived_sender(&mut self) {
+        let graph = self.graph;
+        if self.is_solved || graph.needed_sources() > 2 {
+            return;
+        }
+        for index in self.chosen() {
+            let (event, Some(message)) = (&graph.events[index], graph.received(index)) else {
+                continue;
+            };
+            let has_effect = event.written > 0 || !event.changes.is_empty();
+            let in_flight = self.time(message.sent)..event.time_ns;
+            let has_crashed = graph.faults.iter().any(|fault| {
+                (fault.symptom(), fault.is_needed) == (Symptom::Crash, Some(true))
+                    && fault.lanes.contains(&message.from)
+                    && in_flight.contains(&fault.from_ns)
+            });
+            if has_effect && has_crashed && in_flight.end - in_flight.start > self.slow_ns {
+                let (name, kind, from) =
+                    (graph.actor(index), message.short_kind(), graph.actor(message.sent));
+                let time = seconds(event.time_ns);
+                let finding = format!(
+                    "At {time}, {name} acted on a delayed {kind} that {from} sent before its crash."
+                );
+                self.findings.insert(0, finding);
+                self.blame(index);
+                return;
+            }
+        }
     }
 
     /// Whether `event` handled the same message as `earlier`, or lowered a number that it raised.
@@ -207,7 +239,7 @@ impl Selection<'_> {
             format!("At {time}, {name} loses power before a rename is durable ({losses}).");
         self.findings.retain(|finding| !finding.contains(&format!(", {name} restarts")));
         self.findings.insert(0, finding);
-        self.propose(Weight::Decisive, crash);
+        self.blame(crash);
         // Most steps of a hosted program are timers that show nothing.
         self.proposals.retain(|(weight, index)| {
             let Event { trigger, notes, changes, .. } = &graph.events[*index];

@@ -256,6 +256,13 @@ impl<'a> Selection<'a> {
         }
     }
 
+    /// Proposes an event that shows a mistake.
+    pub(super) fn blame(&mut self, event: usize) {
+        self.propose(Weight::Decisive, event);
+        let origin = self.explanation.origin.get_or_insert(event);
+        *origin = event.min(*origin);
+    }
+
     pub(super) fn time(&self, event: usize) -> u64 {
         self.graph.events[event].time_ns
     }
@@ -359,7 +366,9 @@ impl<'a> Selection<'a> {
 
     fn finish(mut self, mut lanes: Vec<usize>) -> Explanation {
         let graph = self.graph;
+        self.outlived_sender();
         let chosen = self.chosen();
+        self.explanation.origin.take_if(|origin| !chosen.contains(origin));
         self.explanation.steps = chosen.iter().map(|event| self.step(*event, &chosen)).collect();
         let Selection { mut explanation, findings, .. } = self;
         let distinct = findings

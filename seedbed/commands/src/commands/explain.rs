@@ -75,6 +75,7 @@ fn to_json(explained: &ExplainedRun, decided: Option<&Causality>) -> Value {
         json!({
             "event": event.number, "time_ns": event.time_ns, "host": graph.actor(step.event),
             "text": step.text, "details": step.details, "decisive": step.is_decisive,
+            "likely_cause": explanation.origin == Some(step.event),
         })
     });
     let hosts = explanation.hosts.iter().map(|host| {
@@ -113,6 +114,9 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
         let time = seconds(graph.events[step.event].time_ns);
         let mark = if step.is_decisive { '*' } else { ' ' };
         text += &format!("{mark}{number:>3} {time:>8}  {}\n", step.text);
+        if explanation.origin == Some(step.event) {
+            text += &indented(&console.red("^ the likely cause"), 15);
+        }
         text += &indented(&step.details.join("\n"), 18);
     }
     if !explanation.hosts.is_empty() {
