@@ -54,8 +54,8 @@ pub(crate) fn checks(report: Option<&CheckReport>) -> Markup {
         @if let Some(report) = report {
             p.checks {
                 b { "Checked: " } (report.describe_checked()) "."
-                @for line in report.describe_skipped() {
-                    " " b { "Skipped: " } (with_code(&line)) "."
+                @for line in report.without_optional().describe_skipped() {
+                    " " b { "Skipped: " } (line) "."
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::path::Path;
 use maud::{Markup, html};
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::sweep::{
-    CheckTally, FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict,
+    CheckTally, FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict, describe_result,
 };
 use seedbed_scenarios::util::text::abridge;
 
@@ -50,15 +50,16 @@ impl Standing {
         all.filter(|unit| Standing::of(&overview.verdicts[*unit]) == self).collect()
     }
 
-    /// Formats a phrase saying that `subject` has this result.
-    fn state(self, subject: &str) -> Markup {
-        let (class, sign, words) = match self {
-            Standing::Violated => ("bad", '✗', "not as expected"),
-            Standing::Unproven => ("open", '⚠', "not proven"),
-            Standing::Open => ("open", '○', "not judged yet"),
-            Standing::Expected => ("good", '✓', "as expected"),
+    /// Formats the result of `subject`, which has these units.
+    fn state(self, subject: &str, verdicts: &[UnitVerdict]) -> Markup {
+        let (class, sign) = match self {
+            Standing::Violated => ("bad", '✗'),
+            Standing::Unproven => ("open", '⚠'),
+            Standing::Open => ("open", '○'),
+            Standing::Expected => ("good", '✓'),
         };
-        html! { b class=(class) { (sign) " " (subject) ": " (words) } }
+        let doubt = if self == Standing::Unproven { " not proven" } else { "" };
+        html! { b class=(class) { (sign) " " (subject) (doubt) ": " (describe_result(verdicts)) } }
     }
 }
 
@@ -137,9 +138,8 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     let subject = match (study, &source.criteria[..]) {
         (Some(study), _) => study.name.clone(),
         (None, [(only, _)]) => only.clone(),
-        _ => format!("{} of {} scenarios", worst.units(overview).len(), overview.verdicts.len()),
+        _ => count_of(overview.verdicts.len() as u64, "scenario"),
     };
-    let passed: u64 = overview.tallies.iter().map(|tally| tally.pass).sum();
     let checks = CheckTally::sum(overview.verdicts.iter().map(|verdict| &verdict.checks));
     let runs: u64 = overview.tallies.iter().map(|tally| tally.runs).sum();
     let mut lines = Vec::new();
@@ -148,12 +148,11 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
         lines.push(html! { b class=(class) { (sign) " Not passed: " (problem.text) } });
     }
     let position = if worst == Standing::Violated { 0 } else { lines.len() };
-    lines.insert(position, worst.state(&subject));
+    lines.insert(position, worst.state(&subject, overview.verdicts));
     html! {
         header {
             h1 { (lines[0]) }
             p {
-                (grouped(passed)) " of " (count_of(runs, "run")) " passed."
                 @if let (Some(report), [_]) = (checks.to_report(), &source.criteria[..]) {
                     span.muted { " Checked: " (report.describe_checked()) "." }
                 }

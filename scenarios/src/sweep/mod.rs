@@ -84,7 +84,7 @@ pub use tally::{
 };
 pub use timeline::Timeline;
 pub use unreached::{Unreached, UnreachedList, unreached};
-pub use verdict::{UnitVerdict, UnmetCriterion, evaluate};
+pub use verdict::{UnitVerdict, UnmetCriterion, describe_result, evaluate};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]

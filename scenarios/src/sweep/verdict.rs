@@ -23,6 +23,10 @@ pub struct UnitVerdict {
     pub unit: UnitInfo,
     /// The number of runs.
     pub runs: u64,
+    /// The number of runs that passed.
+    pub passed: u64,
+    /// The number of runs that violated a property.
+    pub failed: u64,
     /// The checked and the skipped properties.
     pub checks: CheckTally,
     /// The assertions in hosted code, the worst first.
@@ -44,6 +48,35 @@ pub struct UnmetCriterion {
     pub text: String,
     /// True for a violation, false for missing evidence.
     pub is_violation: bool,
+}
+
+/// The result of one or more units, such as `100 of 100 seeds passed` or `1 of 100 seeds failed`.
+#[must_use]
+pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
+    let sum = |count: fn(&UnitVerdict) -> u64| verdicts.iter().map(count).sum::<u64>();
+    let seeds = count_of(sum(|unit| unit.runs), "seed");
+    let failed = sum(|unit| unit.failed);
+    let counted = match failed {
+        0 => format!("{} of {seeds} passed", sum(|unit| unit.passed)),
+        _ => format!("{failed} of {seeds} failed"),
+    };
+    let unexpected = sum(|unit| {
+        let is_violated = unit.findings.iter().any(|finding| finding.is_violation);
+        if is_violated && !unit.unit.criteria.expects_violation() { unit.failed } else { 0 }
+    });
+    let unmet = sum(|unit| unit.findings.len() as u64);
+    if unexpected > 0 {
+        let others = failed - unexpected;
+        if others == 0 { counted } else { format!("{counted}, {others} of them as expected") }
+    } else if unmet > 0 {
+        format!("{counted}, with {}", count_of(unmet, "unmet requirement"))
+    } else if verdicts.iter().any(|unit| unit.as_expected.is_none()) {
+        format!("{counted}; not judged yet")
+    } else if failed > 0 {
+        format!("{counted}, as expected")
+    } else {
+        counted
+    }
 }
 
 fn violated(text: String) -> UnmetCriterion {
@@ -101,7 +134,9 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         checks.mark_checked(SOMETIMES);
     } else if whole && tally.runs > 0 {
         let seeds = count_of(criteria.seeds, "seed");
-        warnings.push(format!("warning: `sometimes` was not checked; it needs {seeds}"));
+        warnings.push(format!(
+            "warning: the milestones under `sometimes` need {seeds}, and were not checked"
+        ));
     }
     let assertions = tally.assertions.summarize(tally.runs);
     check_assertions(&assertions, tally, has_all_seeds, &mut findings, &mut warnings);
@@ -110,6 +145,8 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         !findings.is_empty() || (tally.runs > 0 && (whole || !criteria.expects_violation()));
     UnitVerdict {
         unit: unit.clone(),
+        passed: tally.pass,
+        failed: tally.fail,
         runs: tally.runs,
         checks,
         assertions,

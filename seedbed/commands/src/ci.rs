@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use seedbed_scenarios::format::Errors;
 use seedbed_scenarios::format::Expect;
-use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, UnitVerdict, UnmetCriterion};
+use seedbed_scenarios::sweep::{
+    SweepOutcome, SweepPlan, UnitVerdict, UnmetCriterion, describe_result,
+};
 
 use crate::Console;
 use crate::commands::unit_name;
@@ -94,7 +96,7 @@ pub fn report_to_github(
         let TestResult { name, status, findings, replay, .. } = test;
         let runs = verdict.runs;
         let result = match status {
-            TestStatus::AsExpected => "as expected".to_owned(),
+            TestStatus::AsExpected => describe_result(std::slice::from_ref(verdict)),
             TestStatus::NotJudged => "not judged here".to_owned(),
             TestStatus::Violated | TestStatus::Unproven => {
                 let level = if status == TestStatus::Violated { "error" } else { "warning" };

@@ -7,6 +7,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use seedbed_scenarios::format::read_regular;
 
 use crate::files::write_file;
+use crate::text::plain;
 use crate::{CommandError, Console, Exit};
 
 /// How a CI service should show a test.
@@ -57,10 +58,11 @@ impl TestResult {
     }
 
     fn to_case(&self) -> TestCase {
+        let findings = plain(&self.findings);
         let problem = |kind| {
             let mut status = TestCaseStatus::non_success(kind);
-            status.set_message(self.findings.lines().next().unwrap_or_default());
-            status.set_description(format!("{}\n{}", self.findings, self.replay));
+            status.set_message(findings.lines().next().unwrap_or_default());
+            status.set_description(format!("{findings}\n{}", self.replay));
             status
         };
         let status = match self.status {
@@ -72,7 +74,7 @@ impl TestResult {
         let mut case = TestCase::new(&self.name, status);
         case.set_classname(&self.class);
         if !self.evidence.is_empty() {
-            case.set_system_out(&self.evidence);
+            case.set_system_out(plain(&self.evidence));
         }
         case.time = self.time;
         case

@@ -21,7 +21,7 @@ use crate::files::replace_file;
 use crate::program_failure::excerpt;
 use crate::reruns::Reruns;
 use crate::signals::STOP;
-use crate::text::{allow_inputs, permissions, shell_path};
+use crate::text::{allow_inputs, describe_other_result, permissions, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// `run` and `sweep` write no page that would show more events, because its trace would need
@@ -107,7 +107,14 @@ fn explain_runs_within(
     let Some(explained) = explain(&failure.scenario, failure.seed, window) else {
         let problem = match failure.property.as_str() {
             RUN_PANICKED => "a panic outside a handler leaves no trace".to_owned(),
-            property => format!("the run no longer violates {property}"),
+            property => {
+                let unit = loader.prepare(&failure.scenario, &failure.protocol);
+                let again =
+                    unit.map(|unit| loader.run(&unit, failure.seed, &RunOptions::default()));
+                let result =
+                    again.map(|again| format!("; {}", describe_other_result(&again.record)));
+                format!("the run does not reproduce {property}{}", result.unwrap_or_default())
+            }
         };
         return Err(CommandError::new(
             Exit::Unproven,

@@ -2,8 +2,7 @@
 //! page all come from here, so they agree.
 
 use seedbed_reports::results::SweepProblem;
-use seedbed_scenarios::sweep::{Summary, UnitVerdict};
-use seedbed_scenarios::util::text::count_of;
+use seedbed_scenarios::sweep::{Summary, UnitVerdict, describe_result};
 
 use crate::commands::sweep_text::exit_of;
 use crate::junit::{TestResult, TestStatus};
@@ -58,22 +57,7 @@ impl SweepProblems {
             console.conclude(problem.text.to_owned());
             exit = exit.or(problem.exit);
         }
-        console.conclude(count_scenarios(verdicts, summary));
+        console.conclude(describe_result(verdicts));
         exit
     }
-}
-
-/// Counts the scenarios with the worst result: `2 of 3 scenarios not as expected, 60 seeds`.
-fn count_scenarios(verdicts: &[UnitVerdict], summary: &Summary) -> String {
-    let count = |wanted: Option<bool>| {
-        verdicts.iter().filter(|verdict| verdict.as_expected == wanted).count()
-    };
-    let (count, result) = match (count(Some(false)), count(None)) {
-        (0, 0) => (verdicts.len(), "as expected"),
-        (0, open) => (open, "not judged yet"),
-        (unexpected, _) => (unexpected, "not as expected"),
-    };
-    let is_grid = verdicts.iter().any(|verdict| verdict.unit.point != verdicts[0].unit.point);
-    let scenarios = count_of(verdicts.len() as u64, if is_grid { "point" } else { "scenario" });
-    format!("{count} of {scenarios} {result}, {}", count_of(summary.seeds, "seed"))
 }

@@ -8,11 +8,10 @@ use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
-use seedbed_scenarios::run::CheckReport;
-use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
+use seedbed_scenarios::run::{CheckReport, RUN_PANICKED, RunRecord, Verdict};
 use seedbed_scenarios::sweep::Description;
-pub use seedbed_scenarios::util::text::seconds;
+pub use seedbed_scenarios::util::text::{plain, seconds};
 use seedbed_sim::NODE_PANICKED;
 use serde_json::Value;
 
@@ -53,8 +52,8 @@ pub fn failure_block(
     if let Some(host) = &report.host {
         let _ = write!(text, "   node {host}");
     }
-    text = text + "\n" + &indented(&failure.message, 5);
-    text += &indented(&report.conditions.join("\n"), 5);
+    text = text + "\n" + &message_lines(&failure.message);
+    text += &indented(&plain(&report.conditions.join("\n")), 5);
     if let Some(excerpt) = report.excerpt.get() {
         text += excerpt;
     } else {
@@ -84,7 +83,7 @@ pub fn describe_defaults(description: &Description) -> String {
     let fields = description.defaults.iter().map(|(key, text)| format!("{key}: {text}"));
     let mut lines: Vec<String> = fields.collect();
     if !lines.is_empty() {
-        lines.push("`validate FILE --print` shows the completed scenario".to_owned());
+        lines.push("validate --print shows the completed scenario".to_owned());
     }
     let mut text = String::new();
     push_wrapped(&mut text, "defaults", &lines.join("\n"));
@@ -228,14 +227,39 @@ pub fn shell_word(text: &str) -> String {
     shlex::try_quote(text).map_or_else(|_| text.escape_default().to_string(), Cow::into_owned)
 }
 
-/// The fields `checked` and `skipped`.
+/// The fields `checked` and `skipped`, without optional checks.
 pub fn describe_checks(report: Option<&CheckReport>) -> String {
+    describe_all_checks(report.map(CheckReport::without_optional).as_ref())
+}
+
+/// The same fields for `-v`.
+pub fn describe_all_checks(report: Option<&CheckReport>) -> String {
     let mut text = String::new();
     if let Some(report) = report {
         push_wrapped(&mut text, "checked", &report.describe_checked());
         push_wrapped(&mut text, "skipped", &report.describe_skipped().join("\n"));
     }
     text
+}
+
+/// A run's message below its headline. The later lines may quote a program, and stay as they are.
+pub fn message_lines(message: &str) -> String {
+    let (first, rest) = message.split_once('\n').unwrap_or((message, ""));
+    indented(&plain(first), 5) + &indented(rest, 5)
+}
+
+/// Says how a run has ended, for a command that expected another result. An unknown run gives its
+/// reason, such as a missing program.
+pub fn describe_other_result(record: &RunRecord) -> String {
+    let property = record.property.as_deref().unwrap_or_default();
+    let result = match record.verdict {
+        Verdict::Pass => "violates no property".to_owned(),
+        Verdict::Fail => format!("violates {property}"),
+        Verdict::Unknown => format!("has an unknown result ({property})"),
+        Verdict::Vacuous => format!("is vacuous ({property})"),
+    };
+    let reason = record.message.as_ref().map(|message| format!(": {}", plain(message)));
+    format!("{} seed {} {result}{}", record.scenario, record.seed, reason.unwrap_or_default())
 }
 
 #[cfg(test)]

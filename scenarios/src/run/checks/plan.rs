@@ -14,6 +14,7 @@ pub(crate) const MEASURES: &str = "measure-bounds";
 
 const NEEDS_SWEEP: &str = "needs a full sweep of the scenario's `seeds`";
 const NOT_NAMED: &str = "not named in `checks`";
+pub(super) const OPTIONAL: &str = "optional, and not named in `checks`";
 const NOT_STICKY: &str =
     "the protocol promises its checks only to sticky clients: set `sticky` in the workload";
 const NO_PROMISE: &str = "with these options, the protocol promises no check: name the checks";
@@ -102,7 +103,7 @@ impl CheckPlan {
         // One of these holds only for some faults, and the others make the run longer.
         for Guarantee { name, .. } in &contract.guarantees {
             if QUALITY_CHECKS.iter().any(|(quality, _)| quality == name) && !plan.has(name) {
-                plan.skip(name, NOT_NAMED);
+                plan.skip(name, OPTIONAL);
             }
         }
         plan.skip_forfeited_promises(protocol, scenario.nodes.count() as usize);

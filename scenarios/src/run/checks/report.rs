@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
-use crate::util::text::count_of;
+use super::plan::{OPTIONAL, SOMETIMES};
+use crate::util::text::{count_of, plain};
 
 /// A line names this many properties that were skipped for one reason, and counts the others.
 const NAMES_MAX: usize = 4;
@@ -22,6 +23,15 @@ pub struct CheckReport {
 }
 
 impl CheckReport {
+    /// The report without the skipped checks that say nothing about the verdict: optional ones, and
+    /// the coverage of a sweep, which has its own warning.
+    #[must_use]
+    pub fn without_optional(&self) -> CheckReport {
+        let mut report = self.clone();
+        report.skipped.retain(|name, reason| reason != OPTIONAL && !name.starts_with(SOMETIMES));
+        report
+    }
+
     /// A text such as `12 invariants, clients-finished, linearizable`.
     #[must_use]
     pub fn describe_checked(&self) -> String {
@@ -30,7 +40,7 @@ impl CheckReport {
         match (self.invariants, names.is_empty()) {
             (0, true) => "only that no node panics".to_owned(),
             (0, false) => names,
-            (_, true) => format!("only {invariants}"),
+            (_, true) => invariants,
             (_, false) => format!("{invariants}, {names}"),
         }
     }
@@ -48,6 +58,6 @@ impl CheckReport {
             }
             _ => format!("{}: {reason}", names.join(", ")),
         };
-        by_reason.into_iter().map(line).collect()
+        by_reason.into_iter().map(|group| plain(&line(group))).collect()
     }
 }

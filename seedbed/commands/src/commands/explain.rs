@@ -14,7 +14,7 @@ use super::run::exit_of;
 use crate::flags::{JobsFlag, NamedRun, OneRunArgs, with_note};
 use crate::program_failure::last_log_lines;
 use crate::reruns::Reruns;
-use crate::text::{indented, seconds};
+use crate::text::{describe_other_result, indented, seconds};
 use crate::{CommandError, Console, Exit, Format, Testbed};
 
 /// The arguments of `explain`.
@@ -46,7 +46,7 @@ impl ExplainArgs {
                 ));
                 return Ok(Exit::Violated);
             }
-            console.print(&format!("{} seed {seed} violates no property\n", unit.scenario.name));
+            console.print(&format!("{}\n", describe_other_result(&record)));
             return Ok(Exit::Unproven);
         };
         if stored.is_some_and(|stored| stored.failure.digest != explained.output.record.digest) {

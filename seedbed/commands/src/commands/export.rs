@@ -7,10 +7,11 @@ use seedbed_scenarios::failure::explain::{
 };
 use seedbed_scenarios::failure::replay::run_with_digests;
 use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow};
+use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow, Verdict};
 
 use crate::files::write_file;
 use crate::flags::{NamedRun, OneRunArgs, OutputFlags, with_note};
+use crate::text::describe_other_result;
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `export`.
@@ -50,6 +51,9 @@ impl ExportArgs {
         self.output.claim_files(&self.output.out)?;
         let NamedRun { unit, seed, .. } = self.run.load(testbed, console)?;
         let plain = run_with_digests(testbed, &unit, seed);
+        if plain.record.verdict == Verdict::Unknown {
+            console.print_stderr(&format!("warning: {}\n", describe_other_result(&plain.record)));
+        }
         let events = plain.record.events;
         let window = TraceWindow::of(&plain, unit.scenario.nodes.count());
         let window = window.map(TraceWindow::without_omissions);

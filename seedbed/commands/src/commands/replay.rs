@@ -22,7 +22,7 @@ use crate::flags::{
 };
 use crate::pages::write_pages;
 use crate::progress::new_bar;
-use crate::text::describe_checks;
+use crate::text::{describe_checks, message_lines};
 use crate::text::{failure_block, failure_command, indented, push_field};
 use crate::{CommandError, Console, Exit, Testbed};
 
@@ -229,7 +229,7 @@ impl ReplayArgs {
         if record.verdict != Verdict::Fail {
             text += &describe_checks(record.checks.as_ref());
         }
-        let message = indented(record.message.as_deref().unwrap_or_default(), 5);
+        let message = message_lines(record.message.as_deref().unwrap_or_default());
         console.print_result(|| json!(record), || format!("{text}{message}"));
         if digest != second {
             console.print_stderr(&format!("error: non-deterministic: {text}"));

@@ -6,8 +6,8 @@ use seedbed_scenarios::util::text::format_measure;
 use seedbed_sim::VecMap;
 
 use crate::Console;
-use crate::text::describe_checks;
-use crate::text::{glossary_hint, indented, push_wrapped, seconds, wrap_list};
+use crate::text::{describe_all_checks, describe_checks, message_lines, plain};
+use crate::text::{glossary_hint, push_wrapped, seconds, wrap_list};
 
 /// The headline for a run that has no failure file.
 pub fn headline(console: &Console, record: &RunRecord) -> String {
@@ -18,7 +18,7 @@ pub fn headline(console: &Console, record: &RunRecord) -> String {
     let headline =
         format!("{verdict} {scenario} seed {seed}{property}   t={time}  {events} events\n");
     headline
-        + &indented(message.unwrap_or_default(), 5)
+        + &message_lines(message.unwrap_or_default())
         + &glossary_hint(record.verdict == Verdict::Vacuous)
 }
 
@@ -57,7 +57,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     let operations = &record.operations;
     let (ok, fail, info) = (operations.ok, operations.fail, operations.info);
     if ok + fail + info > 0 && (is_verbose || !has_failed) {
-        line("operations", &format!("{ok} ok, {fail} fail, {info} info"));
+        line("operations", &format!("{ok} ok, {fail} failed, {info} with unknown outcome"));
     }
     line("faults", &pairs(&record.faults, |name, count| format!("{name} {count}")));
     line("swarm off", &record.swarm_off.join(", "));
@@ -84,20 +84,13 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
         }
     }
     for (warning, message) in &record.warnings {
-        line("warning", &format!("{warning}: {message}"));
+        line("warning", &format!("{warning}: {}", plain(message)));
     }
     for (index, searched) in output.searched.iter().enumerate() {
         line(if index == 0 { "search" } else { "" }, searched);
     }
-    match &record.checks {
-        // No skipped check could have turned a failure into a pass, so the reasons can wait.
-        Some(checks) if has_failed && !is_verbose => {
-            line("checked", &checks.describe_checked());
-            line("skipped", &wrap_list(checks.skipped.keys().cloned()));
-            text
-        }
-        checks => text + &describe_checks(checks.as_ref()),
-    }
+    let describe = if is_verbose { describe_all_checks } else { describe_checks };
+    text + &describe(record.checks.as_ref())
 }
 
 fn count_messages(record: &RunRecord) -> String {

@@ -11,12 +11,14 @@ use seedbed_scenarios::failure::shrink::{
     Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
 };
 use seedbed_scenarios::format::read_regular;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::util::canonical;
 use serde_json::json;
 
 use crate::flags::{JobsFlag, OneRunArgs, OutputFlags, StoredFailure, TimeLimitFlag, with_note};
 use crate::pages::{ShrunkRun, write_page};
-use crate::text::{permissions, shell_path};
+use crate::text::{describe_other_result, permissions, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
@@ -71,6 +73,7 @@ impl ShrinkArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let run = self.run.load(testbed, console)?;
         self.claim_output()?;
+        let unit = run.unit.clone();
         let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
         let output = self.output.out.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let options = self.options(&failure);
@@ -103,7 +106,11 @@ impl ShrinkArgs {
         };
         let Some(shrunk) = shrink(testbed, &failure, from, options, &mut keep) else {
             let (name, property) = (path.display(), &failure.property);
-            console.print(&format!("{name} no longer violates {property}: nothing to shrink\n"));
+            let record = testbed.run(&unit, failure.seed, &RunOptions::default()).record;
+            let result = describe_other_result(&record);
+            console.print(&format!(
+                "nothing to shrink: {name} does not reproduce {property}\n{result}\n"
+            ));
             return Ok(Exit::Unproven);
         };
         written?;

@@ -12,7 +12,7 @@ use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
     DigestMismatch, MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
-    UnitVerdict, UnmetCriterion, WrittenFailure,
+    UnitVerdict, UnmetCriterion, WrittenFailure, describe_result,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use super::sweep_measures::describe_measures;
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
-use crate::text::describe_checks;
+use crate::text::{describe_all_checks, describe_checks, plain};
 use crate::text::{
     failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
     shell_path, wrap_list,
@@ -67,13 +67,20 @@ pub fn describe(
     is_verbose: bool,
 ) -> String {
     let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
+    let summary = &outcome.summary;
+    let checks = summary.checks.to_report();
+    let evidence = if is_verbose {
+        describe_all_checks(checks.as_ref()) + &unreached_line(summary, !plan.shard.is_whole())
+    } else {
+        describe_checks(checks.as_ref())
+    };
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
         + &describe_measures(results, &names, is_verbose)
-        + &counts(&outcome.summary)
+        + &verdict_counts(summary)
+        + &evidence
         + &coverage(plan, outcome, is_verbose)
-        + &unreached_line(&outcome.summary, !plan.shard.is_whole())
         + &uncovered_table(plan, outcome)
 }
 
@@ -90,6 +97,7 @@ pub fn describe_without_protocol(
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
         + &verdict_counts(&outcome.summary);
     if let Some(checks) = outcome.summary.checks.to_report() {
+        let checks = if is_verbose { checks } else { checks.without_optional() };
         push_wrapped(&mut text, "skipped", &checks.describe_skipped().join("\n"));
     }
     text + &coverage(plan, outcome, is_verbose) + &uncovered_table(plan, outcome)
@@ -108,7 +116,7 @@ pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutc
     } else {
         let overview = Overview { tallies: &outcome.tallies, verdicts: &outcome.verdicts };
         for warning in overview.describe_warnings() {
-            let _ = writeln!(text, "warning: {warning}");
+            let _ = writeln!(text, "warning: {}", plain(&warning));
         }
     }
     text + &counts(&outcome.summary) + &uncovered_table(plan, outcome)
@@ -234,9 +242,7 @@ pub fn merged_name(verdict: &UnitVerdict) -> String {
 
 /// Formats merged shards. Only the names of their scenarios are available.
 pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Results) -> String {
-    let row = |verdict: &UnitVerdict| {
-        vec![merged_name(verdict), format!("{:>12}", count_of(verdict.runs, "seed"))]
-    };
+    let row = |verdict: &UnitVerdict| vec![merged_name(verdict)];
     let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
     let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
@@ -251,7 +257,7 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Resul
     if let Some(first) = merged.failures.first() {
         let _ = writeln!(text, "replay    {}", replay_command(console, first));
     }
-    text + &counts(&merged.summary) + &unreached_line(&merged.summary, false)
+    text + &counts(&merged.summary)
 }
 
 /// Formats one line per verdict. Any unexpected findings and an example follow below that line.
@@ -263,30 +269,25 @@ fn verdict_lines(
     example_of: &dyn Fn(usize) -> Option<String>,
 ) -> String {
     let mut lines = align_columns(rows);
-    let indent = rows.iter().map(|row| row[0].chars().count()).max().unwrap_or(0) + 2;
+    let width = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0);
     let header: Vec<String> = lines.drain(..rows.len() - verdicts.len()).collect();
     let mut text = indented(&header.join("\n"), 0);
     for (index, (line, verdict)) in lines.iter().zip(verdicts).enumerate() {
         let is_violated = verdict.findings.iter().any(|finding| finding.is_violation);
+        let result = describe_result(std::slice::from_ref(verdict));
         let word = match verdict.as_expected {
-            Some(true) => console.green("as expected"),
-            Some(false) if is_violated => console.red("NOT as expected"),
-            Some(false) => console.yellow("not proven"),
-            None => "not judged: too few seeds ran".to_owned(),
+            Some(true) => console.green(&result),
+            Some(false) if is_violated => console.red(&result),
+            Some(false) => console.yellow(&format!("not proven: {result}")),
+            None => result,
         };
         let shown = verdict.shown.filter(|_| verdict.as_expected == Some(true));
-        let counted = match &verdict.unit.criteria.expect {
-            Expect::Violation(expected) if expected.within_seeds < verdict.runs => {
-                format!(" of the first {}", expected.within_seeds)
-            }
-            _ => String::new(),
-        };
-        let shown = shown
-            .map(|(runs, first)| format!(": violated in {runs}{counted} (first seed {first})"));
-        let _ = writeln!(text, "{line}  {word}{}", shown.unwrap_or_default());
+        let shown = shown.map(|(_, first)| format!(" (first: seed {first})"));
+        let _ = writeln!(text, "{line:width$}  {word}{}", shown.unwrap_or_default());
         let findings = verdict.findings.iter().map(|finding| finding.text.clone());
-        for below in findings.chain(verdict.warnings.clone()).chain(example_of(index)) {
-            text += &indented(&below, indent);
+        let remarks = findings.chain(verdict.warnings.clone()).map(|remark| plain(&remark));
+        for below in remarks.chain(example_of(index)) {
+            text += &indented(&below, 4);
         }
     }
     text
@@ -304,7 +305,7 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         let (name, totals) = (unit_name(plan, unit), &outcome.tallies[index].totals);
         rows.push(match each_ran_once {
             false => {
-                vec![name, format!("{:>12}", count_of(outcome.verdicts[index].runs, "seed"))]
+                vec![name]
             }
             true => vec![
                 name,
@@ -354,7 +355,7 @@ fn describe_example(console: &Console, example: &WrittenFailure, key_words: &str
 fn abridge_message(message: &str, key_words: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     let is_wanted = |word: &str| key_words.split_whitespace().any(|key| word.contains(key));
-    abridge_around(line, EXAMPLE_CHARS_MAX, is_wanted)
+    abridge_around(&plain(line), EXAMPLE_CHARS_MAX, is_wanted)
 }
 
 /// The seeds in which a fault took effect, or which reached a milestone.
@@ -456,7 +457,7 @@ fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
             seeds,
             of,
             note: format!("required {wanted} %{scope}"),
-            is_low,
+            is_low: is_low && !has_exempt_runs,
         }
     });
     rows.collect()

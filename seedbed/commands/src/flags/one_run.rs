@@ -6,7 +6,6 @@ use clap::Args;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::Unit;
-use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
@@ -14,7 +13,7 @@ use super::{SCENARIO, ScenarioOverrides, Selection};
 use crate::files::{expect_kind, save_failure};
 use crate::filters;
 use crate::pages::write_pages;
-use crate::text::{shell_path, shell_word};
+use crate::text::{describe_other_result, shell_path, shell_word};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `run`, `replay`, `explain`, `shrink` and `export`.
@@ -179,10 +178,9 @@ impl NamedRun {
         let (output, report) = trace_failure(testbed, &self.unit, self.seed, &build);
         filters::reject_failed(&output.record)?;
         if !output.record.is_kept() {
-            let RunRecord { scenario, seed, .. } = output.record;
+            let result = describe_other_result(&output.record);
             let message = format!(
-                "{scenario} seed {seed} violates no property\n  \
-                 help: this command needs a failing run; `sweep` searches for one"
+                "{result}\n  help: this command needs a failing run; `sweep` searches for one"
             );
             return Err(CommandError::new(Exit::Unproven, message));
         }
