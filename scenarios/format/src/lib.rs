@@ -52,7 +52,6 @@ mod position;
 pub mod programs;
 mod removed;
 mod renamed;
-mod renamed;
 pub mod schema;
 pub mod script;
 pub mod search;
@@ -217,7 +216,7 @@ pub fn load_document(
     loop {
         match load_as_written(files, document.clone(), catalog) {
             Ok(loaded) => return Ok(LoadedScenario { removed, ..loaded }),
-            Err(errors) if renamed::update_kinds(&mut document, &errors, catalog) => {}
+            Err(errors) if renamed::kinds::update(&mut document, &errors, catalog) => {}
             Err(errors) => removed.push(removed::drop_one(&mut document, &errors).ok_or(errors)?),
         }
     }

@@ -61,7 +61,7 @@ const KINDS: &[(&str, &str)] = &[
 ];
 
 /// Replaces the old names that the `errors` are about. Returns whether it found any.
-pub(crate) fn update_kinds(document: &mut Document, errors: &Errors, catalog: &Catalog) -> bool {
+pub(crate) fn update(document: &mut Document, errors: &Errors, catalog: &Catalog) -> bool {
     let mut has_changed = false;
     for error in errors.list() {
         if let Some(name) = new_name(document, error, catalog)
