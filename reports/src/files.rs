@@ -3,8 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use seedbed_scenarios::failure::explain::ExplainedRun;
+
 use crate::draw;
 use crate::figure::{Figure, to_csv};
+use crate::timeline::Timeline;
 
 /// The files written for one plot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +59,20 @@ pub fn plot_panels(folder: &Path, name: &str, panels: &[Figure]) -> io::Result<P
     let files = vec![
         write(folder, name, "svg", draw::panels_to_svg(name, &panels).as_bytes())?,
         write(folder, name, "png", &draw::panels_to_png(&panels))?,
+    ];
+    Ok(PlotFiles { name: name.to_owned(), title, files, sentence: None })
+}
+
+/// Writes the timeline of one run into an existing folder.
+///
+/// # Errors
+/// If a file cannot be written. The error includes its path.
+pub fn plot_timeline(folder: &Path, run: &ExplainedRun) -> io::Result<PlotFiles> {
+    let (timeline, name, title) = (Timeline::new(run), "timeline", run.explanation.title.clone());
+    let files = vec![
+        write(folder, name, "svg", draw::timeline::to_svg(&timeline, &title).as_bytes())?,
+        write(folder, name, "png", &draw::timeline::to_png(&timeline, &title))?,
+        write(folder, name, "csv", &timeline.to_csv()?)?,
     ];
     Ok(PlotFiles { name: name.to_owned(), title, files, sentence: None })
 }

@@ -9,7 +9,8 @@
 //! viewer/    the interactive view of a run, and its data
 //! failure/   the page and the picture of one failure
 //! sweep/     the page of a sweep
-//! timeline/  the page of a history that is not linearizable
+//! timeline/  a whole run on one time axis, for the viewer and for `draw/`
+//! history/   the page of a history that is not linearizable
 //! export/    one run in the formats of other tools
 //! html/      the frame and the look of all pages
 //! compare/   tests whether two results differ significantly
@@ -23,6 +24,7 @@ pub mod failure;
 pub mod figure;
 mod files;
 mod font;
+mod history;
 mod html;
 pub mod plots;
 pub mod results;
@@ -31,6 +33,6 @@ mod timeline;
 pub mod viewer;
 
 pub use columns::align_columns;
-pub use files::{PlotFiles, plot, plot_panels};
+pub use files::{PlotFiles, plot, plot_panels, plot_timeline};
+pub use history::history_page;
 pub use plots::measures::{MeasureRow, ShownValue, measure_rows};
-pub use timeline::timeline_page;

@@ -60,6 +60,14 @@ impl Picture {
         self.empty_shape(name, ShapeKind::Table).fill(&mut keyed);
     }
 
+    /// Like [`Picture::table`], for the work that the host is doing. The timeline also draws a bar
+    /// for each task, from its first pending tile until that is done or gone. Call this from the
+    /// host's first step on, even without any task.
+    pub fn tasks(&mut self, name: &str, tiles: impl IntoIterator<Item = (impl Display, Tile)>) {
+        let mut keyed = tiles.into_iter().map(|(key, tile)| (key.to_string(), tile));
+        self.empty_shape(name, ShapeKind::Tasks).fill(&mut keyed);
+    }
+
     /// Draws a circle of all `u64` positions, as in consistent hashing. Each tile covers the arc
     /// that ends at its position. Pass them in order, because only the first 256 appear.
     pub fn ring(&mut self, name: &str, tiles: impl IntoIterator<Item = (u64, Tile)>) -> &mut Shape {
@@ -194,6 +202,8 @@ pub enum ShapeKind {
     Row,
     /// The keys are texts.
     Table,
+    /// A table whose keys name tasks.
+    Tasks,
     /// The keys are positions on a circle.
     Ring,
 }
@@ -205,7 +215,7 @@ impl ShapeKind {
         match self {
             ShapeKind::Badge => 1,
             ShapeKind::Row => 24,
-            ShapeKind::Table => 64,
+            ShapeKind::Table | ShapeKind::Tasks => 64,
             ShapeKind::Ring => 256,
         }
     }

@@ -7,6 +7,7 @@
 //! series       curves, bands and error bars
 //! marker       the markers of points
 //! legend       the legend below the chart
+//! timeline     the picture of one run
 //! pen          units, colours and fonts
 //! surface      layers; svg and bitmap implement them with plotters' two backends
 //! ```
@@ -21,6 +22,7 @@ mod pen;
 mod series;
 mod surface;
 mod svg;
+pub(crate) mod timeline;
 
 use std::slice;
 

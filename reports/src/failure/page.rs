@@ -73,7 +73,7 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
             p.muted { (record.scenario) ", seed " (record.seed) ": " (name) }
             h1 { (explanation.title) }
             p { (explanation.how) }
-            @if let Some(property) = record.property.as_ref().filter(|_| !explanation.is_tour) {
+            @if let Some(property) = record.property.as_ref().filter(|_| !explanation.is_outline) {
                 p { "Violated: " b { (property) } " at " (seconds(explanation.time_ns)) }
             }
             @for (purpose, command) in commands {

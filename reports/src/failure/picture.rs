@@ -27,7 +27,7 @@ pub fn picture(explained: &ExplainedRun) -> String {
          <rect class=\"paper\" width=\"100%\" height=\"100%\" rx=\"8\"/>\n"
     );
     let record = &output.record;
-    let facts = if explanation.is_tour {
+    let facts = if explanation.is_outline {
         format!("The run ends at {}", seconds(record.virtual_time_ns))
     } else if record.is_too_slow() {
         let time = seconds(explanation.time_ns);

@@ -57,7 +57,7 @@ fn between(from: (f64, f64), to: (f64, f64), share: f64) -> (f64, f64) {
 
 impl Still<'_> {
     fn x(&self, time_ns: u64) -> f64 {
-        LEFT + self.scene.timeline.position(time_ns) * (RIGHT - LEFT)
+        LEFT + self.scene.scale.position(time_ns) * (RIGHT - LEFT)
     }
 
     fn span(&self, band: &Band) -> Option<(f64, f64)> {
@@ -140,7 +140,7 @@ impl Still<'_> {
         }
         let is_marked =
             explanation.steps.iter().any(|step| explanation.violation == Some(step.event));
-        if !is_marked && !explanation.is_tour {
+        if !is_marked && !explanation.is_outline {
             let x = self.x(explanation.time_ns);
             self.sheet.rect("deadline", (x, x), (top + bottom) / 2.0, bottom - top);
             self.sheet.circle("violation", x, bottom + 4.0, 5.0);
@@ -222,7 +222,7 @@ impl Still<'_> {
         let end_ns = self.scene.graph.end_ns;
         self.sheet.rect("axis", (LEFT, self.x(end_ns).min(RIGHT)), y, 1.0);
         for slot in (0..8).map(f64::from) {
-            let tick = self.scene.timeline.tick((slot + 0.2) / 8.0, (slot + 0.8) / 8.0);
+            let tick = self.scene.scale.tick((slot + 0.2) / 8.0, (slot + 0.8) / 8.0);
             let Some((time_ns, label)) = tick.filter(|mark| mark.0 <= end_ns) else { continue };
             let x = self.x(time_ns);
             let spots = |width: f64| vec![(x - width / 2.0, y + 13.0)];

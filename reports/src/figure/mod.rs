@@ -52,7 +52,7 @@ impl Figure {
             moments: Vec::new(),
             note: String::new(),
             source: String::new(),
-            if_empty: "There are no values.".to_owned(),
+            if_empty: "No run has a value.".to_owned(),
         }
     }
 

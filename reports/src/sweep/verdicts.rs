@@ -216,7 +216,7 @@ fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> 
                     " · " a href=(url) { "See what happened" }
                 }
             }
-            p.message { (abridge(&group.message, MESSAGE_MAX)) }
+            p.message { (with_code(&abridge(&group.message, MESSAGE_MAX))) }
             p.muted {
                 "Shortest: seed " (group.seed) " of " (unit_name(unit)) ", "
                 (count_of(group.events, "event")) ". Signature " (group.signature) "."
@@ -241,7 +241,8 @@ fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Mar
     if units.is_empty() {
         return Markup::default();
     }
-    let summary = standing.state(&count_of(units.len() as u64, "scenario"));
+    let verdicts = Vec::from_iter(units.iter().map(|unit| overview.verdicts[*unit].clone()));
+    let summary = standing.state(&count_of(units.len() as u64, "scenario"), &verdicts);
     let list = rows(&units, |unit| scenario(overview, *unit));
     fold(summary, units.len() <= open_max, &list)
 }

@@ -1,138 +1,182 @@
-//! The page of a history that is not linearizable: each operation is a bar in its process's lane.
+//! A whole run on one time axis: faults, milestones, hosts, operations and messages.
+//!
+//! This module lays the picture out. `draw/timeline.rs` and `viewer/assets/timeline.js` only paint
+//! its marks. Horizontal coordinates are times, and vertical ones are pixels.
+//!
+//! ```text
+//! axis     times -> positions
+//! paint    the kinds of marks
+//! lanes    the rows of faults, milestones and hosts
+//! traffic  the latency of each operation, and the rate of messages
+//! ```
 
-use maud::{Markup, html};
-use seedbed_checkers::timeline::{Bar, Mark, Timeline};
+mod axis;
+mod lanes;
+pub(crate) mod paint;
+mod traffic;
 
-use crate::html::document;
+use std::collections::BTreeSet;
+use std::ops::Range;
 
-/// The width of a label character. All sizes are in pixels.
-const CHARACTER: usize = 8;
-const LANE_HEIGHT: usize = 44;
-const BAR_HEIGHT: usize = 28;
-const TOP: usize = 16;
-/// The distance from the middle of a text to its baseline.
-const BASELINE: usize = 4;
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, TimedRequest, Trigger};
+use seedbed_scenarios::run::{OutcomeKind, Recording, Verdict};
 
-/// Renders a timeline as a self-contained HTML page without scripts.
-#[must_use]
-pub fn timeline_page(timeline: &Timeline) -> String {
-    let body = html! {
-        h1 { (timeline.title) }
-        div.scroll { (drawing(timeline)) }
-        @for note in &timeline.notes {
-            p { (note) }
-        }
-        p {
-            "Each lane is a process. Each bar is an operation, from invocation to completion. "
-            "Times are in order but not to scale. The numbers show the linearization order. "
-            "A dashed bar marked “blocked” could not come next."
-        }
-        (table(timeline))
-    };
-    document(&timeline.title, include_str!("page.css"), &body)
+use self::axis::TimeAxis;
+use self::paint::Paint;
+
+/// A timeline with more marks omits those that others would cover.
+const MARKS_USUAL: usize = 6_000;
+/// Marks cover each other if they share one of this many columns.
+const COLUMNS: f64 = 600.0;
+const SECTION_GAP: u32 = 6;
+
+/// A bar, or a point at the start of `time_ns` and of `y`.
+pub(crate) struct Mark {
+    pub paint: Paint,
+    pub time_ns: Range<u64>,
+    pub y: Range<u32>,
+    /// Alternative labels, longest first. The first one that fits is written.
+    pub labels: Vec<String>,
+    /// The label must end before this time.
+    pub label_end_ns: u64,
+    /// The tooltip. Empty for a part of the grid.
+    pub text: String,
+    /// The event to which a click on a point leads.
+    pub event: Option<usize>,
 }
 
-/// The position of an operation in the linearization, shown at the start of its bar.
-struct OrderBadge {
-    number: usize,
-    x: usize,
-    y: usize,
+impl Mark {
+    fn new(paint: Paint, time_ns: Range<u64>, y: Range<u32>, text: String) -> Mark {
+        let label_end_ns = time_ns.end;
+        Mark { paint, time_ns, y, labels: Vec::new(), label_end_ns, text, event: None }
+    }
 }
 
-fn drawing(timeline: &Timeline) -> Markup {
-    let layout = timeline.layout(|bar| text_of(bar).chars().count() + 6);
-    let name_lengths = layout.lanes.iter().map(|lane| lane.process.to_string().len());
-    let margin = (name_lengths.max().unwrap_or(0) + 3) * CHARACTER;
-    let width = margin + (layout.width + 2) * CHARACTER;
-    let height = TOP * 2 + layout.lanes.len() * LANE_HEIGHT;
+/// A text in the left margin.
+pub(crate) struct RowName {
+    pub y: u32,
+    pub text: String,
+}
 
-    let mut shapes = Vec::new();
-    let mut badges = Vec::new();
-    for (row, lane) in layout.lanes.iter().enumerate() {
-        let y = TOP + row * LANE_HEIGHT + BAR_HEIGHT / 2;
-        let is_first_of_process = row == 0 || layout.lanes[row - 1].process != lane.process;
-        shapes.push(html! {
-            line x1="0" y1=(y) x2=(width) y2=(y) {}
-            @if is_first_of_process {
-                text.lane x="8" y=(y + BASELINE) { (lane.process) }
-            }
+pub(crate) struct LegendEntry {
+    pub paint: Paint,
+    pub meaning: String,
+}
+
+pub(crate) struct Timeline {
+    pub axis: TimeAxis,
+    /// The height above the time axis. Each section begins here, and adds its own.
+    pub height: u32,
+    /// In the order of painting.
+    pub marks: Vec<Mark>,
+    pub names: Vec<RowName>,
+    pub legend: Vec<LegendEntry>,
+    /// Sentences about the parts of the run that the picture lacks.
+    pub notes: Vec<String>,
+}
+
+impl Timeline {
+    pub fn new(ExplainedRun { graph, explanation, output, .. }: &ExplainedRun) -> Timeline {
+        let empty = Recording::default();
+        let recording = output.recording.as_ref().unwrap_or(&empty);
+        let requests = graph.timed_requests();
+        let mut timeline = Timeline {
+            axis: TimeAxis::new(times_of_changes(graph, recording, &requests), graph.end_ns),
+            height: 0,
+            marks: Vec::new(),
+            names: Vec::new(),
+            legend: Vec::new(),
+            notes: Vec::new(),
+        };
+        timeline.add_faults(graph);
+        timeline.add_milestones(graph);
+        timeline.add_hosts(graph, &recording.tasks);
+        timeline.add_requests(graph, requests);
+        timeline.add_messages(graph, recording);
+        timeline.omit_covered_marks();
+
+        let all_rows = 0..timeline.height;
+        for stretch in timeline.axis.compressed.clone() {
+            timeline.add(Mark::new(paint::COMPRESSED, stretch, all_rows.clone(), String::new()));
+            // The shade lies behind all other marks.
+            timeline.marks.rotate_right(1);
+        }
+        if output.record.verdict == Verdict::Fail && !explanation.is_outline {
+            let moment = explanation.time_ns..explanation.time_ns;
+            timeline.add(Mark::new(paint::VIOLATION, moment, all_rows, explanation.title.clone()));
+        }
+        timeline
+    }
+
+    /// Adds the part of a mark that lies within the run.
+    fn add(&mut self, mut mark: Mark) {
+        let end_ns = self.axis.end_ns;
+        if mark.time_ns.start > end_ns {
+            return;
+        }
+        mark.time_ns.end = mark.time_ns.end.min(end_ns);
+        mark.label_end_ns = mark.label_end_ns.min(end_ns);
+        self.explain(mark.paint, mark.paint.meaning);
+        self.marks.push(mark);
+    }
+
+    /// Adds an entry to the legend, unless the paint has one.
+    fn explain(&mut self, paint: Paint, meaning: &str) {
+        if !meaning.is_empty() && self.legend.iter().all(|known| known.paint != paint) {
+            self.legend.push(LegendEntry { paint, meaning: meaning.to_owned() });
+        }
+    }
+
+    fn name_row(&mut self, y: u32, text: &str) {
+        self.names.push(RowName { y, text: text.to_owned() });
+    }
+
+    /// Keeps the size of a long run's picture bounded. An outlier has a place of its own, and stays.
+    fn omit_covered_marks(&mut self) {
+        if self.marks.len() <= MARKS_USUAL {
+            return;
+        }
+        let column = |time_ns| (self.axis.scale.position(time_ns) * COLUMNS) as u32;
+        let mut taken = BTreeSet::new();
+        let all = self.marks.len();
+        self.marks.retain(|Mark { paint, time_ns, y, .. }| {
+            taken.insert((column(time_ns.start), column(time_ns.end), y.start / 2, paint.class))
         });
-        for placed in &lane.bars {
-            let x = margin + placed.from * CHARACTER;
-            let end = placed.to.map_or(width + 2 * CHARACTER, |to| margin + to * CHARACTER);
-            shapes.push(bar_shape(placed.bar, x, y, end.saturating_sub(x)));
-            if let Mark::Placed(number) = placed.bar.mark {
-                badges.push(OrderBadge { number, x, y });
-            }
+        if self.marks.len() < all {
+            let count = all - self.marks.len();
+            self.notes.push(format!("{count} marks lie behind equal ones, and are left out."));
         }
     }
-    badges.sort_by_key(|badge| badge.number);
-    let points: Vec<String> =
-        badges.iter().map(|badge| format!("{},{}", badge.x, badge.y)).collect();
-    html! {
-        svg xmlns="http://www.w3.org/2000/svg" width=(width) height=(height) role="img"
-            aria-label="Timeline of operations"
+
+    /// One line for each mark that has a text.
+    pub fn to_csv(&self) -> csv::Result<Vec<u8>> {
+        let mut table = csv::Writer::from_writer(Vec::new());
+        table.write_record(["from_ns", "until_ns", "kind", "text"])?;
+        for Mark { paint, time_ns, text, .. } in
+            self.marks.iter().filter(|mark| !mark.text.is_empty())
         {
-            @for shape in shapes { (shape) }
-            polyline points=(points.join(" ")) {}
-            @for badge in badges {
-                circle cx=(badge.x) cy=(badge.y) r="10" {}
-                text.number x=(badge.x) y=(badge.y + BASELINE) { (badge.number) }
-            }
+            table.serialize((time_ns.start, time_ns.end, paint.class, text))?;
         }
+        table.into_inner().map_err(|error| error.into_error().into())
     }
 }
 
-/// Draws a bar that starts at `x` and is centred on `y`.
-fn bar_shape(bar: &Bar, x: usize, y: usize, width: usize) -> Markup {
-    let class = match bar.mark {
-        Mark::Placed(_) => "placed",
-        Mark::Blocked => "blocked",
-        Mark::Unplaced => "unplaced",
-    };
-    html! {
-        g {
-            title { (bar.details) }
-            rect class=(class) x=(x) y=(y - BAR_HEIGHT / 2) width=(width) height=(BAR_HEIGHT)
-                rx="4" {}
-            text x=(x + 2 * CHARACTER) y=(y + BASELINE) { (text_of(bar)) }
+/// Heartbeats and fruitless retries are not changes.
+fn times_of_changes(
+    graph: &EventGraph,
+    recording: &Recording,
+    requests: &[TimedRequest],
+) -> Vec<u64> {
+    let mut times_ns = Vec::new();
+    for event in &graph.events {
+        if event.status.is_some() || event.has_delivered || event.trigger == Trigger::Restart {
+            times_ns.push(event.time_ns);
         }
     }
-}
-
-fn text_of(bar: &Bar) -> String {
-    match bar.mark {
-        Mark::Blocked => format!("blocked: {}", bar.label),
-        Mark::Placed(_) | Mark::Unplaced if bar.until_ns.is_none() => {
-            format!("{} (no end)", bar.label)
-        }
-        Mark::Placed(_) | Mark::Unplaced => bar.label.clone(),
-    }
-}
-
-/// Lists the operations in linearization order, as text that can be searched and copied.
-fn table(timeline: &Timeline) -> Markup {
-    let mut bars: Vec<&Bar> = timeline.bars.iter().collect();
-    bars.sort_by_key(|bar| match bar.mark {
-        Mark::Placed(number) => (0, number, bar.invoked_ns),
-        Mark::Blocked => (1, 0, bar.invoked_ns),
-        Mark::Unplaced => (2, 0, bar.invoked_ns),
-    });
-    html! {
-        table {
-            tr { th { "order" } th { "operation" } }
-            @for bar in bars {
-                tr {
-                    td {
-                        @match bar.mark {
-                            Mark::Placed(number) => (number),
-                            Mark::Blocked => "blocked",
-                            Mark::Unplaced => "not placed",
-                        }
-                    }
-                    td { (bar.details) }
-                }
-            }
-        }
-    }
+    let served = requests.iter().filter(|request| request.outcome == OutcomeKind::Ok);
+    times_ns.extend(served.map(|request| graph.events[request.began].time_ns));
+    times_ns.extend(graph.faults.iter().flat_map(|fault| [fault.from_ns, fault.until_ns]));
+    times_ns.extend(graph.milestones.iter().map(|milestone| milestone.time_ns));
+    times_ns.extend(recording.tasks.iter().filter_map(|task| task.until_ns));
+    times_ns
 }

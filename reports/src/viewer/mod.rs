@@ -1,16 +1,16 @@
 //! The viewer of a run. The playground and the page of a failure both use it.
 //!
 //! ```text
-//! scene, timeline   the content of the space-time diagram, without pixels
+//! scene, scale      the content of the space-time diagram, without pixels
 //! summary           the verdict and the explanation, as texts
 //! pack              all of these and the events -> the JSON that `assets/data.js` reads
 //! assets/           Preact components and their styles; `viewer.js` is the root
 //! ```
 
 mod pack;
+pub(crate) mod scale;
 pub(crate) mod scene;
 pub(crate) mod summary;
-mod timeline;
 
 use seedbed_scenarios::failure::explain::ExplainedRun;
 
@@ -49,6 +49,8 @@ pub const ASSETS: &[(&str, &str)] = &[
     asset!("preact.js"),
     asset!("shapes.css"),
     asset!("shapes.js"),
+    asset!("timeline.css"),
+    asset!("timeline.js"),
     asset!("transport.js"),
     asset!("ui.js"),
     asset!("viewer.css"),

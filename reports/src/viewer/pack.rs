@@ -1,6 +1,8 @@
 //! Packs a run for the viewer as JSON. `data.js` unpacks it.
 
-use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, Explanation, Trigger};
+use seedbed_scenarios::failure::explain::{
+    EventGraph, ExplainedRun, Explanation, Trigger, readable_path,
+};
 use seedbed_scenarios::run::ShapeChange;
 use seedbed_scenarios::util::columns::ColumnWriter;
 use serde::Serialize;
@@ -8,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::scene::{Band, Scene, family, phases};
 use super::summary::RunSummary;
+use crate::timeline::Timeline;
 
 /// JavaScript rounds larger numbers. A timer on a frozen clock has such a deadline.
 const EXACT_MAX: u64 = 1 << 52;
@@ -53,7 +56,7 @@ fn pack_events(columns: &mut ColumnWriter, Scene { graph, explanation, .. }: &Sc
     }
     columns.table("changes", changes.len());
     columns.indices("event", &|row| Some(changes[row].0));
-    columns.texts("path", &|row| changes[row].1.path.as_str().into());
+    columns.texts("path", &|row| readable_path(&changes[row].1.path).into());
     columns.texts("value", &|row| changes[row].1.after.as_deref().unwrap_or_default().into());
     columns.numbers("isRemoved", &|row| changes[row].1.after.is_none().into());
 }
@@ -102,6 +105,11 @@ fn pack_messages(columns: &mut ColumnWriter, Scene { graph, arrows, .. }: &Scene
     columns.texts("style", &|row| arrows[row].class.as_str().into());
     columns.texts("tip", &|row| arrows[row].tip.into());
     columns.texts("labels", &|row| arrows[row].labels.join("\n").into());
+    columns.texts("outcome", &|row| match messages[row].accepts {
+        Some(true) => "accepts".into(),
+        Some(false) => "refuses".into(),
+        None => "".into(),
+    });
     columns.numbers("isStub", &|row| arrows[row].is_stub.into());
     columns.numbers("isLost", &|row| messages[row].fate.is_loss().into());
 }
@@ -144,23 +152,53 @@ fn pack_steps(columns: &mut ColumnWriter, Explanation { steps, .. }: &Explanatio
     columns.texts("details", &|row| steps[row].details.join("\n").into());
 }
 
+fn pack_marks(columns: &mut ColumnWriter, Timeline { marks, .. }: &Timeline) {
+    columns.table("marks", marks.len());
+    columns.texts("paint", &|row| marks[row].paint.class.into());
+    columns.numbers("start", &|row| marks[row].time_ns.start);
+    columns.numbers("end", &|row| marks[row].time_ns.end);
+    columns.numbers("top", &|row| marks[row].y.start.into());
+    columns.numbers("bottom", &|row| marks[row].y.end.into());
+    columns.numbers("labelEnd", &|row| marks[row].label_end_ns);
+    columns.texts("labels", &|row| marks[row].labels.join("\n").into());
+    columns.texts("text", &|row| marks[row].text.as_str().into());
+    columns.indices("event", &|row| marks[row].event);
+}
+
+/// The parts of a timeline other than its marks.
+fn timeline_frame(Timeline { axis, height, names, legend, notes, .. }: &Timeline) -> Value {
+    json!({
+        "knots": { "times": axis.scale.times_ns, "positions": axis.scale.positions },
+        "height": height,
+        "names": Value::from_iter(names.iter().map(|name| json!([name.y, name.text]))),
+        "legend": Value::from_iter(legend.iter().map(|entry| json!([entry.paint.class, entry.meaning]))),
+        "notes": notes,
+    })
+}
+
 /// Packs a run and its scene.
 pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
-    let Scene { graph, explanation, timeline, .. } = scene;
+    let Scene { graph, explanation, scale, .. } = scene;
     let waits = explanation.waits.iter();
     let waits = waits.map(|wait| json!({ "from": wait.from, "to": wait.to, "text": wait.text }));
     let recording = explained.output.recording.as_ref();
     let pictures = recording.map_or(&[][..], |recording| &recording.pictures);
+    let timeline = Timeline::new(explained);
     let others = json!({
+        "timeline": timeline_frame(&timeline),
+        "samples": recording.map_or(&[][..], |recording| &recording.picture_samples),
+        "milestones": graph.milestones,
+        "omission": graph.omission,
+        "origin": explanation.origin,
         "summary": RunSummary::new(explained),
         "waits": waits.collect::<Value>(),
         "cuts": graph.cuts,
         "legend": scene.legend(false),
         "end": graph.end_ns,
         "violation": explanation.violation,
-        "violationTime": (!explanation.is_tour).then_some(explanation.time_ns),
+        "violationTime": (!explanation.is_outline).then_some(explanation.time_ns),
         "states": [explained.states.start, explained.states.end],
-        "knots": { "times": timeline.times_ns, "positions": timeline.positions },
+        "knots": { "times": scale.times_ns, "positions": scale.positions },
         "faultRows": scene.fault_rows,
         "labelled": scene.labelled(),
     });
@@ -172,6 +210,7 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     columns.numbers("isShown", &|row| scene.lanes.contains(&row).into());
     columns.numbers("isTold", &|row| explanation.lanes.contains(&row).into());
     pack_steps(&mut columns, explanation);
+    pack_marks(&mut columns, &timeline);
     pack_phases(&mut columns, graph);
     pack_timers(&mut columns, graph);
     pack_operations(&mut columns, graph);

@@ -10,7 +10,7 @@ use seedbed_scenarios::run::{RoleKind, Status};
 use seedbed_scenarios::util::text::abridge;
 use serde::Serialize;
 
-use super::timeline::Timeline;
+use super::scale::TimeScale;
 
 /// The diagram also shows hosts outside the explanation, if the lane count stays within this limit.
 const LANES_USUAL: usize = 10;
@@ -72,7 +72,7 @@ pub(crate) struct HostPhase<'a> {
 pub(crate) struct Scene<'a> {
     pub graph: &'a EventGraph,
     pub explanation: &'a Explanation,
-    pub timeline: Timeline,
+    pub scale: TimeScale,
     /// The lanes that are shown, from the top.
     pub lanes: Vec<usize>,
     pub bands: Vec<Band>,
@@ -92,7 +92,7 @@ impl<'a> Scene<'a> {
         let mut scene = Scene {
             graph,
             explanation,
-            timeline: Timeline::new(graph, explanation),
+            scale: TimeScale::new(graph, explanation),
             lanes: shown_lanes(graph, explanation),
             bands: (0..graph.lanes.len()).flat_map(|lane| statuses(graph, lane)).collect(),
             faults: Vec::new(),
@@ -120,7 +120,7 @@ impl<'a> Scene<'a> {
         let sent_ns = self.graph.events[message.sent].time_ns;
         self.lanes.contains(&message.from)
             && self.lanes.contains(&message.to)
-            && self.timeline.shows(sent_ns, message.arrived_ns.unwrap_or(sent_ns))
+            && self.scale.shows(sent_ns, message.arrived_ns.unwrap_or(sent_ns))
     }
 
     /// The messages to label, in order of priority. Messages received in a step of the explanation
@@ -199,8 +199,7 @@ impl<'a> Scene<'a> {
 
     fn add_faults(&mut self) {
         let faults = &self.graph.faults;
-        let shown =
-            faults.iter().filter(|fault| self.timeline.shows(fault.from_ns, fault.until_ns));
+        let shown = faults.iter().filter(|fault| self.scale.shows(fault.from_ns, fault.until_ns));
         self.fault_rows = shown.count().clamp(faults.len().min(1), FAULT_ROWS_MAX);
         let mut row_ends = vec![0; self.fault_rows];
         for fault in faults {
@@ -238,14 +237,14 @@ impl<'a> Scene<'a> {
                 legend.push((arrow(class, tip), name));
             }
         }
-        let is_tour = self.explanation.is_tour;
-        if !is_tour {
+        let is_outline = self.explanation.is_outline;
+        if !is_outline {
             legend.push((arrow("faint", HEAD), "not in the causal past"));
         }
-        let other = if is_tour { "fault" } else { "other fault" };
+        let other = if is_outline { "fault" } else { "other fault" };
         for (class, name) in [("needed", "needed fault"), ("unneeded", other)] {
             let mut faults = self.faults.iter().filter(|fault| fault.class == class);
-            if faults.any(|fault| !is_still || self.timeline.shows(fault.from_ns, fault.until_ns)) {
+            if faults.any(|fault| !is_still || self.scale.shows(fault.from_ns, fault.until_ns)) {
                 legend.push((Symbol { class: format!("fault {class}"), tip: None }, name));
             }
         }
@@ -267,7 +266,7 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
 }
 
 /// The common name of a request and its reply, without the suffix `-request` or `-reply`.
-pub(super) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
+pub(crate) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
     let mut name = message.short_kind();
     if let Some(stem) = name.strip_suffix("-reply") {
         let request = message.reply_to.map(|index| graph.messages[index].short_kind());
@@ -350,7 +349,7 @@ pub(super) fn phases(graph: &EventGraph, lane: usize) -> Vec<HostPhase<'_>> {
 }
 
 /// The bands of a host.
-fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
+pub(crate) fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
     let mut bands = Vec::<Band>::new();
     for HostPhase { event, class, name, term } in phases(graph, lane) {
         let event = &graph.events[event];

@@ -2,7 +2,7 @@
 
 use seedbed_scenarios::failure::explain::{ExplainedRun, HostState};
 use seedbed_scenarios::run::{CheckReport, Verdict};
-use seedbed_scenarios::util::text::seconds;
+use seedbed_scenarios::util::text::{plain, seconds};
 use serde::Serialize;
 
 /// The number of log lines in the summary.
@@ -17,8 +17,10 @@ pub(crate) struct RunSummary<'a> {
     events: u64,
     verdict: Verdict,
     property: Option<&'a str>,
-    message: Option<&'a str>,
+    message: Option<String>,
+    warnings: Vec<String>,
     checked: Option<String>,
+    skipped: Vec<String>,
     title: &'a str,
     how: &'a str,
     clue: Option<&'a str>,
@@ -46,7 +48,13 @@ impl RunSummary<'_> {
             events: record.events,
             verdict: record.verdict,
             property: record.property.as_deref(),
-            message: record.message.as_deref(),
+            message: record.message.as_deref().map(plain),
+            warnings: record.warnings.values().map(|warning| plain(warning)).collect(),
+            skipped: record
+                .checks
+                .iter()
+                .flat_map(|checks| checks.without_optional().describe_skipped())
+                .collect(),
             checked: record.checks.as_ref().map(CheckReport::describe_checked),
             title: &explanation.title,
             how: &explanation.how,
@@ -72,11 +80,15 @@ pub(crate) fn sections(explained: &ExplainedRun) -> Vec<SummarySection> {
     add(&format!("State at {}", seconds(explanation.time_ns)), states);
     add("Log", log(explained));
     add("Script", explanation.script.clone());
-    let message = output.record.message.iter().filter(|message| **message != explanation.title);
-    let title = if explanation.is_tour { "Reason" } else { "Full violation message" };
-    add(title, message.cloned().collect());
+    let message =
+        output.record.message.as_deref().map(plain).filter(|message| *message != explanation.title);
+    let title = if explanation.is_outline { "Reason" } else { "Full violation message" };
+    add(title, Vec::from_iter(message));
     add("Omitted", graph.omission.iter().map(ToString::to_string).collect());
-    add("Conditions", output.conditions.iter().map(|text| text.replace("\n ", ";")).collect());
+    add(
+        "Conditions",
+        output.conditions.iter().map(|text| plain(text).replace("\n ", ";")).collect(),
+    );
     if let Some(report) = &output.record.checks {
         let mut lines = vec![format!("Checked: {}.", report.describe_checked())];
         lines.extend(report.describe_skipped().iter().map(|line| format!("Skipped: {line}.")));

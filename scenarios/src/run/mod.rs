@@ -67,12 +67,13 @@ pub use record::digest::RunDigest;
 pub use record::run_record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use seedbed_sim::{HostNames, MessageFate, OutcomeKind};
-pub use trace::pictures::ShapeChange;
+pub use trace::pictures::{PictureSample, ShapeChange};
 pub use trace::recording::{
     Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceKind, TraceLevel,
     TraceLine,
 };
 pub use trace::spans::{CutLinks, TimerSpan};
+pub use trace::tasks::TaskSpan;
 pub use trace::window::TraceWindow;
 pub(crate) use verdict::limits::LIMITS;
 pub use verdict::limits::{INTERRUPTED, Interrupt};

@@ -7,7 +7,8 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
-use seedbed_scenarios::failure::explain::{Effort, explain, explain_with, explain_within, tour};
+use seedbed_reports::{PlotFiles, plot_timeline};
+use seedbed_scenarios::failure::explain::{Effort, explain, explain_with, explain_within, outline};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
@@ -28,7 +29,9 @@ use crate::{CommandError, Console, Exit, Testbed};
 /// gigabytes. `report` can still write the page.
 const EVENTS_MAX: u64 = 500_000;
 /// `report` records the states of a run without a violation for this many events.
-const TOUR_STATES_MAX: u64 = 50_000;
+const OUTLINE_STATES_MAX: u64 = 50_000;
+/// Of later events, its page has only what the timeline shows, and samples of the pictures.
+const OUTLINE_EVENTS_MAX: u64 = 100_000;
 
 /// The latest result of `shrink` for a failure. `shrink` resumes from it, and the failure's page
 /// shows it.
@@ -213,25 +216,58 @@ pub(crate) fn draw_pages(
     pages.into_inner().unwrap_or_default()
 }
 
-fn tour_of(unit: &Unit, output: RunOutput, states: Range<u64>) -> PageRun {
-    PageRun { label: "Run", explained: tour(unit, output, states), commands: Vec::new() }
+/// Traces a run without a violation, for its page.
+pub fn trace_outline(testbed: &Testbed, unit: &Unit, seed: u64) -> PageRun {
+    trace_outline_until(testbed, unit, seed, None)
 }
 
-/// Traces a run without a violation, for its page.
-pub fn trace_tour(testbed: &Testbed, unit: &Unit, seed: u64) -> PageRun {
-    let options =
-        RunOptions { trace: TraceLevel::Full, states: 0..TOUR_STATES_MAX, ..RunOptions::default() };
-    tour_of(unit, testbed.run(unit, seed, &options), options.states)
+fn trace_outline_until(
+    testbed: &Testbed,
+    unit: &Unit,
+    seed: u64,
+    until_ns: Option<u64>,
+) -> PageRun {
+    let options = RunOptions {
+        trace: TraceLevel::Full,
+        states: 0..OUTLINE_STATES_MAX,
+        omitted: OUTLINE_EVENTS_MAX..u64::MAX,
+        until_ns,
+        ..RunOptions::default()
+    };
+    outline_of(unit, testbed.run(unit, seed, &options), options.states)
+}
+
+fn outline_of(unit: &Unit, output: RunOutput, states: Range<u64>) -> PageRun {
+    PageRun { label: "Run", explained: outline(unit, output, states), commands: Vec::new() }
 }
 
 /// Whether `run --out` writes a page for this run without a violation.
-pub(crate) fn has_tour(output: &RunOutput) -> bool {
-    output.recording.is_some()
-        && output.record.events <= EVENTS_MAX
-        && !output.record.is_interrupted()
+pub(crate) fn has_outline(output: &RunOutput) -> bool {
+    output.recording.is_some() && !output.record.is_interrupted()
 }
 
-/// Writes the page of a run without a violation, whose trace has all states.
-pub(crate) fn write_tour(file: &Path, unit: &Unit, output: RunOutput) -> Result<(), CommandError> {
-    replace_file(file, page(&[tour_of(unit, output, 0..u64::MAX)]).as_bytes())
+/// Writes the page of a run without a violation, whose trace has all states, and its timeline
+/// beside that page. A long run is traced again, with fewer details.
+pub(crate) fn write_outline(
+    testbed: &Testbed,
+    file: &Path,
+    unit: &Unit,
+    output: RunOutput,
+    until_ns: Option<u64>,
+) -> Result<(), CommandError> {
+    let run = if output.record.events <= OUTLINE_EVENTS_MAX {
+        outline_of(unit, output, 0..u64::MAX)
+    } else {
+        let seed = output.record.seed;
+        drop(output);
+        trace_outline_until(testbed, unit, seed, until_ns)
+    };
+    replace_file(file, page(std::slice::from_ref(&run)).as_bytes())?;
+    write_timeline(file.parent().unwrap_or(file), &run).map(drop)
+}
+
+/// Writes `timeline.svg`, `timeline.png` and `timeline.csv`.
+pub(crate) fn write_timeline(folder: &Path, run: &PageRun) -> Result<PlotFiles, CommandError> {
+    std::fs::create_dir_all(folder).map_err(CommandError::disk(folder))?;
+    plot_timeline(folder, &run.explained).map_err(|error| CommandError::new(Exit::Internal, error))
 }

@@ -13,7 +13,7 @@ use seedbed_scenarios::failure::explain::{Effort, explain_with};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::util::threads::parallel_for;
 
-use crate::pages::{save_pages, trace_tour};
+use crate::pages::{save_pages, trace_outline};
 use crate::signals::STOP;
 use crate::{Console, Testbed};
 
@@ -67,7 +67,7 @@ fn draw(testbed: &Testbed, unit: &Unit, run: ExampleRun) -> Option<String> {
         let explained = explain_with(testbed, &unit, run.seed, Effort::Quick)?;
         PageRun { label: "Run", explained, commands: Vec::new() }
     } else {
-        trace_tour(testbed, &unit, run.seed)
+        trace_outline(testbed, &unit, run.seed)
     };
     (shown.explained.output.record.digest == run.digest).then(|| page(&[shown]))
 }

@@ -194,7 +194,11 @@ impl Worker {
             };
             (attempt.task, Tile::new(stage).pending())
         });
-        picture.table("attempts at the workers", tiles);
+        let is_running = |task: &Task| self.attempts.values().any(|attempt| attempt.task == *task);
+        let reported = self.unacknowledged.values().map(|completion| completion.task);
+        let completed: VecSet<Task> = reported.filter(|task| !is_running(task)).collect();
+        let completed = completed.iter().map(|task| (*task, Tile::new("reporting").done()));
+        picture.tasks("attempts at the workers", tiles.chain(completed));
     }
 }
 

@@ -87,7 +87,9 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
 
     fn about(&self) -> &'static str {
         match self.metric {
-            ReachMetric::Reliability => "the share of hosts that a value reaches, on average",
+            ReachMetric::Reliability => {
+                "the share of running hosts that a value reaches, on average"
+            }
             ReachMetric::Median => "the median time for a value to reach all hosts",
             ReachMetric::Longest => "the longest time for a value to reach all hosts",
             ReachMetric::Spread => "the time that one value takes to reach all running hosts",

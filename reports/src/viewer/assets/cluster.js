@@ -1,7 +1,7 @@
 // The picture of the cluster at one moment: hosts, timers, links, messages and clients.
 
 import {
-  TONES, clamp, cutsAt, describePhase, isInFlight, isViolated, phaseAt, timersAt,
+  TONES, clamp, cutsAt, describePhase, isInFlight, isViolated, phaseAt, picturedAt, timersAt,
 } from "./data.js";
 import { layOut, pointBetween, sidesOf } from "./layout.js";
 import { html, useMemo } from "./preact.js";
@@ -20,6 +20,7 @@ const SIGNS = {
   down: "M-3-3l6 6m0-6l-6 6",
   paused: "M-2-3v6M2-3v6",
 };
+const OUTCOMES = { accepts: "M-3 0l2 2.5 4-5", refuses: "M-2.5-2.5l5 5m0-5l-5 5" };
 
 const at = ({ x, y }) => `translate(${x.toFixed(1)} ${y.toFixed(1)})`;
 const line = (from, to) => `M${from.x} ${from.y}L${to.x} ${to.y}`;
@@ -68,6 +69,10 @@ function Host({ host, place, phase, badge, side, onPick }) {
         <text class="caption" x=${outward} y=${isUpper ? -radius - 16 : radius + 24}>
           ${shorten(text, letters)}
         </text>`}
+      ${letters > 0 && !isDown && badge?.progress && html`
+        <text class="caption progress" y=${isUpper ? radius + 24 : -radius - 16}>
+          ${shorten(badge.progress, letters)}
+        </text>`}
       ${SIGNS[phase.style] && html`
         <g class="sign" transform="${at({ x: corner, y: -corner })} ${scale}">
           <circle r="9" /><path d=${SIGNS[phase.style]} />
@@ -84,8 +89,8 @@ function Host({ host, place, phase, badge, side, onPick }) {
 }
 
 function Hosts({ run, moment, layout, sides, onPick }) {
-  const views = viewsAt(run.pictures, run.events[moment.event]?.number ?? 0);
-  const badge = ({ name }) => (views.has(name) ? badgeOf(views.get(name)) : undefined);
+  const views = viewsAt(run.pictures, picturedAt(run, moment).event);
+  const badge = ({ id }) => badgeOf(views.get(id));
   const sideOf = (host) => !layout.isRing && sides.length > 1 &&
     sides.findIndex((side) => side.includes(host)) + 1;
   return html`
@@ -143,8 +148,13 @@ function Links({ layout: { hosts, places, isRing }, cuts, onPick }) {
     html`<${Link} ends=${ends} places=${places} cuts=${cuts} onPick=${onPick} />`);
 }
 
+const Outcome = ({ outcome, place }) => html`
+  <g class="outcome ${outcome}" transform=${at(place)}>
+    <circle r="6.5" /><path d=${OUTCOMES[outcome]} />
+  </g>`;
+
 function Message({ run, message, moment, layout: { places, isRing }, onPick }) {
-  const { from, to, start, end, handled, sign } = message;
+  const { from, to, start, end, handled, sign, outcome } = message;
   // A message that never arrives has no time of arrival, so it moves at the usual speed.
   const age = (message.isLost ? Math.min(moment.time, end) : moment.time) - start;
   const share = handled >= 0 ? age / (end - start || 1) : Math.min(age / run.latency, 0.95);
@@ -163,6 +173,7 @@ function Message({ run, message, moment, layout: { places, isRing }, onPick }) {
       <circle class="reach" r="13" />
       <path d="M14 0L5.5 6.5A8.5 8.5 0 1 1 5.5-6.5z" transform="rotate(${point.angle})" />
       <text dy="0.35em">${sign.letter}</text>
+      ${outcome && html`<${Outcome} outcome=${outcome} place=${{ x: 9, y: -10 }} />`}
     <//>`;
 }
 
@@ -185,6 +196,13 @@ function Legend({ run, hidden }) {
       ${[...run.families.values()].slice(0, FAMILIES_MAX).map(({ name, letter, tone }) =>
         html`<span><i data-tone=${tone}>${letter}</i>${name}</span>`)}
       <span><i class="hollow" />reply</span>
+      ${Object.keys(OUTCOMES).filter((outcome) => run.outcomes.has(outcome)).map((outcome) => html`
+        <span>
+          <svg width="14" height="14">
+            <${Outcome} outcome=${outcome} place=${{ x: 7, y: 7 }} />
+          </svg>
+          ${outcome}
+        </span>`)}
       <span><i class="open-ring" />timer</span>
       ${run.waits.length > 0 && html`<span>→ waits for</span>`}
       ${hidden > 0 && html`<span>${hidden} hosts and clients do not fit</span>`}
@@ -201,7 +219,8 @@ export function Cluster({ run, moment, onPick }) {
   const shared = { run, moment, layout, cuts, sides, onPick };
   // Only timers and messages change between two events.
   const links = useMemo(() => html`<${Links} ...${shared} />`, [layout, cuts]);
-  const hosts = useMemo(() => html`<${Hosts} ...${shared} />`, [layout, cuts, moment.event]);
+  const hosts = useMemo(() => html`<${Hosts} ...${shared} />`,
+    [layout, cuts, moment.event, picturedAt(run, moment).event]);
   const isJustLost = (message) =>
     message.isLost && message.sent <= moment.event && moment.time < message.end + run.latency / 2;
   const messages = run.messages.filter((message) =>

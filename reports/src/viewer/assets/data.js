@@ -10,7 +10,9 @@ export function duration(time) {
   return `${Number((time / size).toPrecision(3))} ${unit}`;
 }
 
-export function readRun([head, ...columns]) {
+// `signs` has the tone and the letter of each family of messages. The playground passes those of
+// the run before a click, so that they stay the same.
+export function readRun([head, ...columns], signs = new Map()) {
   const run = { ...head };
   for (const [table, name, differences, texts] of columns) {
     const rows = (run[table] ??= differences.map((_, index) => ({ index })));
@@ -21,36 +23,57 @@ export function readRun([head, ...columns]) {
     }
   }
   run.hosts = run.lanes.filter((lane) => !lane.isClient);
+  for (const step of run.steps) step.isAlarming = step.event === (run.origin ?? run.violation);
+  chooseSigns(run, signs);
   linkMessages(run);
   linkEvents(run);
   return run;
 }
 
-// A request and its reply form a family, which has a tone and a letter of its own. Both follow the
-// order of appearance, so a click does not change them.
+// A request and its reply form a family, which has a tone and a letter of its own.
 function addFamily(families, name) {
   const taken = [...families.values()].map(({ letter }) => letter);
   const words = name.toUpperCase().match(/[A-Z0-9]+/g) ?? [];
   const letters = [...words.map((word) => word[0]), ...words.join("")];
   const letter = letters.find((candidate) => !taken.includes(candidate)) ?? letters[0];
-  const sign = { name, letter, tone: (families.size + 1) % TONES };
-  families.set(name, sign);
-  return sign;
+  families.set(name, { name, letter, tone: (families.size + 1) % TONES });
 }
+
+// Tones repeat after eight families, so those that a legend names get theirs first.
+function chooseSigns(run, signs) {
+  const all = new Set(run.messages.map(({ family }) => family));
+  const named = [...run.timeline.legend, ...run.legend].map(([, name]) => name);
+  for (const name of [...named.filter((name) => all.has(name)), ...all]) {
+    if (!signs.has(name)) addFamily(signs, name);
+  }
+  run.families = new Map([...signs].filter(([name]) => all.has(name)));
+  // The diagram numbers its colours for a picture file.
+  run.diagramTones = new Map();
+  for (const [symbol, name] of run.legend) {
+    const [colour] = symbol.class.match(DIAGRAM_COLOUR) ?? [];
+    if (colour) run.diagramTones.set(colour, all.has(name) ? `tone${signs.get(name).tone}` : "");
+    symbol.class = withTone(run, symbol.class);
+  }
+}
+
+const DIAGRAM_COLOUR = /kind\d/;
+const withTone = (run, style) =>
+  style.replace(DIAGRAM_COLOUR, (kind) => run.diagramTones.get(kind));
 
 function linkMessages(run) {
   const latencies = [];
-  run.families = new Map();
   for (const message of run.messages) {
     message.start = run.events[message.sent].time;
     message.isReply = message.kind.endsWith("reply");
-    message.sign = run.families.get(message.family) ?? addFamily(run.families, message.family);
+    message.sign = run.families.get(message.family);
+    message.style = withTone(run, message.style);
     (run.events[message.producer].produced ??= []).push(message);
     if (message.handled < 0) continue;
     message.end = run.events[message.handled].time;
     run.events[message.handled].received = message;
     if (message.end > message.start) latencies.push(message.end - message.start);
   }
+  run.outcomes = new Set(run.messages.map(({ outcome }) => outcome));
   run.latency = Float64Array.from(latencies).sort()[latencies.length >> 1] ?? 1e7;
 }
 
@@ -71,7 +94,7 @@ function linkEvents(run) {
   }
   for (const timer of run.timers) run.lanes[timer.lane].timers.push(timer);
   for (const line of run.log) (run.events[line.event].log ??= []).push(line);
-  const redrawn = new Set(run.pictures.map((change) => change.event));
+  const redrawn = new Set([...run.pictures, ...run.milestones].map((change) => change.event));
   run.notable = run.events.filter(({ kind, isNotable, written, number }) =>
     kind !== "boot" && (isNotable || written || redrawn.has(number)));
 }
@@ -101,6 +124,19 @@ const BOOT_TIME_MAX = 20e6;
 export function bootMoment(run) {
   const last = run.events.findLast(({ kind, time }) => kind === "boot" && time <= BOOT_TIME_MAX);
   return momentAt(run, last?.time ?? 0);
+}
+
+export const hasState = ({ states: [first, end], omission }, { number }) =>
+  number >= first && number < end &&
+  !(number >= omission?.events.start && number < omission?.events.end);
+
+// A long run has exact pictures only for a stretch of events, and samples elsewhere. Returns the
+// number of the last event whose pictures are known. A sample also has its time.
+export function picturedAt(run, moment) {
+  const event = run.events[moment.event];
+  const sample = lastOfPrefix(run.samples, ({ time_ns }) => time_ns <= moment.time);
+  const isExact = event && hasState(run, event) && !(sample?.event > event.number);
+  return isExact ? { event: event.number } : sample ?? { event: 0 };
 }
 
 export function violationMoment(run) {

@@ -12,7 +12,7 @@ const ARROWS_MAX = 240;
 const ruler = document.createElement("canvas").getContext("2d");
 ruler.font = '11.5px "DejaVu Sans", system-ui, sans-serif';
 ruler.textRendering = "geometricPrecision";
-const textWidth = (text) => ruler.measureText(text).width;
+export const textWidth = (text) => ruler.measureText(text).width;
 
 // `y` is always a vertical centre.
 const rect = (style, [left, right], y, height, tooltip) => html`
@@ -114,6 +114,8 @@ export class Diagram {
     const share = (lane) => (lane.isTold ? 1 : 0.3);
     const shares = this.lanes.reduce((sum, lane) => sum + share(lane), 0);
     const least = BAND + 4;
+    // Labels of arrows need some room between the lanes.
+    this.heightMin = this.bottom + AXIS + (least + 16) * this.lanes.length;
     const spare = Math.max(0, height - AXIS - this.bottom - least * this.lanes.length - 1);
     for (const lane of this.lanes) {
       const room = least + Math.min(spare / shares, 130) * share(lane);
@@ -176,6 +178,7 @@ export class Diagram {
 
   drawBadges() {
     const { events, violation, violationTime } = this.run;
+    if (violationTime === null) return;
     const steps = this.run.steps.filter((step) => this.shows(events[step.event].time));
     // Steps that are too close on one lane move to the left. In a wider view, that would
     // misstate their times, so they are omitted.
@@ -194,10 +197,10 @@ export class Diagram {
       this.taken.push([x - radius, y, 2 * radius, 2 * radius]);
       this.texts.push(html`<g data-event=${step.event}>
         ${step.event === violation && circle("violation", x, y, radius)}
-        ${circle(step.isDecisive ? "badge decisive" : "badge", x, y, 9.5)}
+        ${circle(step.isAlarming ? "badge decisive" : "badge", x, y, 9.5)}
         ${caption("number", x, y, `${step.index + 1}`)}</g>`);
     }
-    if (violationTime === null || this.badges.has(violation) || !this.shows(violationTime)) return;
+    if (this.badges.has(violation) || !this.shows(violationTime)) return;
     const [x, y] = [this.x(violationTime), this.bottom];
     this.shapes.push(rect("deadline", [x, x], y / 2, y), circle("violation", x, y + 4, 5));
     this.label("needed", "violation", (width) => [[x + 9, y + 17], [x - 9 - width, y + 17]]);
@@ -271,27 +274,6 @@ export class Diagram {
     return [
       messages.map((message) => !message.isStub && this.arrow(message, "traced")),
       circle("selected", badge ?? this.x(event.time), y, badge ? 11 : 7),
-    ];
-  }
-
-  // The whole run on an even axis: the density of events, the faults, and the visible stretch.
-  overview() {
-    const { run, edges } = this;
-    const x = (time) => clamp(interpolate([0, run.end + 1], edges, time), ...edges);
-    run.density ??= run.events.reduce((bins, event) => {
-      bins[Math.floor((event.time / (run.end + 1)) * bins.length)]++;
-      return bins;
-    }, new Uint32Array(200));
-    const peak = Math.max(1, ...run.density);
-    const outline = Array.from(run.density, (count, bin) =>
-      `V${21 - 15 * Math.sqrt(count / peak)}H${x(((bin + 1) / run.density.length) * run.end)}`);
-    const faults = run.faults.map(({ style, start, end }) =>
-      rect(`fault ${style}`, [x(start), x(end)], 3, 2));
-    return [
-      caption("name", this.left - 6, 12, "run"),
-      faults.reverse(),
-      html`<path class="rule" d="M${this.left} 21${outline.join("")}V21z" />`,
-      rect("window", this.span.map(x), 11, 21),
     ];
   }
 }

@@ -1,8 +1,8 @@
 // The verdict, and the explanation of a violation.
 
-import { clamp, isViolated, seconds, violationMoment } from "./data.js";
-import { html, useLayoutEffect, useRef } from "./preact.js";
-import { Fold, Icon } from "./ui.js";
+import { isViolated, seconds, violationMoment } from "./data.js";
+import { html, useRef } from "./preact.js";
+import { Fold, Icon, useKeys } from "./ui.js";
 
 // Longer titles get a smaller font.
 const SHORT_TITLE_MAX = 90;
@@ -19,7 +19,7 @@ export function Verdict({ run, clock }) {
   // A run that is too slow has a moment at which it was stuck, but no violation.
   const isAhead = verdict === "fail" && violation && !isViolated(run, clock.moment);
   const { icon, text } = isAhead ? { icon: "warning", text: "Violation ahead" } : VERDICTS[verdict];
-  const reason = verdict === "pass" ? `Checked: ${checked ?? "nothing"}` : message ?? property;
+  const reason = verdict === "pass" ? `Checked ${checked ?? "nothing"}` : message ?? property;
   return html`
     <div id="verdict" data-verdict=${isAhead ? "ahead" : verdict} role="status">
       <b><${Icon} name=${icon} />${text}</b>
@@ -38,45 +38,66 @@ export function Cause({ run: { summary } }) {
       <h1 class=${summary.title.length > SHORT_TITLE_MAX ? "long" : ""}>${summary.title}</h1>
       ${details && html`<pre>${details}</pre>`}
       <p class="how">${summary.how}</p>
-      <p class="faults muted">Faults needed: ${summary.faults.join("; ").replace(":;", ":")}</p>
     </section>`;
 }
 
+// The facts that qualify a run without a violation.
+export function Caveats({ run: { summary } }) {
+  const { message, warnings, skipped } = summary;
+  const lines = [
+    ...(message ? [message] : []),
+    ...warnings.map((warning) => `Warning: ${warning}`),
+    ...skipped.map((line) => `Not checked: ${line}`),
+  ];
+  return lines.length > 0 && html`<p id="caveats" class="muted">${lines.join("\n")}</p>`;
+}
+
 function Step({ run, step, moment, select }) {
-  const [event, isCurrent] = [run.events[step.event], step.event === moment.event];
+  const event = run.events[step.event];
+  const tags = [
+    step.event === run.origin && "likely cause",
+    step.event === run.violation && "the check fails here",
+  ];
+  const styles = [step.isDecisive && "decisive", step.isAlarming && "alarming"];
   return html`
     <li>
-      <button class=${step.isDecisive ? "decisive" : ""} aria-current=${String(isCurrent)}
-        onClick=${() => select(event)}>
+      <button class=${styles.filter(Boolean).join(" ")} onClick=${() => select(event)}
+        aria-current=${String(step.event === moment.event)}>
         <b>${step.index + 1}</b>
-        <span>${step.text} <time>${seconds(event.time)}</time></span>
-        ${(isCurrent || run.summary.isApplication) && html`<small>${step.details}</small>`}
+        <span>
+          ${step.text} <time>${seconds(event.time, 3)}</time>
+          ${tags.map((tag) => tag && html`${" "}<mark>${tag}</mark>`)}
+        </span>
+        <small>${step.details}</small>
       </button>
     </li>`;
 }
 
 export function Steps(props) {
-  const { steps, waits } = props.run;
+  const { steps, waits, summary } = props.run;
+  const [sentence, ...faults] = summary.faults;
   const panel = useRef();
-  // `scrollIntoView` would also move the page.
-  useLayoutEffect(() => {
-    const outer = panel.current.getBoundingClientRect();
-    const inner = panel.current.querySelector('[aria-current="true"]')?.getBoundingClientRect();
-    // The requests of an application are read from the top.
-    const { run, moment } = props;
-    if (!inner || (run.summary.isApplication && moment.event === run.violation)) return;
-    panel.current.scrollTop += clamp(0, inner.bottom - outer.bottom, inner.top - outer.top);
-  });
+  useKeys({ ArrowUp: () => step(-1), ArrowDown: () => step(1) });
+  function step(direction) {
+    const isBeyond = ({ event }) => direction * (event - props.moment.event) > 0;
+    const next = direction > 0 ? steps.find(isBeyond) : steps.findLast(isBeyond);
+    props.select(props.run.events[next?.event]);
+    panel.current.children[next?.index]?.scrollIntoView({ block: "nearest" });
+  }
   return html`
+    <section class="card steps">
+      <h2>How it happened</h2>
+      <ol ref=${panel}>${steps.map((one) => html`<${Step} step=${one} ...${props} />`)}</ol>
+      ${!steps.length && html`<p>No single event explains this violation.</p>`}
+    </section>
     ${waits.length > 0 && html`
-      <section class="card waits" tabindex="0">
+      <section class="card waits">
         <h2>Who waits for whom</h2>
         ${waits.map((wait) => html`<p>${wait.text}</p>`)}
       </section>`}
-    <section class="card steps">
-      <h2>How it happened</h2>
-      <ol ref=${panel}>${steps.map((step) => html`<${Step} step=${step} ...${props} />`)}</ol>
-      ${!steps.length && html`<p>No single event explains this violation.</p>`}
+    <section class="card faults">
+      <h2>${sentence}</h2>
+      ${faults.map((fault) => html`<p>${fault}</p>`)}
     </section>`;
 }
 

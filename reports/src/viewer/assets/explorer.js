@@ -1,12 +1,14 @@
 // The space-time diagram with its tools: zoom, pan, search, and the inspector of the current event.
 
-import { clamp, interpolate, searchText } from "./data.js";
+import { clamp, searchText } from "./data.js";
 import { Diagram, legendSymbol } from "./diagram.js";
 import { Inspector } from "./inspector.js";
 import { html, useLayoutEffect, useMemo, useRef, useState } from "./preact.js";
 import { useKeys, useSize } from "./ui.js";
 
 const EVEN_KNOTS = { times: [0, 1], positions: [0, 1] };
+// A diagram with more lanes scrolls.
+const STAGE_HEIGHT_MAX = 560;
 const SWITCHES = {
   past: "Colour only the causal past",
   stretch: "Stretch time at steps",
@@ -140,19 +142,13 @@ function Canvas({ run, event, view, diagram, camera, matches, select }) {
     </div>`;
 }
 
-function Overview({ run, diagram, camera }) {
-  function onPointer(pointer) {
-    const time = interpolate(diagram.edges, [0, run.end], offsetX(pointer));
-    if (pointer.buttons === 1) camera.centre(time);
-  }
+function Legend({ run, diagram }) {
   const hidden = run.lanes.length - diagram.lanes.length;
   const omitted = [
     hidden && `${hidden} of ${run.lanes.length} lanes`,
     diagram.omitted && `${diagram.omitted} arrows (zoom in)`,
   ].filter(Boolean).join(", ");
   return html`
-    <svg id="overview" class="diagram" role="img" aria-label="The whole run"
-      onPointerDown=${onPointer} onPointerMove=${onPointer}>${diagram.overview()}</svg>
     <div id="legend">
       ${run.legend.map(([symbol, name]) => html`
         <span>
@@ -162,7 +158,7 @@ function Overview({ run, diagram, camera }) {
     </div>`;
 }
 
-export function Explorer({ run, event, select }) {
+export function Explorer({ run, event, select, hasTools }) {
   const [stage, { width, height }] = useSize();
   const [view, setView] =
     useState({ ...decisiveView(run), past: true, lanes: false, kind: "", search: "" });
@@ -191,10 +187,13 @@ export function Explorer({ run, event, select }) {
   }, [event]);
   const shared = { run, event, view, change, diagram, camera, matches, select };
   return html`
-    <${Tools} ...${shared} />
-    <div id="stage" ref=${stage} tabindex="0" role="img" aria-label="Space-time diagram">
+    <div id="stage" ref=${stage} tabindex="0" role="img" aria-label="Space-time diagram"
+      style=${{ minHeight: `${Math.min(diagram.heightMin, STAGE_HEIGHT_MAX)}px` }}>
       <${Canvas} ...${shared} />
     </div>
-    <${Overview} ...${shared} />
-    ${event && html`<${Inspector} run=${run} event=${event} select=${select} />`}`;
+    <${Legend} ...${shared} />
+    <div hidden=${!hasTools}>
+      <${Tools} ...${shared} />
+      ${hasTools && event && html`<${Inspector} run=${run} event=${event} select=${select} />`}
+    </div>`;
 }

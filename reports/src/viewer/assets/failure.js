@@ -1,7 +1,7 @@
 // Starts the page of a failure. It reads the runs from the documents that page.rs wrote.
 
 import { useClock } from "./clock.js";
-import { bootMoment, momentOf, readRun, violationMoment } from "./data.js";
+import { bootMoment, hasState, momentOf, readRun, violationMoment } from "./data.js";
 import { html, render, useEffect } from "./preact.js";
 import { CopyButton, Fold } from "./ui.js";
 import { Viewer } from "./viewer.js";
@@ -39,7 +39,11 @@ function firstMoment(run, address) {
   // Events that one fault causes share a number, so the address also names the host.
   const named = run.events.filter((event) => event.number === number);
   const event = named.find(({ lane }) => run.lanes[lane].name === address.get("host")) ?? named[0];
-  return event ? momentOf(event) : violationMoment(run) ?? bootMoment(run);
+  if (event) return momentOf(event);
+  // The hosts of a passing run have nothing to show at its start.
+  const recorded = run.notable.filter((notable) => hasState(run, notable));
+  const middle = recorded[recorded.length >> 1];
+  return violationMoment(run) ?? (middle ? momentOf(middle) : bootMoment(run));
 }
 
 function FailurePage({ run, article, start }) {
@@ -66,9 +70,10 @@ function FailurePage({ run, article, start }) {
       <nav class="row trailing">${articles.map(tab)}</nav>
     </header>
     <${Viewer} run=${run} clock=${clock}>
-      <${Fold} id="commands" title="Commands" startsOpen=${run.summary.isApplication}>
-        ${commands.map((code) => html`<${Command} code=${code} />`)}
-      <//>
+      ${commands.length > 0 && html`
+        <${Fold} id="commands" title="Commands" startsOpen=${run.summary.isApplication}>
+          ${commands.map((code) => html`<${Command} code=${code} />`)}
+        <//>`}
     <//>`;
 }
 

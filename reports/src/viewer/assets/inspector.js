@@ -1,6 +1,6 @@
 // The details of one event, and the fields of a host.
 
-import { seconds, stateAfter } from "./data.js";
+import { hasState, seconds, stateAfter } from "./data.js";
 import { html, useState } from "./preact.js";
 
 // Longer lists need a click, which keeps stepping fast.
@@ -42,8 +42,6 @@ function EventDetails({ run, event, select }) {
     <${Lines} items=${event.produced ?? []} render=${sends} />`;
 }
 
-export const hasState = ({ states: [first, end] }, { number }) => number >= first && number < end;
-
 function Changes({ run, event }) {
   if (!hasState(run, event)) return remark("Not recorded.");
   if (event.isSnapshot) return remark("The previous state was not recorded.");
@@ -62,11 +60,9 @@ function Changes({ run, event }) {
 export function Fields({ run, lane, event }) {
   if (lane.isClient) return remark("Clients have no recorded state.");
   if (!hasState(run, event)) {
-    const [first, end] = run.states;
-    const range = `${Math.max(first, 1)} to ${Math.min(end - 1, run.events.at(-1).number)}`;
     const options = html`<code>--until ${event.time}ns --show ${lane.name}</code>`;
     return [
-      remark(`States are recorded only for events ${range}.`),
+      remark("This run is too long to keep every state."),
       remark(html`To see this one, run the scenario with this seed and ${options}.`),
     ];
   }
@@ -74,7 +70,7 @@ export function Fields({ run, lane, event }) {
   if (!state.size) return remark("No state is recorded for this host.");
   // Elements of lists come last, because a log would bury the other fields.
   const [plain, elements] = [[], []];
-  for (const entry of state) (/\.\d/.test(entry[0]) ? elements : plain).push(entry);
+  for (const entry of state) (entry[0].includes("[") ? elements : plain).push(entry);
   const depth = ([path]) => path.split(".").length;
   plain.sort((one, other) => depth(one) - depth(other) || (one[0] < other[0] ? -1 : 1));
   const changes = event.lane === lane.index && !event.isSnapshot ? event.changes : [];

@@ -1,11 +1,12 @@
-// The cards beside the cluster: the state of the hosts, the requests, and the latest changes.
+// The cards beside the cluster: the state of the hosts, the faults, and the latest events.
 
-import { phaseAt, prefixLength, seconds } from "./data.js";
-import { Fields, hasState } from "./inspector.js";
+import { lastOfPrefix, phaseAt, picturedAt, prefixLength, seconds } from "./data.js";
+import { Fields } from "./inspector.js";
 import { html, useState } from "./preact.js";
-import { Shapes, viewsAt } from "./shapes.js";
+import { Shapes, hasShapes, viewsAt } from "./shapes.js";
 
 const REQUESTS_MAX = 4;
+const FAULTS_MAX = 4;
 const CHANGES_MAX = 5;
 const OUTCOMES = { ok: "→", fail: "failed", info: "outcome unknown" };
 
@@ -26,18 +27,46 @@ function HostFields({ run, event }) {
 export function StatePanel({ run, moment, selected }) {
   const event = run.events[moment.event];
   if (!event) return null;
-  const views = viewsAt(run.pictures, event.number);
+  const { event: number, time_ns: sampled } = picturedAt(run, moment);
+  const views = viewsAt(run.pictures, number);
   const hosts = run.hosts.filter(({ id }) => views.has(id)).map((host) => ({
     name: host.name,
     isDown: phaseAt(host, moment).style === "down",
     view: views.get(host.id),
   }));
+  if (run.pictures.length ? !hasShapes(hosts) : !run.changes.length) return null;
   return html`
     <section id="picture" class="card">
-      <h2>State</h2>
-      ${hosts.length && hasState(run, event)
+      <h2>State${hosts.length > 0 && sampled > 0 && `, last sampled at ${seconds(sampled, 3)}`}</h2>
+      ${hosts.length
         ? html`<${Shapes} hosts=${hosts} selected=${selected} />`
         : html`<${HostFields} run=${run} event=${event} />`}
+    </section>`;
+}
+
+// `healTime` is the time at which the run ends all faults.
+export function ActiveFaults({ run, moment: { time }, healTime }) {
+  const active = run.faults.filter(({ start, end }) => start <= time && time < end);
+  function describeEnd({ end }) {
+    if (end === healTime) return `ends by itself at ${seconds(end, 3)}, with the final heal`;
+    return end < run.end ? `ends at ${seconds(end, 3)}` : "lasts until the end of the run";
+  }
+  return active.length > 0 && html`
+    <section id="active" class="card">
+      <h2>Active faults</h2>
+      ${active.slice(0, FAULTS_MAX).map((fault) => html`
+        <p>${fault.labels.split("\n")[0]} <span class="muted">${describeEnd(fault)}</span></p>`)}
+      ${active.length > FAULTS_MAX && html`<p>and ${active.length - FAULTS_MAX} more</p>`}
+    </section>`;
+}
+
+export function LatestMilestones({ run, moment }) {
+  const last = lastOfPrefix(run.milestones, ({ time_ns }) => time_ns <= moment.time);
+  const latest = run.milestones.filter(({ event }) => event === last?.event);
+  return last && html`
+    <section id="milestone" class="card" role="status">
+      ${latest.map(({ name, about, time_ns }) => html`
+        <p><time>${seconds(time_ns, 3)}</time> <b>${name.replaceAll("-", " ")}</b>: ${about}</p>`)}
     </section>`;
 }
 

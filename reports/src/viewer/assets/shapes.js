@@ -39,15 +39,18 @@ export function viewsAt(changes, event) {
   return cursor.views;
 }
 
-// The first badge of a view, which labels the host itself.
+// The first badge of a view, which labels the host itself. A later pending one is its `progress`.
 export function badgeOf(view) {
-  const shape = [...(view?.values() ?? [])].find(({ kind }) => kind === "badge");
+  const [shape, ...others] = [...(view?.values() ?? [])].filter(({ kind }) => kind === "badge");
   const tile = shape?.tiles.get("");
   if (!tile) return undefined;
   // A bare number needs its name: `term 3`.
   const text = /^-?\d/.test(tile.text) ? `${shape.name} ${tile.text}` : tile.text;
-  return { text, tone: toneOf(tile), symbol: SYMBOLS[tile.state] };
+  const pending = others.map(({ tiles }) => tiles.get("")).find((one) => one?.state === "pending");
+  return { text, tone: toneOf(tile), symbol: SYMBOLS[tile.state], progress: pending?.text };
 }
+
+export const hasShapes = (hosts) => groupsOf(hosts).length > 0;
 
 // `hosts` is a list of { name, isDown, view }. `selected` is the name of a host, if any.
 export function Shapes({ hosts, selected }) {
@@ -62,7 +65,6 @@ export function Shapes({ hosts, selected }) {
     return html`<div class="shapes">
       ${[...rows, ...others].map((group) => html`<${Group} key=${group.id} group=${group} />`)}
       ${badges.length > 0 && html`<${Badges} groups=${badges} />`}
-      ${groups.length === 0 && html`<p class="shape-hint">The hosts have no data yet.</p>`}
       <${Legend} groups=${groups} />
     </div>`;
   }, [selected, ...inputs]);
@@ -79,7 +81,7 @@ function groupsOf(hosts, selected) {
       groups.get(id).owners.push({ ...shape, host, isDown, isSelected: host === selected });
     }
   }
-  const hasContent = ({ tiles, marks }) => tiles.size + marks.length > 0;
+  const hasContent = ({ tiles }) => tiles.size > 0;
   return [...groups.values()].filter(({ owners }) => owners.some(hasContent));
 }
 
@@ -99,8 +101,6 @@ function Group({ group: { name, kind, owners } }) {
 
 const toneOf = (tile) => tile.color ?? STATE_TONES[tile.state];
 const describe = (tile) => [tile.text, tile.note, tile.state].filter(Boolean).join(", ");
-// Unique numbers differ at their ends. The label of a tile has all digits.
-const abridge = (text) => String(text).replace(/^(\d)0{5,}(\d{2,})$/, "$1…$2");
 const keysOf = (owners) => [...new Set(owners.flatMap(({ tiles }) => [...tiles.keys()]))];
 const classOf = (owner) =>
   [owner.isDown && "shape-down", owner.isSelected && "shape-selected"].filter(Boolean).join(" ");
@@ -120,7 +120,7 @@ function Tile({ tile, label = tile && describe(tile) }) {
     aria-label=${label}
     title=${label}
   >
-    <b>${tile.text}</b>${tile.note && html`<small>${abridge(tile.note)}</small>`}
+    <b>${tile.text}</b>${tile.note && html`<small>${tile.note}</small>`}
   </span>`;
 }
 

@@ -60,8 +60,6 @@ export function Transport({ run, clock, canGrow }) {
   const forth = (events) => clock.stepTo(events.find((event) => event.index > moment.event));
   const eventsFor = ({ shiftKey }) =>
     shiftKey ? run.events.filter((event) => event.lane === current?.lane) : run.events;
-  const steps = run.steps.map((step) => run.events[step.event]);
-  const stepKeys = { ArrowUp: () => back(steps), ArrowDown: () => forth(steps) };
   useKeys({
     " ": clock.toggle,
     ArrowLeft: (press) => back(eventsFor(press)),
@@ -70,7 +68,6 @@ export function Transport({ run, clock, canGrow }) {
     "]": () => forth(run.notable),
     c: () => select(run.events[current?.cause]),
     "?": () => setHelp(true),
-    ...(run.violationTime === null ? {} : stepKeys),
   });
   return html`
     <div id="transport" role="group" aria-label="Time">

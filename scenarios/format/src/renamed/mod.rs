@@ -1,4 +1,5 @@
-//! The former names of top-level fields. Files may still use them, but seedbed never writes them.
+//! The former names of top-level fields, and in `kinds` those of messages. Files may still use
+//! them, but seedbed never writes them.
 
 pub(crate) mod kinds;
 

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use super::graph::{EventGraph, Fate, Trigger};
+use seedbed_sim::OutcomeKind;
+
+use super::graph::{EventGraph, Fate, Operation, Trigger};
 use crate::format::Nanos;
 use crate::util::text::abridge;
 
@@ -40,7 +42,54 @@ struct ConnectionKey {
     ports: [u16; 2],
 }
 
+/// A client operation or a request on a connection, for the timeline.
+#[derive(Clone, Debug)]
+pub struct TimedRequest {
+    /// The event that began it.
+    pub began: usize,
+    /// The event in which the client got a reply or gave up. `None` if it did neither.
+    pub ended: Option<usize>,
+    /// Any reply on a connection counts as `Ok`, because only the program knows its meaning.
+    pub outcome: OutcomeKind,
+    /// The request and its result.
+    pub text: String,
+}
+
 impl EventGraph {
+    /// The client operations. Programs that make their own load have none, so this returns the
+    /// requests on their connections.
+    #[must_use]
+    pub fn timed_requests(&self) -> Vec<TimedRequest> {
+        let of_operation = |operation: &Operation| TimedRequest {
+            began: operation.invoked,
+            ended: operation.ended,
+            outcome: operation.outcome.unwrap_or(OutcomeKind::Info),
+            text: operation.phrase(),
+        };
+        if !self.operations.is_empty() {
+            return self.operations.iter().map(of_operation).collect();
+        }
+        let exchanges = self.exchanges();
+        let of_exchange = |exchange: &Exchange<'_>| {
+            let request = &self.messages[exchange.requests[0]];
+            let mut replies = exchange.replies.iter().map(|index| &self.messages[*index]);
+            let reply = replies.find(|reply| reply.handled.is_some());
+            let moved_on =
+                exchange.next.map(|next| self.messages[exchanges[next].requests[0]].sent);
+            let closed = exchange.sequel.map(|(event, _)| event);
+            let [asked, answer] =
+                [request.text.as_str(), reply.map_or("no reply", |reply| &reply.text)]
+                    .map(|text| abridge(text, REPLY_CHARS_MAX));
+            TimedRequest {
+                began: request.sent,
+                ended: reply.and_then(|reply| reply.handled).or(closed).or(moved_on),
+                outcome: if reply.is_some() { OutcomeKind::Ok } else { OutcomeKind::Info },
+                text: format!("{asked} → {answer}"),
+            }
+        };
+        exchanges.iter().map(of_exchange).collect()
+    }
+
     /// All exchanges, in the order of their requests.
     pub(super) fn exchanges(&self) -> Vec<Exchange<'_>> {
         let mut exchanges: Vec<Exchange<'_>> = Vec::new();

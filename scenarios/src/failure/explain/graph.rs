@@ -30,6 +30,8 @@ pub struct EventGraph {
     pub operations: Vec<Operation>,
     /// The faults and heals, in order of their start.
     pub faults: Vec<FaultSpan>,
+    /// The first time of each milestone, and its first time after the heal.
+    pub milestones: Vec<ReachedMilestone>,
     /// The end of the run.
     pub end_ns: u64,
     /// The idle stretch of which the graph has only a few events, if any.
@@ -42,6 +44,19 @@ pub struct EventGraph {
     pub socket_notes: Vec<SocketNote>,
     /// Whether the hosts run external programs, and the scenario has added no clients.
     pub is_application: bool,
+}
+
+/// A moment at which the run has reached a milestone.
+#[derive(Clone, Debug, Serialize)]
+pub struct ReachedMilestone {
+    /// Its name, such as `split-vote`.
+    pub name: String,
+    /// Its meaning, in one line.
+    pub about: String,
+    /// The number of the event.
+    pub event: u64,
+    /// The time.
+    pub time_ns: u64,
 }
 
 /// A call or an event of a TCP socket, other than a message.
@@ -149,6 +164,8 @@ pub struct Event {
     pub notes: Vec<String>,
     /// How many of the first entries in `notes` the node wrote itself.
     pub written: usize,
+    /// Whether the node delivered an item. `notes` then describes it.
+    pub has_delivered: bool,
     /// The stalls of threads that began in this event. Each is a phrase without a subject.
     pub stalls: Vec<String>,
     /// The node's log lines. An explanation never quotes them.

@@ -126,7 +126,7 @@ impl EventGraph {
             let text = format!("the lines until {} are omitted", seconds(omission.until_ns));
             lines.push(global_line(omission.from_ns, LineKind::Note, text));
         }
-        if let Some(explanation) = explanation.filter(|explanation| !explanation.is_tour) {
+        if let Some(explanation) = explanation.filter(|explanation| !explanation.is_outline) {
             let line =
                 global_line(explanation.time_ns, LineKind::Violation, explanation.title.clone());
             lines.push(MergedLine { event: explanation.violation, ..line });

@@ -21,7 +21,7 @@
 //! exchanges requests on TCP connections, with their replies
 //! trail     the steps for programs that make their own load
 //! log       the logs of all hosts on one time line
-//! tour      the first steps of a run without a violation
+//! outline   the first steps of a run without a violation
 //! causality the point of no return, from continuations with other seeds
 //! ```
 //!
@@ -39,6 +39,7 @@ mod history;
 mod layers;
 mod liveness;
 mod log;
+mod outline;
 mod phrases;
 mod read;
 mod rules;
@@ -48,7 +49,6 @@ mod steps;
 mod symptom;
 mod thread;
 mod topic;
-mod tour;
 mod trail;
 mod waits;
 
@@ -62,10 +62,11 @@ pub use self::exchanges::TimedRequest;
 pub use self::faults::Effort;
 pub use self::fields::readable_path;
 pub use self::graph::{
-    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, ReachedMilestone,
+    SocketNote, Trigger,
 };
 pub use self::log::{LineKind, MergedLine};
-pub use self::tour::tour;
+pub use self::outline::outline;
 use crate::failure::replay::run_with_digests;
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOutput, TraceWindow};
@@ -94,7 +95,7 @@ pub struct Explanation {
     /// How the violation came about, in one or two sentences.
     pub how: String,
     /// Whether the run has no violation, so that the steps only show how it begins.
-    pub is_tour: bool,
+    pub is_outline: bool,
     /// The value from the violation's message that the steps follow through the traffic.
     pub clue: Option<String>,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
@@ -239,7 +240,7 @@ pub fn explain_within(
     explain_graph(loader, unit, (output, graph), states, effort)
 }
 
-/// Explains a run that already has a full trace. A run without a violation gets a [`tour`].
+/// Explains a run that already has a full trace. A run without a violation gets an [`outline`].
 #[must_use]
 pub fn explain_traced(
     loader: &dyn ScenarioLoader,
@@ -248,7 +249,7 @@ pub fn explain_traced(
     states: Range<u64>,
 ) -> ExplainedRun {
     if output.violation.is_none() {
-        return tour(unit, output, states);
+        return outline(unit, output, states);
     }
     let graph = EventGraph::new(&output, &unit.scenario.nodes);
     explain_graph(loader, unit, (output, graph), states, Effort::Quick).expect("a violation")

@@ -7,11 +7,13 @@ use seedbed_sim::{MessageFate, NodeId, OpId};
 
 use super::envelope::UsualValues;
 use super::graph::{
-    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, ReachedMilestone,
+    SocketNote, Trigger,
 };
 use super::topic::Topic;
 use crate::format::Nodes;
 use crate::run::{RunOutput, TraceKind, TraceLine};
+use crate::util::text::plain;
 
 /// The lane of all operators. Each submission of a script has an operator of its own.
 pub(super) const OPERATORS: &str = "script";
@@ -165,6 +167,11 @@ impl GraphBuilder {
     }
 
     fn add(&mut self, line: &TraceLine) {
+        if line.what == TraceKind::Milestone {
+            let (name, about) = (line.kind.clone().unwrap_or_default(), plain(&line.text));
+            let TraceLine { event, time_ns, .. } = *line;
+            return self.graph.milestones.push(ReachedMilestone { name, about, event, time_ns });
+        }
         let Some(host) = line.host else { return self.add_fault(line) };
         let lane = self.lane(host);
         let trigger = match line.what {
@@ -245,7 +252,10 @@ impl GraphBuilder {
                 let level = line.kind.clone().unwrap_or_default();
                 event.log.push(LogEntry { level, text: line.text.clone() });
             }
-            (TraceKind::Delivered, _) => event.notes.push(format!("reports {}", line.text)),
+            (TraceKind::Delivered, _) => {
+                event.notes.push(format!("reports {}", line.text));
+                event.has_delivered = true;
+            }
             (TraceKind::ConnectionCall, _) => event.notes.push(line.text.clone()),
             (TraceKind::Status, _) => event.status.clone_from(&line.status),
             (TraceKind::State, _) => event.changes.clone_from(&line.changed),

@@ -262,7 +262,7 @@ impl FaultInjector {
             let names: Vec<&String> = timers.iter().map(|(_, text)| text).collect();
             return Err(format!(
                 "{host} has not set the timer `{name}`; its timers are [{}]",
-                names.join(", ")
+                Vec::from_iter(names.into_iter().cloned()).join(", ")
             ));
         };
         world.expire_timer(host, *entry);

@@ -5,5 +5,6 @@ mod line;
 pub(crate) mod pictures;
 pub(crate) mod recording;
 pub(crate) mod spans;
+pub(crate) mod tasks;
 pub(crate) mod tracer;
 pub(crate) mod window;

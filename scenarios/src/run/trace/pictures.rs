@@ -30,6 +30,15 @@ pub struct ShapeChange {
     pub is_gone: bool,
 }
 
+/// A moment outside the recorded states, at which the pictures of all running hosts are exact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PictureSample {
+    /// The number of the event.
+    pub event: u64,
+    /// Its time.
+    pub time_ns: u64,
+}
+
 /// Collects [`ShapeChange`]s.
 pub(super) struct PictureRecorder {
     protocol: &'static dyn AnyProtocol,
@@ -114,7 +123,7 @@ impl PictureRecorder {
 }
 
 /// Only traced runs draw, so a panic here must not change the verdict.
-fn draw(picture: &mut Picture, view: &dyn Fn(&mut Picture)) {
+pub(super) fn draw(picture: &mut Picture, view: &dyn Fn(&mut Picture)) {
     if let Err(payload) = catch_unwind(AssertUnwindSafe(|| view(picture))) {
         picture.badge("view", Tile::new("panicked").note(panic_message(&*payload)).failed());
     }

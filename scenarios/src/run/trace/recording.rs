@@ -1,5 +1,6 @@
 //! The trace of a run, and its per-event digests for `replay`.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
@@ -8,8 +9,9 @@ use seedbed_sim::{HostNames, MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 
-use super::pictures::ShapeChange;
+use super::pictures::{PictureSample, ShapeChange};
 use super::spans::{CutLinks, TimerSpan};
+use super::tasks::TaskSpan;
 use crate::format::FaultKind;
 use crate::util::text::{count_of, seconds};
 
@@ -34,6 +36,12 @@ pub struct Recording {
     pub lines: Vec<TraceLine>,
     /// The changes of the hosts' pictures, in order, for the events whose states are recorded.
     pub pictures: Vec<ShapeChange>,
+    /// The other events after which `pictures` is up to date.
+    pub picture_samples: Vec<PictureSample>,
+    /// The tasks of all hosts, in the order of their start.
+    pub tasks: Vec<TaskSpan>,
+    /// The times at which the messages of the omitted events were sent, by kind.
+    pub omitted_messages: BTreeMap<String, Vec<u64>>,
     /// The operations that ended with `ok`, in order.
     pub successes: Vec<Success>,
     /// The longest stretch of events without progress: no fault starts or ends, no milestone is
@@ -91,8 +99,8 @@ impl fmt::Display for Omission {
         };
         write!(
             f,
-            "{reason} from {} to {}. The messages and states of these {} are not shown or \
-             counted; `run --trace FILE` writes them.",
+            "{reason} from {} to {}. The messages and states of these {} are left out. \
+             The option --trace of the command run writes them.",
             seconds(self.from_ns),
             seconds(self.until_ns),
             count_of(self.events.end - self.events.start, "event")

@@ -13,13 +13,18 @@ use seedbed_sim::{
 
 use super::changes::{ITEMS_MAX, diff};
 use super::line::line_of;
-use super::pictures::PictureRecorder;
+use super::pictures::{PictureRecorder, PictureSample};
 use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, TraceLine};
 use super::spans::SpanRecorder;
+use super::tasks::TaskRecorder;
 use crate::run::RunOptions;
 
 /// Few protocols have more trace lines per event, on average.
 const LINES_PER_EVENT: usize = 6;
+/// Outside the recorded states, pictures are at least this many events apart.
+const SAMPLE_GAP_MIN: u64 = 500;
+/// The gap grows to this part of the events so far. A million events then have 200 samples.
+const SAMPLE_GAP_DIVISOR: u64 = 40;
 
 /// Collects a [`Recording`]. Shared, because the simulation owns its tracer.
 pub(crate) struct Recorder {
@@ -44,6 +49,7 @@ pub(crate) struct Recorder {
     /// The memory for the next state. It is then swapped with the previous state of the host.
     next_state: Snapshot,
     pictures: PictureRecorder,
+    tasks: TaskRecorder,
 }
 
 /// The recorder's data about a message in flight.
@@ -109,7 +115,12 @@ impl Tracer for SharedRecorder {
             && let Some(node) = node_of(host)
         {
             recorder.record_node(host, node, event, time_ns);
+            recorder.tasks.record(recorder.protocol, host, node, time_ns);
             recorder.pictures.mark_stale(host);
+            if recorder.is_sample_due(event) {
+                recorder.pictures.record(event, node_of);
+                recorder.recording.picture_samples.push(PictureSample { event, time_ns });
+            }
         }
         let event = recorder.recording.digests.len() as u64;
         if recorder.records_state_of(event) {
@@ -153,6 +164,7 @@ impl Recorder {
             step: None,
             next_state: Snapshot::default(),
             pictures: PictureRecorder::new(protocol),
+            tasks: TaskRecorder::default(),
         }
     }
 
@@ -181,11 +193,17 @@ impl Recorder {
         self.spans.record(entry, is_omitted);
         if !is_omitted {
             self.add_line(entry);
+        } else if let E::Sent { kind, .. } = entry.what {
+            let times = self.recording.omitted_messages.entry(kind.to_owned()).or_default();
+            times.push(entry.time.nanos());
         }
         if let Some(host) = entry.host {
-            if is_step
-                || matches!(entry.what, E::Crash { .. } | E::ProcessCrash { .. } | E::Stopped)
-            {
+            let goes_down =
+                matches!(entry.what, E::Crash { .. } | E::ProcessCrash { .. } | E::Stopped);
+            if goes_down {
+                self.tasks.abandon(host, entry.time.nanos());
+            }
+            if is_step || goes_down {
                 slot_of(&mut self.nodes, host.number()).get_or_insert_default().last_step =
                     Some(entry.event);
             }
@@ -220,7 +238,7 @@ impl Recorder {
         if !self.omitted.contains(&entry.event) {
             return false;
         }
-        let (events, now_ns) = (self.omitted.clone(), entry.time.nanos());
+        let (events, now_ns) = (self.omitted.start..entry.event + 1, entry.time.nanos());
         let is_idle = self.last_progress < events.start;
         let from_ns = self.recording.omission.as_ref().map_or(now_ns, |known| known.from_ns);
         self.recording.omission = Some(Omission { events, from_ns, until_ns: now_ns, is_idle });
@@ -393,6 +411,12 @@ impl Recorder {
         }
     }
 
+    fn is_sample_due(&self, event: u64) -> bool {
+        let last = self.recording.picture_samples.last().map_or(0, |sample| sample.event);
+        let gap = SAMPLE_GAP_MIN.max(last / SAMPLE_GAP_DIVISOR);
+        !self.states.is_empty() && !self.records_state_of(event) && event >= last + gap
+    }
+
     fn records_state_of(&self, event: u64) -> bool {
         self.states.contains(&event) && !self.omitted.contains(&event)
     }
@@ -432,6 +456,7 @@ impl Recorder {
     pub(crate) fn finish(&mut self) -> Recording {
         self.end_idle_stretch(self.recording.digests.len() as u64);
         self.recording.timers = take(&mut self.spans.timers);
+        self.recording.tasks = take(&mut self.tasks.spans);
         self.recording.cuts = take(&mut self.spans.cuts);
         self.recording.pictures = take(&mut self.pictures.changes);
         take(&mut self.recording)

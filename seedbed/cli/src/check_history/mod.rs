@@ -15,7 +15,7 @@ use seedbed_commands::junit::{self, TestResult, TestStatus};
 use seedbed_commands::{CommandError, Console, Exit};
 use seedbed_histories::check::{CheckConfig, Initial, Level, MODELS, ModelKind, check_history};
 use seedbed_histories::formats::{self, FolderFile, Format as HistoryFormat, Source};
-use seedbed_reports::timeline_page;
+use seedbed_reports::history_page;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{FileKind, Nanos, read_regular};
 use walkdir::WalkDir;
@@ -92,7 +92,7 @@ impl CheckHistoryArgs {
         let html = self.output.out.as_deref();
         if let Some(path) = html {
             match checked.iter().find_map(|one| one.result.timeline.as_ref()) {
-                Some(timeline) => write_file(path, timeline_page(timeline).as_bytes())?,
+                Some(timeline) => write_file(path, history_page(timeline).as_bytes())?,
                 None => console.print_stderr(&format!(
                     "note: did not write {}, because no history has a violation with a timeline\n",
                     path.display()

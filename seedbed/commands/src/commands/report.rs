@@ -21,7 +21,7 @@ use crate::filters;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
 };
-use crate::pages::{explain_runs, trace_tour};
+use crate::pages::{explain_runs, trace_outline, write_timeline};
 use crate::{CommandError, Console, Exit, Testbed, sweep_page};
 
 /// The arguments of `report`.
@@ -58,10 +58,9 @@ struct ReportFiles {
     html: Option<PathBuf>,
     /// Writes a picture of the events that led to the violation.
     #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
-    #[arg(conflicts_with = "plots")]
     svg: Option<PathBuf>,
     /// Writes each plot to this folder as SVG and PNG, and its values as CSV. Skips a plot that
-    /// would be empty or flat, and says so.
+    /// would be empty or flat, and says so. The plot of one run is its timeline.
     #[arg(long, value_name = "DIR", group = DESTINATIONS, help_heading = OUTPUT)]
     plots: Option<PathBuf>,
 }
@@ -71,11 +70,8 @@ impl ReportArgs {
         let files = self.claim_files()?;
         let names_run = |path: &PathBuf| {
             let found = testbed.locate(path).ok().filter(|found| !testbed.is_folder(found));
-            match found.and_then(|found| testbed.kind_of(&found)) {
-                Some(FileKind::Failure) => true,
-                Some(FileKind::Scenario) => files.plots.is_none(),
-                _ => false,
-            }
+            let kind = found.and_then(|found| testbed.kind_of(&found));
+            matches!(kind, Some(FileKind::Failure | FileKind::Scenario))
         };
         if files.svg.is_none() && !self.run.is_used() && !self.paths.iter().any(names_run) {
             return self.report_results(console, &files);
@@ -88,8 +84,8 @@ impl ReportArgs {
             "--seed, --protocol, --program and --set need a scenario: omit them for results"
         } else if has_results && files.svg.is_some() {
             "one .svg file needs a failure; for results use --html or --plots"
-        } else if files.plots.is_some() || !self.scenario.is_empty() {
-            "--plots and --scenario need results; for a failure use --html or --svg"
+        } else if !self.scenario.is_empty() {
+            "--scenario needs the results of a sweep: omit it for one run"
         } else {
             return self.report_run(testbed, console, &files);
         };
@@ -147,12 +143,27 @@ impl ReportArgs {
             write_file(file, picture(&runs[0].explained).as_bytes())?;
         }
         let lines = files.html.iter().chain(&files.svg).map(|file| format!("{}\n", file.display()));
-        console
-            .print_result(|| json!({ "html": files.html, "svg": files.svg }), || lines.collect());
+        let mut text: String = lines.collect();
+        let mut json = json!({ "html": files.html, "svg": files.svg });
+        if let Some(folder) = &files.plots {
+            let timeline = write_timeline(folder, &runs[0])?;
+            text += &line_of(folder, &timeline);
+            json["timeline"] = json!(timeline.files);
+        }
+        console.print_result(|| json, || text);
         Ok(Exit::Success)
     }
 
     fn report_results(&self, console: &Console, files: &ReportFiles) -> Result<Exit, CommandError> {
+        if let Some(folder) =
+            self.paths.iter().find(|path| path.join("run.json").is_file() && !holds_results(path))
+        {
+            return Err(CommandError::usage(format!(
+                "{} holds one run, and already has its page\n  \
+                 help: to draw it again, name its scenario with --seed, or its failure file",
+                folder.display()
+            )));
+        }
         self.paths.iter().try_for_each(|path| expect_kind(path, FileKind::Results))?;
         let results = results::read(&self.paths)?;
         if results.groups.iter().all(|group| group.spread.runs == 0) {
@@ -231,7 +242,7 @@ fn page_runs(
         filters::reject_failed(&record)?;
         // A run that could not start has no trace.
         if !record.is_kept() && record.digest != RunDigest::ABORTED {
-            return Ok(vec![trace_tour(testbed, &run.unit, run.seed)]);
+            return Ok(vec![trace_outline(testbed, &run.unit, run.seed)]);
         }
     }
     let StoredFailure { path, failure } = run.into_failure(testbed, console)?;

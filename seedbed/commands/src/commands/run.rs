@@ -24,7 +24,7 @@ use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag,
     with_note,
 };
-use crate::pages::{draw_pages, has_tour, save_pages, write_pages, write_tour};
+use crate::pages::{draw_pages, has_outline, save_pages, write_outline, write_pages};
 use crate::signals::{self, STOP};
 use crate::text::{
     conclude_with_defaults, describe_defaults, describe_generated, failure_block, permissions,
@@ -38,8 +38,8 @@ use crate::{CommandError, Console, Exit, Format, Testbed, filters};
 #[command(mut_arg(
     "out",
     with_note(
-        "PATH is a folder for run.json, run.html, trace.jsonl, history.jsonl, failures/ and \
-         the output files"
+        "PATH is a folder for run.json, run.html, the timeline, trace.jsonl, history.jsonl, \
+         failures/ and the output files"
     )
 ))]
 pub struct RunArgs {
@@ -244,7 +244,9 @@ impl RunArgs {
         }
         let mut written = files.write(&output)?;
         let page = files.prepare_page(&output);
-        written.extend(page.as_deref().map(shell_path));
+        if let Some(page) = &page {
+            written.extend([shell_path(page), shell_path(&page.with_file_name("timeline.svg"))]);
+        }
         let next = self.next_command(testbed, console, run, kept.as_ref(), exit);
         self.print_next_steps(console, run, &written, &next);
         console.print_aside(&run_text::shown_states(&output));
@@ -253,7 +255,7 @@ impl RunArgs {
             None => write_pages(testbed, console, &failures, 1),
         }
         if let Some(page) = page {
-            write_tour(&page, &run.unit, output)?;
+            write_outline(testbed, &page, &run.unit, output, options.until_ns)?;
         }
         Ok(exit)
     }
@@ -299,8 +301,10 @@ impl RunFiles {
     /// because its verdict is stale.
     fn prepare_page(&self, output: &RunOutput) -> Option<PathBuf> {
         let file = self.folder.as_ref()?.join("run.html");
-        let _ = std::fs::remove_file(&file);
-        (!output.record.is_kept() && has_tour(output)).then_some(file)
+        for name in ["run.html", "timeline.svg", "timeline.png", "timeline.csv"] {
+            let _ = std::fs::remove_file(file.with_file_name(name));
+        }
+        (!output.record.is_kept() && has_outline(output)).then_some(file)
     }
 
     /// The file for this failure. Without `--out`, another failure never replaces the file that

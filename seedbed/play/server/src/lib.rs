@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use seedbed_commands::flags::{NamedRun, RunFlags};
-use seedbed_commands::pages::trace_tour;
+use seedbed_commands::pages::trace_outline;
 use seedbed_commands::{Command, CommandError, Console, Execute, Exit, ProgramInfo, Testbed};
 use seedbed_play::{EVENTS_MAX, Launch, error_answer, read_only_answer, why_read_only};
 use seedbed_scenarios::failure::explain::explain;
@@ -136,7 +136,7 @@ impl PlayArgs {
             let limits = &mut Arc::make_mut(&mut unit.scenario).limits;
             limits.events = limits.events.min(EVENTS_MAX);
             Arc::make_mut(&mut unit.json)["limits"]["events"] = limits.events.into();
-            trace_tour(testbed, &unit, seed).explained
+            trace_outline(testbed, &unit, seed).explained
         });
         Ok(Backend::ReadOnly(read_only_answer(&unit, &explained, &why)))
     }

@@ -10,13 +10,13 @@ const TAIL: f64 = 0.12;
 /// A piecewise linear map from times to positions. The decisive stretch spans positions 0 to 1.
 ///
 /// Invariant: both lists increase strictly, and have the same length of at least 2.
-pub(crate) struct Timeline {
+pub(crate) struct TimeScale {
     pub times_ns: Vec<f64>,
     pub positions: Vec<f64>,
 }
 
-impl Timeline {
-    pub fn new(graph: &EventGraph, explanation: &Explanation) -> Timeline {
+impl TimeScale {
+    pub fn new(graph: &EventGraph, explanation: &Explanation) -> TimeScale {
         let time = |event: usize| graph.events[event].time_ns;
         let mut moments = vec![explanation.stretch_ns.0, explanation.stretch_ns.1];
         moments.extend(explanation.steps.iter().map(|step| time(step.event)));
@@ -43,11 +43,16 @@ impl Timeline {
         let mut times_ns = vec![moments[0] as f64 - median / 2.0];
         times_ns.extend(moments.iter().map(|moment| *moment as f64));
         times_ns.push(times_ns[moments.len()] + median);
-        Timeline { times_ns, positions }
+        TimeScale { times_ns, positions }
     }
 
     pub fn position(&self, time_ns: u64) -> f64 {
         interpolate(&self.times_ns, &self.positions, time_ns as f64)
+    }
+
+    /// The inverse of [`TimeScale::position`].
+    pub fn time_ns(&self, position: f64) -> u64 {
+        interpolate(&self.positions, &self.times_ns, position) as u64
     }
 
     /// Whether a time span touches the decisive stretch.

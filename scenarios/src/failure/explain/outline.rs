@@ -10,7 +10,7 @@ const STEPS_MAX: usize = 10;
 
 /// Describes a run that has a full trace. `states` are the events whose state changes it recorded.
 #[must_use]
-pub fn tour(unit: &Unit, output: RunOutput, states: Range<u64>) -> ExplainedRun {
+pub fn outline(unit: &Unit, output: RunOutput, states: Range<u64>) -> ExplainedRun {
     let graph = EventGraph::new(&output, &unit.scenario.nodes);
     let chosen = first_steps(&graph);
     let events = || chosen.iter().map(|index| &graph.events[*index]);
@@ -30,7 +30,7 @@ pub fn tour(unit: &Unit, output: RunOutput, states: Range<u64>) -> ExplainedRun 
     let explanation = Explanation {
         title: title_of(&output.record),
         how: "The steps show how the run begins.".to_owned(),
-        is_tour: true,
+        is_outline: true,
         time_ns,
         lanes,
         steps: chosen.iter().map(step).collect(),

@@ -4,7 +4,7 @@ use seedbed_checkers::linearizable::check_linearizable;
 use seedbed_checkers::models::{Kv, KvOp, KvRet, Register, RegisterOp, RegisterRet};
 use seedbed_checkers::timeline::Timeline;
 use seedbed_checkers::{Budget, History, Process};
-use seedbed_reports::timeline_page;
+use seedbed_reports::history_page;
 
 type Registers = History<RegisterOp<u64>, RegisterRet<u64>>;
 
@@ -32,7 +32,7 @@ fn timeline_of(history: &Registers) -> Timeline {
 
 #[test]
 fn html_is_self_contained() {
-    let page = timeline_page(&timeline_of(&stale_read()));
+    let page = history_page(&timeline_of(&stale_read()));
     assert!(page.starts_with("<!DOCTYPE html>") && page.ends_with("</html>"));
     for forbidden in ["<script", "<link", "src=", "href=", "@import", "url("] {
         assert!(!page.contains(forbidden), "{forbidden} in the page");
@@ -54,7 +54,7 @@ fn html_escapes_values() {
     let get = history.invoke(Process::client(1), 3, KvOp::Get("k".to_owned()));
     history.ok(get, 4, KvRet::Value(format!("{evil}?")));
     let report = check_linearizable(&Kv::new(String::new()), &history, Budget::default());
-    let page = timeline_page(&report.violation.expect("a violation").timeline(&history));
+    let page = history_page(&report.violation.expect("a violation").timeline(&history));
     assert!(!page.contains("<script"));
     assert!(page.contains("&lt;script&gt;alert('1')&lt;/script&gt;&amp;"));
     assert_eq!(page.matches("</title>").count(), 1 + page.matches("<g><title>").count());
