@@ -3,4 +3,5 @@
 fn main() {
     println!("cargo:rerun-if-changed=page");
     println!("cargo:rerun-if-changed=challenges");
+    println!("cargo:rerun-if-changed=tours");
 }

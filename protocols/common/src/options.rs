@@ -37,6 +37,7 @@ pub trait Options: serde::de::DeserializeOwned + 'static {
 /// - `#[nested(Gossip::schema)]` marks a field that contains nested options.
 /// - A trailing `in = "tree"` applies `#[range]` or `#[nested]` to one variant of an enum.
 /// - A field with `#[serde(skip)]` is not an option.
+/// - Lists of options keep the order of the fields, so put the important ones first.
 #[macro_export]
 macro_rules! options {
     ($(#[$about:meta])* $vis:vis struct $name:ident $(<$param:ident>)? {
@@ -108,7 +109,7 @@ pub fn schema_of(fields: &[OptionField], defaults: &Schema) -> Schema {
         if variant.is_empty() { schema } else { &mut schema["properties"][variant] }
     }
     let mut whole = Schema::Null;
-    for field in fields {
+    for (position, field) in fields.iter().enumerate() {
         let Some(default) = defaults.get(field.name) else { continue };
         let schema = part(&mut whole, field.name);
         for (variant, nested) in field.nested {
@@ -118,6 +119,7 @@ pub fn schema_of(fields: &[OptionField], defaults: &Schema) -> Schema {
             ranges.describe(part(schema, variant));
         }
         schema["description"] = json!(field.about.trim());
+        schema["position"] = json!(position);
         schema["default"] = default.clone();
     }
     whole

@@ -11,14 +11,6 @@ options! {
     /// How jobs are run.
     #[serde(bound(deserialize = "F: Default + serde::Deserialize<'de>"))]
     pub struct MapReduceParams<F> {
-        /// The options of the file system that stores input and output, including its planted bugs.
-        pub files: F = F::default(),
-        /// The map command of the job `streaming`, such as `python3 map.py`. It reads input lines,
-        /// and prints lines with a key, a tab and a value. It runs without a sandbox.
-        pub map: Option<String> = None,
-        /// The reduce command of that job. It reads those lines, sorted by key, and prints the
-        /// output.
-        pub reduce: Option<String> = None,
         /// How many map tasks a worker runs at once. The coordinator's value counts for all.
         #[range("0..1000", usual = "1..16")]
         pub map_slots: u32 = 1,
@@ -60,6 +52,14 @@ options! {
         /// The amount of output that a reduce task writes per request.
         #[range("1B..1GiB", usual = "256B..64MiB")]
         pub piece: Size = Size(256 * 1024),
+        /// The options of the file system that stores input and output, including its planted bugs.
+        pub files: F = F::default(),
+        /// The map command of the job `streaming`, such as `python3 map.py`. It reads input lines,
+        /// and prints lines with a key, a tab and a value. It runs without a sandbox.
+        pub map: Option<String> = None,
+        /// The reduce command of that job. It reads those lines, sorted by key, and prints the
+        /// output.
+        pub reduce: Option<String> = None,
         /// A published bug to plant.
         pub bug: Option<Bug> = None,
     }

@@ -17,11 +17,13 @@ export function Chooser({ catalog, open, onClose }) {
   const [search, setSearch] = useState("");
   const words = search.toLowerCase().split(" ").filter(Boolean);
   const matches = (text) => words.every((word) => text.toLowerCase().includes(word));
-  const protocols = catalog.protocols.filter(({ name, about }) => matches(`${name} ${about}`));
+  const protocols = catalog.protocols.filter(({ name, aliases, about }) =>
+    matches(`${name} ${aliases} ${about}`));
+  const groupOf = (protocol) => (protocol.is_core ? "Start here" : "More protocols");
   const scenarios = words.length ? catalog.scenarios.filter(matches) : [];
-  const protocolCard = ({ name, about }) => html`
+  const protocolCard = ({ name, aliases, about }) => html`
     <button data-protocol=${name} onClick=${() => open({ protocol: name })}>
-      <b>${name}</b><small>${prose(about)}</small>
+      <b>${[...aliases, name].join(" / ")}</b><small>${prose(about)}</small>
     </button>`;
   const scenarioCard = (scenario) =>
     html`<button onClick=${() => open({ scenario })}>${scenario}</button>`;
@@ -29,7 +31,7 @@ export function Chooser({ catalog, open, onClose }) {
     <${Dialog} id="chooser" title="Choose a protocol" onClose=${onClose}>
       <input type="search" aria-label="Search" onInput=${({ target }) => setSearch(target.value)}
         placeholder="Search the protocols and ${catalog.scenarios.length} scenarios" />
-      <div class="choices">${protocols.map(protocolCard)}</div>
+      <${CardGroups} items=${protocols} groupOf=${groupOf} render=${protocolCard} />
       ${scenarios.length > 0 && html`<h3>Scenarios</h3>`}
       <div class="choices">${scenarios.slice(0, SCENARIOS_MAX).map(scenarioCard)}</div>
       ${scenarios.length > SCENARIOS_MAX &&

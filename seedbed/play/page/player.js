@@ -7,6 +7,7 @@ import { bootMoment, seconds, violationMoment } from "./data.js";
 import { prose } from "./options.js";
 import { html, useLayoutEffect, useMemo, useRef } from "./preact.js";
 import { areTimersHeld, Toolbar } from "./toolbar.js";
+import { TourBanner } from "./tour.js";
 import { Viewer } from "./viewer.js";
 
 // A shorter silence before the final heal may be only a gap between two requests of a client.
@@ -34,10 +35,12 @@ const Welcome = ({ about }) => html`
   <section id="welcome" class="card">
     ${about && html`<p>${prose(about)}</p>`}
     <p><b>Click a host, a message or a link to break it.</b> You can undo every click.</p>
+    <p>New to Raft, gossip or MapReduce? Begin with <b>Tours</b>.</p>
   </section>`;
 
 // A link opens where its author stopped. Only a new run plays by itself.
 function openingOf({ answer, run }) {
+  if (answer.tour) return { start: { time: answer.tour.stops[0].at } };
   if (answer.restarted) return { start: bootMoment(run) };
   const lastClick = answer.clicks.at(-1);
   const stop = violationMoment(run) ?? (lastClick && { time: lastClick.at_ns });
@@ -61,7 +64,8 @@ export function Player({ session, isCovered }) {
   // Playback stops just before the final heal, and the engine postpones the heal.
   const refused = useRef();
   const end = answer.heal_ns ? answer.heal_ns - 1 : run.end;
-  const canGrow = !answer.read_only && answer.verdict !== "fail" && refused.current !== end;
+  const isFixed = answer.read_only || answer.tour;
+  const canGrow = !isFixed && answer.verdict !== "fail" && refused.current !== end;
   const clock = useClock(run, {
     ...useMemo(() => openingOf(session), []),
     horizon: canGrow ? end : undefined,
@@ -101,14 +105,15 @@ export function Player({ session, isCovered }) {
         act=${closing(act)} actAndStay=${act} request=${closing(request)} />`;
   }
   const toolbar = html`<${Toolbar} run=${run} clicks=${answer.clicks} clock=${clock} act=${act} />`;
-  const isUntouched = !answer.clicks.length && !answer.challenge && answer.verdict !== "fail";
+  const { challenge, tour, heal_ns: healTime } = answer;
+  const isUntouched = !answer.clicks.length && !challenge && !tour && answer.verdict !== "fail";
   const cards = html`
     ${answer.notes.map((note) => html`<p class="card remark">${note}</p>`)}
     ${clock.isIdle && html`<p id="idle" class="card" role="status">${IDLE}</p>`}
     ${isUntouched && html`<${Welcome} about=${answer.about} />`}
-    <${ClickList} clicks=${answer.clicks} clock=${clock} />`;
-  const { challenge } = answer;
+    ${!tour && html`<${ClickList} clicks=${answer.clicks} clock=${clock} />`}`;
   return html`
     ${challenge && html`<${ChallengeBanner} ...${{ challenge, run, clock }} />`}
-    <${Viewer} ...${{ run, clock, toolbar, cards, actionsFor }} />`;
+    ${tour && html`<${TourBanner} tour=${tour} clock=${clock} />`}
+    <${Viewer} ...${{ run, clock, healTime, toolbar, cards, actionsFor }} />`;
 }

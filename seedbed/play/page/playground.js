@@ -7,6 +7,7 @@ import { OptionsDialog } from "./options.js";
 import { Player } from "./player.js";
 import { html, render, useLayoutEffect, useReducer, useState } from "./preact.js";
 import { Session } from "./session.js";
+import { TourList } from "./tour.js";
 import { CopyButton, Dialog, Icon, IconButton, useKeys, useWindowEvent } from "./ui.js";
 
 function ShareDialog({ session: { answer }, onClose }) {
@@ -26,8 +27,13 @@ function ShareDialog({ session: { answer }, onClose }) {
     <//>`;
 }
 
-const DIALOGS =
-  { chooser: Chooser, challenges: ChallengeList, options: OptionsDialog, share: ShareDialog };
+const DIALOGS = {
+  chooser: Chooser,
+  tours: TourList,
+  challenges: ChallengeList,
+  options: OptionsDialog,
+  share: ShareDialog,
+};
 
 function Header({ session, catalog, show }) {
   const { answer, undo, redo } = session;
@@ -44,6 +50,7 @@ function Header({ session, catalog, show }) {
         <button ...${opens("options")}>
           ${answer.bug ? html`Options, bug: <b>${answer.bug}</b>` : "Options and bugs"}
         </button>`}
+      ${catalog.tours?.length > 0 && html`<button ...${opens("tours")}>Tours</button>`}
       ${catalog.challenges?.length > 0 &&
         html`<button ...${opens("challenges")}>Challenges</button>`}
       <div class="joined trailing">

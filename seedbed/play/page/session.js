@@ -10,7 +10,7 @@ const REPLACED = "This click replaced your later ones. Undo brings them back.";
 function sourceOfAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
   if (address.has("run")) return { link: address.get("run") };
-  const kind = ["protocol", "scenario", "challenge"].find((name) => address.has(name));
+  const kind = ["protocol", "scenario", "challenge", "tour"].find((name) => address.has(name));
   if (kind) return { [kind]: address.get(kind) };
   // The engine reports any other text as a damaged link.
   return location.hash ? { link: location.hash.slice(1) } : "start";
@@ -37,6 +37,8 @@ export class Session {
   redoable = [];
   onChange = () => {};
   #queue = Promise.resolve();
+  // The tones and letters of messages. They last as long as the protocol stays the same.
+  #signs = new Map();
 
   // Each task starts from the answer of the one before, so fast clicks are all kept.
   #enqueue(task) {
@@ -51,7 +53,8 @@ export class Session {
   }
 
   #show(answer) {
-    this.run = readRun(answer.run);
+    if (answer.protocol !== this.answer?.protocol) this.#signs.clear();
+    this.run = readRun(answer.run, this.#signs);
     this.answer = answer;
     document.title = `${answer.protocol} · seedbed playground`;
     if (answer.link) history.replaceState(null, "", `#run=${answer.link}`);

@@ -5,11 +5,12 @@ use seedbed_reports::viewer::run_data;
 use seedbed_scenarios::failure::explain::ExplainedRun;
 use seedbed_scenarios::format::{ManualAction, Path};
 use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::load::reference::words::options_in_order;
 use seedbed_scenarios::run::{ActionReport, ManualReply, RunDigest, Verdict};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{ChallengeResult, PlayedRun, examples};
+use crate::{ChallengeResult, PlayedRun, Tour, examples};
 
 /// An answer without its field `run`, which has the data for the viewer.
 #[derive(Default, Serialize)]
@@ -42,6 +43,7 @@ struct Answer<'a> {
     /// The planted bug.
     bug: Option<&'a str>,
     challenge: Option<ChallengeResult>,
+    tour: Option<&'static Tour>,
 }
 
 #[derive(Serialize)]
@@ -131,6 +133,7 @@ pub(crate) fn describe(played: &PlayedRun, protocol: &dyn AnyProtocol, restarted
         ),
         bugs: bugs.collect(),
         challenge: played.challenge(),
+        tour: Tour::of(session),
         ..Answer::new(unit, explained)
     };
     answer.with_run(explained)
@@ -156,7 +159,7 @@ fn list_options(
     defaults: Option<&Value>,
 ) -> Vec<OptionEntry> {
     let mut options = Vec::new();
-    for (key, field) in schema["properties"].as_object().into_iter().flatten() {
+    for (key, field) in options_in_order(schema) {
         let (path, default) =
             (parent.key(key), defaults.map_or(&field["default"], |all| &all[key]));
         // The variants of an enum are also `properties`, but they have no default.

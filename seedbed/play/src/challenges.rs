@@ -11,20 +11,11 @@ use seedbed_scenarios::run::{RunOutput, ShapeChange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{PlayedRun, Session};
+use crate::{PlayedRun, Session, read_folder};
 
 static FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/challenges");
 
-static CHALLENGES: LazyLock<Vec<Challenge>> = LazyLock::new(|| {
-    let files: BTreeMap<_, _> = FILES.files().map(|file| (file.path(), file.contents())).collect();
-    let mut all = Vec::new();
-    for (path, bytes) in files {
-        let json = serde_json::from_slice(bytes).map_err(|error| error.to_string());
-        let challenge = json.and_then(|json| decode(&json).map_err(|error| error.to_string()));
-        all.push(challenge.unwrap_or_else(|error| panic!("{}: {error}", path.display())));
-    }
-    all
-});
+static CHALLENGES: LazyLock<Vec<Challenge>> = LazyLock::new(|| read_folder(&FILES));
 
 /// A scenario with a goal that only clicks can reach. The page gets the serialized fields.
 #[derive(Debug, Serialize, Deserialize)]

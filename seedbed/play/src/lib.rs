@@ -12,6 +12,7 @@
 //! examples  requests by hand: suggestions, and their short notation
 //! answer    a finished run -> JSON for the page
 //! challenges  the tasks of the course, and whether a run solves one
+//! tours     narrated runs
 //! ```
 
 mod answer;
@@ -22,14 +23,17 @@ mod request;
 mod sandbox;
 mod session;
 mod starts;
+mod tours;
 
 use std::path::Path;
 
 use include_dir::{Dir, include_dir};
+use seedbed_interface::decode;
 use seedbed_scenarios::failure::explain::{ExplainedRun, explain_traced};
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::{RegistryRunner, Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, TraceLevel};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 pub use crate::answer::{error_answer, read_only_answer};
@@ -40,6 +44,7 @@ pub use crate::request::{Edit, PlayRequest, Source};
 use crate::sandbox::Sandbox;
 pub use crate::sandbox::{EVENTS_MAX, why_read_only};
 pub use crate::session::{Launch, Session, TEXT_BYTES_MAX};
+pub use crate::tours::{Tour, TourStop};
 
 static PAGE: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/page");
 
@@ -47,6 +52,19 @@ static PAGE: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/page");
 pub fn page_files() -> impl Iterator<Item = (&'static str, &'static [u8])> {
     let own = PAGE.files().filter_map(|file| Some((file.path().to_str()?, file.contents())));
     own.chain(seedbed_reports::viewer::ASSETS.iter().map(|(name, text)| (*name, text.as_bytes())))
+}
+
+/// Reads the JSON files of an embedded folder, in the order of their names.
+fn read_folder<T: DeserializeOwned>(folder: &Dir<'_>) -> Vec<T> {
+    let mut files = Vec::from_iter(folder.files());
+    files.sort_by_key(|file| file.path());
+    let mut all = Vec::new();
+    for file in files {
+        let json = serde_json::from_slice(file.contents()).map_err(|error| error.to_string());
+        let item = json.and_then(|json| decode(&json).map_err(|error| error.to_string()));
+        all.push(item.unwrap_or_else(|error| panic!("{}: {error}", file.path().display())));
+    }
+    all
 }
 
 /// Answers the requests of the page, with the protocols of one program.
@@ -133,6 +151,7 @@ impl Playground {
             Source::Protocol(name) => starts::of_protocol(&self.sandbox, name),
             Source::Scenario(name) => self.sandbox.open_built_in(name),
             Source::Challenge(name) => Challenge::named(name).map(Challenge::start),
+            Source::Tour(name) => Tour::named(name).map(Tour::start),
             Source::Link(link) => Session::from_link(link),
             Source::File(text) => self.sandbox.open_text(text),
         }
@@ -142,7 +161,10 @@ impl Playground {
         let names = starts::protocols(&self.sandbox);
         let describe = |name: &&str| {
             let entry = &self.sandbox.runner.catalog.protocols[*name];
-            json!({ "name": name, "about": entry.about, "service": entry.service })
+            json!({
+                "name": name, "aliases": entry.aliases, "about": entry.about,
+                "service": entry.service, "is_core": starts::CORE.contains(name),
+            })
         };
         let mut scenarios = Vec::new();
         for file in self.sandbox.library.files_below(Path::new(ROOT)) {
@@ -154,6 +176,11 @@ impl Playground {
         let mut challenges = Vec::from_iter(Challenge::all());
         challenges.retain(|challenge| names.contains(&challenge.protocol()));
         let protocols = Value::from_iter(names.iter().map(describe));
-        json!({ "protocols": protocols, "scenarios": scenarios, "challenges": challenges })
+        let tours =
+            Vec::from_iter(Tour::all().iter().filter(|tour| names.contains(&tour.protocol())));
+        json!({
+            "protocols": protocols, "scenarios": scenarios, "challenges": challenges,
+            "tours": tours,
+        })
     }
 }

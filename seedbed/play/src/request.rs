@@ -35,6 +35,8 @@ pub enum Source {
     Scenario(String),
     /// The start of the challenge with this name.
     Challenge(String),
+    /// The run of the tour with this name.
+    Tour(String),
     /// The link from an earlier answer.
     Link(String),
     /// The text of a scenario file.

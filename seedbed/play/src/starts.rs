@@ -20,6 +20,9 @@ static STARTS: LazyLock<Vec<CalmStart>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../starts.json")).expect("a test opens each start")
 });
 
+/// The page lists these protocols first.
+pub(crate) const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
+
 /// For another protocol, these fields come from its declarations.
 const GENERATED_FIELDS: [&str; 6] = ["nodes", "params", "workloads", "inputs", "network", "zones"];
 
@@ -35,7 +38,9 @@ pub(crate) fn protocols(sandbox: &Sandbox) -> Vec<&'static str> {
     let opens =
         |name| of_protocol(sandbox, name).is_ok_and(|own| sandbox.load(&own.scenario).is_ok());
     let names = sandbox.runner.registry.protocols().map(|(name, _)| name);
-    names.filter(|name| listed(name).is_some() || opens(name)).collect()
+    let mut names = Vec::from_iter(names.filter(|name| listed(name).is_some() || opens(name)));
+    names.sort_by_key(|name| CORE.iter().position(|core| core == name).unwrap_or(CORE.len()));
+    names
 }
 
 /// The start of the user's own protocol, or else of Raft.

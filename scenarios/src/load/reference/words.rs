@@ -166,10 +166,18 @@ pub fn range_sentence(schema: &Value) -> String {
     }
 }
 
+/// The options of a protocol or workload with their schemas, in the order of their declaration.
+#[must_use]
+pub fn options_in_order(schema: &Value) -> Vec<(&String, &Value)> {
+    let mut options = Vec::from_iter(schema["properties"].as_object().into_iter().flatten());
+    options.sort_by_key(|(_, option)| option["position"].as_u64());
+    options
+}
+
 /// A line for each option of a protocol or workload, nested ones included.
 pub fn option_lines(prefix: &str, schema: &Value) -> Vec<String> {
     let mut lines = Vec::new();
-    for (key, option) in schema["properties"].as_object().into_iter().flatten() {
+    for (key, option) in options_in_order(schema) {
         let default = option.get("default").filter(|value| {
             !value.is_null() && value.as_object().is_none_or(|fields| fields.len() < 2)
         });
