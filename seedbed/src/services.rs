@@ -73,8 +73,8 @@
 //! ```
 //!
 //! A scenario then names workloads and checks of the service, such as
-//! `"workloads": [{"adds": {}}]` and `"checks": ["all-counted"]`. The reference of scenario
-//! files (`docs/reference/scenario.md`) lists the options of each workload.
+//! `"workloads": [{"adds": {}}]` and `"checks": ["all-counted"]`. The page
+//! `docs/reference/protocols/services.md` lists the options of each workload.
 //!
 //! # Rules of all services
 //!

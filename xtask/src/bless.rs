@@ -22,9 +22,7 @@ impl BlessArgs {
         println!("== the digests of new scenarios");
         cargo::linked_task(&shell, "digests").arg("--record-new").run()?;
         if self.measure {
-            for task in ["gallery", "bug-table", "planted-bugs"] {
-                cargo::linked_task(&shell, task).run()?;
-            }
+            cargo::linked_task(&shell, "planted-bugs").run()?;
             pictures::PicturesArgs::default().run()?;
         }
         println!("== golden files, schemas, reference pages, and the outputs in the documents");

@@ -51,12 +51,8 @@ enum Task {
     Digests(LinkedArgs),
     /// Draws the pictures of the studies in docs/pictures/studies.
     Pictures(pictures::PicturesArgs),
-    /// Shrinks one failure of each planted bug, and writes docs/reference/gallery.md.
-    Gallery(LinkedArgs),
     /// Finds each planted bug with generated scenarios, and writes docs/reference/planted-bugs.md.
     PlantedBugs(LinkedArgs),
-    /// Measures which faults find which bugs, and writes docs/reference/faults-and-bugs.md.
-    BugTable(LinkedArgs),
     /// Tests a random sample of mutants with generated sweeps, and resumes after an interruption.
     Mutants(mutants::MutantsArgs),
     /// Builds docs/ and the playground in target/site, and checks the links. Needs mdBook.
@@ -83,9 +79,7 @@ impl Task {
             Task::Bless(args) => args.run(),
             Task::Digests(args) => args.run("digests"),
             Task::Pictures(args) => args.run(),
-            Task::Gallery(args) => args.run("gallery"),
             Task::PlantedBugs(args) => args.run("planted-bugs"),
-            Task::BugTable(args) => args.run("bug-table"),
             Task::Mutants(args) => args.run(),
             Task::Site => site::build(),
             Task::ApiLinks => links::check_api(),

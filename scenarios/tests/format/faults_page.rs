@@ -87,9 +87,8 @@ impl Page<'_> {
         self.line(
             "This page lists the faults that a scenario can inject, and the base settings of \
              network, clocks and disks. `seedbed list faults` prints a summary, and `seedbed \
-             list faults --about crash` describes one kind. [Another page](faults-and-bugs.md) \
-             shows which faults find which planted bugs. A test runs every example on this page \
-             against Raft, or against a program if it needs sockets.",
+             list faults --about crash` describes one kind. A test runs every example on this \
+             page against Raft, or against a program if it needs sockets.",
         );
         self.contents();
         for area in Area::ALL {

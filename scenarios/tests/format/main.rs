@@ -9,6 +9,7 @@ mod fits;
 mod loading;
 mod manuals;
 mod placement;
+mod protocol_pages;
 mod reference;
 mod robustness;
 mod scenario_page;

@@ -1,7 +1,7 @@
 //! Checks that the generated reference pages are up to date and complete.
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Area, Fault, FaultKind, Step};
+use seedbed_scenarios::format::{Area, Fault, Step};
 use seedbed_scenarios::load::reference::faults;
 
 use crate::assert_golden;
@@ -74,15 +74,13 @@ fn the_faults_page_has_valid_tables_and_links() {
     }
 }
 
-/// Splits a Markdown table into its header cells and the cells of each body row.
-fn rows(table: &str) -> (Vec<String>, Vec<Vec<String>>) {
+/// Splits a Markdown table into the cells of each body row.
+fn rows(table: &str) -> Vec<Vec<String>> {
     let cells = |row: &str| -> Vec<String> {
         let row = row.trim_matches('|').replace("\\|", "\u{1}");
         row.split('|').map(|cell| cell.trim().replace('\u{1}', "|")).collect()
     };
-    let mut rows = table.lines().filter(|line| line.starts_with('|')).map(cells);
-    let head = rows.next().expect("a header row");
-    (head, rows.skip(1).collect())
+    table.lines().filter(|line| line.starts_with('|')).skip(2).map(cells).collect()
 }
 
 fn reference(file: &str) -> String {
@@ -101,8 +99,7 @@ fn code(cell: &str) -> &str {
 fn the_page_of_planted_bugs_lists_them_all() {
     let page = reference("planted-bugs.md");
     let again = "run `cargo xtask planted-bugs --missed`";
-    let (planted, _unplantable) = page.split_once("\n## ").expect("two sections");
-    let (_, rows) = rows(planted);
+    let rows = rows(&page);
     let listed: Vec<&str> =
         rows.iter().filter_map(|row| Some(code(&row[0]).split_once('/')?.1)).collect();
     let registry: Registry = seedbed_protocols::standard().into_iter().collect();
@@ -113,30 +110,4 @@ fn the_page_of_planted_bugs_lists_them_all() {
     }
     assert!(!page.contains("not measured yet"), "{again}");
     assert!(!page.contains("The cause is open"), "give the reason in xtask/missed-bugs.json");
-}
-
-/// `cargo xtask bug-table` takes minutes to generate the page, so this checks only its structure.
-#[test]
-fn the_table_of_faults_and_bugs_has_every_row_and_column() {
-    let (columns, rows) = rows(&reference("faults-and-bugs.md"));
-    let columns: Vec<&str> = columns.iter().map(|cell| cell.trim_matches('`')).collect();
-    let again = "cargo xtask bug-table";
-    for kind in FaultKind::ALL {
-        let is_exempt = kind.is_repair()
-            || kind.is_composite()
-            || kind.needs_sockets()
-            || matches!(kind, FaultKind::Priorities | FaultKind::Timer);
-        assert!(is_exempt || columns.contains(&kind.key()), "no column for `{kind}`: {again}");
-    }
-    // Snapshot, membership and lease bugs have no row, because faults alone do not trigger them.
-    let bugs = Registry::from_iter(seedbed_protocols::standard()).bugs("raft");
-    assert!(rows.len() > 20, "rows are missing: {again}");
-    for row in rows.iter().filter(|row| row[0] != "*no bug*") {
-        let is_planted = bugs.iter().any(|bug| bug.name == code(&row[0]));
-        assert!(is_planted, "unknown bug {}: {again}", row[0]);
-        assert_eq!(row.len(), columns.len());
-        let is_count =
-            |cell: &String| cell == "-" || cell.parse::<u64>().is_ok_and(|count| count > 0);
-        assert!(row[1..].iter().all(is_count), "{row:?}");
-    }
 }

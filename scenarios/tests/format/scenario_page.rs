@@ -1,14 +1,13 @@
-//! Generates `docs/reference/scenario.md` from the schema and the standard protocols.
+//! Generates `docs/reference/scenario.md` from the schema.
 
 use std::sync::LazyLock;
 
-use seedbed_scenarios::format::{Entry, schema};
-use seedbed_scenarios::load::reference::words::{SchemaDescriber, definition_words, option_lines};
-use serde_json::Value;
+use seedbed_scenarios::format::schema;
+use seedbed_scenarios::load::reference::words::{SchemaDescriber, definition_words};
 
 use crate::assert_golden;
-use crate::catalog::standard;
-use crate::faults_page::{Page, faults_page, heading_of, link_to, sentence};
+use crate::faults_page::{Page, faults_page, heading_of, link_to};
+use crate::protocol_pages::run_example;
 
 const INTRODUCTION: &str = "# Scenario files
 
@@ -23,15 +22,13 @@ Comments do not change a run, or the hash of a scenario. Apart from comments, a 
 JSON: for example, it cannot have a trailing comma. If your editor rejects comments, set the file's
 language to *JSON with Comments*.
 
-This page lists the [top-level fields](#top-level-fields), the options of each
-[protocol](#protocol-options), and the [workloads and checks](#services) of each service.
-[Faults](faults.md) and [scripts](scripts.md) have their own pages. For
-examples, see the [tutorial](../guides/tutorial.md) and the [library](../../scenarios/library).
+This page has what all scenarios share. [Each protocol](protocols/index.md) has a page with its
+options, workloads and measures. [Faults](faults.md) and [scripts](scripts.md) have their own pages.
 
 `validate` rejects a number outside its *valid* range, and warns about one outside its
-*usual* range.
+*usual* range.";
 
-## Defaults
+const DEFAULTS: &str = "## Defaults
 
 Only `protocol` is required. `seedbed validate FILE --print` shows the completed scenario.
 
@@ -67,55 +64,72 @@ fn value_types(page: &mut Page<'_>) {
     }
 }
 
-fn options(page: &mut Page<'_>, schema: &Value) {
-    let items = option_lines("", schema).into_iter().map(|line| {
-        let (name, rest) = line.split_at(line.find([' ', ':']).unwrap());
-        format!("- `{name}`{rest}")
-    });
-    let list = items.collect::<Vec<String>>().join("\n");
-    if !list.is_empty() {
-        page.line(&list);
-    }
-}
+/// A short scenario for each common need. A test runs them.
+const EXAMPLES: [(&str, &str); 4] = [
+    ("Only the protocol is required:", r#"{ "protocol": "raft" }"#),
+    (
+        "`params` has the options of the protocol, and `faults` says what breaks when:",
+        r#"{
+  "protocol": "raft",
+  "nodes": 5,
+  "params": { "election_timeout": ["300ms", "600ms"] },
+  "faults": [
+    { "crash": { "at": "2s", "for": "1s", "select": "leader" } },
+    { "partition": { "at": "5s", "for": "2s", "isolate": "leader" } }
+  ]
+}"#,
+    ),
+    (
+        "`network` holds for the whole run, and `workloads` adds clients:",
+        r#"{
+  "protocol": "kv",
+  "network": { "latency": { "uniform": ["5ms", "20ms"] }, "loss": "1%" },
+  "workloads": [{ "kv": { "clients": 3, "rate": "20/s" } }],
+  "end": { "heal_at": "5s" }
+}"#,
+    ),
+    (
+        "`checks` can add a deadline of your own to the promises of the protocol:",
+        r#"{
+  "protocol": "raft",
+  "checks": ["promised", { "milestone": { "name": "leader-elected", "within": "2s" } }]
+}"#,
+    ),
+];
 
-fn entries(page: &mut Page<'_>, kind: &str, entries: &[Entry]) {
-    for entry in entries {
-        page.line(&format!("**{kind} `{}`**: {}", entry.name, sentence(&entry.about)));
-        options(page, &entry.schema);
-    }
-}
+/// The fields that most scenarios use, in the order in which they usually stand.
+const COMMON_FIELDS: [&str; 10] = [
+    "protocol",
+    "nodes",
+    "params",
+    "network",
+    "workloads",
+    "faults",
+    "end",
+    "checks",
+    "measures",
+    "vary",
+];
 
 #[test]
 fn the_scenario_page_is_current() {
-    let (schema, catalog) = (schema(), standard());
+    let schema = schema();
     let words = SchemaDescriber { root: &schema, link: Some(link) };
     let mut page = Page { words, faults: Vec::new(), schema: &schema, text: String::new() };
     page.line(INTRODUCTION);
+    page.line("## Examples");
+    for (text, example) in EXAMPLES {
+        run_example(example);
+        page.line(&format!("{text}\n\n```json\n{example}\n```"));
+    }
+    page.line(DEFAULTS);
+    let mut fields = page.words.fields(&schema);
+    fields.sort_by_key(|field| COMMON_FIELDS.iter().position(|name| *name == field.name));
+    let (others, common) = fields.split_at(fields.len() - COMMON_FIELDS.len());
     page.line("## Top-level fields");
-    page.table(&page.words.fields(&schema));
-    page.line(
-        "`format_version`, `name`, `protocol` and `nodes` are required, in the file or \
-         in its base. Any object can also have a `$comment`, which seedbed ignores.",
-    );
+    page.table(common);
+    page.line("Fewer scenarios need the other fields. Any object can also have a `$comment`.");
+    page.table(others);
     value_types(&mut page);
-    page.line("## Protocol options");
-    page.line(
-        "These options go into `params`. `seedbed list protocols --about NAME` also prints a \
-         protocol's selectors, milestones, invariants and planted bugs.",
-    );
-    for (name, protocol) in catalog.protocols.iter() {
-        page.line(&format!("### Protocol {name}\n\nSummary: {}", sentence(&protocol.about)));
-        if let Some(service) = &protocol.service {
-            page.line(&format!("Service: [{service}](#service-{service})."));
-        }
-        options(&mut page, &protocol.schema);
-    }
-    page.line("## Services");
-    page.line("Write a workload as `\"workloads\": [{ \"NAME\": { OPTIONS } }]`.");
-    for (name, service) in catalog.services.iter() {
-        page.line(&format!("### Service {name}"));
-        entries(&mut page, "Workload", &service.workloads);
-        entries(&mut page, "Check", &service.checks);
-    }
     assert_golden("../docs/reference/scenario.md", &format!("{}\n", page.text.trim_end()));
 }

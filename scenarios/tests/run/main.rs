@@ -14,7 +14,6 @@ mod evidence;
 mod explanations;
 mod faults;
 mod files;
-mod gallery;
 mod generated;
 mod gossip;
 mod hosts;

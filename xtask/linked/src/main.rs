@@ -17,20 +17,16 @@ use seedbed_scenarios::load::library::Library;
 #[command(bin_name = "cargo xtask")]
 enum Command {
     Digests(digests::DigestsArgs),
-    Gallery(bugs::gallery::GalleryArgs),
     Shrinking(bugs::shrinking::ShrinkingArgs),
     PlantedBugs(bugs::planted::PlantedBugsArgs),
-    BugTable(bugs::table::TableArgs),
     SpeedPlots(speed_plots::SpeedPlotsArgs),
 }
 
 fn main() -> Result<()> {
     match Command::parse() {
         Command::Digests(args) => args.run(),
-        Command::Gallery(args) => args.run(),
         Command::Shrinking(args) => args.run(),
         Command::PlantedBugs(args) => args.run(),
-        Command::BugTable(args) => args.run(),
         Command::SpeedPlots(args) => args.run(),
     }
 }

@@ -1,12 +1,8 @@
 //! Measurements of the planted bugs, and their pages in `docs/reference`.
 
-pub mod gallery;
 pub mod planted;
 mod scenarios;
-mod search;
-mod sections;
 pub mod shrinking;
-pub mod table;
 
 use std::path::PathBuf;
 

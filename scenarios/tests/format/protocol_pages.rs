@@ -1,0 +1,198 @@
+//! Generates one page for each protocol in `docs/reference/protocols`, and their index.
+
+use std::sync::LazyLock;
+
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::format::{Entry, ProtocolEntry, measure_name};
+use seedbed_scenarios::load::reference::words::{one_line, options_in_order};
+use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
+use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, TraceLine, Verdict};
+use seedbed_scenarios::util::text::abridge;
+use serde_json::Value;
+
+use crate::assert_golden;
+use crate::faults_page::sentence;
+
+const GENERATED: &str = "<!-- Generated: `cargo xtask bless`. -->";
+const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
+const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select": "n2" } }]"#;
+/// The examples of messages come from this many events.
+const TRACED_EVENTS: u64 = 5_000;
+
+static RUNNER: LazyLock<RegistryRunner> =
+    LazyLock::new(|| RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard())));
+
+/// Runs an example of the documents, which must pass. Returns the start of its trace.
+pub fn run_example(text: &str) -> Vec<TraceLine> {
+    let scenario: Value = text.parse().expect(text);
+    let unit = RUNNER.prepare(&scenario, scenario["protocol"].as_str().expect(text)).expect(text);
+    let omitted = TRACED_EVENTS..u64::MAX;
+    let output = RUNNER.run(
+        &unit,
+        0,
+        &RunOptions { trace: TraceLevel::Full, omitted, ..RunOptions::default() },
+    );
+    assert_eq!(output.record.verdict, Verdict::Pass, "{text}: {:?}", output.record.message);
+    output.recording.expect("a trace").lines
+}
+
+fn example_of(protocol: &str) -> String {
+    let fields = match protocol {
+        "colossus" => format!("\"nodes\": 12,\n  {CRASH}"),
+        "transfers" => r#""nodes": 2"#.to_owned(),
+        // It does not tolerate crashes.
+        "shared-memory" => r#""network": { "latency": "20ms" }"#.to_owned(),
+        _ => CRASH.to_owned(),
+    };
+    format!("{{\n  \"protocol\": \"{protocol}\",\n  {fields}\n}}")
+}
+
+/// A table after its introduction. Empty without rows.
+fn table<const N: usize>(introduction: &str, head: [&str; N], rows: Vec<[String; N]>) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("\n{introduction}\n\n| {} |\n{}|\n", head.join(" | "), "|---".repeat(N));
+    for row in rows {
+        text += &format!("| {} |\n", row.map(|cell| cell.replace('|', "\\|")).join(" | "));
+    }
+    text
+}
+
+fn entries<'a>(introduction: &str, entries: impl IntoIterator<Item = &'a Entry>) -> String {
+    let row = |entry: &Entry| [format!("`{}`", measure_name(&entry.name)), sentence(&entry.about)];
+    table(introduction, ["name", "meaning"], entries.into_iter().map(row).collect())
+}
+
+fn option_rows(prefix: &str, schema: &Value, defaults: Option<&Value>) -> Vec<[String; 4]> {
+    let mut rows = Vec::new();
+    for (key, option) in options_in_order(schema) {
+        // The default of a nested struct replaces those of its fields.
+        let default = defaults.and_then(|all| all.get(key)).unwrap_or(&option["default"]);
+        let is_shown = !default.is_null() && default.as_object().is_none_or(|all| all.len() < 2);
+        let usual = option["range"]["usual"].as_str().unwrap_or_default();
+        rows.push([
+            format!("`{prefix}{key}`"),
+            if is_shown { format!("`{default}`") } else { String::new() },
+            usual.replace("..", " to "),
+            one_line(&option["description"]),
+        ]);
+        rows.extend(option_rows(&format!("{prefix}{key}."), option, Some(default)));
+    }
+    rows
+}
+
+fn options(introduction: &str, schema: &Value) -> String {
+    table(introduction, ["option", "default", "usual", "meaning"], option_rows("", schema, None))
+}
+
+fn messages(protocol: &ProtocolEntry, trace: &[TraceLine]) -> String {
+    let (mut rows, mut others) = (Vec::new(), Vec::new());
+    for kind in &protocol.kinds {
+        let is_sample =
+            |line: &&TraceLine| line.what == TraceKind::Sent && line.kind.as_ref() == Some(kind);
+        match trace.iter().find(is_sample) {
+            Some(line) => rows.push([format!("`{kind}`"), abridge(&line.text, 90)]),
+            None => others.push(format!("`{kind}`")),
+        }
+    }
+    let introduction = "A fault can select these under `kinds`.";
+    let mut text = "\n## Messages\n".to_owned()
+        + &table(introduction, ["kind", "the first one in the example"], rows);
+    if !others.is_empty() {
+        text += &format!("\nOther kinds: {}.\n", others.join(", "));
+    }
+    text
+}
+
+fn bugs(name: &str) -> String {
+    let bugs = RUNNER.registry.bugs(name);
+    let rows = bugs.iter().map(|bug| {
+        [
+            format!("`{}`", bug.name),
+            bug.about.to_owned(),
+            format!("`{}`", bug.property),
+            bug.source.to_owned(),
+        ]
+    });
+    let introduction = "## Planted bugs\n\n`--set params.bug=NAME` plants one. \
+                        [One table](../planted-bugs.md) says how soon a sweep finds each.";
+    table(introduction, ["bug", "mistake", "violates", "source"], rows.collect())
+}
+
+fn title_of(name: &str, protocol: &ProtocolEntry) -> String {
+    [protocol.aliases, &[name]].concat().join(" / ")
+}
+
+fn page(name: &str, protocol: &ProtocolEntry) -> String {
+    let (title, about, example) =
+        (title_of(name, protocol), sentence(&protocol.about), example_of(name));
+    let mut text = format!(
+        "# {title}\n\n{GENERATED}\n\n`{name}`: {about}\n\n## Example\n\n```json\n{example}\n```\n\n\
+         Save this as `example.json`. `seedbed run example.json --out example` draws its timeline. \
+         [Scenario files](../scenario.md) has the other fields.\n"
+    );
+    text += &options("## Options\n\nThese go into `params`.", &protocol.schema);
+    text += &entries("## Roles\n\n`nodes` can give the number of hosts for each.", &protocol.roles);
+    text += &entries("## Selectors\n\nA fault can name its hosts with these.", &protocol.selectors);
+    if let Some(service) = &protocol.service {
+        let introduction = format!(
+            "## Workloads\n\n[The service `{service}`](services.md#{service}) has their options, \
+             and the checks of their histories."
+        );
+        text += &entries(&introduction, &RUNNER.catalog.services[service].workloads);
+    }
+    let measures = "## Measures\n\nName these under `measures`. \
+                    [Others](index.md#measures-of-every-protocol) exist for every protocol.";
+    text += &entries(measures, &protocol.measures);
+    text += &entries("## Milestones", &protocol.milestones);
+    text += &messages(protocol, &run_example(&example));
+    text += &entries("## Invariants", &protocol.invariants);
+    text + &bugs(name)
+}
+
+fn assert_page(name: &str, text: &str) {
+    let file = format!("reference/protocols/{name}.md");
+    assert_golden(&format!("../docs/{file}"), text);
+    assert!(include_str!("../../../docs/SUMMARY.md").contains(&file), "add {file} to SUMMARY.md");
+}
+
+#[test]
+fn the_page_of_each_protocol_is_current() {
+    for (name, protocol) in RUNNER.catalog.protocols.iter() {
+        assert_page(name, &page(name, protocol));
+    }
+}
+
+#[test]
+fn the_index_of_protocols_is_current() {
+    let protocols = &RUNNER.catalog.protocols;
+    let row = |name: &str| {
+        let protocol = &protocols[name];
+        [format!("[{}]({name}.md)", title_of(name, protocol)), sentence(&protocol.about)]
+    };
+    let others = protocols.keys().map(String::as_str).filter(|name| !CORE.contains(name));
+    let mut text = format!("# Protocols\n\n{GENERATED}\n");
+    text += &table("`cargo run` has these four:", ["protocol", "summary"], CORE.map(row).to_vec());
+    text +=
+        &table("The complete program adds:", ["protocol", "summary"], others.map(row).collect());
+    text += &entries("## Measures of every protocol", &RUNNER.catalog.measures);
+    assert_page("index", &text);
+}
+
+#[test]
+fn the_page_of_services_is_current() {
+    let mut text = format!(
+        "# Services\n\n{GENERATED}\n\nAll protocols that offer a service share its workloads and \
+         checks. Write a workload as `\"workloads\": [{{ \"NAME\": {{ OPTIONS }} }}]`.\n"
+    );
+    for (name, service) in RUNNER.catalog.services.iter() {
+        text += &format!("\n## {name}\n");
+        for Entry { name, about, schema, .. } in &service.workloads {
+            text += &format!("\n**Workload `{name}`**: {}\n", sentence(about));
+            text += &options("", schema).replacen("\n\n", "", 1);
+        }
+        text += &entries("**Checks**", &service.checks);
+    }
+    assert_page("services", &text);
+}
