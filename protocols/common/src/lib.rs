@@ -29,11 +29,11 @@ pub use protocol::service::{
 };
 pub use protocol::{Protocol, Selector, default_contract};
 pub use seedbed_interface::{
-    AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClockTolerance,
-    Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee, HostInfo,
-    InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, PropertySet, ProtocolInfo,
-    RoleKind, STABLE_LEADER, STEADY_TRAFFIC, ScenarioDefaults, ScenarioOutline, Shape, ShapeKind,
-    Status, Tile, TileState, Tolerance, Waiver, filter, units,
+    AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClientValue,
+    ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,
+    HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, PropertySet,
+    ProtocolInfo, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, ScenarioDefaults, ScenarioOutline,
+    Shape, ShapeKind, Status, Tile, TileState, Tolerance, Waiver, filter, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -168,12 +168,12 @@ impl Encoder {
         }
     }
 
-    /// Marks the number in the cell `index` as the id of a node.
+    /// Marks the number in the cell `index` as one that people know by a name.
     #[inline(never)]
-    fn mark_node_id(&mut self, index: usize) {
+    fn mark_number(&mut self, index: usize, kind: CellKind) {
         let cell = &mut self.snapshot.cells[index];
         if cell.kind == CellKind::Unsigned && self.snapshot.items_max.is_some() {
-            cell.kind = CellKind::Node;
+            cell.kind = kind;
         }
     }
 }
@@ -280,9 +280,12 @@ impl Serializer for &mut Encoder {
     where
         I: IntoIterator<Item = (K, V)>,
     {
-        let entries = entries.into_iter();
+        let mut entries = entries.into_iter();
         let omitted = self.open_collection(CellKind::Map, exact_length(entries.size_hint()));
-        for (key, value) in entries.skip(omitted) {
+        if omitted > 0 {
+            entries.nth(omitted - 1);
+        }
+        for (key, value) in entries {
             self.part("", &key);
             self.part("", &value);
         }
@@ -305,8 +308,10 @@ impl Serializer for &mut Encoder {
     ) -> EncodeResult {
         let index = self.snapshot.cells.len();
         value.serialize(&mut *self)?;
-        if name == "NodeId" {
-            self.mark_node_id(index);
+        match name {
+            "NodeId" => self.mark_number(index, CellKind::Node),
+            "ClientValue" => self.mark_number(index, CellKind::ClientValue),
+            _ => {}
         }
         Ok(())
     }

@@ -43,6 +43,6 @@ pub use protocol::{
     STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary,
 };
 pub use random_kind::RandomKind;
-pub use snapshot::{Part, PartKey, Snapshot};
+pub use snapshot::{ClientValue, Part, PartKey, Snapshot};
 pub use test_commands::{FaultCommand, KEPT_FAULTS_PARAM, RunnerCommand, TestDefinition};
 pub use tolerance::{ClockTolerance, FaultClass, Tolerance};

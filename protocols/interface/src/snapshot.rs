@@ -23,6 +23,31 @@ pub struct Snapshot {
     pub(crate) bytes: Vec<u8>,
 }
 
+/// A number that names its client. People see the first value of client 2 as `c2-1`. A snapshot
+/// keeps the number, and formats it only if it changes.
+#[derive(Clone, Copy, Debug, serde::Serialize)]
+pub struct ClientValue(pub u64);
+
+impl ClientValue {
+    const PER_CLIENT: u64 = 1_000_000_000;
+
+    /// Both `client` and `count` start at 1.
+    #[must_use]
+    pub fn new(client: u64, count: u64) -> ClientValue {
+        ClientValue(client * Self::PER_CLIENT + count)
+    }
+}
+
+impl fmt::Display for ClientValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.0 / Self::PER_CLIENT, self.0 % Self::PER_CLIENT) {
+            (client @ 1..=1_000_000, count @ 1..) => write!(f, "c{client}-{count}"),
+            // A script can append any number.
+            _ => self.0.fmt(f),
+        }
+    }
+}
+
 /// One value of a snapshot. The cells of its parts follow it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cell {
@@ -49,6 +74,8 @@ pub(crate) enum CellKind {
     Float,
     /// The number is that of a [`NodeId`].
     Node,
+    /// The number is that of a [`ClientValue`].
+    ClientValue,
     /// The number is the length in bytes.
     Text,
     /// The number is the length.
@@ -198,6 +225,7 @@ impl<'a> Part<'a> {
             CellKind::Signed => (number as i64).into(),
             CellKind::Float => f64::from_bits(number).into(),
             CellKind::Node => NodeId::from_number(number as u32).to_string().into(),
+            CellKind::ClientValue => ClientValue(number).to_string().into(),
             CellKind::Text => String::from_utf8_lossy(self.bytes()).into(),
             CellKind::Bytes if self.snapshot.items_max.is_none() => self.bytes().into(),
             CellKind::Bytes => describe_bytes(self.bytes()).into(),

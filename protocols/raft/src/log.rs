@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use seedbed_common::ClientValue;
 use seedbed_services::log::Command;
 use seedbed_sim::codec;
 use seedbed_sim::digest::Digest;
@@ -341,10 +342,10 @@ struct ShownEntries<'a>(&'a Log);
 impl Serialize for ShownEntries<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Log { base, entries, .. } = self.0;
-        // Without an overflow check, a trace skips the early entries in constant time.
-        let with_index =
-            |(offset, entry)| (base.index.wrapping_add(offset as Index + 1), ShownEntry(entry));
-        serializer.collect_map(entries.iter().enumerate().map(with_index))
+        // A trace skips the early entries. With wrapping sums, that takes constant time.
+        let first = base.index + 1;
+        let with_index = |(offset, entry)| (first.wrapping_add(offset), ShownEntry(entry));
+        serializer.collect_map((0..entries.len() as Index).zip(entries).map(with_index))
     }
 }
 
@@ -364,13 +365,11 @@ struct ShownPayload<'a>(&'a Payload);
 
 impl Serialize for ShownPayload<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // A trace serializes the log after every step. It formats bytes only if they
+        // A trace serializes the log after every step. It formats numbers and bytes only if they
         // changed, which is much cheaper than formatting each entry here.
         match self.0 {
             Payload::Noop => serializer.serialize_str("no-op"),
-            Payload::Command(number @ Command::Number(_)) => {
-                serializer.collect_str(&format_args!("{number:?}"))
-            }
+            Payload::Command(Command::Number(number)) => ClientValue(*number).serialize(serializer),
             Payload::Command(Command::Bytes(bytes)) => serializer.serialize_bytes(bytes),
             payload => serializer.collect_str(payload),
         }

@@ -142,26 +142,16 @@ impl fmt::Display for JobEvent {
 }
 
 /// Identifies a task attempt: the coordinator's incarnation in the high 32 bits, then a counter.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct AttemptId(pub u64);
 
 impl AttemptId {
     /// The counter, such as `9`. After a restart of the coordinator: `2/9`.
-    fn name(self) -> String {
+    pub fn name(self) -> String {
         match (self.0 >> 32, self.0 as u32) {
             (1, count) => count.to_string(),
             (incarnation, count) => format!("{incarnation}/{count}"),
-        }
-    }
-}
-
-impl Serialize for AttemptId {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() {
-            serializer.serialize_str(&self.name())
-        } else {
-            serializer.serialize_u64(self.0)
         }
     }
 }

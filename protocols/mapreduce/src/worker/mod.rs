@@ -21,7 +21,7 @@ use seedbed_common::{Content, Picture, Tile, planted};
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{AttemptId, JobEvent, Task};
 use seedbed_sim::{NodeId, Obstacle, VecMap, VecSet, codec};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use self::locations::KnownLocations;
 use self::map::{MapKey, StoredOutput};
@@ -38,6 +38,7 @@ use crate::node::{COORDINATOR, JobTimer};
 #[derive(Debug, Serialize)]
 pub(crate) struct Worker {
     pub(crate) coordinator: NodeId,
+    #[serde(serialize_with = "by_name")]
     pub(crate) attempts: VecMap<AttemptId, Attempt>,
     /// Every attempt that has started since the boot. Invariant: it has the keys of `attempts`.
     #[serde(skip)]
@@ -53,6 +54,14 @@ pub(crate) struct Worker {
     locations: KnownLocations,
     #[serde(skip)]
     pub(crate) transferred: BytesTransferred,
+}
+
+/// A state shows the attempts under the names that they have in messages.
+fn by_name<S: Serializer>(attempts: &VecMap<AttemptId, Attempt>, to: S) -> Result<S::Ok, S::Error> {
+    if !to.is_human_readable() {
+        return attempts.serialize(to);
+    }
+    to.collect_map(attempts.iter().map(|(id, attempt)| (id.name(), attempt)))
 }
 
 /// The bytes that a worker has transferred since it booted, as in figure 3 of the paper.

@@ -90,8 +90,9 @@ use seedbed_common::generate::{Declaration, between, json, maybe, one_of};
 use seedbed_common::process_of;
 use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
-    CheckKind, HistoryRecord, OperationMix, OptionsError, Picture, Properties, Protocol, ShapeKind,
-    TestableService, Tile, WorkloadKind, WorkloadPlan, client_config, options, words,
+    CheckKind, ClientValue, HistoryRecord, OperationMix, OptionsError, Picture, Properties,
+    Protocol, ShapeKind, TestableService, Tile, WorkloadKind, WorkloadPlan, client_config, options,
+    words,
 };
 
 /// The `log` service.
@@ -130,12 +131,7 @@ impl fmt::Display for Command {
 impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Command::Number(number) => {
-                match (number / COMMANDS_PER_CLIENT, number % COMMANDS_PER_CLIENT) {
-                    (client @ 1..=1_000_000, count @ 1..) => write!(f, "c{client}-{count}"),
-                    _ => write!(f, "{number}"),
-                }
-            }
+            Command::Number(number) => write!(f, "{}", ClientValue(*number)),
             Command::Text(text) => write!(f, "{text:?}"),
             Command::Bytes(_) => write!(f, "0x{self}"),
         }
@@ -473,7 +469,7 @@ impl LogOptions {
             let number = u64::from(client.number) + 1;
             let count = client.count();
             LogOp::Append(match payload {
-                None => Command::Number(number * COMMANDS_PER_CLIENT + count),
+                None => Command::Number(ClientValue::new(number, count).0),
                 Some(bytes) => {
                     let name = format!("c{number}-{count} ");
                     let padding = ".".repeat(bytes.saturating_sub(name.len()));
@@ -484,6 +480,3 @@ impl LogOptions {
         Ok(mix.plan(self.clients, config))
     }
 }
-
-/// The size of each client's range of command numbers.
-const COMMANDS_PER_CLIENT: u64 = 1_000_000_000;
