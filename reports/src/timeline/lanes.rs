@@ -12,6 +12,7 @@ use crate::viewer::scene::statuses;
 /// The height of a row with labels, including the gap below it.
 const ROW: u32 = 16;
 const FAULT_ROWS_MAX: usize = 4;
+const MILESTONE_ROWS_MAX: usize = 2;
 /// The width of a letter, as a share of a usual timeline.
 const LETTER_WIDTH: f64 = 0.007;
 /// Rows of hosts get thinner to stay within this height, down to `ROW_MIN`.
@@ -57,7 +58,7 @@ impl Timeline {
                 Mark::new(paint::MILESTONE, milestone.time_ns..milestone.time_ns, 0..0, text);
             Mark { labels: vec![milestone.name.clone()], ..mark }
         });
-        self.add_labelled_rows("milestones", marks.collect(), 1);
+        self.add_labelled_rows("milestones", marks.collect(), MILESTONE_ROWS_MAX);
     }
 
     /// Spreads marks over as few rows as their labels allow. A label may reach up to the next mark.

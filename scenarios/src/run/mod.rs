@@ -67,6 +67,7 @@ pub use record::digest::RunDigest;
 pub use record::run_record::{Messages, Operations, RECORD_VERSION, RunRecord, Verdict, Warning};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use seedbed_sim::{HostNames, MessageFate, OutcomeKind};
+pub use trace::milestones::ReachedMilestone;
 pub use trace::pictures::{PictureSample, ShapeChange};
 pub use trace::recording::{
     Change, FaultInterval, FaultSource, Omission, Recording, Success, TraceKind, TraceLevel,

@@ -434,7 +434,10 @@ impl Core {
 
     pub(crate) fn reach_by_name(&mut self, name: &str) {
         match self.milestones.iter().position(|milestone| milestone.name == name) {
-            Some(index) => self.reach(index),
+            Some(index) => {
+                self.trace_occurrence(index);
+                self.reach(index);
+            }
             None => panic!(
                 "unknown milestone `{name}`: add `Milestone::reported({name:?}, \"description\")` \
                  to the list that `fn milestones() -> Vec<Milestone<Self>>` returns in your \

@@ -1,6 +1,6 @@
 //! Evaluates the milestones of a run after each step.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::milestone::{HostValue, Milestone, Rule};
 use crate::check::view::{NodeTable, View};
@@ -24,6 +24,8 @@ struct MilestoneState<N: Node> {
     milestone: Milestone<N>,
     /// Used only by cluster-wide milestones.
     digests: DigestCounts,
+    /// The hosts that satisfy a [`Rule::Anywhere`]. Only a traced run keeps this up to date.
+    holders: BTreeSet<NodeId>,
 }
 
 /// The digest of each host, and the number of hosts with each digest.
@@ -86,6 +88,7 @@ impl<N: Node> MilestoneTracker<N> {
                 matches!(milestone.rule, Rule::Everywhere(_) | Rule::Converged { .. });
             MilestoneState {
                 milestone,
+                holders: BTreeSet::new(),
                 digests: DigestCounts::new(if concerns_all { hosts } else { 0 }),
             }
         };
@@ -154,6 +157,24 @@ impl<N: Node> MilestoneTracker<N> {
         if !self.pending_by_host.is_empty() {
             self.evaluate_by_host(host, nodes, core);
         }
+        if core.shared.tracing {
+            self.trace_onsets(host, nodes, core);
+        }
+    }
+
+    /// Traces each milestone that begins to hold at this host, even if the run has reached it
+    /// before. A page can then name the second election too.
+    #[cold]
+    fn trace_onsets(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
+        for (index, entry) in self.entries.iter_mut().enumerate() {
+            let Rule::Anywhere(holds) = &entry.milestone.rule else { continue };
+            let world = core.view(nodes);
+            if !world.node(host).is_some_and(|node| holds(&world, host, node)) {
+                entry.holders.remove(&host);
+            } else if entry.holders.insert(host) {
+                core.trace_occurrence(index);
+            }
+        }
     }
 
     /// The first position in `pending`, from `start` on, whose milestone holds.
@@ -192,6 +213,9 @@ impl<N: Node> MilestoneTracker<N> {
         let milestone = &self.entries[index].milestone;
         core.reach(index);
         core.note_step_milestone(milestone.name);
+        if !matches!(milestone.rule, Rule::Anywhere(_)) && core.healed_at != Some(core.now) {
+            core.trace_occurrence(index);
+        }
         // A milestone that already holds at the heal took no further work.
         if milestone.is_convergence() && core.healed_at != Some(core.now) {
             core.record_activity();
@@ -268,6 +292,16 @@ impl<N: Node> MilestoneState<N> {
                 self.digests.set(host, node.map(value_of).unwrap_or_default());
                 self.digests.common(up).is_some_and(|common| holds(world, common))
             }
+        }
+    }
+}
+
+impl Core {
+    /// Tells the tracer that the milestone with this index has just occurred.
+    pub(super) fn trace_occurrence(&mut self, index: usize) {
+        if let Some(tracer) = self.tracer.as_mut().filter(|_| self.shared.tracing) {
+            let milestone = &self.milestones[index];
+            tracer.milestone_occurs(milestone.name, milestone.about, self.now);
         }
     }
 }

@@ -24,6 +24,10 @@ pub trait Tracer {
     /// Called when a node cancels the timer with this index. A cancellation has no entry.
     fn timer_cancelled(&mut self, _host: NodeId, _timer: u32, _now: SimTime) {}
 
+    /// Called whenever a milestone begins to hold or is reported, if the tracer wants texts. The
+    /// entries have only its first time, and its first time after the heal.
+    fn milestone_occurs(&mut self, _name: &'static str, _about: &'static str, _now: SimTime) {}
+
     /// If false, the kernel skips notes and log lines. It also leaves the texts of messages and
     /// operations empty.
     fn wants_text(&self) -> bool {

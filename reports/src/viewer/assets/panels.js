@@ -1,11 +1,12 @@
 // The cards beside the cluster: the state of the hosts, the faults, and the latest events.
 
-import { lastOfPrefix, phaseAt, picturedAt, prefixLength, seconds } from "./data.js";
+import { phaseAt, picturedAt, prefixLength, seconds } from "./data.js";
 import { Fields } from "./inspector.js";
 import { html, useState } from "./preact.js";
 import { Shapes, hasShapes, viewsAt } from "./shapes.js";
 
 const REQUESTS_MAX = 4;
+const MILESTONES_MAX = 2;
 const FAULTS_MAX = 4;
 const CHANGES_MAX = 5;
 const OUTCOMES = { ok: "→", fail: "failed", info: "outcome unknown" };
@@ -61,9 +62,9 @@ export function ActiveFaults({ run, moment: { time }, healTime }) {
 }
 
 export function LatestMilestones({ run, moment }) {
-  const last = lastOfPrefix(run.milestones, ({ time_ns }) => time_ns <= moment.time);
-  const latest = run.milestones.filter(({ event }) => event === last?.event);
-  return last && html`
+  const count = prefixLength(run.milestones, ({ time_ns }) => time_ns <= moment.time);
+  const latest = run.milestones.slice(Math.max(0, count - MILESTONES_MAX), count).reverse();
+  return count > 0 && html`
     <section id="milestone" class="card" role="status">
       ${latest.map(({ name, about, time_ns }) => html`
         <p><time>${seconds(time_ns, 3)}</time> <b>${name.replaceAll("-", " ")}</b>: ${about}</p>`)}

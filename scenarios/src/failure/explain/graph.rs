@@ -11,7 +11,9 @@ use serde::Serialize;
 
 use super::envelope::UsualValues;
 use crate::format::FaultKind;
-use crate::run::{Change, CutLinks, FaultSource, HostNames, Omission, Status, TimerSpan};
+use crate::run::{
+    Change, CutLinks, FaultSource, HostNames, Omission, ReachedMilestone, Status, TimerSpan,
+};
 
 /// Everything that happened in a run.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +32,7 @@ pub struct EventGraph {
     pub operations: Vec<Operation>,
     /// The faults and heals, in order of their start.
     pub faults: Vec<FaultSpan>,
-    /// The first time of each milestone, and its first time after the heal.
+    /// The occurrences of milestones, in order.
     pub milestones: Vec<ReachedMilestone>,
     /// The end of the run.
     pub end_ns: u64,
@@ -44,19 +46,6 @@ pub struct EventGraph {
     pub socket_notes: Vec<SocketNote>,
     /// Whether the hosts run external programs, and the scenario has added no clients.
     pub is_application: bool,
-}
-
-/// A moment at which the run has reached a milestone.
-#[derive(Clone, Debug, Serialize)]
-pub struct ReachedMilestone {
-    /// Its name, such as `split-vote`.
-    pub name: String,
-    /// Its meaning, in one line.
-    pub about: String,
-    /// The number of the event.
-    pub event: u64,
-    /// The time.
-    pub time_ns: u64,
 }
 
 /// A call or an event of a TCP socket, other than a message.

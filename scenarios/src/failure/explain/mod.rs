@@ -62,8 +62,7 @@ pub use self::exchanges::TimedRequest;
 pub use self::faults::Effort;
 pub use self::fields::readable_path;
 pub use self::graph::{
-    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, ReachedMilestone,
-    SocketNote, Trigger,
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
 };
 pub use self::log::{LineKind, MergedLine};
 pub use self::outline::outline;

@@ -7,13 +7,11 @@ use seedbed_sim::{MessageFate, NodeId, OpId};
 
 use super::envelope::UsualValues;
 use super::graph::{
-    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, ReachedMilestone,
-    SocketNote, Trigger,
+    Event, EventGraph, Fate, FaultSpan, Lane, LogEntry, Message, Operation, SocketNote, Trigger,
 };
 use super::topic::Topic;
 use crate::format::Nodes;
 use crate::run::{RunOutput, TraceKind, TraceLine};
-use crate::util::text::plain;
 
 /// The lane of all operators. Each submission of a script has an operator of its own.
 pub(super) const OPERATORS: &str = "script";
@@ -61,6 +59,7 @@ impl EventGraph {
         if let Some(recording) = &output.recording {
             graph.omission.clone_from(&recording.omission);
             graph.timers.clone_from(&recording.timers);
+            graph.milestones.clone_from(&recording.milestones);
             graph.cuts.clone_from(&recording.cuts);
         }
         graph.is_application = !output.programs.is_empty() && graph.operations.is_empty();
@@ -167,11 +166,6 @@ impl GraphBuilder {
     }
 
     fn add(&mut self, line: &TraceLine) {
-        if line.what == TraceKind::Milestone {
-            let (name, about) = (line.kind.clone().unwrap_or_default(), plain(&line.text));
-            let TraceLine { event, time_ns, .. } = *line;
-            return self.graph.milestones.push(ReachedMilestone { name, about, event, time_ns });
-        }
         let Some(host) = line.host else { return self.add_fault(line) };
         let lane = self.lane(host);
         let trigger = match line.what {

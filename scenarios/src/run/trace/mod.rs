@@ -2,6 +2,7 @@
 
 pub(crate) mod changes;
 mod line;
+pub(crate) mod milestones;
 pub(crate) mod pictures;
 pub(crate) mod recording;
 pub(crate) mod spans;

@@ -9,6 +9,7 @@ use seedbed_sim::{HostNames, MessageFate, NodeId, OpId, OutcomeKind};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 
+use super::milestones::ReachedMilestone;
 use super::pictures::{PictureSample, ShapeChange};
 use super::spans::{CutLinks, TimerSpan};
 use super::tasks::TaskSpan;
@@ -38,6 +39,8 @@ pub struct Recording {
     pub pictures: Vec<ShapeChange>,
     /// The other events after which `pictures` is up to date.
     pub picture_samples: Vec<PictureSample>,
+    /// The occurrences of milestones, in order.
+    pub milestones: Vec<ReachedMilestone>,
     /// The tasks of all hosts, in the order of their start.
     pub tasks: Vec<TaskSpan>,
     /// The times at which the messages of the omitted events were sent, by kind.

@@ -13,6 +13,7 @@ use seedbed_sim::{
 
 use super::changes::{ITEMS_MAX, diff};
 use super::line::line_of;
+use super::milestones::MilestoneRecorder;
 use super::pictures::{PictureRecorder, PictureSample};
 use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, TraceLine};
 use super::spans::SpanRecorder;
@@ -50,6 +51,7 @@ pub(crate) struct Recorder {
     next_state: Snapshot,
     pictures: PictureRecorder,
     tasks: TaskRecorder,
+    milestones: MilestoneRecorder,
 }
 
 /// The recorder's data about a message in flight.
@@ -132,6 +134,12 @@ impl Tracer for SharedRecorder {
         self.0.borrow_mut().spans.end_timer(host, timer, now.nanos());
     }
 
+    fn milestone_occurs(&mut self, name: &'static str, about: &'static str, now: SimTime) {
+        let recorder = &mut *self.0.borrow_mut();
+        let event = recorder.recording.digests.len() as u64 + 1;
+        recorder.milestones.record(name, about, event, now.nanos());
+    }
+
     fn wants_text(&self) -> bool {
         self.0.borrow().level == TraceLevel::Full
     }
@@ -165,6 +173,7 @@ impl Recorder {
             next_state: Snapshot::default(),
             pictures: PictureRecorder::new(protocol),
             tasks: TaskRecorder::default(),
+            milestones: MilestoneRecorder::default(),
         }
     }
 
@@ -188,6 +197,9 @@ impl Recorder {
         self.watch_progress(entry);
         if self.level != TraceLevel::Full {
             return;
+        }
+        if let E::Fault { .. } = entry.what {
+            self.milestones.last_disruption = entry.event;
         }
         let is_omitted = self.omit(entry);
         self.spans.record(entry, is_omitted);
@@ -431,7 +443,11 @@ impl Recorder {
             &mut self.recording.lines,
         );
         let status = self.protocol.status(node);
-        if known.status.replace(status.clone()).unwrap_or_default() != status {
+        let before = known.status.replace(status.clone()).unwrap_or_default();
+        if before.epoch != status.epoch {
+            self.milestones.last_disruption = event;
+        }
+        if before != status {
             let status = Some(Box::new(status));
             lines.push(TraceLine { status, ..line(TraceKind::Status) });
         }
@@ -457,6 +473,7 @@ impl Recorder {
         self.end_idle_stretch(self.recording.digests.len() as u64);
         self.recording.timers = take(&mut self.spans.timers);
         self.recording.tasks = take(&mut self.tasks.spans);
+        self.recording.milestones = take(&mut self.milestones.reached);
         self.recording.cuts = take(&mut self.spans.cuts);
         self.recording.pictures = take(&mut self.pictures.changes);
         take(&mut self.recording)
