@@ -1,5 +1,7 @@
 //! Paints a [`Timeline`] for a picture file.
 
+use std::collections::BTreeSet;
+
 use plotters::element::{Circle, Cross, Rectangle};
 use plotters::style::text_anchor::HPos;
 use plotters::style::{Color, RGBColor};
@@ -56,9 +58,15 @@ impl<B: DrawingBackend> Painter<'_, B> {
         // The title is bold, and so as wide as a larger plain text.
         let title = shortened(title, 20.0, WIDTH - 2.0 * MARGIN);
         self.area.draw_text(&title, &title_font(), units_of(MARGIN, TOP / 2.0))?;
+        // A long run has many equal marks on one pixel. One of them keeps the file small.
+        let mut painted = BTreeSet::new();
         for Mark { paint, time_ns, y, .. } in &self.timeline.marks {
-            let across = [time_ns.start, time_ns.end].map(|time_ns| self.x(time_ns));
-            self.shape(*paint, across, [y.start, y.end].map(|y| TOP + f64::from(y)))?;
+            let is_point = matches!(paint.form, Form::Dot | Form::Cross | Form::Ring);
+            let end_ns = if is_point { time_ns.start } else { time_ns.end };
+            let across = [self.x(time_ns.start), self.x(end_ns)];
+            if painted.insert((across.map(|x| x as u32), y.start, paint.class)) {
+                self.shape(*paint, across, [y.start, y.end].map(|y| TOP + f64::from(y)))?;
+            }
         }
         for mark in &self.timeline.marks {
             self.label(mark)?;

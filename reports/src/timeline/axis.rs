@@ -87,7 +87,7 @@ fn scale_of(compressed: &[Range<u64>], busy_ns: u64, end_ns: u64) -> TimeScale {
 }
 
 /// Rounds a positive number up to 1, 2 or 5 times a power of ten.
-pub(super) fn round_up(value: f64) -> f64 {
+fn round_up(value: f64) -> f64 {
     let power = libm::exp10(libm::log10(value).floor());
     [power, 2.0 * power, 5.0 * power]
         .into_iter()

@@ -6,7 +6,7 @@ use std::ops::Range;
 use seedbed_scenarios::failure::explain::EventGraph;
 use seedbed_scenarios::run::TaskSpan;
 
-use super::{Mark, SECTION_GAP, Timeline, paint};
+use super::{Mark, Paint, SECTION_GAP, Timeline, paint};
 use crate::viewer::scene::statuses;
 
 /// The height of a row with labels, including the gap below it.
@@ -25,6 +25,11 @@ fn shorter_and_shorter(text: &str) -> Vec<String> {
     let starts = text.rmatch_indices(' ').map(|(end, _)| &text[..end]);
     let is_whole = |start: &&str| !start.contains(' ') || !start.ends_with(char::is_alphabetic);
     [text].into_iter().chain(starts.filter(is_whole)).map(str::to_owned).collect()
+}
+
+/// The first word of a task's name, such as `map`.
+fn kind_of(task: &TaskSpan) -> &str {
+    task.name.split(' ').next().unwrap_or_default()
 }
 
 /// Puts each task into the first row that is free at its start.
@@ -97,10 +102,11 @@ impl Timeline {
 
     pub(super) fn add_hosts(&mut self, graph: &EventGraph, tasks: &[TaskSpan]) {
         let hosts = self.choose_hosts(graph);
+        let first_kind = tasks.first().map(kind_of);
         let tasks = Vec::from_iter(hosts.iter().map(|host| task_rows(tasks, *host)));
         let row_count: usize = tasks.iter().map(|rows| rows.len().max(1)).sum();
         let row = (HOSTS_HEIGHT / row_count.max(1) as u32).clamp(ROW_MIN, ROW);
-        let mut next_name = 0;
+        let mut next_name = ROW / 2 - 2;
         for (host, rows) in hosts.into_iter().zip(tasks) {
             let (name, top) = (&graph.lanes[host].name, self.height);
             self.height += row * rows.len().max(1) as u32;
@@ -112,7 +118,8 @@ impl Timeline {
             self.add_roles(graph, host, top..self.height - 1, !rows.is_empty());
             for (tasks, y) in rows.iter().zip((top..).step_by(row as usize)) {
                 for task in tasks {
-                    self.add_task(name, task, y..y + row - 1);
+                    let paint = paint::COMPLETED[usize::from(Some(kind_of(task)) != first_kind)];
+                    self.add_task(name, task, paint, y..y + row - 1);
                 }
             }
         }
@@ -148,6 +155,9 @@ impl Timeline {
             if has_tasks && paint.meaning.is_empty() {
                 paint = paint::IDLE;
                 labels.clear();
+            } else if paint == paint::TRYING {
+                // Such a role is usually too short for its label.
+                self.explain(paint, status.split(',').next().unwrap_or_default());
             }
             self.add(Mark {
                 labels,
@@ -171,12 +181,13 @@ impl Timeline {
         }
     }
 
-    fn add_task(&mut self, host: &str, task: &TaskSpan, y: Range<u32>) {
+    fn add_task(&mut self, host: &str, task: &TaskSpan, completed: Paint, y: Range<u32>) {
         let until_ns = task.until_ns.unwrap_or(u64::MAX);
         let (paint, outcome) = if until_ns > self.axis.end_ns {
             (paint::UNFINISHED, "still running at the end")
         } else if task.is_completed {
-            (paint::COMPLETED, "completed")
+            self.explain(completed, &format!("completed {}", kind_of(task)));
+            (completed, "completed")
         } else {
             (paint::UNFINISHED, "cancelled or lost")
         };

@@ -15,7 +15,6 @@ mod lanes;
 pub(crate) mod paint;
 mod traffic;
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, TimedRequest, Trigger};
@@ -24,10 +23,6 @@ use seedbed_scenarios::run::{OutcomeKind, Recording, Verdict};
 use self::axis::TimeAxis;
 use self::paint::Paint;
 
-/// A timeline with more marks omits those that others would cover.
-const MARKS_USUAL: usize = 6_000;
-/// Marks cover each other if they share one of this many columns.
-const COLUMNS: f64 = 600.0;
 const SECTION_GAP: u32 = 6;
 
 /// A bar, or a point at the start of `time_ns` and of `y`.
@@ -93,7 +88,6 @@ impl Timeline {
         timeline.add_hosts(graph, &recording.tasks);
         timeline.add_requests(graph, requests);
         timeline.add_messages(graph, recording);
-        timeline.omit_covered_marks();
 
         let all_rows = 0..timeline.height;
         for stretch in timeline.axis.compressed.clone() {
@@ -131,23 +125,6 @@ impl Timeline {
         self.names.push(RowName { y, text: text.to_owned() });
     }
 
-    /// Keeps the size of a long run's picture bounded. An outlier has a place of its own, and stays.
-    fn omit_covered_marks(&mut self) {
-        if self.marks.len() <= MARKS_USUAL {
-            return;
-        }
-        let column = |time_ns| (self.axis.scale.position(time_ns) * COLUMNS) as u32;
-        let mut taken = BTreeSet::new();
-        let all = self.marks.len();
-        self.marks.retain(|Mark { paint, time_ns, y, .. }| {
-            taken.insert((column(time_ns.start), column(time_ns.end), y.start / 2, paint.class))
-        });
-        if self.marks.len() < all {
-            let count = all - self.marks.len();
-            self.notes.push(format!("{count} marks lie behind equal ones, and are left out."));
-        }
-    }
-
     /// One line for each mark that has a text.
     pub fn to_csv(&self) -> csv::Result<Vec<u8>> {
         let mut table = csv::Writer::from_writer(Vec::new());
@@ -155,7 +132,9 @@ impl Timeline {
         for Mark { paint, time_ns, text, .. } in
             self.marks.iter().filter(|mark| !mark.text.is_empty())
         {
-            table.serialize((time_ns.start, time_ns.end, paint.class, text))?;
+            let entry = self.legend.iter().find(|entry| entry.paint == *paint);
+            let kind = entry.map_or(paint.class, |entry| &entry.meaning);
+            table.serialize((time_ns.start, time_ns.end, kind, text))?;
         }
         table.into_inner().map_err(|error| error.into_error().into())
     }

@@ -37,15 +37,18 @@ pub(crate) const NEEDED_FAULT: Paint = paint("culpable", Form::Bar, 0xf8bfa5, "n
 pub(crate) const MILESTONE: Paint = paint("milestone", Form::Bar, 0x57616c, "");
 
 pub(crate) const IDLE: Paint = paint("idle", Form::Bar, 0xe6eaef, "");
+pub(crate) const TRYING: Paint = paint("trying", Form::Bar, 0xa99cff, "");
 /// The classes are those of the bands in the space-time diagram.
 pub(crate) const ROLES: [Paint; 4] = [
-    paint("trying", Form::Bar, 0xa99cff, ""),
+    TRYING,
     paint("leading", Form::DarkBar, 0x323f4e, ""),
     paint("down", Form::Frame, 0x7f7f7f, "down"),
     paint("paused", Form::Bar, 0xcbeff3, "paused"),
 ];
-pub(crate) const DELIVERY: Paint = paint("delivery", Form::Bar, 0x0069b0, "reports an item");
-pub(crate) const COMPLETED: Paint = paint("completed", Form::Bar, 0xa8d1f2, "completed attempt");
+pub(crate) const DELIVERY: Paint = paint("delivery", Form::Bar, 0x222222, "learns a value");
+/// For the first kind of task in a run, and for the later kinds.
+pub(crate) const COMPLETED: [Paint; 2] =
+    [paint("task0", Form::Bar, 0xa8d1f2, ""), paint("task1", Form::Bar, 0x9fdcc3, "")];
 pub(crate) const UNFINISHED: Paint =
     paint("unfinished", Form::Frame, 0xa8468a, "unfinished attempt");
 

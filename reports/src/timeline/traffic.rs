@@ -8,7 +8,6 @@ use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::{OutcomeKind, Recording};
 use seedbed_scenarios::util::text::{count_of, seconds};
 
-use super::axis::round_up;
 use super::{Mark, SECTION_GAP, Timeline, paint};
 use crate::viewer::scene::family;
 
@@ -71,13 +70,13 @@ impl Timeline {
                 took.approximate()
             );
             let event = request.ended.or(Some(request.began));
-            self.add(Mark { event, ..Mark::new(paint, began_ns..began_ns, y..y, text) });
+            self.add(Mark { event, ..Mark::new(paint, began_ns..began_ns + took.0, y..y, text) });
         }
         if let Some(omission) = graph.omission.as_ref().filter(|_| !are_operations) {
             let (from, until) = (seconds(omission.from_ns), seconds(omission.until_ns));
             self.notes.push(format!("The requests from {from} to {until} were not traced."));
         }
-        self.height = bottom + SECTION_GAP + 2;
+        self.height = bottom + 2 * SECTION_GAP;
     }
 
     /// Stacked bars of the messages that hosts and clients send in each second.
@@ -92,7 +91,8 @@ impl Timeline {
             count as f64 * 1e9 / (edges_ns[bin + 1] - edges_ns[bin]).max(1) as f64
         };
         let total = |bin| rate(families.iter().map(|family| family.counts[bin]).sum(), bin);
-        let highest = round_up((0..BINS).map(total).fold(1.0, f64::max));
+        let peak = (0..BINS).map(total).fold(1.0, f64::max) as u64 + 1;
+        let highest = peak.next_multiple_of(10_u64.pow(peak.ilog10())) as f64;
         let top = self.height + SECTION_GAP;
         self.height = top + RATE_HEIGHT;
         self.add_rule(top);

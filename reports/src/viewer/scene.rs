@@ -239,7 +239,7 @@ impl<'a> Scene<'a> {
         }
         let is_outline = self.explanation.is_outline;
         if !is_outline {
-            legend.push((arrow("faint", HEAD), "not in the causal past"));
+            legend.push((arrow("faint", HEAD), "no effect on the steps"));
         }
         let other = if is_outline { "fault" } else { "other fault" };
         for (class, name) in [("needed", "needed fault"), ("unneeded", other)] {
@@ -267,6 +267,9 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
 
 /// The common name of a request and its reply, without the suffix `-request` or `-reply`.
 pub(crate) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
+    if graph.is_application {
+        return "traffic";
+    }
     let mut name = message.short_kind();
     if let Some(stem) = name.strip_suffix("-reply") {
         let request = message.reply_to.map(|index| graph.messages[index].short_kind());
@@ -360,6 +363,7 @@ pub(crate) fn statuses(graph: &EventGraph, lane: usize) -> Vec<Band> {
                 format!("{name} {term}"),
                 format!("{initial}{term}"),
             ],
+            None if class == "down" => vec![name.to_owned(), "down".to_owned()],
             None => {
                 let starts =
                     name.rmatch_indices(' ').map(|(end, _)| format!("{}\u{2026}", &name[..end]));

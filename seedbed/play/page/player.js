@@ -105,15 +105,16 @@ export function Player({ session, isCovered }) {
         act=${closing(act)} actAndStay=${act} request=${closing(request)} />`;
   }
   const toolbar = html`<${Toolbar} run=${run} clicks=${answer.clicks} clock=${clock} act=${act} />`;
-  const { challenge, tour, heal_ns: healTime } = answer;
+  const { challenge, tour } = answer;
+  const heal = { time: answer.heal_ns, isPostponed: canGrow && answer.can_postpone_heal };
   const isUntouched = !answer.clicks.length && !challenge && !tour && answer.verdict !== "fail";
   const cards = html`
-    ${answer.notes.map((note) => html`<p class="card remark">${note}</p>`)}
+    ${answer.notes.map((note) => html`<p class="card remark">${prose(note)}</p>`)}
     ${clock.isIdle && html`<p id="idle" class="card" role="status">${IDLE}</p>`}
     ${isUntouched && html`<${Welcome} about=${answer.about} />`}
     ${!tour && html`<${ClickList} clicks=${answer.clicks} clock=${clock} />`}`;
   return html`
     ${challenge && html`<${ChallengeBanner} ...${{ challenge, run, clock }} />`}
     ${tour && html`<${TourBanner} tour=${tour} clock=${clock} />`}
-    <${Viewer} ...${{ run, clock, healTime, toolbar, cards, actionsFor }} />`;
+    <${Viewer} ...${{ run, clock, heal, toolbar, cards, actionsFor }} />`;
 }

@@ -3,7 +3,7 @@
 import { ChallengeList } from "./challenge.js";
 import { Chooser } from "./chooser.js";
 import { ask } from "./engine.js";
-import { OptionsDialog } from "./options.js";
+import { OptionsDialog, prose } from "./options.js";
 import { Player } from "./player.js";
 import { html, render, useLayoutEffect, useReducer, useState } from "./preact.js";
 import { Session } from "./session.js";
@@ -67,7 +67,7 @@ function Header({ session, catalog, show }) {
 function Notice({ session: { notice, dismiss } }) {
   return html`
     <div id="notice" role=${notice.isError ? "alert" : "status"}>
-      <p>${notice.isError && html`<b>Error: </b>`}${notice.text}</p>
+      <p>${notice.isError && html`<b>Error: </b>`}${prose(notice.text)}</p>
       <${IconButton} icon="cross" label="Dismiss" onClick=${dismiss} />
     </div>`;
 }

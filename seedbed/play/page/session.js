@@ -5,6 +5,7 @@ import { readRun } from "./data.js";
 import { ask } from "./engine.js";
 
 const RESTARTED = "The run has restarted from time 0, without your clicks. Undo brings them back.";
+const LEFT_TOUR = "You have left the tour, and the run is yours. Undo returns to the tour.";
 const REPLACED = "This click replaced your later ones. Undo brings them back.";
 
 function sourceOfAddress() {
@@ -94,8 +95,10 @@ export class Session {
     this.#enqueue(async () => {
       const answer = await play({ link: this.answer.link }, { all: edits });
       const dropsClicks = this.answer.clicks.some((click) => click.at_ns > time);
+      const leavesTour = this.answer.tour;
       this.#commit(answer, time);
-      if (dropsClicks) this.notice = { text: REPLACED };
+      if (leavesTour) this.notice = { text: LEFT_TOUR };
+      else if (dropsClicks) this.notice = { text: REPLACED };
     });
   }
 

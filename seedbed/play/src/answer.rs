@@ -3,10 +3,10 @@
 use seedbed_interface::AnyProtocol;
 use seedbed_reports::viewer::run_data;
 use seedbed_scenarios::failure::explain::ExplainedRun;
-use seedbed_scenarios::format::{ManualAction, Path};
+use seedbed_scenarios::format::{ManualAction, Nanos, Path};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::reference::words::options_in_order;
-use seedbed_scenarios::run::{ActionReport, ManualReply, RunDigest, Verdict};
+use seedbed_scenarios::run::{ActionReport, ManualReply, RunDigest, Verdict, can_postpone_heal};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -30,6 +30,8 @@ struct Answer<'a> {
     /// Whether the edit has changed the run from its beginning.
     restarted: bool,
     heal_ns: Option<u64>,
+    /// Whether playback can move the heal, just before it would reach it.
+    can_postpone_heal: bool,
     verdict: Verdict,
     property: Option<&'a str>,
     message: Option<&'a str>,
@@ -71,6 +73,7 @@ impl<'a> Answer<'a> {
         let (scenario, output) = (&unit.scenario, &explained.output);
         let mut file = Value::clone(&unit.json);
         file["default_seed"] = output.record.seed.into();
+        let heal_ns = scenario.end.as_ref().and_then(|end| end.heal_at).map(|time| time.0);
         Answer {
             file: format!("{file:#}\n"),
             name: &scenario.name,
@@ -78,7 +81,9 @@ impl<'a> Answer<'a> {
             protocol: &unit.protocol,
             seed: output.record.seed.to_string(),
             digest: output.record.digest,
-            heal_ns: scenario.end.as_ref().and_then(|end| end.heal_at).map(|time| time.0),
+            heal_ns,
+            can_postpone_heal: heal_ns
+                .is_some_and(|at_ns| can_postpone_heal(scenario, Nanos(at_ns.saturating_sub(1)))),
             verdict: output.record.verdict,
             property: output.record.property.as_deref(),
             message: output.record.message.as_deref(),

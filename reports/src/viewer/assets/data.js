@@ -2,7 +2,9 @@
 // Times are virtual nanoseconds. A moment is a time, and the index of the last event until then.
 
 export const TONES = 8;
-export const seconds = (time, digits = 6) => `${(time / 1e9).toFixed(digits)}s`;
+// Rounds down, as the sentences of an explanation do.
+export const seconds = (time, digits = 6) =>
+  `${((time - (time % 10 ** (9 - digits))) / 1e9).toFixed(digits)}s`;
 export const clamp = (value, low, high) => Math.max(low, Math.min(high, value));
 
 export function duration(time) {
@@ -51,7 +53,7 @@ function chooseSigns(run, signs) {
   run.diagramTones = new Map();
   for (const [symbol, name] of run.legend) {
     const [colour] = symbol.class.match(DIAGRAM_COLOUR) ?? [];
-    if (colour) run.diagramTones.set(colour, all.has(name) ? `tone${signs.get(name).tone}` : "");
+    if (colour) run.diagramTones.set(colour, `tone${signs.get(name)?.tone ?? 0}`);
     symbol.class = withTone(run, symbol.class);
   }
 }

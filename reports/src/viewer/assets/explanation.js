@@ -65,7 +65,7 @@ function Step({ run, step, moment, select }) {
         aria-current=${String(step.event === moment.event)}>
         <b>${step.index + 1}</b>
         <span>
-          ${step.text} <time>${seconds(event.time, 3)}</time>
+          <time>${seconds(event.time, 3)}</time>${step.text}
           ${tags.map((tag) => tag && html`${" "}<mark>${tag}</mark>`)}
         </span>
         <small>${step.details}</small>
@@ -76,17 +76,26 @@ function Step({ run, step, moment, select }) {
 export function Steps(props) {
   const { steps, waits, summary } = props.run;
   const [sentence, ...faults] = summary.faults;
+  const alarming = steps.find(({ isAlarming }) => isAlarming);
   const panel = useRef();
   useKeys({ ArrowUp: () => step(-1), ArrowDown: () => step(1) });
   function step(direction) {
     const isBeyond = ({ event }) => direction * (event - props.moment.event) > 0;
-    const next = direction > 0 ? steps.find(isBeyond) : steps.findLast(isBeyond);
+    show(direction > 0 ? steps.find(isBeyond) : steps.findLast(isBeyond));
+  }
+  function show(next) {
     props.select(props.run.events[next?.event]);
     panel.current.children[next?.index]?.scrollIntoView({ block: "nearest" });
   }
   return html`
     <section class="card steps">
-      <h2>How it happened</h2>
+      <h2 class="row">
+        How it happened
+        ${alarming && html`
+          <button class="plain trailing" onClick=${() => show(alarming)}>
+            Go to step ${alarming.index + 1}
+          </button>`}
+      </h2>
       <ol ref=${panel}>${steps.map((one) => html`<${Step} step=${one} ...${props} />`)}</ol>
       ${!steps.length && html`<p>No single event explains this violation.</p>`}
     </section>

@@ -142,7 +142,7 @@ function Canvas({ run, event, view, diagram, camera, matches, select }) {
     </div>`;
 }
 
-function Legend({ run, diagram }) {
+function Legend({ run, diagram, view: { stretch: isStretched } }) {
   const hidden = run.lanes.length - diagram.lanes.length;
   const omitted = [
     hidden && `${hidden} of ${run.lanes.length} lanes`,
@@ -154,6 +154,7 @@ function Legend({ run, diagram }) {
         <span>
           <svg class="diagram" width="36" height="14">${legendSymbol(symbol)}</svg>${name}
         </span>`)}
+      <span>${isStretched && "Time is stretched around the steps."}</span>
       <span id="omitted">${omitted && `Hidden: ${omitted}`}</span>
     </div>`;
 }

@@ -37,7 +37,9 @@ function Filters({ run, filter, setFilter, lines }) {
         ${run.hosts.map(({ name }) => html`<option value=${name}>${name}</option>`)}
       </select>
       <select aria-label="Traffic" ...${bind("traffic")}>
-        <option value="steps">${clue ? `Traffic about ${clue}` : "Traffic of the steps"}</option>
+        <option value="steps" hidden=${run.violationTime === null}>
+          ${clue ? `Traffic about ${clue}` : "Traffic of the steps"}
+        </option>
         <option value="all">All traffic</option>
         <option value="none">No traffic</option>
       </select>
@@ -58,7 +60,8 @@ function Line({ run, line, isCurrent }) {
 
 // The list follows the current event. It opens at the first step, if the steps follow a clue.
 export function Logs({ run, event }) {
-  const [filter, setFilter] = useState({ host: "", traffic: "steps", search: "" });
+  const traffic = run.violationTime === null ? "all" : "steps";
+  const [filter, setFilter] = useState({ host: "", traffic, search: "" });
   const lines = useMemo(() => filterLines(run, filter), [run, filter]);
   const hasMoved = useRef(false);
   hasMoved.current ||= event?.index !== run.violation;

@@ -45,11 +45,16 @@ export function StatePanel({ run, moment, selected }) {
     </section>`;
 }
 
-// `healTime` is the time at which the run ends all faults.
-export function ActiveFaults({ run, moment: { time }, healTime }) {
+// The `heal` ends all faults. If it `isPostponed`, playback never reaches it.
+export function ActiveFaults({ run, moment: { time }, heal }) {
   const active = run.faults.filter(({ start, end }) => start <= time && time < end);
   function describeEnd({ end }) {
-    if (end === healTime) return `ends by itself at ${seconds(end, 3)}, with the final heal`;
+    if (end === heal?.time) {
+      const final = `the final heal at ${seconds(end, 3)}`;
+      return heal.isPostponed
+        ? `lasts until you end it, or skip to ${final}`
+        : `ends with ${final}`;
+    }
     return end < run.end ? `ends at ${seconds(end, 3)}` : "lasts until the end of the run";
   }
   return active.length > 0 && html`

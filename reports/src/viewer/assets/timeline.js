@@ -38,21 +38,24 @@ function classOf(run, paint) {
   return `sent tone${run.families.get(family)?.tone ?? "less"}`;
 }
 
-// One path has all marks of a paint, so that thousands of them stay quick.
+// One path has all marks of a paint, and equal ones only once, so that a long run stays quick.
 function Marks({ run, scale: { x, edges } }) {
   const [paths, labels] = [new Map(), []];
   for (const { paint, start, end, top, bottom, labels: texts, labelEnd } of run.marks) {
-    if (x(start) > edges[1] + 1 || x(end) < edges[0] - 1) continue;
+    if (x(start) > edges[1] + 1 || x(POINTS[paint] ? start : end) < edges[0] - 1) continue;
     const [left, right, limit] = [start, end, labelEnd].map((time) => clamp(x(time), ...edges));
-    const bar = `H${Math.max(right - 1, left + 1.5).toFixed(1)}V${bottom}H${left.toFixed(1)}z`;
-    paths.set(paint, `${paths.get(paint) ?? ""}M${left.toFixed(1)} ${top}${POINTS[paint] ?? bar}`);
+    const from = Math.round(left);
+    const bar = `H${Math.max(Math.round(right) - 1, from + 1.5)}V${bottom}H${from}z`;
+    if (!paths.has(paint)) paths.set(paint, new Set());
+    paths.get(paint).add(`M${from} ${top}${POINTS[paint] ?? bar}`);
     const room = bottom - top > 12 ? limit - left - 6 : 0;
     const label = texts && room > 0 && texts.split("\n").find((text) => textWidth(text) <= room);
     if (!label) continue;
     labels.push(html`<text class=${paint} x=${left + 4} y=${(top + bottom) / 2}>${label}</text>`);
   }
   return [
-    [...paths].map(([paint, path]) => html`<path class=${classOf(run, paint)} d=${path} />`),
+    [...paths].map(([paint, parts]) =>
+      html`<path class=${classOf(run, paint)} d=${[...parts].join("")} />`),
     labels,
   ];
 }

@@ -47,7 +47,7 @@ function Slider({ run, clock: { moment, seek }, canGrow }) {
 }
 
 const KeyHelp = ({ onClose }) => html`
-  <${Dialog} title="Keys" onClose=${onClose}>
+  <${Dialog} title="Shortcuts" onClose=${onClose}>
     <table>${KEYS.map(([keys, text]) => html`<tr><th>${keys}</th><td>${text}</td></tr>`)}</table>
   <//>`;
 
@@ -93,7 +93,7 @@ export function Transport({ run, clock, canGrow }) {
         <option value="0">Auto speed</option>
         ${SPEEDS.map((speed) => html`<option value=${speed}>${speed}×</option>`)}
       </select>
-      <button id="keys" onClick=${() => setHelp(true)}>Keys</button>
+      <button id="keys" onClick=${() => setHelp(true)}>Shortcuts</button>
     </div>
     ${hasHelp && html`<${KeyHelp} onClose=${() => setHelp(false)} />`}`;
 }

@@ -79,7 +79,7 @@ function useMenu({ setHeld }) {
 // The slots:
 // - `toolbar` stands above the cluster, `cards` beside it, and `children` among the folded parts.
 // - `actionsFor(subject, close)` returns the controls in a menu. Without it, the run is read-only.
-export function Viewer({ run, clock, healTime, toolbar, cards, actionsFor, children }) {
+export function Viewer({ run, clock, heal, toolbar, cards, actionsFor, children }) {
   const { moment, select } = clock;
   const layout = layoutOf(run, Boolean(actionsFor));
   const { menu, openMenu, closeMenu } = useMenu(clock);
@@ -100,7 +100,7 @@ export function Viewer({ run, clock, healTime, toolbar, cards, actionsFor, child
   const timeline = html`
     <section class="card overview"><${Timeline} run=${run} clock=${clock} /></section>`;
   const news = html`
-    <${LatestMilestones} ...${shared} /><${ActiveFaults} healTime=${healTime} ...${shared} />`;
+    <${LatestMilestones} ...${shared} /><${ActiveFaults} heal=${heal} ...${shared} />`;
   const columns = {
     play: isExplained ? [story, state, cards] : [news, state, cards, story],
     failure: story,
