@@ -49,7 +49,9 @@ fn one_server() -> Box<dyn Invariant<Bigtable>> {
                     let Some(owner) = owner else { continue };
                     ensure(owner == *server, || {
                         let other = owner.host();
-                        let text = format!("{host} serves {key}, whose tablet {other} has loaded");
+                        let text = format!(
+                            "{host} serves {key}, although {other} has taken over its tablet"
+                        );
                         InvariantError::new(text).hosts(&[host, other])
                     })?;
                 }

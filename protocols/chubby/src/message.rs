@@ -131,7 +131,7 @@ impl fmt::Display for SessionRequest {
         match self {
             Self::KeepAlive(KeepAlive { wait, seen, .. }) => {
                 if wait.is_zero() {
-                    f.write_str("answer at once")?;
+                    f.write_str("wants an immediate reply")?;
                 } else {
                     write!(f, "hold for {}", duration(*wait))?;
                 }
@@ -139,7 +139,7 @@ impl fmt::Display for SessionRequest {
                     write!(f, ", epoch {}", seen.epoch)?;
                 }
                 if seen.number > 0 {
-                    write!(f, ", confirms notice {}", seen.number)?;
+                    write!(f, ", acknowledges notification {}", seen.number)?;
                 }
                 Ok(())
             }

@@ -28,7 +28,7 @@ pub enum Message<C: Crdt> {
         upto: DeltaId,
     },
     /// The reply to `State` and `Changes`.
-    Acknowledged {
+    Ack {
         /// Copied from that message.
         upto: DeltaId,
     },
@@ -52,7 +52,7 @@ impl<C: Crdt> fmt::Display for Message<C> {
             | Message::Changes { delta: content, upto } => {
                 write!(f, "{content}, up to delta {}", upto.sequence)
             }
-            Message::Acknowledged { upto } => write!(f, "up to delta {}", upto.sequence),
+            Message::Ack { upto } => write!(f, "up to delta {}", upto.sequence),
             // The low bits are enough for a reader to tell two digests apart.
             Message::Digest(digest) => write!(f, "{:04x}", *digest as u16),
         }

@@ -139,16 +139,16 @@ impl<C: Crdt> Node for Replicated<C> {
             Message::State { state, wants_reply, upto } => {
                 let states_differ = state != self.state;
                 self.merge_delta(ctx, from, state);
-                ctx.send(from, Message::Acknowledged { upto });
+                ctx.send(from, Message::Ack { upto });
                 if wants_reply && states_differ {
                     self.send_state(ctx, from, false);
                 }
             }
             Message::Changes { delta, upto } => {
                 self.merge_delta(ctx, from, delta);
-                ctx.send(from, Message::Acknowledged { upto });
+                ctx.send(from, Message::Ack { upto });
             }
-            Message::Acknowledged { upto } => self.on_acknowledged(ctx, from, upto),
+            Message::Ack { upto } => self.on_acknowledged(ctx, from, upto),
             // The sender believes that this host has all its deltas. One of the two hosts has
             // either newer updates, or has lost some in a crash.
             Message::Digest(digest) => {

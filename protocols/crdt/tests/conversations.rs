@@ -13,7 +13,7 @@ fn conversation(protocol: &str, script: &str) -> Conversation {
             "script": {script}
         }}"#
     );
-    Conversation::new(protocols(), &scenario).hide(&["acknowledged", "digest"])
+    Conversation::new(protocols(), &scenario).hide(&["ack", "digest"])
 }
 
 /// The hosts first exchange their full states, and then only deltas. Each adds to its own count, so

@@ -64,7 +64,7 @@ pub(crate) fn phase_quorum<R: Rules>() -> Box<dyn Invariant<Rounds<R>>> {
         let faults = node.params.faults_among(hosts);
         let require = |instance, sent: usize, needed: usize, action: fmt::Arguments<'_>| {
             ensure(sent >= needed, || {
-                let text = format!("{host} {action} after {sent} of {needed} required messages");
+                let text = format!("{host} {action} with {sent} of {needed} required supporters");
                 instance_violation(instance, &[host], text)
             })
         };

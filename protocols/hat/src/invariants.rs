@@ -101,7 +101,7 @@ fn check_write<N: StampedStore>(
     let Some(node) = world.node(host) else { return Ok(()) };
     // No protocol can keep a write that the disk has lost after a sync.
     ensure(world.disk_has_lost_writes(host) || node.has_write(key, stamp), || {
-        let message = format!("{host} lacks the acknowledged write {stamp} of {key}");
+        let message = format!("the write {stamp} of {key} was acknowledged, but {host} lacks it");
         InvariantError::new(message).hosts(&[host])
     })
 }

@@ -75,7 +75,7 @@ pub(crate) fn sections(explained: &ExplainedRun) -> Vec<SummarySection> {
             sections.push(SummarySection { title: title.to_owned(), lines });
         }
     };
-    let state = |host: &HostState| format!("{} {}", host.heading(graph), host.fields);
+    let state = |host: &HostState| format!("{}\n{}", host.heading(graph), host.fields);
     let states = explanation.hosts.iter().map(state).collect();
     add(&format!("State at {}", seconds(explanation.time_ns)), states);
     add("Log", log(explained));

@@ -64,10 +64,13 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
         let is_violated = unit.findings.iter().any(|finding| finding.is_violation);
         if is_violated && !unit.unit.criteria.expects_violation() { unit.failed } else { 0 }
     });
+    let undecided = sum(|unit| unit.runs.saturating_sub(unit.passed + unit.failed));
     let unmet = sum(|unit| unit.findings.len() as u64);
     if unexpected > 0 {
         let others = failed - unexpected;
         if others == 0 { counted } else { format!("{counted}, {others} of them as expected") }
+    } else if unmet > 0 && undecided > 0 {
+        format!("{counted}, and {undecided} proved nothing")
     } else if unmet > 0 {
         format!("{counted}, with {}", count_of(unmet, "unmet requirement"))
     } else if verdicts.iter().any(|unit| unit.as_expected.is_none()) {

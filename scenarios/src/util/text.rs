@@ -39,8 +39,8 @@ pub(crate) fn percent(chance: Probability) -> String {
     format!("{}%", (chance.ratio() * 1e8).round() / 1e6)
 }
 
-/// A text for a medium without a font for code. A name loses its backticks, and a phrase gets
-/// single quotes in their place.
+/// A text for a medium without a font for code. A name such as `pre_vote` loses its backticks.
+/// Ordinary words get single quotes in their place.
 #[must_use]
 pub fn plain(text: &str) -> String {
     let mut plain = String::new();
@@ -48,7 +48,8 @@ pub fn plain(text: &str) -> String {
     while let Some((before, opened)) = rest.split_once('`')
         && let Some((code, after)) = opened.split_once('`')
     {
-        let quote = if code.is_empty() || code.contains(' ') { "'" } else { "" };
+        let is_name = !code.contains(' ') && !code.chars().all(char::is_alphabetic);
+        let quote = if is_name { "" } else { "'" };
         plain.extend([before, quote, code, quote]);
         rest = after;
     }
@@ -73,8 +74,18 @@ pub fn abridge(text: &str, room: usize) -> String {
         return text.to_owned();
     }
     let tail = room / 3;
-    let head = text.chars().take(room.saturating_sub(tail + 5));
-    head.chain(" ... ".chars()).chain(text.chars().skip(count - tail)).collect()
+    let letters: Vec<char> = text.chars().collect();
+    // A part of a number would read as another number.
+    let splits_number = |at: &usize| {
+        letters
+            .get(at.wrapping_sub(1)..=*at)
+            .is_some_and(|pair| pair.iter().all(char::is_ascii_digit))
+    };
+    let (head_end, tail_start) = (room.saturating_sub(tail + 5), count - tail);
+    let head_end = (1..=head_end).rfind(|at| !splits_number(at)).unwrap_or(head_end);
+    let tail_start = (tail_start..count).find(|at| !splits_number(at)).unwrap_or(tail_start);
+    let [head, tail] = [&letters[..head_end], &letters[tail_start..]].map(String::from_iter);
+    format!("{head} ... {tail}")
 }
 
 /// Shortens a text to about `room` characters, and keeps the words that are `wanted`. Replaces
@@ -165,7 +176,7 @@ mod tests {
 
     #[test]
     fn only_pairs_of_backticks_are_replaced() {
-        assert_eq!(plain("`get x` missed `x`, ` alone"), "'get x' missed x, ` alone");
+        assert_eq!(plain("`get x` missed `k1`, ` alone"), "'get x' missed k1, ` alone");
     }
 
     #[test]

@@ -115,7 +115,7 @@ fn disabled_invariants_are_listed() {
     let all = report_of_pass(raft(json!({}), 0).record);
     let fewer = report_of_pass(raft(json!({ "checks": [{ "without": ["electable"] }] }), 0).record);
     assert_eq!(fewer.invariants, all.invariants - 1);
-    assert_eq!(fewer.skipped["electable"], "disabled by `without`");
+    assert_eq!(fewer.skipped["electable"], "the scenario turns it off");
 }
 
 #[test]

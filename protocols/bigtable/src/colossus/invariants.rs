@@ -20,7 +20,8 @@ pub(super) fn fragments_durable() -> Box<dyn Invariant<Colossus>> {
         for &PlacedFragment { holder, id } in &node.placed {
             let found = journal::inspect::<Fragment>(&world.durable(holder), &path_of(id));
             ensure(!found.is_empty() || world.disk_has_lost_writes(holder), || {
-                let text = format!("{host} relies on {id}, which is not durable on {holder}");
+                let text =
+                    format!("{host} counts {id} as stored, but it is not durable on {holder}");
                 InvariantError::new(text).hosts(&[host, holder])
             })?;
         }

@@ -107,7 +107,7 @@ impl Bigtable {
     /// Step 4: only now do the server's tablets count as unassigned.
     fn on_log_sorted(&mut self, ctx: &mut BigtableCtx<'_>, server: ServerId, file: SsTableFile) {
         ctx.reached("log-sorted");
-        ctx.note(|| format!("has sorted the log of the tablet server {server}"));
+        ctx.note(|| format!("has split the log of the tablet server {server} by tablet"));
         self.set_server_state(server, ServerState::Dead { sorted_log: file });
         self.assign_tablets(ctx);
     }

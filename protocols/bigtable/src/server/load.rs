@@ -142,5 +142,5 @@ fn describe_replay(row: &TabletRow, logged: &Cells) -> String {
     }
     let (tablet, redo_point) = (row.end.tablet_name(), row.redo_point);
     let entries = entries.join(", ");
-    format!("replays the log of the {tablet} after the redo point {redo_point}, from [{entries}]")
+    format!("replays the log of the {tablet} after entry {redo_point}, from [{entries}]")
 }

@@ -8,6 +8,14 @@ pub fn first_number<N: Node>(ctx: &Context<'_, N>) -> u64 {
     u64::from(ctx.incarnation() - 1) << 32
 }
 
+/// A number from such a counter, for people: `7`, or `2/7` after the second boot.
+pub fn short_number(number: u64) -> String {
+    match number >> 32 {
+        0 => number.to_string(),
+        restarts => format!("{}/{}", restarts + 1, number as u32),
+    }
+}
+
 /// A value that differs for each client (from 0) and `count`, and increases with `count`. The
 /// first thousand are easy to read: 2007 is the seventh value of c2.
 pub fn unique_value(client: u32, count: u64) -> u64 {

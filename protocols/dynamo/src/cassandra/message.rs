@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use seedbed_common::parts::numbering::short_number;
 use seedbed_paxos::Ballot;
 use seedbed_services::kv::Text;
 use seedbed_sim::Message;
@@ -90,24 +91,32 @@ pub enum CassandraMessage {
 impl fmt::Display for CassandraMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::DigestRead { request, key } => write!(f, "key {key}, request {request}"),
+            Self::DigestRead { request, key } => {
+                write!(f, "key {key}, request {}", short_number(*request))
+            }
             Self::DigestReply { request, digest } => {
                 // The low bits are enough for a reader to tell two digests apart.
-                write!(f, "digest {:04x}, request {request}", *digest as u16)
+                write!(f, "digest {:04x}, request {}", *digest as u16, short_number(*request))
             }
             Self::Prepare { request, key, ballot } => {
-                write!(f, "key {key}, ballot {ballot}, request {request}")
+                write!(f, "key {key}, ballot {ballot}, request {}", short_number(*request))
             }
-            Self::Promise { request, state } => write!(f, "{state}, request {request}"),
+            Self::Promise { request, state } => {
+                write!(f, "{state}, request {}", short_number(*request))
+            }
             Self::Propose { request, key, proposal } | Self::Commit { request, key, proposal } => {
                 let Proposal { ballot, update } = proposal;
-                write!(f, "key {key}, ballot {ballot}, {update}, request {request}")
+                write!(
+                    f,
+                    "key {key}, ballot {ballot}, {update}, request {}",
+                    short_number(*request)
+                )
             }
             Self::Accepted { request } | Self::Committed { request } => {
-                write!(f, "request {request}")
+                write!(f, "request {}", short_number(*request))
             }
             Self::Nack { request, promised } => {
-                write!(f, "promised ballot {promised}, request {request}")
+                write!(f, "promised ballot {promised}, request {}", short_number(*request))
             }
             Self::Ring(message) => write!(f, "{message}"),
         }

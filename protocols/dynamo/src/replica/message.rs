@@ -3,6 +3,7 @@
 use std::fmt::{self, Debug, Display};
 
 use seedbed_common::parts::lsm::ObsoleteFiles;
+use seedbed_common::parts::numbering::short_number;
 use seedbed_common::words;
 use seedbed_services::kv::Text;
 use seedbed_sim::{Message, NodeId, OpId, VecMap, VecSet};
@@ -110,16 +111,20 @@ where
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::ReplicaRead { request, key } => write!(f, "key {key}, request {request}"),
-            Self::ReadReply { request, row } => write!(f, "{row}, request {request}"),
+            Self::ReplicaRead { request, key } => {
+                write!(f, "key {key}, request {}", short_number(*request))
+            }
+            Self::ReadReply { request, row } => {
+                write!(f, "{row}, request {}", short_number(*request))
+            }
             Self::ReplicaWrite { request, key, row, hint } => {
                 write!(f, "key {key}, ")?;
                 if let Some(home) = hint {
                     write!(f, "hint for {home}, ")?;
                 }
-                write!(f, "{row}, request {request}")
+                write!(f, "{row}, request {}", short_number(*request))
             }
-            Self::WriteAck { request } => write!(f, "request {request}"),
+            Self::WriteAck { request } => write!(f, "request {}", short_number(*request)),
             Self::Scan { client, .. } => write!(f, "for {client}"),
             Self::ScanReply { client, rows, .. } => {
                 write!(f, "for {client}, {}", describe_rows(rows))
@@ -174,7 +179,7 @@ impl Display for StoreTimer {
             StoreTimer::Repair => f.write_str("anti-entropy"),
             StoreTimer::Leave => f.write_str("leave"),
             StoreTimer::Sync => f.write_str("commit log sync"),
-            StoreTimer::Request(number) => write!(f, "request {number}"),
+            StoreTimer::Request(number) => write!(f, "request {}", short_number(*number)),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use seedbed_common::parts::numbering::short_number;
 use seedbed_common::words;
 use seedbed_sim::{InvariantError, InvariantResult, NodeId, VecSet, violation};
 
@@ -84,7 +85,7 @@ impl<S: Ord + Display> SentReplies<S> {
                 words::bracketed(&tally.senders),
                 needed(tally)
             ))
-            .item(format!("request {request}")),
+            .item(format!("request {}", short_number(request))),
             None => format!("{coordinator} completed {step} without asking a quorum").into(),
         };
         violation(error.hosts(&[coordinator]))

@@ -99,7 +99,17 @@ impl Epidemic {
                 StopRule::Coin => ctx.rng().chance(Probability::from_ratio(1, k.get().into())),
             };
             if stops {
-                ctx.note(|| format!("stops spreading {}", rumor.value));
+                ctx.note(|| {
+                    let contacts = seedbed_common::words::count(
+                        rumor.unnecessary_contacts,
+                        "contact",
+                        "contacts",
+                    );
+                    format!(
+                        "stops spreading {} after {contacts} counted as unnecessary",
+                        rumor.value
+                    )
+                });
             }
             !stops
         });

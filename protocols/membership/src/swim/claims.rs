@@ -125,7 +125,7 @@ impl Swim {
             bugs::restart(&mut self.suspicions, member, now, bounds));
         let is_confirmation = self.suspicions.add_accuser(member, accuser, now, bounds);
         // Gossip repeats each report many times. A suspicion that restarted would not expire.
-        assert_eq!(self.suspicions.since(member), since, "a suspicion keeps its start");
+        assert!(self.suspicions.since(member) == since, "a suspicion keeps its start");
         if is_confirmation && self.params.lifeguard.suspicion.is_some() {
             self.queue_update(member);
         }

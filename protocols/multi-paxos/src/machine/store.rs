@@ -135,7 +135,7 @@ impl StateMachine for Store {
                 None => "missing".to_owned(),
             });
             if actual != wanted {
-                return Some(format!("the stored reply to {id} is {actual} instead of {wanted}"));
+                return Some(format!("the stored reply to {id} is `{actual}`, not `{wanted}`"));
             }
         }
         Some("the keys agree, but the sessions differ".to_owned())

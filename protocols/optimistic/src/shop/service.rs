@@ -219,7 +219,7 @@ impl FinalStatement<'_> {
         let Statement { stock, charged, refunded } = self.statement;
         let held = self.statement.seats_held();
         ensure(held <= *stock, || {
-            self.error(format!("customers hold {held} of {stock} seats"), self.id)
+            self.error(format!("customers hold {held} seats, but only {stock} exist"), self.id)
         })?;
         let mut seats_so_far = 0;
         for Charge { order, seats } in charged {

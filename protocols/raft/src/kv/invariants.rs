@@ -132,7 +132,7 @@ impl Reference {
         if snapshot_index >= index {
             message += &format!(", from its snapshot up to index {snapshot_index},");
         }
-        message += &format!(" differs from the result of the log up to index {index}");
+        message += &format!(" differs from a replay of the log up to index {index}");
         if let Some(difference) = first_difference(found, &expected, &ids) {
             message += &format!(": {difference}");
         }
@@ -178,7 +178,7 @@ fn first_difference(found: &Machine, expected: &Machine, ids: &[OpId]) -> Option
         let has_expired = found.sessions.latest(id.client) == Some(id.number)
             && found.sessions.cached_reply(id).is_none();
         if actual != wanted && !has_expired {
-            return Some(format!("the stored reply to {id} is {actual} instead of {wanted}"));
+            return Some(format!("the stored reply to {id} is `{actual}`, not `{wanted}`"));
         }
     }
     (found.sessions != expected.sessions).then(|| "the sessions differ".to_owned())

@@ -216,6 +216,7 @@ impl fmt::Display for FileOp {
         match self {
             FileOp::Create(name) => write!(f, "create {name}"),
             FileOp::Read(name, 0, u64::MAX) => write!(f, "read all of {name}"),
+            FileOp::Read(name, offset, u64::MAX) => write!(f, "read {name} from {offset} on"),
             FileOp::Read(name, offset, len) => write!(f, "read {name} from {offset}, {len} bytes"),
             FileOp::Write(name, offset, content) => {
                 write!(f, "write {name} at {offset}: {content}")

@@ -10,6 +10,7 @@ const KIND_FIELDS: [&str; 3] = ["kind", "kinds", "unreachable"];
 
 /// Each old name with its new one. An old name may have another successor in each protocol.
 const KINDS: &[(&str, &str)] = &[
+    ("acknowledged", "ack"),
     ("alive", "heartbeat"),
     ("answer", "heartbeats-reply"),
     ("applied", "apply-reply"),

@@ -107,9 +107,9 @@ impl Selection<'_> {
         let served = answers.iter().map(|(answer, operation)| {
             let (host, client) = (graph.actor(*answer), graph.actor(operation.invoked));
             let (request, time) = (abridge(&operation.request, 40), seconds(self.time(*answer)));
-            format!("{host} answered {client}'s {request} at {time}")
+            format!("At {time}, {host} answered '{request}' for {client}")
         });
-        let served = served.collect::<Vec<String>>().join(", and ");
+        let served = served.collect::<Vec<String>>().join(". ");
         self.findings.extend(answers.first().map(|_| served + "."));
         if self.findings.is_empty() {
             self.summarize(self.last);
@@ -143,7 +143,7 @@ impl Selection<'_> {
                     && (rival_status.epoch > own.epoch
                         || (is_local && rival_status.epoch == own.epoch))
             });
-        let manner = if is_local { " at once" } else { "" };
+        let manner = if is_local { " from its own state," } else { "" };
         let text = format!("{} answered {client}{manner} as {own}", graph.actor(answer));
         if let Some((event, status)) = rival {
             self.propose(Weight::Essential, since);

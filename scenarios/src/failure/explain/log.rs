@@ -166,7 +166,7 @@ impl EventGraph {
         let meaning = match fault.kind {
             FaultKind::Crash => match self.outage_of(fault) {
                 Some(Trigger::PowerFailure) => "a power failure, which can lose unsynced writes",
-                Some(Trigger::ProcessCrash) => "as by `kill -9`; written files stay",
+                Some(Trigger::ProcessCrash) => "as by kill -9; written files stay",
                 _ => return fault.text.clone(),
             },
             FaultKind::Pause => "all its processes freeze",

@@ -179,7 +179,7 @@ impl EventGraph {
         if let Some(operation) = event.ended {
             let server = self
                 .received(index)
-                .map(|message| format!(" from {}", self.lanes[message.from].name));
+                .map(|message| format!(" (answered by {})", self.lanes[message.from].name));
             let phrase = self.operations[operation].phrase_about(topic);
             return format!("{name}: {phrase}{}", server.unwrap_or_default());
         }
@@ -202,7 +202,7 @@ impl EventGraph {
         if let Some(first) =
             departures.first().filter(|message| message.sent == index && message.producer != index)
         {
-            parts.push(format!("releases its {}", first.short_kind()));
+            parts.push(format!("sends the waiting {}", first.short_kind()));
         }
         [name, " ", &join(&parts)].concat()
     }
@@ -233,7 +233,7 @@ impl EventGraph {
                 format!("fires a timer ({text})")
             }
             Trigger::Timer => format!("fires its {text} timer"),
-            Trigger::Durable => "completes a sync".to_owned(),
+            Trigger::Durable => "completes a disk sync".to_owned(),
             Trigger::Synced => "learns that its sync has completed".to_owned(),
             Trigger::DiskError => format!("gets a disk error ({text})"),
             Trigger::Disconnect => format!("loses its connection to {text}"),
@@ -258,7 +258,10 @@ impl EventGraph {
             });
         let mut receivers: Vec<String> = receivers.collect();
         receivers.dedup();
-        Some(format!("sends {} to {}", first.phrase(topic), join(&receivers)))
+        let waits =
+            first.sent != first.producer && self.events[first.sent].trigger == Trigger::Durable;
+        let when = if waits { ", after a disk sync" } else { "" };
+        Some(format!("sends {} to {}{when}", first.phrase(topic), join(&receivers)))
     }
 }
 

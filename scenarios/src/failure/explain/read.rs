@@ -99,6 +99,8 @@ impl EventGraph {
         for index in 0..self.messages.len() {
             let Message { reply_to, handled, .. } = self.messages[index];
             let request = reply_to.map(|request| &self.messages[request]);
+            // A message that follows a reply begins the next exchange, and is not a reply itself.
+            let request = request.filter(|request| request.accepts.is_none());
             let before = handled.and_then(|event| self.events[event].previous);
             let ends = request.zip(before);
             self.messages[index].is_late =

@@ -114,7 +114,8 @@ impl Selection<'_> {
     /// needed faults, that is usually a coincidence.
     pub(super) fn outlived_sender(&mut self) {
         let graph = self.graph;
-        if self.is_solved || graph.needed_sources() > 2 {
+        let needed = graph.faults.iter().filter(|fault| fault.is_needed == Some(true));
+        if self.is_solved || needed.count() > 2 {
             return;
         }
         for index in self.chosen() {
@@ -133,7 +134,7 @@ impl Selection<'_> {
                     (graph.actor(index), message.short_kind(), graph.actor(message.sent));
                 let time = seconds(event.time_ns);
                 let finding = format!(
-                    "At {time}, {name} acted on a delayed {kind} that {from} sent before its crash."
+                    "At {time}, {name} acted on a {kind} message that {from} sent before its crash."
                 );
                 self.findings.insert(0, finding);
                 self.blame(index);
@@ -239,7 +240,7 @@ impl Selection<'_> {
             format!("At {time}, {name} loses power before a rename is durable ({losses}).");
         self.findings.retain(|finding| !finding.contains(&format!(", {name} restarts")));
         self.findings.insert(0, finding);
-        self.blame(crash);
+        self.propose(Weight::Decisive, crash);
         // Most steps of a hosted program are timers that show nothing.
         self.proposals.retain(|(weight, index)| {
             let Event { trigger, notes, changes, .. } = &graph.events[*index];

@@ -319,7 +319,7 @@ impl<'a> Selection<'a> {
         let is_told = self.graph.events[handler].trigger == Trigger::Restart;
         if self.findings.is_empty() || (!self.is_solved && self.findings.len() < 2 && !is_told) {
             let sentence = graph.sentence_about(handler, &self.topic);
-            self.findings.push(format!("The check fails when {sentence}."));
+            self.findings.push(format!("The check fails after {sentence}."));
         }
         let is_topical = |note: &&String| self.subject.is_in(note);
         let sender = graph.received(handler).map(|message| message.producer);
@@ -368,7 +368,7 @@ impl<'a> Selection<'a> {
         let graph = self.graph;
         self.outlived_sender();
         let chosen = self.chosen();
-        self.explanation.origin.take_if(|origin| !chosen.contains(origin));
+        self.explanation.origin.take_if(|origin| *origin == self.last || !chosen.contains(origin));
         self.explanation.steps = chosen.iter().map(|event| self.step(*event, &chosen)).collect();
         let Selection { mut explanation, findings, .. } = self;
         let distinct = findings

@@ -208,6 +208,6 @@ impl Selection<'_> {
             true => fields.join(", "),
             false => format!("{}: {}", short_path(parent), fields.join(", ")),
         });
-        texts.collect::<Vec<String>>().join("; ")
+        texts.collect::<Vec<String>>().join("\n")
     }
 }

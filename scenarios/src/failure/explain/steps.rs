@@ -1,9 +1,12 @@
 //! Describes the chosen events as steps, with their details.
 
+use std::collections::BTreeMap;
+
 use seedbed_sim::CLIENT_REQUEST;
 
 use super::Step;
 use super::graph::{Message, Trigger};
+use super::phrases::join;
 use super::select::{Selection, Weight};
 use crate::util::text::seconds;
 
@@ -11,8 +14,8 @@ use crate::util::text::seconds;
 const COMPARED_EVENTS_MAX: usize = 200;
 
 impl Selection<'_> {
-    /// Describes the most relevant messages that an event sent. Leaves out those that another step
-    /// receives.
+    /// Describes the most relevant messages that an event sent. Of the others, such as those
+    /// that another step receives, gives only the kind.
     fn sends(&mut self, index: usize, chosen: &[usize]) -> Vec<String> {
         let (graph, event) = (self.graph, &self.graph.events[index]);
         if graph.lanes[event.lane].is_client {
@@ -50,6 +53,20 @@ impl Selection<'_> {
             let lost = alike.iter().filter(|number| graph.messages[**number].fate.is_loss());
             self.explanation.messages.extend(lost.take(4));
             lines.extend(graph.sends(&alike, &self.topic));
+        }
+        // A list of messages reads as complete, so it names the others briefly.
+        let mut others: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for message in sent.map(|number| &graph.messages[number]) {
+            if !told.contains(&message.text.as_str()) && !message.is_embedded() {
+                others
+                    .entry(message.short_kind())
+                    .or_default()
+                    .push(graph.lanes[message.to].name.clone());
+            }
+        }
+        if !others.is_empty() {
+            let parts = others.iter().map(|(kind, names)| format!("{kind} to {}", join(names)));
+            lines.push(format!("sends {}", Vec::from_iter(parts).join("; ")));
         }
         lines
     }

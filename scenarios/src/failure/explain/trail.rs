@@ -50,7 +50,7 @@ pub(super) fn follow(
         trail.add_requests(&chosen);
         trail.add_transaction_ends(&chosen, &exchanges);
         let requests = count_of(chosen.len() as u64, "request");
-        trail.explanation.how = format!("The steps follow `{clue}`, which is in {requests}.");
+        trail.explanation.how = format!("The steps follow '{clue}', which is in {requests}.");
         trail.explanation.clue = Some(clue.to_owned());
         trail.add_nearby_faults();
     } else {

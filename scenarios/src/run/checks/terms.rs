@@ -82,7 +82,7 @@ impl<'a> Terms<'a> {
     /// The reason why a run does not check a property, if there is one.
     pub(crate) fn why_unchecked(&self, property: &str) -> Option<&'static str> {
         if self.scenario.is_without(property) {
-            return Some("disabled by `without`");
+            return Some("the scenario turns it off");
         }
         self.why_unpromised(property)
     }

@@ -103,7 +103,7 @@ impl fmt::Display for Omission {
         write!(
             f,
             "{reason} from {} to {}. The messages and states of these {} are left out. \
-             The option --trace of the command run writes them.",
+             'run --trace FILE' writes them.",
             seconds(self.from_ns),
             seconds(self.until_ns),
             count_of(self.events.end - self.events.start, "event")

@@ -17,6 +17,9 @@ use crate::reruns::Reruns;
 use crate::text::{describe_other_result, indented, seconds};
 use crate::{CommandError, Console, Exit, Format, Testbed};
 
+const STEPS_LEGEND: &str = "\n* marks a decisive step. Each step lists only its main changes of \
+    state.\nc1#7 is operation 7 of client c1. The clients of a script are o1, o2 and so on.\n";
+
 /// The arguments of `explain`.
 #[derive(Debug, Args)]
 #[command(mut_arg("jobs", with_note("Only --causality makes more than one at once")))]
@@ -119,6 +122,7 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
         }
         text += &indented(&step.details.join("\n"), 18);
     }
+    text += STEPS_LEGEND;
     if !explanation.hosts.is_empty() {
         text += &format!("\nState at {}\n", seconds(explanation.time_ns));
         for host in &explanation.hosts {

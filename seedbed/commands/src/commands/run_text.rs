@@ -2,7 +2,7 @@
 
 use seedbed_scenarios::format::measure_name;
 use seedbed_scenarios::run::{RunOutput, RunRecord, Verdict};
-use seedbed_scenarios::util::text::format_measure;
+use seedbed_scenarios::util::text::{count_of, format_measure};
 use seedbed_sim::VecMap;
 
 use crate::Console;
@@ -59,7 +59,10 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     if ok + fail + info > 0 && (is_verbose || !has_failed) {
         line("operations", &format!("{ok} ok, {fail} failed, {info} with unknown outcome"));
     }
-    line("faults", &pairs(&record.faults, |name, count| format!("{name} {count}")));
+    line(
+        "faults",
+        &pairs(&record.faults, |name, count| format!("{name} ({})", count_of(count, "time"))),
+    );
     line("swarm off", &record.swarm_off.join(", "));
     if !has_failed {
         line("assertions", &crate::assertions::count_in_run(record));
