@@ -472,7 +472,8 @@ fn the_page_of_older_results_has_verdicts_and_coverage() {
     let (tallies, verdicts) = &recount(&file).unwrap();
     let overviews = [Some(Overview { tallies, verdicts })];
     let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None, &|_| None);
-    for words in ["2 scenarios: as expected", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"] {
+    for words in ["2 scenarios: 8 of 8 seeds passed", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"]
+    {
         assert!(page.contains(words), "{words}");
     }
 }

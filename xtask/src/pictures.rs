@@ -95,7 +95,7 @@ const SOURCES: &[PictureSource] = &[
 const FOLDER: &str = "docs/pictures/studies";
 /// The prefix that selects the pictures of `docs/findings/index.md`.
 const FINDINGS: &str = "findings";
-/// The prefix that selects the screenshot of the README. It needs Chromium.
+/// The prefix that selects the screenshots of the playground and the pages. It needs Chromium.
 const PLAYGROUND: &str = "playground";
 /// The arguments of `cargo run` for the program with the published crates.
 const REAL: [&str; 2] = ["--manifest-path", "examples/real/Cargo.toml"];
@@ -129,11 +129,11 @@ impl PicturesArgs {
     }
 }
 
-/// A browser test acts out the scene, and saves a screenshot if this variable names a file.
+/// Browser tests act out the scenes, and save screenshots if this variable names a folder.
 fn draw_playground() -> Result<()> {
     let shell = crate::shell()?;
-    shell.set_var("BROWSER_PICTURE", shell.current_dir().join("docs/pictures/playground.png"));
-    crate::cargo::test(&shell, "browser", &["a_partitioned_leader"], &[])
+    shell.set_var("BROWSER_PICTURES", shell.current_dir().join("docs/pictures"));
+    crate::cargo::test(&shell, "browser", &["a_partitioned_leader", "timeline::"], &[])
 }
 
 /// Draws the failing run of each finding in `examples/real` that has one.

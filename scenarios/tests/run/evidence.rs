@@ -105,7 +105,7 @@ fn an_empty_list_passes_on_the_invariants_and_says_so() {
 fn with_nothing_to_examine_a_default_check_is_skipped_and_a_named_one_is_unknown() {
     let report = report_of_pass(stale_store(json!({ "workloads": [] })));
     assert_eq!(report.skipped["linearizable"], "the run has no client operations");
-    assert!(report.describe_checked().starts_with("only "));
+    assert!(report.describe_checked().ends_with(" invariants"));
     let named = stale_store(json!({ "workloads": [], "checks": ["linearizable"] }));
     assert_eq!(named.verdict, Verdict::Unknown);
 }
@@ -174,12 +174,7 @@ fn an_isolation_that_outlasts_the_heal_of_a_core_stays_active() {
     // One host is always outside the core, so one link of n1 stays cut.
     for seed in 0..6 {
         let output = raft(changes.clone(), seed);
-        assert_eq!(
-            output.faults_active,
-            ["partition isolates n1 since 0.500s"],
-            "{:?}",
-            output.drawn
-        );
+        assert_eq!(output.faults_active, ["isolate n1 since 0.500s"], "{:?}", output.drawn);
     }
 }
 

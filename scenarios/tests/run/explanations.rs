@@ -34,8 +34,23 @@ fn explain_seed(name: &str, seed: u64) -> ExplainedRun {
         );
         assert!(explanation.past[violation] && explanation.waits.is_empty(), "{name}");
     }
-    assert!(!explanation.faults.iter().any(|line| line.starts_with("cannot be removed")), "{name}");
+    assert!(!explanation.faults.iter().any(|line| line.contains("does not run without")), "{name}");
+    for text in explanation.steps.iter().map(|step| &step.text).chain([&explanation.title]) {
+        assert!(!text.contains('`') && !text.contains("Number("), "{name}: {text}");
+    }
     explained
+}
+
+#[test]
+fn the_likely_cause_is_the_first_mistake_and_not_a_coincidence() {
+    let origin = |name, seed| {
+        let ExplainedRun { graph, explanation, .. } = explain_seed(name, seed);
+        explanation.origin.map(|event| graph.sentence(event)).unwrap_or_default()
+    };
+    assert!(origin("mapreduce/bugs/late-report-wins", 0).contains("already has a result"));
+    assert!(origin("raft/bugs/stale-vote-counted", 409).starts_with("n3 receives a late vote"));
+    // Among twenty crashes, some message outlives its sender.
+    assert_eq!(origin("crdt/bugs/one-name-for-all-lives", 11), "");
 }
 
 #[test]
@@ -225,7 +240,7 @@ fn different_states_say_what_differs() {
 #[test]
 fn the_faults_of_a_script_are_tested_and_its_open_request_is_unanswered() {
     let explanation = explain_seed("memcache/bugs/lease-after-query", 0).explanation;
-    assert!(matches!(&explanation.faults[..], [only] if only.starts_with("delay by 300ms")));
+    assert!(matches!(&explanation.faults[..], [_, only] if only.contains("delay by 300ms")));
     assert_eq!(
         explanation.script.last().expect("a line"),
         "1.267s o1#4 get x is unanswered so far"

@@ -141,7 +141,7 @@ fn a_partition_with_kinds_drops_only_those_kinds() {
     assert!(heard(&output, 3).iter().all(|peers| peers.len() == 3), "ticks must arrive");
     assert_eq!((added(&output, "n2", 550..950), added(&output, "n3", 550..950)), (0, 0));
     assert!(output.record.messages.cut > 10);
-    assert_eq!(fault_lines(&output)[0].1, "partition isolates n1 of added for 500ms");
+    assert_eq!(fault_lines(&output)[0].1, "isolate n1 (only added messages) for 500ms");
     let ticks_only = cut(3, 1, &json!({ "groups": [["n1"], ["n2"]], "kinds": ["tick"] }));
     assert!(added(&ticks_only, "n2", 550..950) > 10);
     assert_eq!(heard(&ticks_only, 3)[1], BTreeSet::from([1, 2]));

@@ -59,7 +59,7 @@ fn a_sequence_runs_its_steps_in_order() {
         { "crash": { "select": "n2" } }, { "wait": "150ms" },
         { "restart": { "select": "n2" } }, { "heal": {} } ] } }]));
     let expected = [
-        (200, "partition isolates n1"),
+        (200, "isolate n1"),
         (300, "crash n2"),
         (450, "restart n2"),
         (450, "heal all"),
@@ -201,7 +201,7 @@ fn random_partial_partitions_use_every_form() {
     let mut counts = [0; 3];
     for seed in 0..20 {
         for line in plan.run(seed, &RunOptions::default()).drawn {
-            let forms = ["bridged by", "ring of majorities", "-x->"];
+            let forms = ["bridged by", "ring of majorities", "one-way"];
             let form = forms.iter().position(|form| line.contains(form)).expect(&line);
             counts[form] += 1;
         }

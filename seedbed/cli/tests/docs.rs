@@ -196,6 +196,11 @@ fn readme() {
 }
 
 #[test]
+fn timeline() {
+    check_page("docs/guides/timeline.md", str::to_owned);
+}
+
+#[test]
 fn command_line() {
     check_page("docs/reference/command-line.md", str::to_owned);
 }

@@ -4,6 +4,7 @@ mod measures;
 mod questions;
 #[cfg(unix)]
 mod streaming;
+mod timeline;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -152,4 +153,36 @@ fn a_job_whose_input_matches_no_file_gets_a_warning() {
     let warning = "no input file has a name that starts with";
     assert!(validate("typo").contains(warning));
     assert!(!validate("text-0").contains(warning));
+}
+
+#[test]
+fn an_old_name_of_a_message_selects_the_same_messages() {
+    let output = |protocol: &str, kind: &str, code| {
+        let fault = format!(r#"{{ "delay": {{ "at": "0", "by": "9ms", "kinds": ["{kind}"] }} }}"#);
+        let folder =
+            folder_with(&format!(r#"{{ "protocol": "{protocol}", "faults": [{fault}] }}"#));
+        run(folder.path(), "run a.json", code)
+    };
+    assert_eq!(output("kv", "raft/vote", 0), output("kv", "raft/request-vote", 0));
+    assert_eq!(output("mapreduce", "ended", 0), output("mapreduce", "completion", 0));
+    assert!(output("raft", "ended", 3).contains("has no message kind `ended`"));
+}
+
+#[test]
+fn optional_checks_need_the_verbose_flag() {
+    let folder = folder_with(r#"{ "protocol": "raft" }"#);
+    for command in ["run a.json", "sweep a.json --seeds 2"] {
+        let text = run(folder.path(), command, 0);
+        assert!(text.contains("nothing to compare") && !text.contains("stable-leader"), "{text}");
+        assert!(run(folder.path(), &format!("{command} -v"), 0).contains("stable-leader"));
+    }
+}
+
+#[test]
+fn each_command_gives_the_reason_of_an_unknown_run() {
+    let folder = folder_with(r#"{ "protocol": "raft", "limits": { "events": 1000 } }"#);
+    for (command, code) in [("explain", 5), ("shrink", 5), ("replay", 5), ("export --to log", 0)] {
+        let text = run(folder.path(), &format!("{command} a.json"), code);
+        assert!(text.contains("unknown") && text.contains("limit"), "{command}: {text}");
+    }
 }

@@ -170,7 +170,9 @@ impl EventGraph {
                 _ => return fault.text.clone(),
             },
             FaultKind::Pause => "all its processes freeze",
-            FaultKind::Partition | FaultKind::PartialPartition if fault.text.contains("-x->") => {
+            FaultKind::Partition | FaultKind::PartialPartition
+                if fault.text.starts_with("one-way") =>
+            {
                 "packets in this direction are dropped"
             }
             FaultKind::Partition | FaultKind::PartialPartition => {

@@ -249,7 +249,8 @@ impl GraphBuilder {
                 event.log.push(LogEntry { level, text: line.text.clone() });
             }
             (TraceKind::Delivered, _) => {
-                event.notes.push(format!("reports {}", line.text));
+                let noun = if line.text.parse::<i64>().is_ok() { "the value " } else { "" };
+                event.notes.push(format!("reports {noun}{}", line.text));
                 event.has_delivered = true;
             }
             (TraceKind::ConnectionCall, _) => event.notes.push(line.text.clone()),

@@ -8,6 +8,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 /// Chromium reads commands from descriptor 3, and answers on descriptor 4.
@@ -170,7 +172,7 @@ impl Browser {
 
     pub fn resize(&mut self, width: u32) {
         let size =
-            json!({ "width": width, "height": 900, "deviceScaleFactor": 1, "mobile": false });
+            json!({ "width": width, "height": 800, "deviceScaleFactor": 1, "mobile": false });
         self.call("Emulation.setDeviceMetricsOverride", size);
         self.settle();
     }
@@ -219,7 +221,7 @@ impl Browser {
     }
 
     /// The texts that overlap each other, or that stick out of their picture or the page.
-    fn layout_defects(&mut self) -> Value {
+    pub fn layout_defects(&mut self) -> Value {
         self.eval(include_str!("overlaps.js"))
     }
 
@@ -234,6 +236,19 @@ impl Browser {
                 self.eval("location.href")
             );
         }
+    }
+
+    /// Saves a picture for the documents, if `cargo xtask pictures` has named their folder.
+    pub fn save_picture(&mut self, name: &str, width: u32, height: u32) {
+        let Some(folder) = std::env::var_os("BROWSER_PICTURES") else { return };
+        let size =
+            json!({ "width": width, "height": height, "deviceScaleFactor": 1.5, "mobile": false });
+        self.call("Emulation.setDeviceMetricsOverride", size);
+        self.click(".brand");
+        self.settle();
+        let shot = self.call("Page.captureScreenshot", json!({}));
+        let bytes = STANDARD.decode(shot["data"].as_str().unwrap()).unwrap();
+        std::fs::write(Path::new(&folder).join(name), bytes).unwrap();
     }
 
     /// This check applies to all pages opened since the browser started.

@@ -117,7 +117,7 @@ fn extreme_runs_stay_readable_and_their_texts_stay_text() {
     assert_shows(&mut browser, "#omitted", "286 of 300 lanes");
     browser.click("#lanes");
     assert_eq!(browser.texts("#diagram .name").len(), 300);
-    browser.click(".steps button");
+    browser.click(".steps li button");
     assert_shows(&mut browser, "#state", "--until 1000000ns --show <q>0");
     browser.assert_no_requests();
 }

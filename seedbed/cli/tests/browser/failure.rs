@@ -9,13 +9,13 @@ use crate::chromium::Browser;
 use crate::{ROOT, scratch, seedbed};
 
 /// Runs a scenario of the library, and returns the page that `run` wrote.
-fn fail(folder: &Path, name: &str, seed: &str, options: &[&str]) -> PathBuf {
+pub fn fail(folder: &Path, name: &str, seed: &str, options: &[&str]) -> PathBuf {
     let scenario = format!("{ROOT}/scenarios/library/{name}.json");
     seedbed(folder, &[&["run", &scenario, "--seed", seed], options].concat());
     folder.join(format!("failures/{}-{seed}.html", name.replace('/', "-")))
 }
 
-fn two_leaders(folder: &Path) -> PathBuf {
+pub fn two_leaders(folder: &Path) -> PathBuf {
     fail(folder, "raft/bugs/stale-vote-counted", "409", &[])
 }
 
@@ -27,15 +27,16 @@ fn process(folder: &Path, command: &str, page: &Path, options: &[&str]) {
 
 pub fn open(browser: &mut Browser, page: &Path, fragment: &str) {
     browser.open(page, fragment);
-    browser.wait_for("$('#cluster')");
+    browser.wait_for("$('#timeline')");
     browser.settle();
 }
 
-/// Switches to the space-time diagram, and unfolds the commands.
+/// Switches to the space-time diagram, and unfolds its tools and the commands.
 pub fn unfold(browser: &mut Browser) {
-    browser.wait_for("$('#cluster')");
+    browser.wait_for("$('#timeline')");
     browser.click("#commands summary");
     browser.click("#show-diagram");
+    browser.click("#show-tools");
     browser.settle();
 }
 
@@ -91,7 +92,7 @@ fn keys_and_clicks_explore_the_run() {
         check(&mut browser);
     }
 
-    browser.click(".steps button");
+    browser.click(".steps li button");
     let shown = browser.text("#inspector");
     let number = shown.split_whitespace().nth(1).unwrap();
     browser.wait_for(&format!("location.hash.includes('event={number}&')"));
@@ -126,7 +127,7 @@ fn select_events(browser: &mut Browser) {
     assert_eq!(browser.text("#event"), violation);
     browser.click("#event button");
     assert_shows(browser, "#state", "State of n2");
-    browser.click(".steps button");
+    browser.click(".steps li button");
     browser.press("Tab");
     browser.press("Enter");
     assert_eq!(browser.text("[aria-current=true] b"), "2");
@@ -141,12 +142,10 @@ fn move_the_view(browser: &mut Browser) {
         browser.press("0");
         assert_eq!(browser.text(TICKS), home);
     }
-    for selector in ["#stage", "#overview"] {
-        browser.drag(selector, 150.0);
-        assert_ne!(browser.text(TICKS), home, "{selector}");
-        browser.click("[data-action=decisive]");
-        assert_eq!(browser.text(TICKS), home);
-    }
+    browser.drag("#stage", 150.0);
+    assert_ne!(browser.text(TICKS), home);
+    browser.click("[data-action=decisive]");
+    assert_eq!(browser.text(TICKS), home);
     let colour = "getComputedStyle($('#diagram .faint')).color";
     let grey = browser.eval(colour);
     browser.click("#past");
@@ -166,13 +165,13 @@ fn search_and_filter(browser: &mut Browser) {
     browser.press("Escape");
     browser.press("0");
     browser.eval("$('#kind').focus()");
-    browser.press("v");
+    browser.press("r");
     browser.press("Escape");
-    assert_eq!(browser.eval("$('#kind').value"), "vote");
+    assert_eq!(browser.eval("$('#kind').value"), "request-vote");
     let votes = browser.texts("#diagram .arrow").len();
     assert!((1..arrows / 2).contains(&votes), "{votes} of {arrows}");
     browser.click("#matches");
-    assert_shows(browser, "#event", "receives vote (");
+    assert_shows(browser, "#event", "request-vote (");
 }
 
 #[test]
@@ -187,14 +186,17 @@ fn the_first_screen_tells_the_explanation_without_overlaps() {
         ("mapreduce/bugs/over-forgotten", "1", "#diagram .band.down"),
     ] {
         let page = fail(&folder, name, seed, &[]);
-        browser.resize(1280);
+        browser.resize(1366);
         open(&mut browser, &page, "");
-        for part in ["h1", ".how", ".faults", "#cluster", "#picture", ".steps", "#verdict"] {
+        for part in ["h1", ".how", "#stage", ".steps li", "#verdict"] {
             let bottom = browser.eval(&format!("$('{part}').getBoundingClientRect().bottom"));
-            assert!((1.0..=900.0).contains(&bottom.as_f64().unwrap()), "{name}: {part}");
+            assert!((1.0..=800.0).contains(&bottom.as_f64().unwrap()), "{name}: {part}");
         }
         assert_shows(&mut browser, "#verdict", "Violated");
-        assert!(browser.texts("#diagram, .command, #details p").is_empty(), "these are folded");
+        assert!(browser.texts("#inspector, .command, #details p").is_empty(), "these are folded");
+        browser.assert_no_overlaps(&[400, 1366]);
+        browser.click("#show-cluster");
+        browser.settle();
         assert_eq!(browser.texts(".wait").is_empty(), browser.texts(".waits").is_empty());
         browser.assert_no_overlaps(&[400, 1280]);
         browser.click(".host-name");
@@ -298,6 +300,7 @@ fn long_runs_open_and_redraw_quickly() {
         }
         is_fast &= open_ms < 5000.0;
         browser.eval(STOPWATCH);
+        browser.click("#show-cluster");
         for key in ["ArrowLeft", "[", "0", "ArrowLeft", "9", "p", "+", ","] {
             // The first two keys redraw the cluster, and the others redraw the diagram.
             if key == "0" {

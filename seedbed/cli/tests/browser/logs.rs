@@ -26,6 +26,7 @@ fn the_logs_are_filtered_by_host_and_text() {
     assert_shows(browser, ".steps", "no reply: driver closes its connection");
     assert_shows(browser, "#logs", "POST /bill-4");
     assert!(!browser.text("#logs").contains("bill-9"));
+    assert_shows(browser, "#timeline", "no reply");
     browser.assert_no_overlaps(&[400, 1280]);
 
     filter(browser, "host", "bank");

@@ -11,6 +11,8 @@ mod logs;
 mod player;
 mod playground;
 mod site;
+mod timeline;
+mod tours;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,13 @@
-// Lists the texts that overlap each other, or that stick out of their picture or the page.
+// Lists the texts that overlap each other, or that stick out of their picture or the page,
+// and the cards that are smaller than their content.
 (() => {
   const [root, defects, boxes] = [document.documentElement, [], []];
   if (document.body && root.scrollWidth > root.clientWidth) defects.push("the page is too wide");
+  for (const card of document.querySelectorAll(".card, #cause, .steps ol")) {
+    const excess =
+      Math.max(card.scrollHeight - card.clientHeight, card.scrollWidth - card.clientWidth);
+    if (excess > 2) defects.push(`clipped: ${card.id || card.className}`);
+  }
   const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
   for (let node; (node = walker.nextNode()); ) {
     if (!node.data.trim() || !node.parentElement.checkVisibility()) continue;

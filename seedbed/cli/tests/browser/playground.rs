@@ -4,8 +4,6 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 
 use crate::failure::assert_shows;
@@ -304,16 +302,7 @@ fn a_partitioned_leader_is_readable_at_every_width() {
     player.advance(7);
     assert_eq!(player.count("[data-phase=leading]"), 2);
     player.assert_no_overlaps(&[400, 900, 1280]);
-
-    if let Some(file) = std::env::var_os("BROWSER_PICTURE") {
-        let size =
-            json!({ "width": 1160, "height": 750, "deviceScaleFactor": 1.5, "mobile": false });
-        player.call("Emulation.setDeviceMetricsOverride", size);
-        player.click(".brand");
-        player.settle();
-        let shot = player.call("Page.captureScreenshot", json!({}));
-        fs::write(file, STANDARD.decode(shot["data"].as_str().unwrap()).unwrap()).unwrap();
-    }
+    player.save_picture("playground.png", 1160, 750);
 }
 
 #[test]
@@ -322,7 +311,8 @@ fn every_protocol_opens_and_plays() {
     let mut player = Player::start("protocols");
     player.load("");
     player.click("#open-chooser");
-    let protocols = player.texts("[data-protocol] b");
+    let names = player.eval("$$('[data-protocol]').map((button) => button.dataset.protocol)");
+    let protocols: Vec<String> = serde_json::from_value(names).unwrap();
     assert!(protocols.len() >= 40, "{protocols:?}");
     let mut failed = Vec::new();
     for protocol in protocols {

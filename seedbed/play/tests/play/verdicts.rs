@@ -17,7 +17,7 @@ fn the_first_stale_read_is_reported_at_its_reply() {
     assert_eq!(answer["property"], "linearizable");
     assert_eq!(answer["violation_ns"], answer["clicks"][3]["reply"]["at_ns"]);
     assert_eq!(answer["violation_ns"], page.0.explained.explanation.time_ns);
-    assert!(page.0.explained.explanation.faults[0].contains("n2"), "the partition is needed");
+    assert!(page.0.explained.explanation.faults[1].contains("n2"), "the partition is needed");
     assert!(page.plain_run().violates("linearizable"));
 
     let mut cut_off = page.0.session.clone();

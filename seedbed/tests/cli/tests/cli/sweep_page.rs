@@ -34,7 +34,7 @@ fn the_page_links_to_the_failure_that_the_sweep_prints() {
     let failed =
         format!("<b>{}</b> failed unexpectedly", lab.read_json("out/summary.json")["fail"]);
     let replay = format!("replay out/{}", link.replace(".html", ".json"));
-    shows(&lab, "out/index.html", &["fails: not as expected", &failed, &replay]);
+    shows(&lab, "out/index.html", &["seeds failed", &failed, &replay]);
     lab.expect(0, "report out --html out/again.html");
     assert_eq!(lab.read("out/again.html"), lab.read("out/index.html"));
 
