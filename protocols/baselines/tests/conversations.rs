@@ -76,19 +76,19 @@ fn a_backup_takes_over_with_all_acknowledged_writes() {
         str![[r#"
   210 o1#1 asks: put x "1"
   210 n1 -> n2, n3: change (epoch 0 of n1, change 1, o1#1 put x "1")
-  220 n2 -> n1: have (epoch 0 of n1, 1 change)
-  220 n3 -> n1: have (epoch 0 of n1, 1 change)
+  220 n2 -> n1: change-ack (epoch 0 of n1, 1 change)
+  220 n3 -> n1: change-ack (epoch 0 of n1, 1 change)
   230 o1#1 returns done
   230 n1 crashes
   230 fault: crash n1
   504 n2 takes over as the primary of epoch 1
   514 n3 discards its store to join epoch 1 of n2
-  514 n3 -> n2: have (epoch 1 of n2, no store)
-  524 n2 -> n3: copy (epoch 1 of n2, store after 1 change)
-  534 n3 -> n2: have (epoch 1 of n2, 1 change)
+  514 n3 -> n2: change-ack (epoch 1 of n2, no store)
+  524 n2 -> n3: snapshot (epoch 1 of n2, store after 1 change)
+  534 n3 -> n2: change-ack (epoch 1 of n2, 1 change)
   730 o1#2 asks: get x
-  730 n3 -> n2: may-read (epoch 1 of n2, o1#2)
-  740 n2 -> n3: read (epoch 1 of n2, o1#2)
+  730 n3 -> n2: read-request (epoch 1 of n2, o1#2)
+  740 n2 -> n3: read-reply (epoch 1 of n2, o1#2)
   750 o1#2 returns "1"
 pass
 "#]],
@@ -118,19 +118,19 @@ fn a_partition_loses_an_acknowledged_write() {
         .since("200ms")
         .hide(&["heartbeat"])
         .assert_transcript(str![[r#"
-  200 fault: partition isolates n1
+  200 fault: isolate n1
   454 n2 takes over as the primary of epoch 1
   600 o1#1 asks: put x "1"
   600 n1 -> n2 (cut): change (epoch 0 of n1, change 1, o1#1 put x "1")
   600 o1#1 returns done
   600 fault: heal all
   614 n1 discards its store to join epoch 1 of n2
-  614 n1 -> n2: have (epoch 1 of n2, no store)
-  624 n2 -> n1: copy (epoch 1 of n2, store after 0 changes)
-  634 n1 -> n2: have (epoch 1 of n2, 0 changes)
+  614 n1 -> n2: change-ack (epoch 1 of n2, no store)
+  624 n2 -> n1: snapshot (epoch 1 of n2, store after 0 changes)
+  634 n1 -> n2: change-ack (epoch 1 of n2, 0 changes)
   800 o1#2 asks: get x
-  800 n1 -> n2: may-read (epoch 1 of n2, o1#2)
-  810 n2 -> n1: read (epoch 1 of n2, o1#2)
+  800 n1 -> n2: read-request (epoch 1 of n2, o1#2)
+  810 n2 -> n1: read-reply (epoch 1 of n2, o1#2)
   820 o1#2 returns ""
 linearizable is violated: cannot linearize 2 operations on key "x": the longest valid order ends in state "1", where `get "x": null` is impossible (a value was read after it was overwritten)
 "#]]);

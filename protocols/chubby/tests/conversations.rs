@@ -26,7 +26,7 @@ fn the_master_holds_a_keep_alive_until_the_lease_is_nearly_over() {
     }"#;
     conversation(scenario).assert_transcript(str![[r#"
  1000 o1#1 asks: acquire leader
- 1000 n2 -> n1: keep-alive (session n2#1, answer at once)
+ 1000 n2 -> n1: keep-alive (session n2#1, wants an immediate reply)
  1001 n1 -> n2: lease (session n2#1, lease of 4s, epoch 1)
  1002 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1)
  1002 n2 -> n1: call (session n2#1, acquire leader, call 0)
@@ -72,7 +72,7 @@ fn a_write_waits_for_the_invalidation_of_a_cached_copy() {
  2010 o1#5 asks: write config "v2"
  2010 n3 -> n1: call (session n3#1, write config "v2", call 1)
  2011 n1 -> n2: lease (session n2#1, invalidate config, lease of 4s, epoch 1)
- 2012 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1, confirms notice 1)
+ 2012 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1, acknowledges notification 1)
  2013 n1 -> n3: result (session n3#1, done, call 1)
  2014 o1#5 returns done
  2015 o1#6 asks: read config
@@ -111,14 +111,14 @@ fn the_store_refuses_the_token_of_a_paused_holder() {
  9010 o1#2 returns token 2
  9011 o1#3 asks: store under leader with token 2
  9011 n3 -> n4: store (o1#3, lock leader, token 2)
- 9012 n4 -> n3: stored (o1#3, stored as write 1)
+ 9012 n4 -> n3: store-reply (o1#3, stored as write 1)
  9013 o1#3 returns stored as write 1
  9014 fault: heal all
  9014 o1#4 asks: store under leader with token 1
  9014 n2 considers the session n2#1 in jeopardy
  9014 n2 -> n4: store (o1#4, lock leader, token 1)
  9015 n1 -> n2, n2: expired (session n2#1)
- 9015 n4 -> n2: stored (o1#4, refused)
+ 9015 n4 -> n2: store-reply (o1#4, refused)
  9016 n2 has lost the session n2#1
  9016 n2 reports the expiry of a session
  9016 o1#4 returns refused

@@ -62,7 +62,7 @@ pub(crate) fn acceptor_quorum() -> Box<dyn Invariant<Site<PaxosCommit>>> {
                 let promised = &*sent.promises.entry(ballot).or_default();
                 ensure(promised.len() >= majority(world), || {
                     let text = format!(
-                        "in {id}, {from} proposed in ballot {ballot}, but has promises only from {}",
+                        "in {id}, {from} proposed in ballot {ballot} with promises only from {}",
                         words::bracketed(promised)
                     );
                     InvariantError::new(text).hosts(&[from]).item(id)

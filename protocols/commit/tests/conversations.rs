@@ -104,7 +104,7 @@ fn cooperative_termination_helps_if_a_participant_knows_the_outcome() {
         { "wait": "300ms" }
     ]"#;
     conversation("two-phase-commit", 1, fields).assert_transcript(str![[r#"
-   10 fault: crash n1 after a commit
+   10 fault: crash n1 after it sends commit
    10 o1#1 submits to n1: transaction on key 0
    40 n1 -> n2, n3: prepare (o1#1)
    50 n2 reports o1#1 as prepared
@@ -114,7 +114,7 @@ fn cooperative_termination_helps_if_a_participant_knows_the_outcome() {
    60 n1 decides to commit o1#1
    61 n1 -> n2: commit (o1#1)
    61 n1 crashes
-   61 fault: crash n1 after a commit takes effect
+   61 fault: crash n1 after it sends commit takes effect
    71 n2 reports o1#1 as committed
    72 n2 -> n1: ack (o1#1)
    82 n1 misses the ack of n2
@@ -161,7 +161,7 @@ fn three_phase_commit_does_not_block_after_a_crash() {
         { "wait": "500ms" }
     ]"#;
     conversation("three-phase-commit", 1, fields).assert_transcript(str![[r#"
-   10 fault: crash n1 after a pre-commit
+   10 fault: crash n1 after it sends pre-commit
    10 o1#1 submits to n1: transaction on key 0
    40 n1 -> n2, n3: can-commit (o1#1)
    50 n2 reports o1#1 as prepared
@@ -170,7 +170,7 @@ fn three_phase_commit_does_not_block_after_a_crash() {
    50 n2 -> n1: yes (o1#1)
    60 n1 -> n2: pre-commit (o1#1)
    60 n1 crashes
-   60 fault: crash n1 after a pre-commit takes effect
+   60 fault: crash n1 after it sends pre-commit takes effect
    70 n2 is pre-committed in o1#1
    71 n2 -> n1: ack (o1#1)
    81 n1 misses the ack of n2
@@ -212,8 +212,8 @@ fn three_phase_commit_decides_twice_in_a_partition() {
     ],
     "expect": { "violation": { "property": "agreement", "within_seeds": 1 } }"#;
     conversation("three-phase-commit", 1, fields).assert_transcript(str![[r#"
-   10 fault: partition {n2}|{n3} of state-request, abort
-   10 fault: crash n1 after a pre-commit
+   10 fault: partition {n2}|{n3} (only state-request, abort messages)
+   10 fault: crash n1 after it sends pre-commit
    10 o1#1 submits to n1: transaction on key 0
    40 n1 -> n2, n3: can-commit (o1#1)
    50 n2 reports o1#1 as prepared
@@ -222,7 +222,7 @@ fn three_phase_commit_decides_twice_in_a_partition() {
    50 n2 -> n1: yes (o1#1)
    60 n1 -> n2: pre-commit (o1#1)
    60 n1 crashes
-   60 fault: crash n1 after a pre-commit takes effect
+   60 fault: crash n1 after it sends pre-commit takes effect
    70 n2 is pre-committed in o1#1
    71 n2 -> n1: ack (o1#1)
    81 n1 misses the ack of n2
@@ -324,7 +324,7 @@ fn paxos_commit_chooses_no_for_a_silent_participant() {
         { "wait": "300ms" }
     ]"#;
     conversation("paxos-commit", 3, fields).assert_transcript(str![[r#"
-   10 fault: loss of `prepare` message 1 from n1 to n5
+   10 fault: loss of prepare message number 1 from n1 to n5
    10 o1#1 submits to n1: transaction on key 0
    40 n1 -> n4, n5 (lost): prepare (o1#1)
    50 n4 reports o1#1 as prepared

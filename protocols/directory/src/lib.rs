@@ -97,7 +97,8 @@ pub enum DirectoryMessage {
         /// The number of the retry.
         retry: u32,
     },
-    /// The reply to `Probe`. If it arrives before `FileReply`, the earlier copies were probably lost.
+    /// The reply to `Probe`. If it arrives before `FileReply`, the earlier copies were probably
+    /// lost.
     ProbeReply {
         /// The request.
         id: OpId,

@@ -18,13 +18,13 @@ fn the_directory_replies_once_a_change_is_durable() {
     }"#;
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
     0 o1#1 asks: append to log: "a"
-   10 n2 -> n1: ask (append to log: "a", request o1#1)
+   10 n2 -> n1: file-request (append to log: "a", request o1#1)
    20 n1 -> n1: durable (request o1#1)
-   21 n1 -> n2: told (at 0, request o1#1)
+   21 n1 -> n2: file-reply (at 0, request o1#1)
    31 o1#1 returns at 0
    32 o1#2 asks: read log from 0, 9 bytes
-   32 n2 -> n1: ask (read log from 0, 9 bytes, request o1#2)
-   42 n1 -> n2: told ("a", request o1#2)
+   32 n2 -> n1: file-request (read log from 0, 9 bytes, request o1#2)
+   42 n1 -> n2: file-reply ("a", request o1#2)
    52 o1#2 returns "a"
 pass
 "#]]);
@@ -46,17 +46,17 @@ fn the_directory_executes_a_resent_request_once() {
     }"#;
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
     0 o1#1 asks: append to log: "a"
-   10 n2 -> n1: ask (append to log: "a", request o1#1)
-   10 fault: partition isolates n1 for 100ms
+   10 n2 -> n1: file-request (append to log: "a", request o1#1)
+   10 fault: isolate n1 for 100ms
    20 n1 -> n1: durable (request o1#1)
-   21 n1 -> n2 (cut): told (at 0, request o1#1)
-  110 fault: partition isolates n1 ends
-  210 n2 -> n1: ask (append to log: "a", request o1#1)
-  220 n1 -> n2: told (at 0, request o1#1)
+   21 n1 -> n2 (cut): file-reply (at 0, request o1#1)
+  110 fault: isolate n1 ends
+  210 n2 -> n1: file-request (append to log: "a", request o1#1)
+  220 n1 -> n2: file-reply (at 0, request o1#1)
   230 o1#1 returns at 0
   230 o1#2 asks: read log from 0, 9 bytes
-  230 n2 -> n1: ask (read log from 0, 9 bytes, request o1#2)
-  240 n1 -> n2: told ("a", request o1#2)
+  230 n2 -> n1: file-request (read log from 0, 9 bytes, request o1#2)
+  240 n1 -> n2: file-reply ("a", request o1#2)
   250 o1#2 returns "a"
 pass
 "#]]);

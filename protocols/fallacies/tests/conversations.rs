@@ -18,7 +18,7 @@ fn ids_make_a_retry_safe() {
     }"#;
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
     0 n2 -> n1: transfer (transfer 0)
-    0 fault: loss of `receipt` message 1 from n1 to n2
+    0 fault: loss of receipt message number 1 from n1 to n2
    10 n1 executes transfer 0
    10 n1 -> n2 (lost): receipt (transfer 0)
   100 n2 -> n1: transfer (transfer 0)
@@ -46,7 +46,7 @@ fn without_ids_a_retry_repeats_the_transfer() {
     }"#;
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
     0 n2 -> n1: transfer (transfer 0)
-    0 fault: loss of `receipt` message 1 from n1 to n2
+    0 fault: loss of receipt message number 1 from n1 to n2
    10 n1 executes transfer 0
    10 n1 -> n2 (lost): receipt (transfer 0)
   100 n2 -> n1: transfer (transfer 0)
@@ -73,7 +73,7 @@ fn a_hedged_request_avoids_a_slow_cache() {
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
     0 n3 -> n1: get (page 0, request 0, 2 items)
     0 n3 -> n2: get (page 0, request 1, 2 items)
-    0 fault: delay by 500ms of `items` message 1 from n2 to n3
+    0 fault: delay by 500ms of items message number 1 from n2 to n3
    10 n1 -> n3: items (page 0, request 0, 2 items)
    10 n2 -> n3: items (page 0, request 1, 2 items)
    30 n3 -> n1: get (page 0, request 1, 2 items)
@@ -126,17 +126,17 @@ fn without_jitter_writers_collide_again() {
     2 n2 -> n1: write (if version 0)
     2 n3 -> n1: write (if version 0)
     2 n4 -> n1: write (if version 0)
-    3 n1 -> n2: written (success)
-    3 n1 -> n3, n4: written (conflict)
+    3 n1 -> n2: write-reply (success)
+    3 n1 -> n3, n4: write-reply (conflict)
     4 n3 sleeps for 10ms
     4 n4 sleeps for 10ms
    16 n3 -> n1: write (if version 1)
    16 n4 -> n1: write (if version 1)
-   17 n1 -> n3: written (success)
-   17 n1 -> n4: written (conflict)
+   17 n1 -> n3: write-reply (success)
+   17 n1 -> n4: write-reply (conflict)
    18 n4 sleeps for 20ms
    40 n4 -> n1: write (if version 2)
-   41 n1 -> n4: written (success)
+   41 n1 -> n4: write-reply (success)
 pass
 "#
     ]]);
@@ -157,14 +157,14 @@ fn jitter_separates_the_writers() {
     2 n2 -> n1: write (if version 0)
     2 n3 -> n1: write (if version 0)
     2 n4 -> n1: write (if version 0)
-    3 n1 -> n2: written (success)
-    3 n1 -> n3, n4: written (conflict)
+    3 n1 -> n2: write-reply (success)
+    3 n1 -> n3, n4: write-reply (conflict)
     4 n3 sleeps for 8.318ms
     4 n4 sleeps for 3.012ms
     9 n4 -> n1: write (if version 1)
-   10 n1 -> n4: written (success)
+   10 n1 -> n4: write-reply (success)
    14 n3 -> n1: write (if version 2)
-   15 n1 -> n3: written (success)
+   15 n1 -> n3: write-reply (success)
 pass
 "#
     ]]);

@@ -56,7 +56,7 @@ fn slow_coordinators_prevent_a_decision() {
         "end": { "when": "decided", "at_most": "2s" },
         "expect": { "violation": { "property": "decided", "within_seeds": 1 } }"#;
     conversation(scenario).until("135ms").assert_transcript(str![[r#"
-   10 fault: delay by 100ms everywhere of report
+   10 fault: delay by 100ms everywhere (only report messages)
    10 o1#1 submits to n1: propose 0 in instance 1
    10 o2#2 submits to n2: propose 1 in instance 1
    10 o3#3 submits to n3: propose 1 in instance 1
@@ -171,7 +171,7 @@ fn a_host_that_stops_after_deciding_blocks_the_others() {
     conversation(scenario).assert_transcript(str![[r#"
    10 n3 crashes
    10 fault: crash n3
-   10 fault: loss of `proposal` message 1 from n1 to n2
+   10 fault: loss of proposal message number 1 from n1 to n2
    10 o1#1 asks: propose 1 in instance 1
    10 n2 -> n1, n3, n2: report (instance 1, round 1, estimate 1)
    20 n3 misses the report of n2
@@ -195,6 +195,6 @@ fn a_host_that_stops_after_deciding_blocks_the_others() {
   141 n3 misses the report of n2
   141 n3 misses the proposal of n2
   160 o1#1 ends with an unknown outcome
-ask is violated: script[3].ask: operation 1 was not answered within 150ms
+ask is violated: script[3].ask: propose 1 in instance 1 was not answered within 150ms
 "#]]);
 }

@@ -32,12 +32,12 @@ fn a_rumor_can_die_out_before_it_reaches_all_hosts() {
   210 n3 -> n1: feedback (value 7 was new)
   210 n1 -> n2: feedback (value 7 was known)
   300 n1 -> n2: rumors (value 7)
-  300 n2 stops spreading 7
+  300 n2 stops spreading 7 after 1 contact counted as unnecessary
   300 n3 -> n1: rumors (value 7)
   310 n2 -> n1: feedback (value 7 was known)
   310 n1 -> n3: feedback (value 7 was known)
-  400 n1 stops spreading 7
-  400 n3 stops spreading 7
+  400 n1 stops spreading 7 after 1 contact counted as unnecessary
+  400 n3 stops spreading 7 after 1 contact counted as unnecessary
 pass
 "#]]);
 }
@@ -57,7 +57,7 @@ fn anti_entropy_makes_up_for_lost_mail() {
         ]"#,
     )
     .assert_transcript(str![[r#"
-    1 fault: loss of `mail` message 1 from n1 to n3
+    1 fault: loss of mail message number 1 from n1 to n3
     1 o1#1 submits to n1: publish 7
     1 n1 reports value 7 as delivered
     1 n1 -> n2, n3 (lost): mail (value 7)
@@ -65,12 +65,12 @@ fn anti_entropy_makes_up_for_lost_mail() {
  1000 n1 -> n3: checksum (b3e4)
  1000 n2 -> n3: checksum (b3e4)
  1000 n3 -> n2: checksum (0000)
- 1010 n3 -> n1, n2: everything (no values)
- 1010 n2 -> n3: everything (value 7)
- 1020 n1 -> n3: everything (value 7)
- 1020 n2 -> n3: everything (value 7)
+ 1010 n3 -> n1, n2: full-state (no values)
+ 1010 n2 -> n3: full-state (value 7)
+ 1020 n1 -> n3: full-state (value 7)
+ 1020 n2 -> n3: full-state (value 7)
  1020 n3 reports value 7 as delivered
- 1020 n3 -> n2: everything (value 7)
+ 1020 n3 -> n2: full-state (value 7)
  2000 n1 -> n3: checksum (b3e4)
  2000 n2 -> n1: checksum (b3e4)
  2000 n3 -> n2: checksum (b3e4)
@@ -102,18 +102,18 @@ fn a_dormant_death_certificate_stops_an_old_value() {
     1 n1 reports value 7 as delivered
     1 n1 -> n2: mail (value 7)
    11 n2 reports value 7 as delivered
-   51 fault: partition isolates n2 for 1.5s
+   51 fault: isolate n2 for 1.5s
    51 o2#2 submits to n1: withdraw 7
    51 n1 stores a death certificate for 7
    51 n1 -> n2 (cut): mail (value 7 withdrawn 0s ago)
- 1000 n1 -> n2 (cut): everything (value 7 withdrawn 949ms ago)
- 1000 n2 -> n1 (cut): everything (value 7)
- 1551 fault: partition isolates n2 ends
- 2000 n1 -> n2: everything (no values)
- 2000 n2 -> n1: everything (value 7)
- 2010 n2 -> n1: everything (value 7)
+ 1000 n1 -> n2 (cut): full-state (value 7 withdrawn 949ms ago)
+ 1000 n2 -> n1 (cut): full-state (value 7)
+ 1551 fault: isolate n2 ends
+ 2000 n1 -> n2: full-state (no values)
+ 2000 n2 -> n1: full-state (value 7)
+ 2010 n2 -> n1: full-state (value 7)
  2010 n1 reactivates its death certificate for 7
- 2010 n1 -> n2: everything (value 7 withdrawn 0s ago)
+ 2010 n1 -> n2: full-state (value 7 withdrawn 0s ago)
  2020 n2 stores a death certificate for 7
 pass
 "#]]);

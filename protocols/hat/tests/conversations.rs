@@ -23,10 +23,10 @@ fn hat_commits_within_one_region() {
    10 n1 -> n2: replicate ([a = 1] with stamp 10001.n1)
    10 n1 -> n1: put-ack (o1#1)
    10 o1#1 returns done
-   51 n2 -> n1: stored (stamp 10001.n1)
+   51 n2 -> n1: replicate-ack (stamp 10001.n1)
    61 o1#2 asks: transaction [read a]
    61 n2 -> n2: get (o1#2, key a)
-   61 n2 -> n2: got (o1#2, [a = 1] with stamp 10001.n1)
+   61 n2 -> n2: get-reply (o1#2, [a = 1] with stamp 10001.n1)
    61 o1#2 returns [1]
 pass
 "#]]);
@@ -51,7 +51,7 @@ fn hat_reads_the_pending_sibling_of_a_visible_write() {
         ]
     }"#;
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
-   10 fault: delay by 100ms n1 -> all of replicate, stored
+   10 fault: delay by 100ms from n1 to all (only replicate, replicate-ack messages)
    10 o1#1 asks: transaction [write a 1, write b 1]
    10 n1 -> n2, n1: put (o1#1, [a = 1, b = 1] with stamp 10001.n1)
    10 n1 -> n2: replicate ([a = 1, b = 1] with stamp 10001.n1)
@@ -61,10 +61,10 @@ fn hat_reads_the_pending_sibling_of_a_visible_write() {
    12 o1#1 returns done
    13 o1#2 asks: transaction [read a, read b]
    13 n1 -> n1: get (o1#2, key a)
-   13 n1 -> n2: stored (stamp 10001.n1)
-   13 n1 -> n1: got (o1#2, [a = 1, b = 1] with stamp 10001.n1)
+   13 n1 -> n2: replicate-ack (stamp 10001.n1)
+   13 n1 -> n1: get-reply (o1#2, [a = 1, b = 1] with stamp 10001.n1)
    13 n1 -> n2: get (o1#2, key b, at least stamp 10001.n1)
-   14 n2 -> n1: got (o1#2, [a = 1, b = 1] with stamp 10001.n1)
+   14 n2 -> n1: get-reply (o1#2, [a = 1, b = 1] with stamp 10001.n1)
    15 o1#2 returns [1, 1]
 pass
 "#]]);
@@ -104,9 +104,9 @@ fn hat_loses_an_update_during_a_partition() {
    11 o1#2 returns [none]
   110 fault: partition {n1}|{n2} ends
   200 n1 -> n2: replicate ([a = 1] with stamp 10001.n1)
-  202 n2 -> n1: stored (stamp 10001.n1)
+  202 n2 -> n1: replicate-ack (stamp 10001.n1)
   204 n2 -> n1: replicate ([a = 2] with stamp 11001.n2)
-  206 n1 -> n2: stored (stamp 11001.n2)
+  206 n1 -> n2: replicate-ack (stamp 11001.n2)
   262 o1#3 asks: transaction [read a]
   262 o1#3 returns [2]
 pass
@@ -142,8 +142,8 @@ fn ramp_writes_in_two_rounds_and_reads_in_one() {
    16 o1#2 asks: transaction [read a, read b]
    16 n1 -> n2: get (o1#2, latest b)
    16 n1 -> n1: get (o1#2, latest a)
-   16 n1 -> n1: got (o1#2, a = 1 with stamp 10000.n1 of keys [a, b])
-   17 n2 -> n1: got (o1#2, b = 1 with stamp 10000.n1 of keys [a, b])
+   16 n1 -> n1: get-reply (o1#2, a = 1 with stamp 10000.n1 of keys [a, b])
+   17 n2 -> n1: get-reply (o1#2, b = 1 with stamp 10000.n1 of keys [a, b])
    18 o1#2 returns [1, 1]
 pass
 "#]]);
@@ -168,7 +168,7 @@ fn ramp_repairs_a_fractured_read() {
     }"#;
     Conversation::new(protocols(), scenario).hide(&["prepared", "committed"]).assert_transcript(
         str![[r#"
-   10 fault: delay by 50ms all -> n2 of commit
+   10 fault: delay by 50ms from all to n2 (only commit messages)
    10 o1#1 submits to n1: transaction [write a 1, write b 1]
    10 n1 -> n2: prepare (o1#1, [b = 1] with stamp 10000.n1)
    10 n1 -> n1: prepare (o1#1, [a = 1] with stamp 10000.n1)
@@ -176,10 +176,10 @@ fn ramp_repairs_a_fractured_read() {
    20 o2#2 asks: transaction [read a, read b]
    20 n1 -> n2: get (o2#2, latest b)
    20 n1 -> n1: get (o2#2, latest a)
-   20 n1 -> n1: got (o2#2, a = 1 with stamp 10000.n1 of keys [a, b])
-   21 n2 -> n1: got (o2#2, no versions)
+   20 n1 -> n1: get-reply (o2#2, a = 1 with stamp 10000.n1 of keys [a, b])
+   21 n2 -> n1: get-reply (o2#2, no versions)
    22 n1 -> n2: get (o2#2, b among [10000.n1])
-   23 n2 -> n1: got (o2#2, b = 1 with stamp 10000.n1 of keys [a, b])
+   23 n2 -> n1: get-reply (o2#2, b = 1 with stamp 10000.n1 of keys [a, b])
    24 o2#2 returns [1, 1]
 pass
 "#]],
@@ -207,7 +207,7 @@ fn ramp_partitions_finish_the_write_of_a_crashed_coordinator() {
     }"#;
     Conversation::new(protocols(), scenario).hide(&["get", "get-reply"]).assert_transcript(str![[
         r#"
-   10 fault: partition isolates n2 of prepared
+   10 fault: isolate n2 (only prepared messages)
    10 o1#1 submits to n2: transaction [write a 1, write b 1]
    10 n2 -> n1: prepare (o1#1, [b = 1] with stamp 10000.n2)
    10 n2 -> n3: prepare (o1#1, [a = 1] with stamp 10000.n2)

@@ -213,13 +213,13 @@ fn a_retry_with_the_same_sequence_number_is_not_appended() {
         { "ask": { "among": "n6", "op": "read-all", "within": "1s" } }
     ]"#;
     conversation(r#""enable_idempotence": true"#, script).assert_transcript(str![[r#"
- 1000 fault: partition n1 -x-> n6 for 100ms
+ 1000 fault: one-way partition from n1 to n6 for 100ms
  1000 o1#1 asks: send 7 to topic-0
  1000 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
  1001 n1 -> n2: fetch-response (topic-0, offset 0 of epoch 1: value 7, high watermark 0)
  1002 n2 -> n1: fetch (topic-0, offset 1, leader epoch 1)
  1003 n1 -> n6 (cut): response (topic-0, stored at offset 0)
- 1100 fault: partition n1 -x-> n6 ends
+ 1100 fault: one-way partition from n1 to n6 ends
  1508 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
  1508 n6 -> n4: metadata-request
  1509 n1 -> n6: response (topic-0, stored at offset 0)
@@ -248,7 +248,7 @@ fn a_transaction_becomes_visible_with_its_marker() {
     conversation(r#""transaction_version": 2"#, script)
         .hide(&["raft/", "broker-heartbeat", "fetch", "fetch-response", "consumer-fetch"])
         .assert_transcript(str![[r#"
- 1000 fault: delay by 50ms everywhere of write-txn-markers
+ 1000 fault: delay by 50ms everywhere (only write-txn-markers messages)
  1000 o1#1 asks: send 7 to topic-0 and commit
  1000 n6 -> n3: init-producer-id
  1001 n3 logs that the transaction of n6 in epoch 1 is empty

@@ -26,17 +26,13 @@ fn on_gfs_map_tasks_run_where_their_input_is() {
    14 n1 accepts chunk 8 on n2 (version 1, latest 1)
    17 n1 accepts chunk 5 on n4 (version 1, latest 1)
   100 o1#1 asks: run wc
-  100 n1 -> n2: run (map 2 of job 0, attempt 1.1, input in/text-00002)
-  100 n1 -> n3: run (map 0 of job 0, attempt 1.2, input in/text-00000)
-  100 n1 -> n4: run (map 1 of job 0, attempt 1.3, input in/text-00001)
   130 n2 -> n2: files/read (chunk 8, version 1, bytes 0 to 67108864, request n2#1.1/1)
   130 n3 -> n3: files/read (chunk 2, version 1, bytes 0 to 67108864, request n3#1.1/1)
   130 n4 -> n4: files/read (chunk 5, version 1, bytes 0 to 67108864, request n4#1.1/1)
   141 n1 records that n3 has the output of map 0 of job 0
   141 n1 records that n2 has the output of map 2 of job 0
   141 n1 records that n4 has the output of map 1 of job 0
-  141 n1 -> n4: run (reduce 0 of job 0, attempt 1.4)
-  264 n1 reports reduce 0 of job 0 as committed (attempt 1.4)
+  264 n1 reports reduce 0 of job 0 as committed (attempt 4)
   264 n1 finishes job 0 with 1 reduce task counted
   265 o1#1 returns finished, words = 66
 pass
@@ -63,17 +59,14 @@ fn on_gfs_a_committed_reduce_task_survives_its_worker() {
         .hide_notes(&["as started", "as finished", "chunk"])
         .assert_transcript(str![[r#"
   100 o1#1 asks: run late-reduce
-  100 n1 -> n2: run (map 0 of job 0, attempt 1.1, input in/text-00000)
   141 n1 records that n2 has the output of map 0 of job 0
-  141 n1 -> n2: run (reduce 0 of job 0, attempt 1.2)
   171 n2 computes reduce 0 of job 0 from 1 output of 1 map task
-  511 n1 -> n3: run (reduce 1 of job 0, attempt 1.3)
   561 n3 computes reduce 1 of job 0 from 1 output of 1 map task
-  705 n1 reports reduce 1 of job 0 as committed (attempt 1.3)
+  705 n1 reports reduce 1 of job 0 as committed (attempt 3)
  1000 n3 crashes
  1000 fault: crash n3 for 3600s
  2000 n1 declares worker n3 dead
- 3285 n1 reports reduce 0 of job 0 as committed (attempt 1.2)
+ 3285 n1 reports reduce 0 of job 0 as committed (attempt 2)
  3285 n1 finishes job 0 with 2 reduce tasks counted
  3285 o1#1 returns finished, words = 22
 pass

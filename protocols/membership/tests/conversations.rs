@@ -98,14 +98,14 @@ fn a_suspect_refutes_with_a_higher_incarnation() {
         ]"#,
     )
     .assert_transcript(str![[r#"
-    0 fault: partition isolates n3 for 1.9s
+    0 fault: isolate n3 for 1.9s
  1000 n1 -> n2: ping (probe 1)
  1000 n2 -> n1: ping (probe 1)
  1000 n3 -> n1 (cut): ping (probe 1)
  1010 n2 -> n1: ack (probe 1)
  1010 n1 -> n2: ack (probe 1)
  1200 n3 -> n2 (cut): ping-request (probe 1 of n1)
- 1900 fault: partition isolates n3 ends
+ 1900 fault: isolate n3 ends
  2000 n1 -> n3: ping (probe 2)
  2000 n2 -> n3: ping (probe 2)
  2000 n3 ends its probe of n1 without an ack
@@ -134,31 +134,31 @@ pass
 fn a_member_whose_count_stops_is_declared_dead_and_later_forgotten() {
     heartbeats(2, r#"[{ "wait": "2s" }, { "crash": { "select": "n2" } }, { "wait": "11s" }]"#)
         .assert_transcript(str![[r#"
-  286 n2 -> n1: beats (n2 at count 0)
+  286 n2 -> n1: heartbeats (n2 at count 0)
   296 n1 reports n2 as alive (version 0)
-  296 n1 -> n2: answer (n1 at count 0, n2 at count 0)
+  296 n1 -> n2: heartbeats-reply (n1 at count 0, n2 at count 0)
   306 n2 reports n1 as alive (version 0)
-  647 n1 -> n2: beats (n1 at count 1, n2 at count 0)
-  657 n2 -> n1: answer (n2 at count 0, n1 at count 1)
-  663 n2 -> n1: beats (n2 at count 1, n1 at count 1)
-  673 n1 -> n2: answer (n1 at count 1, n2 at count 1)
- 1647 n1 -> n2: beats (n1 at count 2, n2 at count 1)
- 1657 n2 -> n1: answer (n2 at count 1, n1 at count 2)
- 1663 n2 -> n1: beats (n2 at count 2, n1 at count 2)
- 1673 n1 -> n2: answer (n1 at count 2, n2 at count 2)
+  647 n1 -> n2: heartbeats (n1 at count 1, n2 at count 0)
+  657 n2 -> n1: heartbeats-reply (n2 at count 0, n1 at count 1)
+  663 n2 -> n1: heartbeats (n2 at count 1, n1 at count 1)
+  673 n1 -> n2: heartbeats-reply (n1 at count 1, n2 at count 1)
+ 1647 n1 -> n2: heartbeats (n1 at count 2, n2 at count 1)
+ 1657 n2 -> n1: heartbeats-reply (n2 at count 1, n1 at count 2)
+ 1663 n2 -> n1: heartbeats (n2 at count 2, n1 at count 2)
+ 1673 n1 -> n2: heartbeats-reply (n1 at count 2, n2 at count 2)
  2000 n2 crashes
  2000 fault: crash n2
- 2647 n1 -> n2: beats (n1 at count 3, n2 at count 2)
- 2657 n2 misses the beats of n1
- 3647 n1 -> n2: beats (n1 at count 4, n2 at count 2)
- 3657 n2 misses the beats of n1
- 4647 n1 -> n2: beats (n1 at count 5, n2 at count 2)
- 4657 n2 misses the beats of n1
+ 2647 n1 -> n2: heartbeats (n1 at count 3, n2 at count 2)
+ 2657 n2 misses the heartbeats of n1
+ 3647 n1 -> n2: heartbeats (n1 at count 4, n2 at count 2)
+ 3657 n2 misses the heartbeats of n1
+ 4647 n1 -> n2: heartbeats (n1 at count 5, n2 at count 2)
+ 4657 n2 misses the heartbeats of n1
  5647 n1 reports n2 as dead (version 2)
- 5668 n1 -> n2: beats (n1 at count 6, n2 at count 2)
- 5678 n2 misses the beats of n1
-10668 n1 -> n2: beats (n1 at count 11, n2 at count 2)
-10678 n2 misses the beats of n1
+ 5668 n1 -> n2: heartbeats (n1 at count 6, n2 at count 2)
+ 5678 n2 misses the heartbeats of n1
+10668 n1 -> n2: heartbeats (n1 at count 11, n2 at count 2)
+10678 n2 misses the heartbeats of n1
 11647 n1 reports n2 as forgotten (version 2)
 pass
 "#]]);
@@ -178,22 +178,22 @@ fn a_restarted_member_overtakes_its_old_count() {
     )
     .since("4s")
     .assert_transcript(str![[r#"
- 4647 n1 -> n2: beats (n1 at count 5, n2 at count 4)
- 4657 n2 -> n1: answer (n2 at count 4, n1 at count 5)
- 4663 n2 -> n1: beats (n2 at count 5, n1 at count 5)
- 4673 n1 -> n2: answer (n1 at count 5, n2 at count 5)
+ 4647 n1 -> n2: heartbeats (n1 at count 5, n2 at count 4)
+ 4657 n2 -> n1: heartbeats-reply (n2 at count 4, n1 at count 5)
+ 4663 n2 -> n1: heartbeats (n2 at count 5, n1 at count 5)
+ 4673 n1 -> n2: heartbeats-reply (n1 at count 5, n2 at count 5)
  5000 n2 crashes
  5000 fault: crash n2 for 100ms
  5100 fault: crash n2 ends
  5100 n2 restarts
- 5647 n1 -> n2: beats (n1 at count 6, n2 at count 5)
+ 5647 n1 -> n2: heartbeats (n1 at count 6, n2 at count 5)
  5657 n2 reports n1 as alive (version 6)
  5657 n2 finds n2 listed at count 5, above its 1
- 5657 n2 -> n1: answer (n2 at count 6, n1 at count 6)
- 6333 n2 -> n1: beats (n2 at count 7, n1 at count 6)
- 6343 n1 -> n2: answer (n1 at count 6, n2 at count 7)
- 6647 n1 -> n2: beats (n1 at count 7, n2 at count 7)
- 6657 n2 -> n1: answer (n2 at count 7, n1 at count 7)
+ 5657 n2 -> n1: heartbeats-reply (n2 at count 6, n1 at count 6)
+ 6333 n2 -> n1: heartbeats (n2 at count 7, n1 at count 6)
+ 6343 n1 -> n2: heartbeats-reply (n1 at count 6, n2 at count 7)
+ 6647 n1 -> n2: heartbeats (n1 at count 7, n2 at count 7)
+ 6657 n2 -> n1: heartbeats-reply (n2 at count 7, n1 at count 7)
 pass
 "#]]);
 }

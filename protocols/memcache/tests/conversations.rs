@@ -69,7 +69,7 @@ fn slow_reader(leases: bool) -> Conversation {
 #[test]
 fn without_leases_a_slow_reader_sets_a_stale_value() {
     slow_reader(false).assert_transcript(str![[r#"
-  115 fault: delay by 100ms all -> n2 of query-reply
+  115 fault: delay by 100ms from all to n2 (only query-reply messages)
   115 o2#2 submits to n2: get x
   115 n2 -> n4: get (key x)
   116 n4 -> n2: miss (key x, no lease)
@@ -94,7 +94,7 @@ pass
 #[test]
 fn a_delete_voids_the_lease_of_a_slow_reader() {
     slow_reader(true).assert_transcript(str![[r#"
-  115 fault: delay by 100ms all -> n2 of query-reply
+  115 fault: delay by 100ms from all to n2 (only query-reply messages)
   115 o2#2 submits to n2: get x
   115 n2 -> n4: get (key x)
   116 n4 -> n2: miss (key x, lease 1.1)
@@ -134,7 +134,7 @@ fn only_one_of_two_readers_queries_the_database() {
         ]
     }"#;
     Conversation::new(protocols(), scenario).assert_transcript(str![[r#"
-   10 fault: delay by 10ms everywhere of query-reply
+   10 fault: delay by 10ms everywhere (only query-reply messages)
    10 o1#1 submits to n2: get x
    10 n2 -> n4: get (key x)
    11 n4 -> n2: miss (key x, lease 1.1)

@@ -70,8 +70,8 @@ fn a_new_leader_fills_a_hole_with_a_no_op() {
             { "wait": "300ms" }
         ]"#;
     conversation(scenario).since("150ms").assert_transcript(str![[r#"
-  150 fault: loss of `p2a` message 1 from n1 to n2
-  150 fault: loss of `p2a` message 1 from n1 to n3
+  150 fault: loss of p2a message number 1 from n1 to n2
+  150 fault: loss of p2a message number 1 from n1 to n3
   150 o1#1 submits to n1: put x "1"
   150 n1 -> n2 (lost), n3 (lost), n1: p2a (ballot 1.n1, slot 1, o1#1 put x "1")
   150 o2#2 submits to n1: put y "2"
@@ -127,8 +127,8 @@ const LEADER_CRASHES_AFTER_A_WRITE: &str = r#"
 fn a_host_that_lacks_a_chosen_command_can_lead() {
     let scenario = format!(r#""protocol": "multi-paxos", {LEADER_CRASHES_AFTER_A_WRITE}"#);
     conversation(&scenario).since("150ms").assert_transcript(str![[r#"
-  150 fault: loss of `p2a` message 1 from n1 to n2
-  150 fault: partition isolates n1 of decision
+  150 fault: loss of p2a message number 1 from n1 to n2
+  150 fault: isolate n1 (only decision messages)
   150 o1#1 asks: put x "1"
   150 n1 -> n2 (lost), n3, n1: p2a (ballot 1.n1, slot 1, o1#1 put x "1")
   150 n1 -> n1: p2b (ballot 1.n1, slot 1)
@@ -167,8 +167,8 @@ fn a_leader_that_keeps_only_its_own_votes_overwrites_a_chosen_command() {
         "expect": { "violation": { "property": "safe-proposal", "within_seeds": 1 } }"#;
     let scenario = format!("{bug}, {LEADER_CRASHES_AFTER_A_WRITE}");
     conversation(&scenario).since("150ms").assert_transcript(str![[r#"
-  150 fault: loss of `p2a` message 1 from n1 to n2
-  150 fault: partition isolates n1 of decision
+  150 fault: loss of p2a message number 1 from n1 to n2
+  150 fault: isolate n1 (only decision messages)
   150 o1#1 asks: put x "1"
   150 n1 -> n2 (lost), n3, n1: p2a (ballot 1.n1, slot 1, o1#1 put x "1")
   150 n1 -> n1: p2b (ballot 1.n1, slot 1)
@@ -201,7 +201,7 @@ fn a_host_that_lags_asks_for_the_decisions() {
             { "wait": "50ms" }
         ]"#;
     conversation(scenario).hide(&["heartbeat-reply"]).since("140ms").assert_transcript(str![[r#"
-  140 fault: partition isolates n3
+  140 fault: isolate n3
   140 o1#1 asks: put x "1"
   140 n1 -> n2, n3 (cut), n1: p2a (ballot 1.n1, slot 1, o1#1 put x "1")
   140 n1 -> n1: p2b (ballot 1.n1, slot 1)

@@ -49,7 +49,7 @@ fn a_later_proposer_adopts_the_chosen_value() {
         ]
     }"#;
     Conversation::new(protocols(), scenario).hide(&["decided"]).assert_transcript(str![[r#"
-   10 fault: partition isolates n3
+   10 fault: isolate n3
    10 o1#1 asks: propose 7 in instance 1
    10 n1 -> n2, n3 (cut), n1: prepare (instance 1, ballot 1.n1)
    11 n1 -> n1: promise (instance 1, ballot 1.n1, no earlier vote)
@@ -60,7 +60,7 @@ fn a_later_proposer_adopts_the_chosen_value() {
    52 n1 reports value 7 as decided in instance 1
    52 o1#1 returns 7
    53 fault: heal all
-   53 fault: partition isolates n1
+   53 fault: isolate n1
    53 o1#2 asks: propose 8 in instance 1
    53 n3 -> n1 (cut), n2, n3: prepare (instance 1, ballot 1.n3)
    54 n3 -> n3: promise (instance 1, ballot 1.n3, no earlier vote)
@@ -95,7 +95,7 @@ fn an_acceptor_that_loses_its_disk_lets_two_values_be_chosen() {
         "expect": { "violation": { "property": "one-value-chosen", "within_seeds": 1 } }
     }"#;
     Conversation::new(protocols(), scenario).hide(&["decided"]).assert_transcript(str![[r#"
-   10 fault: partition isolates n3
+   10 fault: isolate n3
    10 o1#1 asks: propose 7 in instance 1
    10 n1 -> n2, n3 (cut), n1: prepare (instance 1, ballot 1.n1)
    11 n1 -> n1: promise (instance 1, ballot 1.n1, no earlier vote)
@@ -110,7 +110,7 @@ fn an_acceptor_that_loses_its_disk_lets_two_values_be_chosen() {
    68 fault: crash and wipe n2 ends
    68 n2 restarts
    73 fault: heal all
-   73 fault: partition isolates n1
+   73 fault: isolate n1
    73 o1#2 asks: propose 8 in instance 1
    73 n3 -> n1 (cut), n2, n3: prepare (instance 1, ballot 1.n3)
    74 n3 -> n3: promise (instance 1, ballot 1.n3, no earlier vote)
@@ -140,7 +140,7 @@ fn two_proposers_without_a_back_off_preempt_each_other_forever() {
     }"#;
     Conversation::new(protocols(), scenario).hide(&["promise"]).until("80ms").assert_transcript(
         str![[r#"
-   10 fault: delay by 20ms everywhere of accept
+   10 fault: delay by 20ms everywhere (only accept messages)
    10 o1#1 submits to n1: propose 7 in instance 1
    10 n1 -> n2, n3, n1: prepare (instance 1, ballot 1.n1)
    13 n1 -> n2, n3, n1: accept (instance 1, ballot 1.n1, value 7)

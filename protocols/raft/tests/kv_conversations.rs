@@ -135,7 +135,7 @@ fn a_read_without_a_barrier_is_stale() {
         "expect": { "violation": { "property": "linearizable", "within_seeds": 1 } }
     }"#;
     Conversation::new(protocols(), scenario).since("1s").only(&[]).assert_transcript(str![[r#"
- 1000 fault: partition isolates n3
+ 1000 fault: isolate n3
  1150 n2 becomes a candidate in term 2
  1172 n2 leads term 2
  1352 n3 loses contact with the majority

@@ -14,7 +14,7 @@ use super::surface::{Area, Drawn, Surface};
 use super::svg::SvgSurface;
 use crate::font::{shortened, text_width};
 use crate::timeline::paint::{Form, Paint};
-use crate::timeline::{Mark, Timeline};
+use crate::timeline::{Timeline, TimelineMark};
 
 const WIDTH: f64 = 1000.0;
 const MARGIN: f64 = 12.0;
@@ -60,7 +60,7 @@ impl<B: DrawingBackend> Painter<'_, B> {
         self.area.draw_text(&title, &title_font(), units_of(MARGIN, TOP / 2.0))?;
         // A long run has many equal marks on one pixel. One of them keeps the file small.
         let mut painted = BTreeSet::new();
-        for Mark { paint, time_ns, y, .. } in &self.timeline.marks {
+        for TimelineMark { paint, time_ns, y, .. } in &self.timeline.marks {
             let is_point = matches!(paint.form, Form::Dot | Form::Cross | Form::Ring);
             let end_ns = if is_point { time_ns.start } else { time_ns.end };
             let across = [self.x(time_ns.start), self.x(end_ns)];
@@ -110,7 +110,7 @@ impl<B: DrawingBackend> Painter<'_, B> {
         }
     }
 
-    fn label(&self, mark: &Mark) -> Drawn<B::ErrorType> {
+    fn label(&self, mark: &TimelineMark) -> Drawn<B::ErrorType> {
         let left = self.x(mark.time_ns.start) + 4.0;
         let room = self.x(mark.label_end_ns) - left - 2.0;
         let fits = |label: &&String| {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use seedbed_scenarios::failure::explain::EventGraph;
 use seedbed_scenarios::run::TaskSpan;
 
-use super::{Mark, Paint, SECTION_GAP, Timeline, paint};
+use super::{Paint, SECTION_GAP, Timeline, TimelineMark, paint};
 use crate::viewer::scene::statuses;
 
 /// The height of a row with labels, including the gap below it.
@@ -50,8 +50,9 @@ impl Timeline {
         let marks = graph.faults.iter().map(|fault| {
             let paint =
                 if fault.is_needed == Some(true) { paint::NEEDED_FAULT } else { paint::FAULT };
-            let mark = Mark::new(paint, fault.from_ns..fault.until_ns, 0..0, fault.text.clone());
-            Mark { labels: vec![fault.text.clone(), fault.kind.to_string()], ..mark }
+            let mark =
+                TimelineMark::new(paint, fault.from_ns..fault.until_ns, 0..0, fault.text.clone());
+            TimelineMark { labels: vec![fault.text.clone(), fault.kind.to_string()], ..mark }
         });
         self.add_labelled_rows("faults", marks.collect(), FAULT_ROWS_MAX);
     }
@@ -59,19 +60,23 @@ impl Timeline {
     pub(super) fn add_milestones(&mut self, graph: &EventGraph) {
         let marks = graph.milestones.iter().map(|milestone| {
             let text = format!("{}: {}", milestone.name, milestone.about);
-            let mark =
-                Mark::new(paint::MILESTONE, milestone.time_ns..milestone.time_ns, 0..0, text);
-            Mark { labels: vec![milestone.name.clone()], ..mark }
+            let mark = TimelineMark::new(
+                paint::MILESTONE,
+                milestone.time_ns..milestone.time_ns,
+                0..0,
+                text,
+            );
+            TimelineMark { labels: vec![milestone.name.clone()], ..mark }
         });
         self.add_labelled_rows("milestones", marks.collect(), MILESTONE_ROWS_MAX);
     }
 
     /// Spreads marks over as few rows as their labels allow. A label may reach up to the next mark.
-    fn add_labelled_rows(&mut self, name: &str, marks: Vec<Mark>, rows_max: usize) {
+    fn add_labelled_rows(&mut self, name: &str, marks: Vec<TimelineMark>, rows_max: usize) {
         if marks.is_empty() {
             return;
         }
-        let mut rows: Vec<Vec<Mark>> = Vec::new();
+        let mut rows: Vec<Vec<TimelineMark>> = Vec::new();
         // The time from which each row is free.
         let mut ends_ns: Vec<u64> = Vec::new();
         for mark in marks {
@@ -88,12 +93,12 @@ impl Timeline {
             if let Some(previous) = rows[row].last_mut() {
                 previous.label_end_ns = start_ns;
             }
-            rows[row].push(Mark { label_end_ns: u64::MAX, ..mark });
+            rows[row].push(TimelineMark { label_end_ns: u64::MAX, ..mark });
         }
         self.name_row(self.height + ROW / 2, name);
         for row in rows {
             for mark in row {
-                self.add(Mark { y: self.height..self.height + ROW - 1, ..mark });
+                self.add(TimelineMark { y: self.height..self.height + ROW - 1, ..mark });
             }
             self.height += ROW;
         }
@@ -159,9 +164,9 @@ impl Timeline {
                 // Such a role is usually too short for its label.
                 self.explain(paint, status.split(',').next().unwrap_or_default());
             }
-            self.add(Mark {
+            self.add(TimelineMark {
                 labels,
-                ..Mark::new(paint, band.from_ns..band.until_ns, y.clone(), text)
+                ..TimelineMark::new(paint, band.from_ns..band.until_ns, y.clone(), text)
             });
         }
         // A host without roles, as in gossip, shows when it learns something.
@@ -172,7 +177,7 @@ impl Timeline {
         }
         for index in lane.events.iter().filter(|index| graph.events[**index].has_delivered) {
             let time_ns = graph.events[*index].time_ns;
-            self.add(Mark::new(
+            self.add(TimelineMark::new(
                 paint::DELIVERY,
                 time_ns..time_ns,
                 y.clone(),
@@ -193,6 +198,9 @@ impl Timeline {
         };
         let text = format!("{host}: {}, {outcome}", task.name);
         let labels = shorter_and_shorter(&task.name);
-        self.add(Mark { labels, ..Mark::new(paint, task.from_ns..until_ns, y, text) });
+        self.add(TimelineMark {
+            labels,
+            ..TimelineMark::new(paint, task.from_ns..until_ns, y, text)
+        });
     }
 }

@@ -26,7 +26,7 @@ use self::paint::Paint;
 const SECTION_GAP: u32 = 6;
 
 /// A bar, or a point at the start of `time_ns` and of `y`.
-pub(crate) struct Mark {
+pub(crate) struct TimelineMark {
     pub paint: Paint,
     pub time_ns: Range<u64>,
     pub y: Range<u32>,
@@ -40,10 +40,10 @@ pub(crate) struct Mark {
     pub event: Option<usize>,
 }
 
-impl Mark {
-    fn new(paint: Paint, time_ns: Range<u64>, y: Range<u32>, text: String) -> Mark {
+impl TimelineMark {
+    fn new(paint: Paint, time_ns: Range<u64>, y: Range<u32>, text: String) -> TimelineMark {
         let label_end_ns = time_ns.end;
-        Mark { paint, time_ns, y, labels: Vec::new(), label_end_ns, text, event: None }
+        TimelineMark { paint, time_ns, y, labels: Vec::new(), label_end_ns, text, event: None }
     }
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct Timeline {
     /// The height above the time axis. Each section begins here, and adds its own.
     pub height: u32,
     /// In the order of painting.
-    pub marks: Vec<Mark>,
+    pub marks: Vec<TimelineMark>,
     pub names: Vec<RowName>,
     pub legend: Vec<LegendEntry>,
     /// Sentences about the parts of the run that the picture lacks.
@@ -91,19 +91,29 @@ impl Timeline {
 
         let all_rows = 0..timeline.height;
         for stretch in timeline.axis.compressed.clone() {
-            timeline.add(Mark::new(paint::COMPRESSED, stretch, all_rows.clone(), String::new()));
+            timeline.add(TimelineMark::new(
+                paint::COMPRESSED,
+                stretch,
+                all_rows.clone(),
+                String::new(),
+            ));
             // The shade lies behind all other marks.
             timeline.marks.rotate_right(1);
         }
         if output.record.verdict == Verdict::Fail && !explanation.is_outline {
             let moment = explanation.time_ns..explanation.time_ns;
-            timeline.add(Mark::new(paint::VIOLATION, moment, all_rows, explanation.title.clone()));
+            timeline.add(TimelineMark::new(
+                paint::VIOLATION,
+                moment,
+                all_rows,
+                explanation.title.clone(),
+            ));
         }
         timeline
     }
 
     /// Adds the part of a mark that lies within the run.
-    fn add(&mut self, mut mark: Mark) {
+    fn add(&mut self, mut mark: TimelineMark) {
         let end_ns = self.axis.end_ns;
         if mark.time_ns.start > end_ns {
             return;
@@ -129,7 +139,7 @@ impl Timeline {
     pub fn to_csv(&self) -> csv::Result<Vec<u8>> {
         let mut table = csv::Writer::from_writer(Vec::new());
         table.write_record(["from_ns", "until_ns", "kind", "text"])?;
-        for Mark { paint, time_ns, text, .. } in
+        for TimelineMark { paint, time_ns, text, .. } in
             self.marks.iter().filter(|mark| !mark.text.is_empty())
         {
             let entry = self.legend.iter().find(|entry| entry.paint == *paint);

@@ -8,7 +8,7 @@ use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::{OutcomeKind, Recording};
 use seedbed_scenarios::util::text::{count_of, seconds};
 
-use super::{Mark, SECTION_GAP, Timeline, paint};
+use super::{SECTION_GAP, Timeline, TimelineMark, paint};
 use crate::viewer::scene::family;
 
 const LATENCY_HEIGHT: u32 = 52;
@@ -24,7 +24,7 @@ struct FamilyCounts<'a> {
 
 impl Timeline {
     fn add_rule(&mut self, y: u32) {
-        self.add(Mark::new(paint::RULE, 0..u64::MAX, y..y + 1, String::new()));
+        self.add(TimelineMark::new(paint::RULE, 0..u64::MAX, y..y + 1, String::new()));
     }
 
     /// A point at the start of each request. Its height is its latency, on a logarithmic axis.
@@ -70,7 +70,10 @@ impl Timeline {
                 took.approximate()
             );
             let event = request.ended.or(Some(request.began));
-            self.add(Mark { event, ..Mark::new(paint, began_ns..began_ns + took.0, y..y, text) });
+            self.add(TimelineMark {
+                event,
+                ..TimelineMark::new(paint, began_ns..began_ns + took.0, y..y, text)
+            });
         }
         if let Some(omission) = graph.omission.as_ref().filter(|_| !are_operations) {
             let (from, until) = (seconds(omission.from_ns), seconds(omission.until_ns));
@@ -108,7 +111,7 @@ impl Timeline {
                 let y = y_of(rate(stacked[bin] + count, bin))..y_of(rate(stacked[bin], bin));
                 stacked[bin] += count;
                 let text = format!("{name}: {}, including replies", count_of(*count, "message"));
-                self.add(Mark::new(paint, edges_ns[bin]..edges_ns[bin + 1], y, text));
+                self.add(TimelineMark::new(paint, edges_ns[bin]..edges_ns[bin + 1], y, text));
             }
         }
     }

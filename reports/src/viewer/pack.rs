@@ -167,11 +167,12 @@ fn pack_marks(columns: &mut ColumnWriter, Timeline { marks, .. }: &Timeline) {
 
 /// The parts of a timeline other than its marks.
 fn timeline_frame(Timeline { axis, height, names, legend, notes, .. }: &Timeline) -> Value {
+    let legend = legend.iter().map(|entry| json!([entry.paint.class, entry.meaning]));
     json!({
         "knots": { "times": axis.scale.times_ns, "positions": axis.scale.positions },
         "height": height,
         "names": Value::from_iter(names.iter().map(|name| json!([name.y, name.text]))),
-        "legend": Value::from_iter(legend.iter().map(|entry| json!([entry.paint.class, entry.meaning]))),
+        "legend": Value::from_iter(legend),
         "notes": notes,
     })
 }

@@ -152,8 +152,8 @@ pub struct ProtocolEntry {
     pub selectors: Vec<Entry>,
     /// Its milestones.
     pub milestones: Vec<Entry>,
-    /// Its message kinds, including nested ones (`raft/request-vote`). Client message kinds are common to
-    /// all protocols.
+    /// Its message kinds, including nested ones (`raft/request-vote`). Client message kinds are
+    /// common to all protocols.
     pub kinds: Vec<String>,
     /// Its planted bugs, the values of `params.bug`.
     pub bugs: Vec<Entry>,

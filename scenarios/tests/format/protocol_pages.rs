@@ -1,11 +1,12 @@
 //! Generates one page for each protocol in `docs/reference/protocols`, and their index.
 
+use std::path::Path;
 use std::sync::LazyLock;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Entry, ProtocolEntry, measure_name};
+use seedbed_scenarios::format::{Document, Entry, ProtocolEntry, load_document, measure_name};
 use seedbed_scenarios::load::reference::words::{one_line, options_in_order};
-use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
+use seedbed_scenarios::load::{Point, RegistryRunner, Runner, plan_units};
 use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, TraceLine, Verdict};
 use seedbed_scenarios::util::text::abridge;
 use serde_json::Value;
@@ -24,8 +25,11 @@ static RUNNER: LazyLock<RegistryRunner> =
 
 /// Runs an example of the documents, which must pass. Returns the start of its trace.
 pub fn run_example(text: &str) -> Vec<TraceLine> {
-    let scenario: Value = text.parse().expect(text);
-    let unit = RUNNER.prepare(&scenario, scenario["protocol"].as_str().expect(text)).expect(text);
+    let files = RUNNER.registry.files(Vec::new());
+    let document = Document::from_bytes(&files, Path::new("example.json"), text.as_bytes(), &[]);
+    let loaded = load_document(&files, document.expect(text), &RUNNER.catalog).expect(text);
+    let grid = vec![(Point::new(), loaded.scenario, loaded.document.value().clone())];
+    let unit = plan_units(vec![grid]).expect(text).remove(0);
     let omitted = TRACED_EVENTS..u64::MAX;
     let output = RUNNER.run(
         &unit,

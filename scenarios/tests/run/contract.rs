@@ -44,7 +44,7 @@ fn core_only_heals_the_core_and_the_clients() {
     let outside: Vec<&str> =
         output.faults_active.iter().map(|text| text.split(' ').next().unwrap_or("")).collect();
     // Both partitions still cut their links to n3.
-    assert_eq!(outside, ["crash", "partition", "partition", "loss"], "{:?}", output.faults_active);
+    assert_eq!(outside, ["crash", "isolate", "partition", "loss"], "{:?}", output.faults_active);
 }
 
 #[test]

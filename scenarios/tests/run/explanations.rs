@@ -127,11 +127,7 @@ fn a_stale_read_shows_the_newer_leader_and_excludes_later_events() {
 #[test]
 fn a_retry_shows_the_lost_reply_and_both_executions() {
     let explanation = explain_seed("kv/bugs/no-sessions", 0).explanation;
-    assert!(
-        explanation.title.ends_with("c1#16 is refused instead of done"),
-        "{}",
-        explanation.title
-    );
+    assert!(explanation.title.ends_with("c1#16 is 'refused', not 'done'"), "{}", explanation.title);
     assert_steps(&explanation, &["applied at index 33", "to c1 (lost)", "applied at index 36"]);
 }
 
@@ -152,11 +148,8 @@ fn a_repeated_commit_shows_what_the_restart_lost() {
 #[test]
 fn a_revived_value_shows_the_expired_certificate() {
     let explanation = explain_seed("gossip/bugs/no-keepers", 3).explanation;
-    let expiry = "drops its expired death certificate for 8589934593";
-    assert_steps(
-        &explanation,
-        &["withdraw 8589934593", expiry, "from n5 and reports value 8589934593"],
-    );
+    let expiry = "drops its expired death certificate for 3001";
+    assert_steps(&explanation, &["withdraw 3001", expiry, "from n5 and reports value 3001"]);
 }
 
 #[test]
@@ -234,7 +227,7 @@ fn an_interactive_transaction_is_followed_to_its_end() {
 #[test]
 fn different_states_say_what_differs() {
     let explanation = explain_seed("multi-paxos/bugs/sessions-not-in-snapshot", 0).explanation;
-    assert!(explanation.title.ends_with("is missing instead of done"), "{}", explanation.title);
+    assert!(explanation.title.ends_with("is 'missing', not 'done'"), "{}", explanation.title);
 }
 
 #[test]

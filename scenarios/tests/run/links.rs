@@ -35,7 +35,7 @@ fn a_throttled_link_queues_excess_messages() {
     assert!(ticks(&output, "n1", "n2", 1000..1005) >= 24);
     assert_eq!(output.record.faults["bandwidth"], 1);
     assert_eq!(output.record.messages.queue_dropped, 0);
-    let text = format!("bandwidth of {} with a queue of 1KiB n1 -> n2", formatted_rate());
+    let text = format!("bandwidth of {} with a queue of 1KiB from n1 to n2", formatted_rate());
     assert_eq!(fault_lines(&output)[0], (500, format!("{text} for 500ms")));
     assert_eq!(fault_lines(&output)[1], (1000, format!("{text} ends")));
     assert!(

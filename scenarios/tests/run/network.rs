@@ -45,7 +45,7 @@ fn corruption_affects_only_the_selected_links() {
     assert!(it.messages.undecodable >= 50, "{:?}", it.messages);
     assert!(it.messages.corrupted >= it.messages.undecodable);
     assert_eq!((it.faults["corrupt"], it.messages.misdirected), (1, 0));
-    assert_eq!(fault_lines(&output)[0].1, "corruption of 1 n1 -> n2 for 500ms");
+    assert_eq!(fault_lines(&output)[0].1, "corruption of 100% from n1 to n2 for 500ms");
     let count = |what| lines(&output).iter().filter(|line| line.what == what).count() as u64;
     assert_eq!(count(TraceKind::Corrupted), it.messages.corrupted);
 }
@@ -59,7 +59,10 @@ fn misdirected_messages_reach_another_host() {
     let it = &output.record;
     assert_eq!((it.faults["misdirect"], it.messages.misdirected), (1, 50));
     assert_eq!(it.messages.undecodable, 0);
-    assert_eq!(fault_lines(&output)[0].1, "misdirection of 1 n1 -> n2 of tick for 500ms");
+    assert_eq!(
+        fault_lines(&output)[0].1,
+        "misdirection of 100% from n1 to n2 (only tick messages) for 500ms"
+    );
 }
 
 #[test]

@@ -149,7 +149,7 @@ fn an_explanation_says_if_no_fault_is_needed() {
         "checks": ["linearizable"],
     });
     let lines = needed_faults(&scenario, "kv");
-    assert_eq!(lines, ["none: the run also fails without any injected fault"]);
+    assert_eq!(lines, ["The failure needs none of the injected faults."]);
 }
 
 /// Each outage alone breaks the upper bound. Without both, the run breaks only the lower one.
@@ -167,7 +167,7 @@ fn faults_that_replace_each_other_are_still_needed() {
         ],
     });
     let lines = needed_faults(&scenario, "raft");
-    assert!(lines[0].starts_with("no single fault"), "{lines:?}");
+    assert!(lines[0].starts_with("The run still fails if any one fault"), "{lines:?}");
 }
 
 fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {

@@ -291,7 +291,9 @@ fn flatten(path: &str, value: &Value, fields: &mut BTreeMap<String, String>) {
     if items.is_empty() {
         let text = value.to_string().replace('"', "").replace(',', " ").replace("null", "none");
         fields.insert(path.to_owned(), text);
-    } else if items.len() > 32 && value.is_array() {
+    } else if items.len() > 32 {
+        // JSON orders the keys of a map as texts.
+        items.sort_by_key(|(name, _)| name.parse::<u64>().ok());
         fields.insert(format!("{path}.length"), items.len().to_string());
         items.drain(..items.len() - 32);
     }

@@ -42,7 +42,7 @@ fn hosts_in(text: &str) -> Vec<&str> {
 #[test]
 fn a_milestone_or_a_new_role_triggers_a_fault_at_its_host() {
     for (on, time, cause) in
-        [("milestone", 501, "reaches `seasoned`"), ("role", 700, "becomes `senior`")]
+        [("milestone", 501, "reaches seasoned"), ("role", 700, "becomes senior")]
     {
         let mut scenario = scenario("pause", on, "host");
         scenario["params"] = json!({ "seasoned": 100, "senior": 70 });
@@ -149,7 +149,7 @@ fn again_hits_a_recovering_host_within_the_tolerance() {
     for strikes in runs.iter().map(strikes) {
         assert!(strikes.windows(2).all(|pair| pair[1].0 >= pair[0].0 + 100), "{strikes:?}");
     }
-    assert!(runs.iter().flat_map(strikes).any(|(_, text)| text.contains("`restarted`")));
+    assert!(runs.iter().flat_map(strikes).any(|(_, text)| text.contains("reaches restarted")));
 }
 
 #[test]

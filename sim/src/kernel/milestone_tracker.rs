@@ -8,6 +8,9 @@ use crate::kernel::Core;
 use crate::node::Node;
 use crate::util::id::NodeId;
 
+/// Bounds the work for one onset of a milestone in a traced run.
+const COMPARED_HOSTS_MAX: usize = 16;
+
 /// The milestones of a run. [`Core::milestones`] uses the same indices to store when the run
 /// reached each one.
 pub(crate) struct MilestoneTracker<N: Node> {
@@ -172,6 +175,11 @@ impl<N: Node> MilestoneTracker<N> {
             if !world.node(host).is_some_and(|node| holds(&world, host, node)) {
                 entry.holders.remove(&host);
             } else if entry.holders.insert(host) {
+                // A condition on the whole cluster now holds at the other hosts too. Their next
+                // steps must not report it again.
+                let others = world.nodes().take(COMPARED_HOSTS_MAX);
+                let satisfied = others.filter(|(other, node)| holds(&world, *other, node));
+                entry.holders.extend(satisfied.map(|(other, _)| other));
                 core.trace_occurrence(index);
             }
         }

@@ -102,7 +102,7 @@ fn the_tablets_of_a_crashed_server_are_recovered_from_its_log() {
  2022 fault: crash n7
  3800 n1 expires the session n7#1
  4011 n6 has acquired the lock of the tablet server n7#1
- 4535 n6 has sorted the log of the tablet server n7#1
+ 4535 n6 has split the log of the tablet server n7#1 by tablet
  4535 n6 -> n8: load (root tablet, version 1, log of n7#1 after entry 0)
  4535 n6 -> n8: load (last tablet, version 1, log of n7#1 after entry 1)
  4570 n8 serves the root tablet
@@ -139,12 +139,12 @@ fn a_sealed_log_stops_a_paused_server() {
     conversation("", PAUSED_WRITER).only(&["load"]).assert_transcript(str![[r#"
  2000 o1#1 asks: put k1 "a"
  2021 o1#1 returns done
- 2022 fault: loss of 1 n7 -> all of gfs/ask, gfs/push
+ 2022 fault: loss of 100% from n7 to all (only gfs/metadata-request, gfs/push messages)
  2022 o2#2 submits to n7: put k1 "b"
  2082 fault: pause n7
  3800 n1 expires the session n7#1
  4011 n6 has acquired the lock of the tablet server n7#1
- 4535 n6 has sorted the log of the tablet server n7#1
+ 4535 n6 has split the log of the tablet server n7#1 by tablet
  4535 n6 -> n8: load (root tablet, version 1, log of n7#1 after entry 0)
  4535 n6 -> n8: load (last tablet, version 1, log of n7#1 after entry 1)
  4570 n8 serves the root tablet
@@ -167,12 +167,12 @@ fn the_lock_alone_does_not_stop_a_paused_server() {
         r#"
  2000 o1#1 asks: put k1 "a"
  2021 o1#1 returns done
- 2022 fault: loss of 1 n7 -> all of gfs/ask, gfs/push
+ 2022 fault: loss of 100% from n7 to all (only gfs/metadata-request, gfs/push messages)
  2022 o2#2 submits to n7: put k1 "b"
  2082 fault: pause n7
  3800 n1 expires the session n7#1
  4011 n6 has acquired the lock of the tablet server n7#1
- 4032 n6 has sorted the log of the tablet server n7#1
+ 4032 n6 has split the log of the tablet server n7#1 by tablet
  4032 n6 -> n8: load (root tablet, version 1, log of n7#1 after entry 0)
  4032 n6 -> n8: load (last tablet, version 1, log of n7#1 after entry 1)
  4067 n8 serves the root tablet

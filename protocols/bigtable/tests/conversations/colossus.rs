@@ -36,17 +36,17 @@ fn a_write_stores_its_fragments_before_the_row_names_them() {
  3000 n2 -> n4: store (fragment 0 of stripe n2#1, 3 bytes)
  3000 n2 -> n3: store (fragment 1 of stripe n2#1, 3 bytes)
  3000 n2 -> n5: store (fragment 2 of stripe n2#1, 3 bytes)
- 3001 n5 -> n2: stored (fragment 2 of stripe n2#1)
- 3001 n3 -> n2: stored (fragment 1 of stripe n2#1)
- 3001 n4 -> n2: stored (fragment 0 of stripe n2#1)
+ 3001 n5 -> n2: store-reply (fragment 2 of stripe n2#1)
+ 3001 n3 -> n2: store-reply (fragment 1 of stripe n2#1)
+ 3001 n4 -> n2: store-reply (fragment 0 of stripe n2#1)
  3002 n2 -> n2: bigtable/row (o1#65538, append a ";0 6 1 1 2 3 2 4")
  3005 o1#1 returns done
  3006 o1#2 asks: read a from 0, 6 bytes
  3006 n2 -> n2: bigtable/row (o1#131073, get a)
  3006 n2 -> n4: fetch (fragment 0 of stripe n2#1)
  3006 n2 -> n3: fetch (fragment 1 of stripe n2#1)
- 3007 n4 -> n2: fetched (fragment 0 of stripe n2#1, 3 bytes)
- 3007 n3 -> n2: fetched (fragment 1 of stripe n2#1, 3 bytes)
+ 3007 n4 -> n2: fetch-reply (fragment 0 of stripe n2#1, 3 bytes)
+ 3007 n3 -> n2: fetch-reply (fragment 1 of stripe n2#1, 3 bytes)
  3008 o1#2 returns "abcdef"
 pass
 "#]]);
@@ -74,19 +74,19 @@ fn a_lost_fragment_is_decoded_and_rebuilt() {
  3106 n2 -> n4: fetch (fragment 0 of stripe n2#1)
  3106 n2 -> n3: fetch (fragment 1 of stripe n2#1)
  3107 n3 misses the fetch of n2
- 3107 n4 -> n2: fetched (fragment 0 of stripe n2#1, 3 bytes)
+ 3107 n4 -> n2: fetch-reply (fragment 0 of stripe n2#1, 3 bytes)
  3404 n2 -> n3: fetch (fragment 1 of stripe n2#1)
  3404 n2 -> n5: fetch (fragment 2 of stripe n2#1)
  3405 n3 misses the fetch of n2
- 3405 n5 -> n2: fetched (fragment 2 of stripe n2#1, 3 bytes)
+ 3405 n5 -> n2: fetch-reply (fragment 2 of stripe n2#1, 3 bytes)
  3406 o1#2 returns "abcdef"
  5204 n2 -> n2: bigtable/row (n2#196609, get a)
  5204 n2 -> n4: fetch (fragment 0 of stripe n2#1)
  5204 n2 -> n5: fetch (fragment 2 of stripe n2#1)
- 5205 n4 -> n2: fetched (fragment 0 of stripe n2#1, 3 bytes)
- 5205 n5 -> n2: fetched (fragment 2 of stripe n2#1, 3 bytes)
+ 5205 n4 -> n2: fetch-reply (fragment 0 of stripe n2#1, 3 bytes)
+ 5205 n5 -> n2: fetch-reply (fragment 2 of stripe n2#1, 3 bytes)
  5206 n2 -> n6: store (fragment 1 of stripe n2#1, 3 bytes)
- 5208 n6 -> n2: stored (fragment 1 of stripe n2#1)
+ 5208 n6 -> n2: store-reply (fragment 1 of stripe n2#1)
  5209 n2 -> n2: bigtable/row (n2#196612, get a)
  5209 n2 -> n2: bigtable/row (n2#196613, set a from ";0 6 1 1 2 3 2 4" to ";0 6 1 1 2 3 5 4")
  5211 n2 has repaired the file a

@@ -47,7 +47,7 @@ fn a_digest_mismatch_leads_to_a_blocking_read_repair() {
         ]"#,
     )
     .assert_transcript(str![[r#"
-   20 fault: loss of `replica-write` message 1 from n1 to n2
+   20 fault: loss of replica-write message number 1 from n1 to n2
    20 o1#1 asks: put x "a"
    20 n1 -> n3, n2 (lost), n1: replica-write (key x, x = "a" at 20ms, request 1)
    21 n1 -> n1: write-ack (request 1)

@@ -150,7 +150,7 @@ fn a_read_repairs_a_stale_replica() {
         ]"#,
     )
     .assert_transcript(str![[r#"
-   20 fault: loss of `replica-write` message 1 from n1 to n5
+   20 fault: loss of replica-write message number 1 from n1 to n5
    20 o1#1 asks: write x "a"
    20 n1 -> n3, n5 (lost), n4: replica-write (key x, "a" with dot n1/1:1, clock [n1/1:1], request 1)
    31 n3 -> n1: write-ack (request 1)
@@ -189,7 +189,7 @@ fn anti_entropy_sends_only_the_row_that_differs() {
    20 o1#1 asks: write x "a"
    20 n1 -> n2, n1: replica-write (key x, "a" with dot n1/1:1, clock [n1/1:1], request 1)
    21 o1#1 returns done
-   71 fault: loss of `replica-write` message 1 from n1 to n2
+   71 fault: loss of replica-write message number 1 from n1 to n2
    71 o1#2 asks: write y "b"
    71 n1 -> n2 (lost), n1: replica-write (key y, "b" with dot n1/1:1, clock [n1/1:1], request 2)
    72 o1#2 returns done

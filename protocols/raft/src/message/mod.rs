@@ -60,8 +60,8 @@ pub enum Message {
         /// 3.10). Hosts with an active leader ignore all other candidates.
         is_transfer: bool,
     },
-    /// The reply to [`Message::RequestVote`]. A candidate also sends one to itself, so that its own vote
-    /// counts only when it is durable.
+    /// The reply to [`Message::RequestVote`]. A candidate also sends one to itself, so that its own
+    /// vote counts only when it is durable.
     #[message(accepts = *granted)]
     VoteReply {
         /// The sender's term after handling the request. A higher term ends the candidacy.

@@ -171,12 +171,10 @@ fn external_consistency(staleness: Nanos) -> Box<dyn Invariant<Spanner>> {
     let watches = Watch::HANDLED | Watch::SENT | Watch::RECEIVED;
     invariant::<Spanner>("external-consistency", about, watches, move |seen, world| match *seen {
         Handled { host, node } => order.on_step(host, node, world),
-        Received {
-            message:
-                &SpannerMessage::TransactionResult { tx, decision: Decision::Commit(timestamp), .. },
-            ..
-        } => {
-            order.newest = order.newest.max(Some(AcknowledgedCommit { timestamp, tx }));
+        Received { message: &SpannerMessage::TransactionResult { tx, decision, .. }, .. } => {
+            if let Decision::Commit(timestamp) = decision {
+                order.newest = order.newest.max(Some(AcknowledgedCommit { timestamp, tx }));
+            }
             Ok(())
         }
         Sent { from, message: SpannerMessage::ToGroup(envelope), .. } => {

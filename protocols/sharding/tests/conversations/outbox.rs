@@ -26,7 +26,7 @@ fn the_origin_reserves_and_then_confirms() {
  1000 n3 -> n1: order (o1#1, to group 0, writes [k1 = 1, k2 = 2])
  1003 n1 -> n2: reserve (o1#1, to group 1, writes [k2 = 2], groups [0, 1])
  1006 n2 -> n1: reserved (o1#1, to group 0, from group 1)
- 1009 n1 -> n3: ended (o1#1, from group 0, confirmed)
+ 1009 n1 -> n3: transaction-result (o1#1, from group 0, confirmed)
  1009 n1 -> n2: confirm (o1#1, to group 1, from group 0)
  1010 o1#1 returns done
  1013 n2 -> n1: settled (o1#1, to group 0, from group 1)
@@ -54,12 +54,12 @@ fn a_reader_sees_half_of_a_transaction() {
         ]
     }"#;
     conversation(scenario).assert_transcript(str![[r#"
- 1000 fault: partition isolates n2 of confirm for 30ms
+ 1000 fault: isolate n2 (only confirm messages) for 30ms
  1000 o1#1 asks: transaction [write k1 1, write k2 2]
  1000 n3 -> n1: order (o1#1, to group 0, writes [k1 = 1, k2 = 2])
  1003 n1 -> n2: reserve (o1#1, to group 1, writes [k2 = 2], groups [0, 1])
  1006 n2 -> n1: reserved (o1#1, to group 0, from group 1)
- 1009 n1 -> n3: ended (o1#1, from group 0, confirmed)
+ 1009 n1 -> n3: transaction-result (o1#1, from group 0, confirmed)
  1009 n1 -> n2 (cut): confirm (o1#1, to group 1, from group 0)
  1010 o1#1 returns done
  1011 o1#2 asks: transaction [read k1, read k2]
@@ -68,7 +68,7 @@ fn a_reader_sees_half_of_a_transaction() {
  1012 n1 -> n3: versions (o1#2, from group 0, [k1 = 1])
  1012 n2 -> n3: versions (o1#2, from group 1, [k2 = none])
  1013 o1#2 returns [1, none]
- 1030 fault: partition isolates n2 of confirm ends
+ 1030 fault: isolate n2 (only confirm messages) ends
  1100 n1 -> n2: confirm (o1#1, to group 1, from group 0)
  1103 n2 -> n1: settled (o1#1, to group 0, from group 1)
 pass
@@ -92,16 +92,16 @@ fn a_cancel_overtakes_its_reserve() {
         ]
     }"#;
     conversation(scenario).assert_transcript(str![[r#"
- 1000 fault: delay by 500ms everywhere of reserve
+ 1000 fault: delay by 500ms everywhere (only reserve messages)
  1000 o1#1 submits to n3: transaction [write k1 1, write k2 2]
  1000 n3 -> n1: order (o1#1, to group 0, writes [k1 = 1, k2 = 2])
  1003 n1 -> n2: reserve (o1#1, to group 1, writes [k2 = 2], groups [0, 1])
  1201 n3 -> n1: order (o1#1, to group 0, writes [k1 = 1, k2 = 2])
  1400 n1 stops waiting for group 1 to reserve for o1#1
  1401 n3 -> n1: order (o1#1, to group 0, writes [k1 = 1, k2 = 2])
- 1403 n1 -> n3: ended (o1#1, from group 0, cancelled)
+ 1403 n1 -> n3: transaction-result (o1#1, from group 0, cancelled)
  1403 n1 -> n2: cancel (o1#1, to group 1, from group 0)
- 1404 n1 -> n3: ended (o1#1, from group 0, cancelled)
+ 1404 n1 -> n3: transaction-result (o1#1, from group 0, cancelled)
  1406 n2 -> n1: settled (o1#1, to group 0, from group 1)
  1506 n2 -> n1: refused (o1#1, to group 0, from group 1)
 pass

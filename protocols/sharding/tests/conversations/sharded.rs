@@ -66,7 +66,7 @@ fn the_new_owner_recognizes_a_repeated_request() {
         ]
     }"#;
     conversation(scenario).hide(&["raft/", "poll", "config"]).assert_transcript(str![[r#"
- 1000 fault: partition {n1}|{n2} of result
+ 1000 fault: partition {n1}|{n2} (only result messages)
  1000 o1#1 submits to n1: append k2 "a"
  1000 n1 -> n2: call (o1#1, to group 1, append k2 "a")
  1003 n2 -> n1 (cut): result (o1#1, from group 1, done)

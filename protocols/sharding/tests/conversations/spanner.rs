@@ -32,7 +32,7 @@ fn a_commit_waits_until_its_timestamp_has_passed() {
  1002 n3 -> n2: prepare (o1#1, to group 1, reads [k2], writes [k2 = 2], groups [0, 1])
  1005 n2 -> n1: vote (o1#1, to group 0, group 1 has prepared at 992.877 ms)
  1006 n1 logs the commit of o1#1 at 1010.709 ms in group 0
- 1013 n1 -> n3: ended (o1#1, from group 0, commit at 1010.709 ms)
+ 1013 n1 -> n3: transaction-result (o1#1, from group 0, commit at 1010.709 ms)
  1013 n1 -> n2: outcome (o1#1, to group 1, commit at 1010.709 ms)
  1014 o1#1 returns [none]
 pass
@@ -85,7 +85,7 @@ fn a_snapshot_read_waits_for_a_prepared_transaction() {
         ]
     }"#;
     conversation(scenario).assert_transcript(str![[r#"
- 1000 fault: delay by 30ms everywhere of vote
+ 1000 fault: delay by 30ms everywhere (only vote messages)
  1000 o1#1 submits to n3: transaction [write k1 1, write k2 2]
  1000 n3 -> n1: prepare (o1#1, to group 0, writes [k1 = 1], groups [0, 1])
  1000 n3 -> n2: prepare (o1#1, to group 1, writes [k2 = 2], groups [0, 1])
@@ -93,7 +93,7 @@ fn a_snapshot_read_waits_for_a_prepared_transaction() {
  1010 o2#2 asks: transaction [read k2]
  1010 n3 -> n2: snapshot-read (o2#2, to group 1, keys [k2] at 1010.000 ms)
  1034 n1 logs the commit of o1#1 at 1001.000 ms in group 0
- 1036 n1 -> n3: ended (o1#1, from group 0, commit at 1001.000 ms)
+ 1036 n1 -> n3: transaction-result (o1#1, from group 0, commit at 1001.000 ms)
  1036 n1 -> n2: outcome (o1#1, to group 1, commit at 1001.000 ms)
  1039 n2 -> n3: versions (o2#2, from group 1, [k2 = 2] at 1010.000 ms)
  1040 o2#2 returns [2]
@@ -121,7 +121,7 @@ fn an_older_transaction_wounds_a_younger_one() {
         ]
     }"#;
     conversation(scenario).assert_transcript(str![[r#"
- 1000 fault: delay by 20ms everywhere of prepare
+ 1000 fault: delay by 20ms everywhere (only prepare messages)
  1000 o1#1 submits to n2: transaction [read k1, write k1 1]
  1000 n2 -> n1: read (o1#1, to group 0, keys [k1])
  1001 n1 -> n2: versions (o1#1, from group 0, [k1 = none])
@@ -132,8 +132,8 @@ fn an_older_transaction_wounds_a_younger_one() {
  1012 n3 -> n1: prepare (o2#2, to group 0, reads [k1], writes [k1 = 2], groups [0])
  1023 n1 wounds o2#2 for the older o1#1 in group 0
  1023 n1 logs the commit of o1#1 at 1 in group 0
- 1025 n1 -> n2: ended (o1#1, from group 0, commit at 1)
- 1035 n1 -> n3: ended (o2#2, from group 0, abort)
+ 1025 n1 -> n2: transaction-result (o1#1, from group 0, commit at 1)
+ 1035 n1 -> n3: transaction-result (o2#2, from group 0, abort)
 pass
 "#]]);
 }
@@ -156,7 +156,7 @@ fn a_new_leader_of_the_coordinator_finishes_the_commit() {
         ]
     }"#;
     conversation(scenario).assert_transcript(str![[r#"
- 1000 fault: partition isolates n1 of vote
+ 1000 fault: isolate n1 (only vote messages)
  1000 o1#1 submits to n3: transaction [write k1 1, write k2 2]
  1000 n3 -> n1: prepare (o1#1, to group 0, writes [k1 = 1], groups [0, 1])
  1000 n3 -> n2: prepare (o1#1, to group 1, writes [k2 = 2], groups [0, 1])
@@ -169,7 +169,7 @@ fn a_new_leader_of_the_coordinator_finishes_the_commit() {
  1501 n3 -> n2: prepare (o1#1, to group 1, writes [k2 = 2], groups [0, 1])
  1504 n2 -> n2: vote (o1#1, to group 0, group 1 has prepared at 1)
  1504 n2 logs the commit of o1#1 at 1 in group 0
- 1507 n2 -> n3: ended (o1#1, from group 0, commit at 1)
+ 1507 n2 -> n3: transaction-result (o1#1, from group 0, commit at 1)
  1507 n2 -> n2: outcome (o1#1, to group 1, commit at 1)
 pass
 "#]]);
@@ -199,7 +199,7 @@ fn a_new_leader_waits_for_the_end_of_the_old_lease() {
  1500 o1#1 asks: transaction [write k1 1]
  1951 n3 logs a lease of group 0 until 2951.646 ms
  1953 n3 logs the commit of o1#1 at 1950.606 ms in group 0
- 1956 n3 -> n2: ended (o1#1, from group 0, commit at 1950.606 ms)
+ 1956 n3 -> n2: transaction-result (o1#1, from group 0, commit at 1950.606 ms)
  1957 o1#1 returns done
 pass
 "#
@@ -226,12 +226,12 @@ fn without_commit_wait_a_later_transaction_gets_an_earlier_timestamp() {
  1000 o1#1 asks: transaction [write k1 1]
  1000 n3 -> n1: prepare (o1#1, to group 0, writes [k1 = 1], groups [0])
  1001 n1 logs the commit of o1#1 at 1076.281 ms in group 0
- 1003 n1 -> n3: ended (o1#1, from group 0, commit at 1076.281 ms)
+ 1003 n1 -> n3: transaction-result (o1#1, from group 0, commit at 1076.281 ms)
  1004 o1#1 returns done
  1005 o1#2 asks: transaction [write k2 2]
  1005 n3 -> n2: prepare (o1#2, to group 1, writes [k2 = 2], groups [1])
  1006 n2 logs the commit of o1#2 at 1006.000 ms in group 1
- 1008 n2 -> n3: ended (o1#2, from group 1, commit at 1006.000 ms)
+ 1008 n2 -> n3: transaction-result (o1#2, from group 1, commit at 1006.000 ms)
 external-consistency is violated: o1#2 started after o1#1 had committed, but its timestamp is not higher: 1006.000 ms against 1076.281 ms
 "#]]);
 }

@@ -70,7 +70,8 @@ function Host({ host, place, phase, badge, side, onPick }) {
           ${shorten(text, letters)}
         </text>`}
       ${letters > 0 && !isDown && badge?.progress && html`
-        <text class="caption progress" y=${isUpper ? radius + 24 : -radius - 16}>
+        <text class="caption progress" x=${1.5 * outward}
+          y=${isUpper ? radius + 24 : -radius - 16}>
           ${shorten(badge.progress, letters)}
         </text>`}
       ${SIGNS[phase.style] && html`

@@ -48,7 +48,7 @@ function cameraOf(diagram, event, change) {
   };
 }
 
-function Tools({ run, event, view, change, camera, matches, select }) {
+function Tools({ run, event, view, change, camera, matches, select, show }) {
   const search = useRef();
   const kinds = useMemo(
     () => [...new Set(run.events.concat(run.messages).map(({ kind }) => kind))].sort(), [run]);
@@ -61,7 +61,11 @@ function Tools({ run, event, view, change, camera, matches, select }) {
     "-": () => camera.zoom(0.5),
     ",": () => camera.pan(-200),
     ".": () => camera.pan(200),
-    "/": () => search.current.focus(),
+    "/": () => {
+      show();
+      // A hidden field takes no focus, so this waits for Preact's update.
+      queueMicrotask(() => search.current.focus());
+    },
     p: flip("past"),
     t: flip("stretch"),
     a: flip("lanes"),
@@ -159,7 +163,7 @@ function Legend({ run, diagram, view: { stretch: isStretched } }) {
     </div>`;
 }
 
-export function Explorer({ run, event, select, hasTools }) {
+export function Explorer({ run, event, select, hasTools, setTools }) {
   const [stage, { width, height }] = useSize();
   const [view, setView] =
     useState({ ...decisiveView(run), past: true, lanes: false, kind: "", search: "" });
@@ -194,7 +198,7 @@ export function Explorer({ run, event, select, hasTools }) {
     </div>
     <${Legend} ...${shared} />
     <div hidden=${!hasTools}>
-      <${Tools} ...${shared} />
+      <${Tools} show=${() => setTools(true)} ...${shared} />
       ${hasTools && event && html`<${Inspector} run=${run} event=${event} select=${select} />`}
     </div>`;
 }

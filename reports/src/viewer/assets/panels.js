@@ -58,10 +58,9 @@ export function ActiveFaults({ run, moment: { time }, heal }) {
     return end < run.end ? `ends at ${seconds(end, 3)}` : "lasts until the end of the run";
   }
   return active.length > 0 && html`
-    <section id="active" class="card">
-      <h2>Active faults</h2>
+    <section id="active" class="card" aria-label="Active faults">
       ${active.slice(0, FAULTS_MAX).map((fault) => html`
-        <p>${fault.labels.split("\n")[0]} <span class="muted">${describeEnd(fault)}</span></p>`)}
+        <p><b>${fault.labels.split("\n")[0]}</b> ${describeEnd(fault)}</p>`)}
       ${active.length > FAULTS_MAX && html`<p>and ${active.length - FAULTS_MAX} more</p>`}
     </section>`;
 }

@@ -42,7 +42,7 @@ function Scene({ layout, toolbar, clock, onPick, ...shared }) {
     // These change with each event, but not with each frame.
     ...useMemo(() => ({
       logs: html`<${Logs} ...${shared} />`,
-      diagram: html`<${Explorer} hasTools=${hasTools} ...${shared} />`,
+      diagram: html`<${Explorer} ...${{ hasTools, setTools }} ...${shared} />`,
     }), [run, event, hasTools]),
   };
   const toggle = (name, isOn, onClick, label) => html`

@@ -66,7 +66,8 @@ impl Selection<'_> {
         }
         if !others.is_empty() {
             let parts = others.iter().map(|(kind, names)| format!("{kind} to {}", join(names)));
-            lines.push(format!("sends {}", Vec::from_iter(parts).join("; ")));
+            let verb = if lines.is_empty() { "sends" } else { "also sends" };
+            lines.push(format!("{verb} {}", Vec::from_iter(parts).join("; ")));
         }
         lines
     }

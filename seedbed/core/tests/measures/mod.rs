@@ -206,7 +206,7 @@ fn a_bound_does_not_ignore_the_runs_that_never_converge() {
     fs::write(folder.path().join("a.json"), scenario).unwrap();
     for name in ["spread_time", "milestones_after_heal.state-converged"] {
         let text = run(folder.path(), &format!("sweep a.json --set measures[0].name={name}"), 5);
-        assert!(text.contains(&format!("the maximum of `{name}` is unknown")), "{text}");
+        assert!(text.contains(&format!("the maximum of {name} is unknown")), "{text}");
     }
     // A few seeds are enough to exceed a maximum.
     run(folder.path(), "sweep a.json --seeds 20 --set measures[0].max.at_most=1ms", 100);

@@ -66,7 +66,10 @@ fn a_long_log_costs_two_tiles_for_each_entry_and_changes_no_digest() {
     };
     assert_eq!(within(0..0), []);
     // A window starts with the whole picture of every host, even of those without a step.
-    let window = within(900..901);
+    let mut window = within(900..901);
+    // Samples of the rest of the run follow.
+    assert!(window.last().unwrap().event > 900);
+    window.retain(|change| change.event <= 900);
     let past = &all[..all.partition_point(|change| change.event <= 900)];
     for host in ["n1", "n2", "n3", "n4", "n5"] {
         assert!(!tiles(&window, host, LOG).is_empty());

@@ -70,7 +70,6 @@ fn a_file_of_another_kind_names_its_command() {
         ("replay out/failurs/fails-0.json", "`out/failures/fails-0.json`?"),
         ("replay out/results.jsonl", "results: use `report`"),
         ("shrink out/summary.json", "results: use `report`"),
-        ("report fails.json --plots p", "a scenario: use `run`"),
         ("sweep out/failures/fails-0.json", "a failure file: use `replay`"),
         ("run h.edn", "a history: use `check-history`"),
     ] {
@@ -150,7 +149,7 @@ fn five_without_a_verdict_or_when_nothing_is_proven() {
     let seldom = json!({ "sometimes": { "restarted": "50%" }, "seeds": 4 });
     lab.scenario("seldom.json", "tiny", seldom);
     let text = lab.expect(5, "sweep seldom.json");
-    assert!(text.contains("`restarted` was reached in 0 of 4 seeds"), "{text}");
+    assert!(text.contains("'restarted' was reached in 0 of 4 seeds"), "{text}");
     lab.expect(0, "sweep seldom.json --seeds 3");
 }
 
@@ -184,7 +183,7 @@ fn an_expected_violation_is_judged_by_sweeps_and_not_by_runs() {
     let text = lab.expect(100, "sweep no-bug.json");
     assert!(text.contains("expected-violation-missing"), "{text}");
     lab.expect(5, "sweep no-bug.json --seeds 9");
-    lab.expect_words(5, "sweep no-bug.json --set limits.events=3", "`limits.events` is 3");
+    lab.expect_words(5, "sweep no-bug.json --set limits.events=3", "limits.events is 3");
 }
 
 fn expect_of(property: &str, within_seeds: u64) -> Value {

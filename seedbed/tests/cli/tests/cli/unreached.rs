@@ -24,7 +24,7 @@ fn unreached(lab: &TestDir, out: &str) -> Value {
 fn unreached_names_are_listed_and_fail_only_on_request() {
     let lab = lab(json!([["knock"]]));
     let list = "  not reached in door: 1 milestone, 1 message kind (see --require-reached)\n";
-    lab.expect_words(0, "sweep a.json --out out", list);
+    lab.expect_words(0, "sweep a.json --out out -v", list);
     let expected = json!({ "milestones": ["rang"], "kinds": ["ring"], "by_role_optional": {} });
     assert_eq!(unreached(&lab, "out"), expected);
     let finding = "no seed of `door` reached these milestones: rang";
@@ -47,7 +47,7 @@ fn pairs_of_role_and_kind_are_not_required() {
     lab.expect(0, "sweep b.json --set network.transport=stream --require-reached --out out");
     let optional = json!({ "closed": ["ring"], "open": ["knock"] });
     assert_eq!(unreached(&lab, "out")["by_role_optional"], optional);
-    let both = lab.expect(0, "sweep a.json b.json --require-reached");
+    let both = lab.expect(0, "sweep a.json b.json --require-reached -v");
     assert!(!both.contains("not reached"), "{both}");
 }
 
@@ -96,5 +96,5 @@ fn older_results_merge_but_do_not_prove_what_was_reached() {
 #[test]
 fn an_undeclared_place_fails_with_the_line_to_add() {
     let lab = lab(json!([["kick"]]));
-    lab.expect_words(100, "sweep a.json --require-reached", "`Milestone::reported(\"kicked\",");
+    lab.expect_words(100, "sweep a.json --require-reached", "'Milestone::reported(\"kicked\",");
 }

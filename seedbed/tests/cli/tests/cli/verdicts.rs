@@ -23,9 +23,9 @@ fn the_verdict_is_the_last_line() {
     assert_last_line(&lab, 100, "run fails.json", "verdict: FAIL (fails seed 0 violates no-99)");
     let again = "verdict: FAIL (seed 0 violates no-99)";
     assert_last_line(&lab, 100, "replay failures/fails-0.json", again);
-    let one_of_two = "verdict: FAIL (1 of 2 scenarios not as expected, 40 seeds)";
-    assert_last_line(&lab, 100, "sweep fine.json fails.json --out out", one_of_two);
-    assert_last_line(&lab, 100, "merge out --out merged", one_of_two);
+    let half = "verdict: FAIL (20 of 40 seeds failed)";
+    assert_last_line(&lab, 100, "sweep fine.json fails.json --out out", half);
+    assert_last_line(&lab, 100, "merge out --out merged", half);
     assert!(!lab.expect(0, "run fine.json --format json").contains("verdict: "));
 }
 
