@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::failure::assert_shows;
 use crate::player::Player;
 
-const VOTE_TO_N2: &str = "[aria-label='vote from n1 to n2']";
+const VOTE_TO_N2: &str = "[aria-label='request-vote from n1 to n2']";
 const NO_MESSAGES: &str = "#cluster:not(:has(.message))";
 
 /// Opens a protocol with an early heal, which makes each click cheaper.

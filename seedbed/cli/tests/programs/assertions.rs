@@ -96,7 +96,7 @@ fn a_fault_in_the_same_step_loses_no_line() {
 fn output_that_may_hide_an_assertion_is_unknown() {
     for (script, part) in [
         ("say always False paid", "invalid line"),
-        ("say allways false paid", "expected one of `always`"),
+        ("say allways false paid", "expected one of 'always'"),
         ("line always false paid | head -c 70 >>$out", "unfinished"),
         ("line always false paid >$out.new; mv $out.new $out", "append the lines"),
         ("env -i /bin/sh -c 'test -e /usr/lib/libvoidstar.so'", "cannot see"),

@@ -21,7 +21,7 @@ fn an_exit_shows_the_last_lines() {
 #[ignore = "needs python3 and user namespaces"]
 fn a_missing_flush_is_explained() {
     let folder = folder_with_node(", flush=True", "");
-    assert_says(&folder.run(ECHO), 100, &["has not answered `init`", "Flush standard output"]);
+    assert_says(&folder.run(ECHO), 100, &["has not answered 'init'", "Flush standard output"]);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn swapped_addresses_are_explained() {
 fn a_reply_to_an_unknown_client_is_malformed() {
     let handler = format!("{HANDLER}; message['src'] = 'c77'");
     let folder = folder_with_node(HANDLER, &handler);
-    assert_says(&folder.run(ECHO), 100, &["the client `c77` does not exist"]);
+    assert_says(&folder.run(ECHO), 100, &["the client c77 does not exist"]);
 }
 
 #[test]

@@ -46,5 +46,5 @@ print('drew', function(), file=sys.stderr)";
 fn a_refused_call_is_unknown() {
     let handler = "import ctypes; ctypes.CDLL(None).unshare(0)";
     let folder = folder_with_node(HANDLER, handler);
-    assert_says(&folder.run(ECHO), 5, &["`unshare`"]);
+    assert_says(&folder.run(ECHO), 5, &["'unshare'"]);
 }

@@ -84,7 +84,7 @@ fn run_with_options(options: &str, change: impl FnOnce(&mut Value)) -> CommandOu
 #[ignore = "needs python3 and user namespaces"]
 fn a_correct_server_survives_a_power_failure_of_the_leader() {
     let output = run_with_options("-v", |_| {});
-    assert_says(&output, 0, &["leader-elected", "faults crash 1"]);
+    assert_says(&output, 0, &["leader-elected", "faults crash (1 time)"]);
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn a_mapping_under_which_no_write_succeeds_is_unknown() {
         tiny["params"]["client"]["requests"]["add"]["outcomes"][0]["if"] = json!("status == 201")
     };
     let output = run_with(never);
-    assert_says(&output, 5, &["no `add` succeeded"]);
+    assert_says(&output, 5, &["no 'add' succeeded"]);
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn a_server_that_is_never_ready_is_unknown() {
         tiny["faults"] = json!([]);
     };
     let output = run_with(typo);
-    assert_says(&output, 5, &["no line has matched `log.ready`", "listening"]);
+    assert_says(&output, 5, &["no line has matched log.ready", "listening"]);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_server_that_is_never_ready_is_unknown() {
 fn a_client_program_must_print_only_replies() {
     let client = json!({ "program": [PYTHON, "-Sc", "print(input(), flush=True); input()"] });
     let output = run_with(|tiny| tiny["params"]["client"] = client);
-    assert_says(&output, 100, &["well-formed", "`in_reply_to` must be"]);
+    assert_says(&output, 100, &["well-formed", "in_reply_to must be"]);
 }
 
 #[test]

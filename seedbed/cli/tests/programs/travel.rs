@@ -156,5 +156,5 @@ fn a_machine_without_user_namespaces_gets_one_clear_error() {
 fn a_command_outside_the_fixed_path_is_not_the_programs_bug() {
     let folder = ready_folder();
     folder.write("scenario.json", script_scenario(json!(["sh", "-c", "own-tool"])).to_string());
-    assert_says(&folder.run("run scenario.json --allow-run sh"), 5, &["set `PATH`"]);
+    assert_says(&folder.run("run scenario.json --allow-run sh"), 5, &["set 'PATH'"]);
 }

@@ -30,7 +30,8 @@ fn unreached_names_are_listed_and_fail_only_on_request() {
     let finding = "no seed of `door` reached these milestones: rang";
     lab.expect_words(5, "sweep a.json --require-reached --junit junit.xml", finding);
     let junit = lab.read("junit.xml");
-    assert!(junit.contains(finding) && junit.contains("errors=\"2\""), "{junit}");
+    let plain = finding.replace('`', "&apos;");
+    assert!(junit.contains(&plain) && junit.contains("errors=\"2\""), "{junit}");
     lab.expect_words(5, "merge out --out all --require-reached", finding);
     lab.expect(0, "report out --html again.html");
     for page in ["out/index.html", "all/index.html", "again.html"] {
