@@ -90,7 +90,7 @@ pub use seedbed_common::{generate, parts, words};
 #[doc(inline)]
 pub use seedbed_derive::simulation_test as test;
 #[cfg(feature = "standard")]
-pub use seedbed_protocols as protocols;
+pub use seedbed_protocols_all as protocols;
 
 pub use crate::registry::Registry;
 pub use crate::sweep::{ScenarioSource, Sweep, run_test, sweep, sweep_protocol};

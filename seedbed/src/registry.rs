@@ -35,7 +35,7 @@ impl Registry {
     #[cfg(feature = "standard")]
     #[must_use]
     pub fn standard() -> Registry {
-        let families = Registry::new().with_family(seedbed_protocols::standard());
+        let families = Registry::new().with_family(seedbed_protocols_all::standard());
         families
             .with_family(seedbed_maelstrom::protocols())
             .with_family(seedbed_server::protocols())

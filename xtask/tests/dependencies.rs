@@ -26,9 +26,17 @@ fn graph() -> Graph {
     graph
 }
 
+/// Families build on this package, but it has no protocol of its own.
+const MULTI_RAFT: &str = "protocols/course/multi-raft";
+
+fn last_part(folder: &str) -> &str {
+    folder.rsplit('/').next().unwrap_or(folder)
+}
+
 fn is_family(folder: &str) -> bool {
     let Some(name) = folder.strip_prefix("protocols/") else { return false };
-    !is_service(folder) && !["all", "common", "interface", "testing"].contains(&name)
+    !is_service(folder)
+        && !["all", "common", "course/multi-raft", "interface", "testing"].contains(&name)
 }
 
 fn is_service(folder: &str) -> bool {
@@ -69,23 +77,23 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed/play/server" => &["scenarios", "seedbed/commands", "seedbed/play"],
         "seedbed/play/wasm" => &["protocols/all", "scenarios", "seedbed/play"],
         "seedbed" | "seedbed/cli" => return Some(!is_family(to) && to != "runtimes/tokio"),
-        "seedbed/tests/cli" => &["seedbed"],
+        "seedbed/cli-tests" => &["seedbed"],
         "xtask/linked" => return Some(!is_family(to)),
-        "runtimes/common" => &["protocols/common", "sim"],
+        "runtimes/linux" => &["protocols/common", "sim"],
         "runtimes/conformance" => &[],
         "runtimes/describe" => &["sim"],
-        "runtimes/images" => &["runtimes/common", "sim"],
+        "runtimes/images" => &["runtimes/linux", "sim"],
         "runtimes/tokio" => &[
             "checkers",
             "protocols/interface",
             "scenarios/format",
-            "runtimes/common",
+            "runtimes/linux",
             "protocols/common",
             "runtimes/describe",
             "sim",
         ],
         "runtimes/process" => &[
-            "runtimes/common",
+            "runtimes/linux",
             "protocols/common",
             "protocols/interface",
             "scenarios/format",
@@ -94,7 +102,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/maelstrom" | "runtimes/server" if is_for_protocols(to) => return Some(true),
         "runtimes/maelstrom" => &["runtimes/process"],
         "runtimes/server" => &[
-            "runtimes/common",
+            "runtimes/linux",
             "runtimes/describe",
             "runtimes/images",
             "runtimes/maelstrom",
@@ -106,7 +114,8 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "labs/solutions" => &["labs", "seedbed", "seedbed/grader"],
         "examples/tokio-starter" => &["runtimes/tokio", "seedbed"],
         _ if from.starts_with("examples/") => &["seedbed"],
-        _ if is_family(from) && is_family(to) => return Some(true),
+        MULTI_RAFT => return Some(is_for_protocols(to) || to == "protocols/raft"),
+        _ if is_family(from) && (is_family(to) || to == MULTI_RAFT) => return Some(true),
         _ if is_family(from) || is_service(from) => return Some(is_for_protocols(to)),
         _ => return None,
     };
@@ -134,10 +143,19 @@ fn dependencies_point_down() {
 }
 
 #[test]
+fn the_name_of_a_package_ends_with_that_of_its_folder() {
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
+    for package in &metadata.packages {
+        let folder = package.manifest_path.parent().and_then(Utf8Path::file_name).expect("a name");
+        assert!(package.name.ends_with(folder), "{} is in the folder `{folder}`", package.name);
+    }
+}
+
+#[test]
 fn every_family_is_registered() {
     let graph = graph();
     for family in graph.keys().filter(|folder| is_family(folder)) {
-        let name = format!("seedbed_{}", family["protocols/".len()..].replace('-', "_"));
+        let name = format!("seedbed_{}", last_part(family).replace('-', "_"));
         assert!(
             graph["protocols/all"].contains(family),
             "add {family} to protocols/all/Cargo.toml"
@@ -153,7 +171,7 @@ fn every_family_tests_itself() {
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
     for family in graph().keys().filter(|folder| is_family(folder)) {
         let test = metadata.workspace_root.join(family).join("tests/library.rs");
-        assert!(test.exists(), "copy protocols/baselines/tests/library.rs to {family}");
+        assert!(test.exists(), "copy protocols/course/baselines/tests/library.rs to {family}");
     }
 }
 
@@ -163,8 +181,8 @@ fn a_family_builds_only_the_families_that_it_runs() {
     for (from, unwanted) in
         [("kafka", "sharding"), ("bigtable", "sharding"), ("bigtable", "mapreduce")]
     {
-        let built = built_for(&graph, &format!("protocols/{from}"));
-        assert!(!built.contains(&format!("protocols/{unwanted}")), "{from} builds {unwanted}");
+        let built = built_for(&graph, &format!("protocols/course/{from}"));
+        assert!(built.iter().all(|to| last_part(to) != unwanted), "{from} builds {unwanted}");
     }
 }
 
@@ -221,7 +239,7 @@ fn built_besides_the_engine(package: &str) -> Vec<String> {
 
 #[test]
 fn the_first_command_builds_only_the_four_core_protocols() {
-    let expected = ["core", "directory", "gossip", "mapreduce", "raft", "services"];
+    let expected = ["core", "directory", "gossip", "kv", "mapreduce", "raft", "services"];
     assert_eq!(built_besides_the_engine("seedbed-core"), expected);
 }
 

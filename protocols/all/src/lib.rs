@@ -32,6 +32,7 @@ families! {
     seedbed_gossip as gossip,
     seedbed_hat as hat,
     seedbed_kafka as kafka,
+    seedbed_kv as kv,
     seedbed_mapreduce as mapreduce,
     seedbed_mapreduce_gfs as mapreduce_gfs,
     seedbed_membership as membership,

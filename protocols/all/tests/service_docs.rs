@@ -26,7 +26,7 @@ fn section<'a>(page: &'a str, heading: &str) -> &'a str {
 #[test]
 fn each_page_names_all_workloads_checks_and_protocols() {
     let mut has_pages = false;
-    for protocol in seedbed_protocols::standard() {
+    for protocol in seedbed_protocols_all::standard() {
         let service = protocol.service();
         let Some(page) = page_of(service.name()) else { continue };
         has_pages = true;

@@ -1,7 +1,7 @@
 //! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
 
 use seedbed_directory::protocols;
-use seedbed_protocol_tests::{Conversation, str};
+use seedbed_protocols_testing::{Conversation, str};
 
 /// n1 serves the directory. It replies to a change only after `durable` has told it that the disk
 /// has the change. A read needs no such step.

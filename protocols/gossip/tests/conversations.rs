@@ -1,7 +1,7 @@
 //! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
 
 use seedbed_gossip::protocols;
-use seedbed_protocol_tests::{Conversation, str};
+use seedbed_protocols_testing::{Conversation, str};
 
 /// A run in which each message takes 10 ms. `fields` has the rest of the scenario.
 fn conversation(fields: &str) -> Conversation {

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    seedbed_protocol_tests::test_library(seedbed_gossip::protocols())
+    seedbed_protocols_testing::test_library(seedbed_gossip::protocols())
 }

@@ -3,7 +3,7 @@
 //! n1 is the coordinator, and the other hosts are workers.
 
 use seedbed_mapreduce::protocols;
-use seedbed_protocol_tests::{Conversation, str};
+use seedbed_protocols_testing::{Conversation, str};
 
 /// Two map tasks run in parallel. The reduce task learns their locations from the coordinator, but
 /// fetches the data directly from the workers.

@@ -7,7 +7,7 @@ use crate::pipelining::Flow;
 
 impl Raft {
     /// The entries and snapshot bytes that each follower lacks. Empty unless this node leads.
-    pub(crate) fn follower_backlogs(&self) -> Vec<Backlog> {
+    pub fn follower_backlogs(&self) -> Vec<Backlog> {
         let Some(leader) = self.as_leader() else { return Vec::new() };
         let group = self.params.group.map(|group| format!(" in group {group}")).unwrap_or_default();
         let mut backlogs = Vec::new();

@@ -47,7 +47,7 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
 }
 
 /// Raft's options. Most of them take snapshots often enough for a short run.
-pub(crate) fn options(noop: &Json) -> Json {
+pub fn options(noop: &Json) -> Json {
     let chunk = one_of([between("32B", "300B"), between("1KiB", "4KiB"), between("4KiB", "1MiB")]);
     let mut alternatives = [
         json!({}),
@@ -65,7 +65,7 @@ pub(crate) fn options(noop: &Json) -> Json {
 }
 
 /// `usual` with a heal of all hosts, and with a heal of only a core if the options allow that.
-pub(crate) fn heals(usual: Declaration, params: &RaftParams) -> Vec<Declaration> {
+pub fn heals(usual: Declaration, params: &RaftParams) -> Vec<Declaration> {
     let mut alternatives = vec![usual.clone()];
     // Such a heal tests progress. The contract waives that without these two, or with bit rot.
     if params.pre_vote && params.check_quorum {
@@ -75,7 +75,7 @@ pub(crate) fn heals(usual: Declaration, params: &RaftParams) -> Vec<Declaration>
 }
 
 /// Seeds give leases no clock faults, so the clocks get the largest drift that the options allow.
-pub(crate) fn with_drift(declaration: Declaration, params: &RaftParams) -> Declaration {
+pub fn with_drift(declaration: Declaration, params: &RaftParams) -> Declaration {
     if params.reads != Reads::Lease {
         return declaration;
     }

@@ -82,7 +82,7 @@ impl Raft {
     }
 
     /// Steps down after a failed transfer, which leaves no lease for the rest of the term.
-    pub(crate) fn resign_if_lease_is_lost(&mut self, ctx: &mut Ctx<'_>) {
+    pub fn resign_if_lease_is_lost(&mut self, ctx: &mut Ctx<'_>) {
         let Some(leader) = self.as_leader() else { return };
         if leader.has_sent_timeout_now && leader.transfer.is_none() {
             self.note(ctx, || "needs a new term to get a lease again".to_owned());

@@ -4,8 +4,8 @@
 //! 2014. Section numbers refer to that paper. "The thesis" is Ongaro's dissertation of the same
 //! year.
 //!
-//! Two modules build on [`Raft`]: [`kv`] is a key/value store, and [`multi`] runs many groups on
-//! the same hosts.
+//! Two packages build on [`Raft`]: `seedbed-kv` is a key/value store, and `seedbed-multi-raft` runs
+//! many groups on the same hosts.
 //!
 //! # Reading order
 //!
@@ -166,16 +166,14 @@ mod clients;
 mod compaction;
 mod contract;
 mod election;
-mod generated;
+pub mod generated;
 pub mod invariants;
-pub mod kv;
 mod leadership;
 mod log;
 mod members;
 mod membership;
 mod message;
 mod metrics;
-pub mod multi;
 mod node;
 mod params;
 mod persistence;
@@ -204,7 +202,7 @@ pub use compaction::{Content, Snapshot};
 pub use log::{Entry, EntryId, Index, Log, LogCursor, Payload, Term};
 pub use members::{ConfigEntry, ConfigHistory, Members};
 pub use message::{Append, AppendOutcome, Message, ReadId, SnapshotChunk};
-pub use metrics::reported_milestones;
+pub use metrics::{log_progress, milestones, reported_milestones};
 pub use node::{Candidate, Follower, Leader, Raft, Role, Timer};
 pub use params::{Membership, RaftParams, Reads};
 pub use pipelining::{Batch, Flow, Install, Progress};
@@ -212,7 +210,7 @@ pub use pipelining::{Batch, Flow, Install, Progress};
 /// The protocols of this package, for the registry.
 #[must_use]
 pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
-    vec![entry::<Raft>(), entry::<kv::Kv>()]
+    vec![entry::<Raft>()]
 }
 
 impl Protocol for Raft {

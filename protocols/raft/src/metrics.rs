@@ -35,7 +35,8 @@ pub fn reported_milestones<N: Node>() -> Vec<Milestone<N>> {
     REPORTED.map(|(name, about)| Milestone::reported(name, about)).into()
 }
 
-pub(crate) fn milestones() -> Vec<Milestone<Raft>> {
+/// All milestones of Raft. A protocol with one Raft node on each host lifts them.
+pub fn milestones() -> Vec<Milestone<Raft>> {
     let reported = |name| {
         let (_, about) =
             REPORTED.iter().find(|(known, _)| *known == name).expect("a name in the table");
@@ -127,7 +128,8 @@ pub(crate) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
     measures
 }
 
-pub(crate) fn log_progress(node: &Raft) -> LogProgress {
+/// The state of a node's log, for the measures of a failover.
+pub fn log_progress(node: &Raft) -> LogProgress {
     LogProgress { commit: node.commit(), is_waiting: node.log().last_index() > node.commit() }
 }
 

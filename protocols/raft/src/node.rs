@@ -267,6 +267,11 @@ impl Node for Raft {
 
 /// Accessors.
 impl Raft {
+    /// The options that the node has started with.
+    pub fn params(&self) -> &RaftParams {
+        &self.params
+    }
+
     /// The latest term that the node has seen.
     #[inline]
     pub fn term(&self) -> Term {
@@ -337,7 +342,7 @@ impl Raft {
 
     /// The node's term, if it is the leader.
     #[inline]
-    pub(crate) fn leading_term(&self) -> Option<Term> {
+    pub fn leading_term(&self) -> Option<Term> {
         self.is_leader().then_some(self.term)
     }
 

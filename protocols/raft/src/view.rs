@@ -7,7 +7,7 @@ use crate::{Entry, Progress, Raft, Role};
 
 impl Raft {
     /// `describe` adds an entry's content to its tile. Only the application can decode a command.
-    pub(crate) fn draw(&self, picture: &mut Picture, describe: fn(Tile, &Entry) -> Tile) {
+    pub fn draw(&self, picture: &mut Picture, describe: fn(Tile, &Entry) -> Tile) {
         picture.badge("term", Tile::new(self.term).color(self.term));
         picture.badge("voted for", Tile::new(words::or_none(self.voted_for)));
         if let Role::Candidate(candidate) = self.role() {

@@ -5,7 +5,7 @@
 //! - `tests/library.rs` calls [`test_library`], which runs the family's built-in scenarios.
 //! - `tests/conversations.rs` has a few [`Conversation`]s: short scripts with their transcripts.
 //!
-//! `protocols/baselines` is a small example of both.
+//! `protocols/course/baselines` is a small example of both.
 
 mod conversation;
 mod library;

@@ -22,7 +22,7 @@ fn run_fields(fields: &str, seed: u64) -> RunRecord {
         r#"{{ "format_version": 1, "name": "example", "protocol": "raft", "nodes": 5,
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ], {fields}{end} }}"#
     );
-    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
     let loaded = match load_text(Path::new("example.json"), &text, &[], &registry.catalog()) {
         Ok(loaded) => loaded,
         Err(errors) => panic!("{errors}\n{text}"),

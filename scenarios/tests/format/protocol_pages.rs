@@ -21,7 +21,7 @@ const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select"
 const TRACED_EVENTS: u64 = 5_000;
 
 static RUNNER: LazyLock<RegistryRunner> =
-    LazyLock::new(|| RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard())));
+    LazyLock::new(|| RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard())));
 
 /// Runs an example of the documents, which must pass. Returns the start of its trace.
 pub fn run_example(text: &str) -> Vec<TraceLine> {

@@ -102,7 +102,7 @@ fn the_page_of_planted_bugs_lists_them_all() {
     let rows = rows(&page);
     let listed: Vec<&str> =
         rows.iter().filter_map(|row| Some(code(&row[0]).split_once('/')?.1)).collect();
-    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
     for (protocol, _) in registry.protocols() {
         for bug in registry.bugs(protocol) {
             assert!(listed.contains(&bug.name), "{protocol}/{} is missing: {again}", bug.name);

@@ -241,7 +241,7 @@ fn a_typo_in_any_key_of_the_sample_is_reported() {
 /// most twice in the whole library.
 #[test]
 fn a_typo_in_a_library_scenario_is_reported() {
-    let catalog = seedbed_protocols::standard()
+    let catalog = seedbed_protocols_all::standard()
         .into_iter()
         .collect::<seedbed_scenarios::Registry>()
         .catalog();

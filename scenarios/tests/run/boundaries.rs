@@ -91,7 +91,7 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
 
 /// Runs every valid scenario. More than half of the scenarios must be valid.
 fn try_all(make: fn(&Catalog) -> Vec<Value>) {
-    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let registry = Registry::from_iter(seedbed_protocols_all::standard());
     let catalog = registry.catalog();
     let (scenarios, mut ran, mut panics) = (make(&catalog), 0, Vec::new());
     for scenario in &scenarios {

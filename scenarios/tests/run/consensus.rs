@@ -11,7 +11,7 @@ const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Runs a library scenario. `settings` maps paths to new values.
 pub fn try_run(name: &str, settings: Value, seed: u64) -> Result<RunOutput, Errors> {
-    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
     let settings = settings.as_object().expect("an object").iter();
     let settings: Vec<String> = settings.map(|(path, value)| format!("{path}={value}")).collect();
     let path = Path::new(LIBRARY).join(format!("{name}.json"));

@@ -13,7 +13,7 @@ use super::run;
 
 /// Plans a family's storm with space-separated settings, or returns the error.
 fn storm(family: &str, settings: &str) -> Result<RunPlan, String> {
-    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let registry = Registry::from_iter(seedbed_protocols_all::standard());
     let path =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("storm.json");
     let path = if path.exists() { path } else { path.with_file_name("quickstart.json") };

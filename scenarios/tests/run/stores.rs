@@ -15,7 +15,7 @@ pub(super) fn run_with(over: Value, options: &RunOptions) -> RunRecord {
     let mut scenario = json!({ "format_version": 1, "name": "test", "nodes": 2 });
     let fields = scenario.as_object_mut().expect("an object");
     fields.extend(over.as_object().expect("an object").clone());
-    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
     let text = scenario.to_string();
     match load_text(Path::new("test.json"), &text, &[], &registry.catalog()) {
         Ok(loaded) => {

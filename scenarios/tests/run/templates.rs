@@ -11,7 +11,7 @@ use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
 
 pub fn runner() -> RegistryRunner {
-    RegistryRunner::new(Registry::from_iter(seedbed_protocols::standard()))
+    RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()))
 }
 
 fn scenario(protocol: &str, mut fields: Value) -> Value {

@@ -24,6 +24,7 @@ fn main() -> ExitCode {
     let families = [
         seedbed_directory::protocols(),
         seedbed_gossip::protocols(),
+        seedbed_kv::protocols(),
         seedbed_mapreduce::protocols(),
         seedbed_raft::protocols(),
     ];

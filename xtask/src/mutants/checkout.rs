@@ -166,6 +166,7 @@ impl Checkout {
 
 /// Adds the package `sweep-FAMILY`. It lacks the families that embed this one, so it builds fast.
 fn add_program(shell: &Shell, family: &str) -> Result<()> {
+    let folder = super::scope::folder(family);
     let manifest = format!(
         r#"
         [package]
@@ -173,7 +174,7 @@ fn add_program(shell: &Shell, family: &str) -> Result<()> {
         edition.workspace = true
 
         [dependencies]
-        family = {{ package = "seedbed-{family}", path = "../../protocols/{family}" }}
+        family = {{ package = "seedbed-{family}", path = "../../{folder}" }}
         mimalloc.workspace = true
         seedbed-commands.workspace = true
         seedbed-library.workspace = true

@@ -32,7 +32,7 @@ const STANDARD_SAMPLE: [&str; 5] = ["raft=15", "kv=15", "gossip=15", "mapreduce=
 
 #[derive(Args)]
 pub struct MutantsArgs {
-    /// The number of mutants for each group. A group is a family in `protocols`, `kv`, or `others`
+    /// The number of mutants for each group. A group is a family in `protocols`, or `others`
     /// for all but `raft`, `kv`, `gossip` and `mapreduce`.
     #[arg(value_name = "GROUP=COUNT", value_parser = parse_quota, default_values = STANDARD_SAMPLE)]
     quotas: Vec<Quota>,

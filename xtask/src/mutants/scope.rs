@@ -5,14 +5,11 @@ use regex_lite::Regex;
 
 const CORE_GROUPS: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
 /// The folders of `protocols` that are not families.
-const SHARED_PACKAGES: [&str; 5] = ["all", "common", "interface", "services", "testing"];
+const SHARED_PACKAGES: [&str; 6] =
+    ["all", "common", "interface", "multi-raft", "services", "testing"];
 /// The key/value store: its node, its reads and leases, and its state machine.
-const KV_PATHS: [&str; 4] = [
-    "raft/src/kv/",
-    "raft/src/clients.rs",
-    "services/src/kv/keys.rs",
-    "services/src/kv/sessions.rs",
-];
+const KV_PATHS: [&str; 4] =
+    ["kv/src/", "raft/src/clients.rs", "services/src/kv/keys.rs", "services/src/kv/sessions.rs"];
 
 /// The protocols whose sweeps test a file.
 #[derive(Clone, Copy)]
@@ -22,7 +19,7 @@ pub struct Owner<'a> {
     pub protocols: &'static [&'static str],
 }
 
-/// The owners of the paths below `protocols`. The first matching prefix applies.
+/// The owners of the paths below `protocols` or `protocols/course`. The first match applies.
 const OWNERS: &[(&str, Owner<'_>)] = &[
     ("baselines/src/last_writer", only("baselines", &["last-writer-wins"])),
     ("baselines/src/primary_backup", only("baselines", &["primary-backup"])),
@@ -38,10 +35,9 @@ const OWNERS: &[(&str, Owner<'_>)] = &[
     ("hat/src/ramp", only("hat", &["ramp"])),
     ("membership/src/heartbeat", only("membership", &["heartbeat"])),
     ("membership/src/swim", only("membership", &["swim"])),
-    ("raft/src/kv", only("raft", &["kv"])),
-    ("raft/src/multi", only("sharding", &["sharded-kv", "spanner"])),
-    ("services/src/kv/keys", only("raft", &["kv"])),
-    ("services/src/kv/sessions", only("raft", &["kv"])),
+    ("multi-raft/src", only("sharding", &["sharded-kv", "spanner"])),
+    ("services/src/kv/keys", only("kv", &["kv"])),
+    ("services/src/kv/sessions", only("kv", &["kv"])),
     ("sharding/src/outbox", only("sharding", &["outbox"])),
     ("sharding/src/sharded", only("sharding", &["sharded-kv"])),
     ("sharding/src/spanner", only("sharding", &["spanner"])),
@@ -51,8 +47,14 @@ const fn only(family: &'static str, protocols: &'static [&'static str]) -> Owner
     Owner { family, protocols }
 }
 
+/// The folder of a package below `protocols`, from the root of the repository.
+pub fn folder(package: &str) -> String {
+    let of_course = format!("protocols/course/{package}");
+    if crate::root().join(&of_course).exists() { of_course } else { format!("protocols/{package}") }
+}
+
 pub fn owner(file: &str) -> Owner<'_> {
-    let path = file.trim_start_matches("protocols/");
+    let path = file.trim_start_matches("protocols/").trim_start_matches("course/");
     match OWNERS.iter().find(|(prefix, _)| path.starts_with(prefix)) {
         Some((_, owner)) => *owner,
         None => Owner { family: path.split('/').next().unwrap_or(path), protocols: &[] },
@@ -61,7 +63,9 @@ pub fn owner(file: &str) -> Owner<'_> {
 
 pub fn families() -> Result<Vec<String>> {
     let mut families = Vec::new();
-    for manifest in crate::find_files(crate::root(), "protocols/*/Cargo.toml")? {
+    let mut manifests = crate::find_files(crate::root(), "protocols/*/Cargo.toml")?;
+    manifests.extend(crate::find_files(crate::root(), "protocols/course/*/Cargo.toml")?);
+    for manifest in manifests {
         let folder = manifest.iter().nth_back(1).expect("the folder of the manifest");
         families.push(folder.display().to_string());
     }
@@ -72,13 +76,13 @@ pub fn families() -> Result<Vec<String>> {
 /// The packages that have mutants.
 pub fn packages() -> Result<Vec<String>> {
     let mut folders = families()?;
-    folders.push("services".to_owned());
+    folders.extend(["multi-raft", "services"].map(String::from));
     Ok(folders.iter().map(|folder| format!("seedbed-{folder}")).collect())
 }
 
 pub fn groups() -> Result<Vec<String>> {
     let mut groups = families()?;
-    groups.extend(["kv", "others"].map(String::from));
+    groups.push("others".to_owned());
     Ok(groups)
 }
 
@@ -111,7 +115,7 @@ impl Exclusions {
 #[test]
 fn each_listed_path_exists() {
     for prefix in OWNERS.iter().map(|(prefix, _)| prefix).chain(&KV_PATHS) {
-        crate::find_files(crate::root(), &format!("protocols/{prefix}*")).unwrap();
+        crate::find_files(crate::root(), &format!("protocols/**/{prefix}*")).unwrap();
     }
 }
 
@@ -124,7 +128,7 @@ fn only_the_algorithm_is_mutated() {
     assert!(is_mutated("node.rs", "<impl Node for Raft>::on_timer"));
     assert!(!is_mutated("node.rs", "<impl Node for Raft>::describe_timer"));
     assert!(!is_mutated("bugs/faulty_code.rs", "vote_twice"));
-    assert!(!is_mutated("kv/invariants.rs", "first_difference"));
+    assert!(!is_mutated("invariants/logs.rs", "first_difference"));
     assert!(!is_mutated("lib.rs", "<impl Protocol for Raft>::contract"));
     assert!(!is_mutated("contract.rs", "waivers"));
 }

@@ -75,7 +75,7 @@ use crate::node::Raft;
 use history::SharedHistory;
 
 /// Only a leader creates and commits entries.
-pub(crate) const LEADER_ELECTED: Premise = Premise::Milestone("leader-elected");
+pub const LEADER_ELECTED: Premise = Premise::Milestone("leader-elected");
 
 /// All invariants of the table, in its order. The list repeats two of the service `log`, because
 /// protocols that embed Raft lift it.

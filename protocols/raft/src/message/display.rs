@@ -19,7 +19,7 @@ impl Display for Message {
 
 impl Message {
     /// Like `Display`, for an enclosing protocol that can decode its commands.
-    pub(crate) fn describe_with(
+    pub fn describe_with(
         &self,
         f: &mut Formatter<'_>,
         describe_command: fn(&Command) -> String,

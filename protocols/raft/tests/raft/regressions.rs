@@ -1,6 +1,6 @@
 //! Seeds of built-in scenarios that once failed, each with the cause of its failure.
 
-use seedbed_protocol_tests::{assert_seeds_pass, assert_seeds_pass_with_power_failures};
+use seedbed_protocols_testing::{assert_seeds_pass, assert_seeds_pass_with_power_failures};
 use seedbed_raft::protocols;
 
 /// A lossy network delayed the final reads for too long.
@@ -44,10 +44,4 @@ fn a_full_window_does_not_block_a_snapshot() {
 #[test]
 fn a_slow_read_does_not_outlast_its_fault() {
     assert_seeds_pass_with_power_failures(protocols(), "raft/faults/disk-storm", &[196]);
-}
-
-/// A final read overlapped another client's last addition, and `nothing-lost` reported a loss.
-#[test]
-fn a_final_read_need_not_show_a_concurrent_addition() {
-    assert_seeds_pass(protocols(), "kv/cart-final-reads", &[7]);
 }

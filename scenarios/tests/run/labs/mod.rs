@@ -255,7 +255,7 @@ fn page(lab: &Lab) -> String {
 
 /// Tries up to 20 seeds, and returns the violated property of the first failure.
 fn violated(path: &Path, settings: &[String]) -> Option<String> {
-    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
     let loaded = load(path, settings, &registry.catalog()).expect("a valid scenario");
     let plans = registry.plans(&loaded.scenario).expect("plans");
     let run = |seed| plans[0].run(seed, &RunOptions::default()).record;
@@ -290,7 +290,7 @@ fn every_lab_scenario_is_on_a_page() {
 
 #[test]
 fn lab_pages_use_only_known_names() {
-    let registry: Registry = seedbed_protocols::standard().into_iter().collect();
+    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
     let catalog = registry.catalog();
     let invariants = catalog.protocols.values().flat_map(|protocol| &protocol.invariants);
     let checkers = catalog.services.values().flat_map(|service| &service.checks);

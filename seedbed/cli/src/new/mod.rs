@@ -275,8 +275,8 @@ impl NewArgs {
     }
 
     fn check_families(&self) -> Result<(), String> {
-        let folder_of = |name: &&str| name.trim_start_matches("seedbed_").replace('_', "-");
-        let mut known: Vec<String> = FAMILIES.iter().map(folder_of).collect();
+        let short_name = |name: &&str| name.trim_start_matches("seedbed_").replace('_', "-");
+        let mut known: Vec<String> = FAMILIES.iter().map(short_name).collect();
         known.push(STANDARD.to_owned());
         let Some(unknown) = self.with.iter().find(|family| !known.contains(family)) else {
             return Ok(());
@@ -313,7 +313,7 @@ impl NewArgs {
             add("labs", "labs");
         }
         for family in self.families() {
-            add(family, &format!("protocols/{family}"));
+            add(family, &folder_of(family));
         }
         if let Source::Checkout = source {
             dependencies
@@ -343,6 +343,14 @@ fn feature_for(family: &str) -> &'static str {
         "commit" | "crdt" | "flp" | "membership" | "paxos" => "services-extra",
         "hat" | "sharding" => "transactions",
         _ => "services",
+    }
+}
+
+/// The folder of a family's package in a checkout.
+fn folder_of(family: &str) -> String {
+    match family {
+        "directory" | "gossip" | "kv" | "mapreduce" | "raft" => format!("protocols/{family}"),
+        _ => format!("protocols/course/{family}"),
     }
 }
 

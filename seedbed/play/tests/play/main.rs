@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 const MS: u64 = 1_000_000;
 
 static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
-    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let registry = Registry::from_iter(seedbed_protocols_all::standard());
     RegistryRunner::new(registry.with_library(Library::new(seedbed_library::files())))
 });
 

@@ -27,6 +27,7 @@ fn main() -> std::process::ExitCode {
         .with::<foca_member::FocaMember>()
         .with::<yrs_set::YrsSet>()
         .with::<automerge_set::AutomergeSet>()
+        .with_family(seedbed_kv::protocols())
         .with_family(seedbed_raft::protocols());
     seedbed::main(registry)
 }

@@ -1,0 +1,290 @@
+//! The invariants that the store adds to Raft's.
+//!
+//! They compare the hosts with each other, and with a reference state machine. The reference
+//! applies each entry once, when the first host commits it. It keeps every reply, because each host
+//! has its own `session_timeout`.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use seedbed_common::parts::host_map::HostMap;
+use seedbed_services::kv::{KvRet, Text};
+use seedbed_sim::digest::Digest;
+use seedbed_sim::{
+    Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, VecSet, Watch,
+    codec, ensure, invariant, lift, violation,
+};
+
+use crate::machine::{Machine, Request};
+use crate::node::{Kv, RAFT};
+use seedbed_raft::invariants::{self as raft, LEADER_ELECTED};
+use seedbed_raft::{Index, Raft};
+
+/// The session timeout of the reference, in nanoseconds.
+const NO_EXPIRY: u64 = u64::MAX;
+
+/// All invariants. Raft's come first because they detect problems earlier.
+pub(crate) fn all() -> Vec<Box<dyn Invariant<Kv>>> {
+    let reference = Rc::new(RefCell::new(Reference::new()));
+    let lifted = raft::all().into_iter().map(|invariant| lift(invariant, RAFT, Kv::raft));
+    let mut all: Vec<_> = lifted.collect();
+    all.push(state_from_log(reference.clone()).given(LEADER_ELECTED));
+    all.push(answer_truth(reference).given(LEADER_ELECTED));
+    all
+}
+
+type SharedReference = Rc<RefCell<Reference>>;
+
+/// The result of applying the committed log.
+#[derive(Default)]
+struct Reference {
+    machine: Machine,
+    /// The clients of all requests so far.
+    clients: VecSet<NodeId>,
+    /// The result of [`Reference::outline`] after each entry, from index 0 on.
+    outlines: Vec<u64>,
+    /// The request of each entry, from index 1 on.
+    requests: Vec<Option<Request>>,
+    /// The digest of the answer to each operation.
+    answers: BTreeMap<OpId, u64>,
+}
+
+impl Reference {
+    fn new() -> Self {
+        let mut reference = Reference::default();
+        reference.outlines.push(reference.outline(&reference.machine));
+        reference
+    }
+
+    /// Applies the committed entries of `server` that the reference has not applied yet.
+    #[inline(always)]
+    fn catch_up(&mut self, server: &Kv) {
+        if self.machine.applied() < server.raft().commit() {
+            self.apply_committed(server.raft());
+        }
+    }
+
+    fn apply_committed(&mut self, raft: &Raft) {
+        while self.machine.applied() < raft.commit() {
+            let index = self.machine.applied() + 1;
+            let Some(entry) = raft.log().get(index) else { return };
+            let request = entry.as_command().and_then(Request::from_command);
+            let is_executed = self.machine.apply(index, request.as_ref(), NO_EXPIRY);
+            if is_executed
+                && let Some(Request { id, .. }) = request
+                && let Some(answer) = self.machine.sessions().cached_reply(id)
+            {
+                self.clients.insert(id.client);
+                self.answers.insert(id, codec::digest_of(answer));
+            }
+            self.outlines.push(self.outline(&self.machine));
+            self.requests.push(request);
+        }
+    }
+
+    /// The latest operation that `machine` has executed for each client.
+    fn latest_ids(&self, machine: &Machine) -> impl Iterator<Item = OpId> {
+        let latest = |&client| Some(OpId { client, number: machine.sessions().latest(client)? });
+        self.clients.iter().filter_map(latest)
+    }
+
+    /// A digest of the state that never expires: the keys, and each client's latest operation.
+    fn outline(&self, machine: &Machine) -> u64 {
+        let mut digest = Digest::from_value(codec::digest_of(&machine.keys));
+        for id in self.latest_ids(machine) {
+            digest.fold2(id.client.number().into(), id.number);
+        }
+        digest.value()
+    }
+
+    /// Whether `machine` is the result of the log up to its applied index, except for expired
+    /// replies.
+    fn explains(&self, machine: &Machine) -> bool {
+        // Usually this host is the first to apply the entry, and no reply has expired.
+        if *machine == self.machine {
+            return true;
+        }
+        let is_reply_right = |id| {
+            let reply = machine.sessions().cached_reply(id);
+            reply.is_none_or(|reply| self.answers.get(&id) == Some(&codec::digest_of(reply)))
+        };
+        self.outlines.get(machine.applied() as usize) == Some(&self.outline(machine))
+            && self.latest_ids(machine).all(is_reply_right)
+    }
+
+    /// Replays the log and describes how the state of `host` differs from the replayed state.
+    #[cold]
+    fn mismatch(&self, host: NodeId, node: &Kv) -> InvariantError {
+        let found = node.machine();
+        let index = found.applied();
+        let mut expected = Machine::default();
+        let mut ids = Vec::new();
+        for (entry_index, request) in (1..=index).zip(&self.requests) {
+            expected.apply(entry_index, request.as_ref(), NO_EXPIRY);
+            if let Some(request) = request {
+                ids.push(request.id);
+            }
+        }
+
+        let snapshot_index = node.raft().snapshot().index;
+        let mut message = format!("the state of {host}");
+        if snapshot_index >= index {
+            message += &format!(", from its snapshot up to index {snapshot_index},");
+        }
+        message += &format!(" differs from a replay of the log up to index {index}");
+        if let Some(difference) = first_difference(found, &expected, &ids) {
+            message += &format!(": {difference}");
+        }
+        let error = InvariantError::new(message).hosts(&[host]).item(format!("index {index}"));
+        // If the last request is a duplicate, the explanation should show both of its executions.
+        match ids.split_last() {
+            Some((last, earlier)) if earlier.contains(last) => error.item(last),
+            _ => error,
+        }
+    }
+
+    fn is_read(&self, id: OpId) -> bool {
+        self.requests.iter().flatten().any(|request| request.id == id && request.op.is_read())
+    }
+
+    /// Compares a reply with the result of the request's first execution.
+    fn check_reply(&self, host: NodeId, id: OpId, reply: &KvRet) -> InvariantResult {
+        let message = match self.answers.get(&id) {
+            Some(expected) if *expected == codec::digest_of(reply) => return Ok(()),
+            // A host can answer a read from its own state while a retry of it is in the log.
+            Some(_) if *reply == KvRet::NoKey && self.is_read(id) => return Ok(()),
+            Some(_) => format!("{host} returned the wrong result for {id}"),
+            // A read can also return `NoKey`, and reads need no log entry.
+            None if *reply == KvRet::NoKey => return Ok(()),
+            None => format!("{host} replied to {id} before it was committed"),
+        };
+        violation(InvariantError::new(message).hosts(&[host]).item(id))
+    }
+}
+
+/// Describes a key that differs, or else the stored reply to the latest of `ids` that differs.
+fn first_difference(found: &Machine, expected: &Machine, ids: &[OpId]) -> Option<String> {
+    for (key, _) in found.keys.iter() {
+        let actual = describe_value(found, key);
+        let wanted = describe_value(expected, key);
+        if actual != wanted {
+            return Some(format!("{key} is {actual} instead of {wanted}"));
+        }
+    }
+    for &id in ids.iter().rev() {
+        let actual = describe_reply(found, id);
+        let wanted = describe_reply(expected, id);
+        let has_expired = found.sessions.latest(id.client) == Some(id.number)
+            && found.sessions.cached_reply(id).is_none();
+        if actual != wanted && !has_expired {
+            return Some(format!("the stored reply to {id} is `{actual}`, not `{wanted}`"));
+        }
+    }
+    (found.sessions != expected.sessions).then(|| "the sessions differ".to_owned())
+}
+
+fn describe_value(machine: &Machine, key: &Text) -> String {
+    match machine.keys.get(key) {
+        Some(held) => format!("\"{}\" (version {})", held.value, held.version),
+        None => "missing".to_owned(),
+    }
+}
+
+fn describe_reply(machine: &Machine, id: OpId) -> String {
+    machine.sessions.cached_reply(id).map_or_else(|| "missing".to_owned(), KvRet::to_string)
+}
+
+/// Each host's keys and sessions are the result of the log, even if it has loaded a snapshot. Each
+/// operation takes effect once. Hosts with the same options also expire the same replies (thesis,
+/// section 6.3).
+///
+/// Checks a host's state machine whenever its applied index changes.
+fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
+    let mut replicas = Replicas::default();
+    let about = "every host's state equals the result of the committed log, without duplicates";
+    let watches = Watch::HANDLED | Watch::CRASHED;
+    invariant::<Kv>("state-from-log", about, watches, move |seen, _| match *seen {
+        Observation::Handled { host, node } => {
+            let index = node.machine().applied();
+            if replicas.applied.get_or_insert_with(host, || None).replace(index) == Some(index) {
+                return Ok(());
+            }
+            replicas.check(host, node, &mut reference.borrow_mut())
+        }
+        Observation::Crashed { host } => {
+            replicas.applied.insert(host, None);
+            Ok(())
+        }
+        _ => Ok(()),
+    })
+}
+
+/// The states that the hosts have had.
+#[derive(Default)]
+struct Replicas {
+    /// How far each host had applied the log at its last step.
+    applied: HostMap<Option<Index>>,
+    /// By applied index: the first host that was seen there, and the digest of its state.
+    states: Vec<Option<(NodeId, u64)>>,
+    /// Each `session_timeout` that a host has had, in nanoseconds. Snapshots spread the effects of
+    /// each to other hosts.
+    timeouts: VecSet<u64>,
+}
+
+impl Replicas {
+    #[inline(never)]
+    fn check(&mut self, host: NodeId, node: &Kv, reference: &mut Reference) -> InvariantResult {
+        self.timeouts.insert(node.params.session_timeout.0);
+        let index = node.machine().applied();
+        let digest = codec::digest_of(node.machine());
+        let first = self.states.get(index as usize).copied().flatten();
+        if first.is_some_and(|(_, verified)| verified == digest) {
+            return Ok(());
+        }
+        reference.catch_up(node);
+        ensure(reference.explains(node.machine()), || reference.mismatch(host, node))?;
+        let Some((other, _)) = first else {
+            self.states.resize(reference.outlines.len(), None);
+            self.states[index as usize] = Some((host, digest));
+            return Ok(());
+        };
+        ensure(self.timeouts.len() > 1, || {
+            let message = format!(
+                "the sessions of {host} at index {index} differ from those that {other} had there"
+            );
+            InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
+        })
+    }
+}
+
+/// The reply to a write must equal the result of the write's first execution. The history checker
+/// verifies reads, because they need no log entry.
+///
+/// The invariant also observes every step, so that it sees each entry before compaction.
+fn answer_truth(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
+    let about = "a client gets the correct result of a request, and only after it is committed";
+    invariant::<Kv>("answer-truth", about, Watch::REPLIED | Watch::HANDLED, move |seen, world| {
+        let mut reference = reference.borrow_mut();
+        match *seen {
+            Observation::Handled { node, .. } => {
+                reference.catch_up(node);
+                Ok(())
+            }
+            Observation::Replied { host, op, answer: Answer::Done(reply) }
+                if !is_of_read(reply) =>
+            {
+                if let Some(server) = world.node(host) {
+                    reference.catch_up(server);
+                }
+                reference.check_reply(host, op, reply)
+            }
+            _ => Ok(()),
+        }
+    })
+}
+
+/// Whether only a read can have this result.
+fn is_of_read(reply: &KvRet) -> bool {
+    matches!(reply, KvRet::Value(_) | KvRet::All(_) | KvRet::Versioned(..) | KvRet::Siblings(..))
+}
