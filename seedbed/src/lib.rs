@@ -10,7 +10,7 @@
 //! | reuse a write-ahead log, version vectors or a failure detector | [`parts`] |
 //! | test async code on tokio | [`test`](macro@test), and the package `seedbed-tokio` |
 //! | run a protocol in `cargo test` | [`sweep`] |
-//! | get `run`, `sweep`, `replay` and more in your own program | [`main`], [`Registry`] |
+//! | get `run`, `sweep`, `replay` and more in your own program | `main`, [`Registry`] |
 //! | check a history of client operations | [`checkers`] |
 //! | drive the simulator by hand, or test one node | [`sim`] |
 //!
@@ -26,11 +26,13 @@
 //!
 //! | feature | adds |
 //! |---|---|
-//! | `play` | the command `play`, which shows your protocol in the browser |
+//! | `pages` | a failed test writes its page, in place of a trace for `seedbed report` |
+//! | `cli` | also the function `main`, with the commands and the plots |
+//! | `play` | also the command `play`, which shows your protocol in the browser |
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
 //! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
 //! | `transactions` | also the service `transactions`, with the checker of isolation levels |
-//! | `standard` | all services, all built-in protocols, and the runtime for external programs |
+//! | `standard` | all of these but `play`, the built-in protocols, and external programs |
 //!
 //! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
 //! [`Registry::with_family`]. The package `seedbed-histories` reads the histories of other tools.
@@ -41,6 +43,8 @@
 //! This library sets no global allocator. Runs allocate a lot, so the program `seedbed` and the
 //! packages from `seedbed new` use `mimalloc`.
 
+#[cfg(feature = "cli")]
+mod cli;
 pub mod prelude;
 mod registry;
 pub mod services;
@@ -77,14 +81,6 @@ pub mod advanced {
     };
 }
 
-use std::process::ExitCode;
-
-#[cfg(not(feature = "play"))]
-use seedbed_commands::Command;
-use seedbed_commands::{Execute, ProgramInfo};
-#[cfg(feature = "play")]
-use seedbed_play_server::PlayCommand as Command;
-
 #[doc(inline)]
 pub use seedbed_common::{generate, parts, words};
 #[doc(inline)]
@@ -92,24 +88,7 @@ pub use seedbed_derive::simulation_test as test;
 #[cfg(feature = "standard")]
 pub use seedbed_protocols_all as protocols;
 
+#[cfg(feature = "cli")]
+pub use crate::cli::{main, main_with};
 pub use crate::registry::Registry;
 pub use crate::sweep::{ScenarioSource, Sweep, run_test, sweep, sweep_protocol};
-
-/// The whole program: reads the command line, executes the command, and returns the exit code.
-#[must_use]
-pub fn main(registry: Registry) -> ExitCode {
-    main_with::<Command>(registry)
-}
-
-/// Like [`main`], for the programs of seedbed that have more commands.
-#[doc(hidden)]
-#[must_use]
-pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
-    let info = ProgramInfo {
-        commit: env!("SEEDBED_SHORT_COMMIT"),
-        #[cfg(feature = "standard")]
-        probe_machine: Some(seedbed_process::probe_machine),
-        ..ProgramInfo::default()
-    };
-    seedbed_commands::main::<C>(registry.0, info)
-}

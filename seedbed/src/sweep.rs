@@ -2,11 +2,19 @@
 
 use std::fmt::Display;
 
-pub use seedbed_commands::testing::ScenarioSource;
-use seedbed_commands::testing::{self, TestDefinition, TestSweep};
 use seedbed_common::Protocol;
+pub use seedbed_harness::testing::ScenarioSource;
+use seedbed_harness::testing::{self, LibraryBuild, TestDefinition, TestSweep};
 
 use crate::Registry;
+
+const THIS_BUILD: LibraryBuild = LibraryBuild {
+    commit: env!("SEEDBED_SHORT_COMMIT"),
+    #[cfg(feature = "pages")]
+    draw_page: Some(|trace| seedbed_reports::failure::page(&[trace.into()])),
+    #[cfg(not(feature = "pages"))]
+    draw_page: None,
+};
 
 /// Prepares a sweep of the protocol `P` in a test. The scenario is a path from the root of the
 /// package, a built-in name, or a JSON value. A value may omit `format_version`, `name` and
@@ -29,7 +37,7 @@ use crate::Registry;
 pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
     Sweep(TestSweep {
         registry: Registry::new().with::<P>().0,
-        commit: env!("SEEDBED_SHORT_COMMIT"),
+        library: THIS_BUILD,
         protocol: P::INFO.name,
         scenario: scenario.into(),
         settings: Vec::new(),
@@ -54,7 +62,7 @@ pub fn sweep_protocol<P: Protocol>() -> Sweep {
 #[doc(hidden)]
 #[track_caller]
 pub fn run_test(test: TestDefinition) {
-    if let Err(message) = testing::run_test(test, env!("SEEDBED_SHORT_COMMIT")) {
+    if let Err(message) = testing::run_test(test, THIS_BUILD) {
         panic!("{message}");
     }
 }
@@ -95,7 +103,7 @@ impl Sweep {
     ///
     /// # Panics
     /// If the command `sweep` would fail: the scenario is invalid, a property is violated, or a
-    /// verdict is unknown or vacuous. A violation leaves a failure file and its page in
+    /// verdict is unknown or vacuous. A violation leaves a failure file and its trace or page in
     /// `failures/TEST/`, and the message tells its explanation and the command to replay it.
     #[track_caller]
     pub fn assert_passes(self) {

@@ -66,7 +66,10 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "scenarios/format" => &["protocols/interface", "sim"],
         "scenarios" => &["protocols/interface", "scenarios/format", "sim"],
         "reports" => &["checkers", "scenarios"],
-        "seedbed/commands" => &["protocols/interface", "reports", "scenarios", "sim"],
+        "seedbed/harness" => &["protocols/interface", "scenarios", "sim"],
+        "seedbed/commands" => {
+            &["protocols/interface", "reports", "scenarios", "seedbed/harness", "sim"]
+        }
         "seedbed/compose" => {
             &["runtimes/images", "runtimes/server", "scenarios", "seedbed/commands"]
         }
@@ -215,17 +218,16 @@ fn name_in(line: &str) -> &str {
     line.split(' ').next().unwrap_or_default()
 }
 
-/// The packages that every program needs, without `seedbed-`.
-const ENGINE: [&str; 11] = [
+/// The packages that every user needs, without `seedbed-`.
+const ENGINE: [&str; 10] = [
     "checkers",
-    "commands",
     "common",
     "derive",
     "format",
+    "harness",
     "interface",
     "library",
     "outcome",
-    "reports",
     "scenarios",
     "sim",
 ];
@@ -239,15 +241,34 @@ fn built_besides_the_engine(package: &str) -> Vec<String> {
 
 #[test]
 fn the_first_command_builds_only_the_four_core_protocols() {
-    let expected = ["core", "directory", "gossip", "kv", "mapreduce", "raft", "services"];
+    let expected = [
+        "commands",
+        "core",
+        "directory",
+        "gossip",
+        "kv",
+        "mapreduce",
+        "raft",
+        "reports",
+        "services",
+    ];
     assert_eq!(built_besides_the_engine("seedbed-core"), expected);
 }
 
 #[test]
 fn a_new_package_builds_only_what_it_names() {
-    assert_eq!(built_besides_the_engine("starter"), [""; 0]);
+    assert_eq!(built_besides_the_engine("starter"), ["commands", "reports"]);
     assert_eq!(built_besides_the_engine("seedbed-tokio"), ["describe", "linux", "tokio"]);
-    assert_eq!(built_besides_the_engine("paper-raft"), ["services"]);
+    assert_eq!(built_besides_the_engine("paper-raft"), ["commands", "reports", "services"]);
+}
+
+#[test]
+fn a_simulation_test_builds_no_command_line_and_no_pages() {
+    let built = cargo_tree("--package tokio-starter");
+    assert!(built.iter().any(|line| name_in(line) == "seedbed-harness"));
+    for unwanted in ["seedbed-commands", "seedbed-reports", "clap", "plotters"] {
+        assert!(built.iter().all(|line| name_in(line) != unwanted), "it builds {unwanted}");
+    }
 }
 
 #[test]

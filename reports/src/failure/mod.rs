@@ -11,6 +11,7 @@ mod picture;
 mod sheet;
 mod still;
 
+use seedbed_scenarios::failure::TraceFile;
 use seedbed_scenarios::failure::explain::ExplainedRun;
 
 pub use self::page::page;
@@ -25,4 +26,10 @@ pub struct PageRun {
     pub explained: ExplainedRun,
     /// Shell commands, each with its purpose: `Replay` or `Shrink`.
     pub commands: Vec<(&'static str, String)>,
+}
+
+impl From<TraceFile> for PageRun {
+    fn from(TraceFile { replay, run }: TraceFile) -> PageRun {
+        PageRun { label: "Original run", explained: run, commands: vec![("Replay", replay)] }
+    }
 }

@@ -76,6 +76,8 @@ pub enum FileKind {
     Study,
     /// A failure file.
     Failure,
+    /// The trace of a failed test.
+    Trace,
     /// `results.jsonl` or `summary.json` of a sweep.
     Results,
     /// A history of client operations.
@@ -111,6 +113,8 @@ impl FileKind {
         };
         if has(&["scenario", "digest", "checkpoints"]) {
             FileKind::Failure
+        } else if has(&["seedbed_trace"]) {
+            FileKind::Trace
         } else if has(&["scenarios", "grid"]) || has(&["signatures", "as_expected"]) {
             FileKind::Results
         } else if has(&["verdict", "digest"]) || has(&["compilerOptions"]) {

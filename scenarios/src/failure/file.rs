@@ -116,6 +116,15 @@ pub struct FailureReport {
 }
 
 impl FailureReport {
+    /// Whether the run has a trace of a moderate size. Others need gigabytes, so they are explained
+    /// only on request.
+    #[must_use]
+    pub fn is_cheap_to_explain(&self) -> bool {
+        const EVENTS_MAX: u64 = 500_000;
+        self.window.as_ref().is_some_and(|window| window.traced_events() <= EVENTS_MAX)
+            && self.failure.property != crate::run::RUN_PANICKED
+    }
+
     /// Describes a failing run whose digests were recorded.
     #[must_use]
     pub fn of(unit: &Unit, seed: u64, output: &RunOutput, build: &Build) -> FailureReport {

@@ -6,7 +6,9 @@ pub mod explain;
 mod file;
 pub mod replay;
 pub mod shrink;
+mod trace_file;
 
+pub use self::trace_file::TraceFile;
 pub use file::{
     Build, CHECKPOINTS_MAX, FAILURE_VERSION, Failure, FailureReport, TAIL_MAX, signature,
 };

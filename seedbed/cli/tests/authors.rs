@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use seedbed::prelude::*;
 use seedbed::sim::panic_message;
+use seedbed_harness::testing::{LibraryBuild, TestSweep};
+use seedbed_scenarios::failure::TraceFile;
 
 /// The smallest protocol: each host greets the others, and assumes that no greeting arrives twice.
 #[derive(Serialize)]
@@ -68,6 +70,46 @@ fn a_violation_panics_with_its_explanation_its_page_and_a_command() {
     assert!(failure.exists() && field("replay").contains(failure.to_str().unwrap()), "{message}");
     assert!(field("replay").contains(" cargo test -p seedbed-cli "), "{message}");
     fs::remove_dir_all(page.parent().unwrap()).unwrap();
+}
+
+/// The field `page` of a failure, as words. The workspace always has the feature `pages`, so this
+/// calls the harness directly.
+fn page_field(draw_page: Option<fn(TraceFile) -> String>) -> Vec<String> {
+    let sweep = TestSweep {
+        registry: seedbed_scenarios::Registry::new().with(seedbed_common::entry::<Greeter>()),
+        library: LibraryBuild { commit: "", draw_page },
+        protocol: "greeter",
+        scenario: scenario().into(),
+        settings: vec!["network.duplicate=50%".to_owned()],
+        known: Vec::new(),
+        seeds: Some(10),
+        require_reached: false,
+    };
+    let message = sweep.expect_pass().unwrap_err();
+    assert!(message.contains("\nsteps:\n"), "{message}");
+    let field = message.lines().find_map(|line| line.strip_prefix("  page "));
+    shlex::split(field.unwrap()).unwrap()
+}
+
+#[test]
+fn a_program_without_the_protocol_draws_the_same_page_from_the_trace() {
+    let direct = page_field(Some(|trace| seedbed_reports::failure::page(&[trace.into()])));
+    let command = page_field(None);
+    let (trace, page) = (Path::new(&command[2]), &command[4]);
+    let scratch = tempfile::tempdir().unwrap();
+    let mut report = Command::new(env!("CARGO_BIN_EXE_seedbed"));
+    report.args(&command[1..]).arg("--overwrite").current_dir(&scratch);
+
+    let output = report.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(fs::read(scratch.path().join(page)).unwrap() == fs::read(&direct[0]).unwrap());
+
+    fs::write(trace, fs::read_to_string(trace).unwrap().replace("\"lane\":", "\"lane\":9"))
+        .unwrap();
+    let output = report.output().unwrap();
+    assert_eq!(output.status.code(), Some(3));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("the trace is damaged"));
+    fs::remove_dir_all(trace.parent().unwrap()).unwrap();
 }
 
 #[test]

@@ -34,7 +34,7 @@ mod tests {
     use seedbed_scenarios::run::RunOutput;
 
     use super::*;
-    use crate::testbed::Testbed;
+    use crate::Testbed;
 
     /// A testbed that leaves out the planted bug.
     struct Blind(Testbed);

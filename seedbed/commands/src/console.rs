@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use clap::ValueEnum;
+use seedbed_harness::machine::entropy;
+use seedbed_harness::text::escape;
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::util::canonical;
@@ -194,37 +196,6 @@ fn portable_program(program: &str) -> String {
         Some(name) if !name.starts_with("seedbed") => format!("cargo run --bin {name} --"),
         _ => "seedbed".to_owned(),
     }
-}
-
-/// Escapes control characters, bidirectional overrides, and the commands that CI services read from
-/// logs. Uses JSON escapes, so JSON output keeps its meaning.
-pub fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    let mut begins_line = true;
-    for (offset, letter) in text.char_indices() {
-        let rest = &text[offset..];
-        let is_unsafe = match letter {
-            '\n' | '\t' => false,
-            ':' => begins_line && rest.starts_with("::"),
-            '#' => rest.starts_with("##[") || rest.starts_with("##vso["),
-            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => true,
-            _ => letter.is_control(),
-        };
-        if is_unsafe {
-            escaped += &format!("\\u{:04x}", u32::from(letter));
-        } else {
-            escaped.push(letter);
-        }
-        begins_line = letter == '\n' || (begins_line && letter.is_whitespace());
-    }
-    escaped
-}
-
-/// A random number from the system.
-#[expect(clippy::disallowed_types, reason = "no run sees it, except as a recorded seed")]
-pub fn entropy() -> u64 {
-    use std::hash::{BuildHasher, Hasher, RandomState};
-    RandomState::new().build_hasher().finish()
 }
 
 #[test]

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use seedbed_scenarios::failure::Failure;
+pub use seedbed_harness::files::{
+    expect_kind, read_failure, replace_file, save_failure, write_file,
+};
+use seedbed_reports::results::{self, ReadError, Results};
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::library::{ROOT, is_built_in, is_listed};
-use seedbed_scenarios::sweep::{holds_results, unclaimed_path, write_failure};
 use walkdir::{DirEntry, WalkDir};
 
 use crate::{CommandError, Console, Exit, Testbed};
@@ -33,31 +35,6 @@ impl Files {
             if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
         console.print_stderr(&format!("skipped, not a scenario: {}{more}\n", first.display()));
     }
-}
-
-/// Rejects a folder or file that is meant for another command.
-pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
-    let kind = if holds_results(path) { Some(FileKind::Results) } else { FileKind::of_file(path) };
-    let problem = match kind {
-        _ if kind == Some(wanted) => return Ok(()),
-        Some(FileKind::Scenario) => "this is a scenario: use `run`, `sweep` or `validate`",
-        Some(FileKind::Study) => "this is a study: use `sweep`",
-        Some(FileKind::Failure) => {
-            "this is a failure file: use `replay`, `explain`, `report` or `shrink`"
-        }
-        Some(FileKind::Results) => {
-            "these are results: use `report` or `compare`; failure files are in `failures/`"
-        }
-        Some(FileKind::History) => "this is a history: use `check-history`",
-        None if path.extension().is_some_and(|extension| extension == "html") => {
-            "this is a page: open it in a browser, or use the .json file beside it"
-        }
-        None if path.is_dir() && wanted == FileKind::Scenario => {
-            "this is a folder: use `sweep` to run the scenarios in it"
-        }
-        Some(FileKind::Other) | None => return Ok(()),
-    };
-    Err(CommandError::bad_file(path, problem))
 }
 
 /// Finds the scenario and study files that the arguments name, in order and without duplicates.
@@ -135,30 +112,16 @@ pub fn json_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Writes a failure file to a folder, and returns its path. An error begins with the failure, so
-/// that a full disk cannot hide it.
-pub fn save_failure(folder: &Path, stem: &str, failure: &Failure) -> Result<PathBuf, CommandError> {
-    let path = unclaimed_path(folder, stem, failure);
-    let Err(error) = write_failure(&path, failure) else { return Ok(path) };
-    let Failure { seed, property, message, .. } = failure;
-    let text =
-        format!("seed {seed} violates {property}: {message}\ncannot save that failure: {error}");
-    Err(CommandError::new(Exit::Internal, text))
-}
-
-/// Writes a file, and creates its folder if necessary.
-pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
-    let folder = path.parent().unwrap_or(Path::new(""));
-    fs::create_dir_all(folder)
-        .and_then(|()| fs::write(path, bytes))
-        .map_err(CommandError::disk(path))
-}
-
-/// Writes a file whose name the user did not choose. Replaces an existing symlink instead of
-/// following it, so that an untrusted folder cannot redirect the write.
-pub fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
-    if path.is_symlink() {
-        fs::remove_file(path).map_err(CommandError::disk(path))?;
-    }
-    write_file(path, bytes)
+/// Reads the results of sweeps.
+pub(crate) fn read_results(paths: &[PathBuf]) -> Result<Results, CommandError> {
+    results::read(paths).map_err(|error| {
+        let exit = match &error {
+            ReadError::Io { error, .. } => Exit::of_unreadable_file(error),
+            ReadError::Twice(..) => Exit::CommandLine,
+            ReadError::Damaged { .. } | ReadError::NoResults(_) | ReadError::Unfinished(_) => {
+                Exit::BadFile
+            }
+        };
+        CommandError::new(exit, error)
+    })
 }

@@ -90,7 +90,7 @@ pub fn write(console: &Console, file: &Path, suite: &str, tests: &[TestResult]) 
     let text = report.to_string().map_err(|error| CommandError::new(Exit::Internal, error));
     match text.and_then(|text| write_file(file, text.as_bytes())) {
         Ok(()) => Exit::Success,
-        Err(error) => error.report(console),
+        Err(error) => console.report(error),
     }
 }
 

@@ -7,10 +7,8 @@ mod assertions;
 mod canary;
 mod ci;
 pub mod commands;
-mod consent;
 mod console;
 mod error;
-mod exit_codes;
 pub mod files;
 mod filters;
 pub mod flags;
@@ -29,8 +27,6 @@ pub mod signals;
 pub mod store;
 mod sweep_page;
 mod sweep_verdict;
-mod testbed;
-pub mod testing;
 pub mod text;
 
 use std::env;
@@ -38,15 +34,14 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory, FromArgMatches};
+pub use seedbed_harness::{CommandError, Exit, Testbed};
 use seedbed_interface::Probe;
+use seedbed_interface::filter::set_executor;
 use seedbed_scenarios::Registry;
 
 use crate::commands::CommandLine;
 pub use crate::commands::{Command, Execute, ModelList};
 pub use crate::console::{Console, Format};
-pub use crate::error::CommandError;
-pub use crate::exit_codes::Exit;
-pub use crate::testbed::Testbed;
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
@@ -68,6 +63,7 @@ pub struct ProgramInfo {
 #[must_use]
 pub fn main<C: Execute>(registry: Registry, info: ProgramInfo) -> ExitCode {
     panics::install_hook();
+    set_executor(filters::execute);
     ExitCode::from(run_command::<C>(registry, info) as u8)
 }
 
@@ -90,7 +86,7 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     let mut testbed = Testbed::new(registry, commit, line.allow_read);
     testbed.probe_machine = info.probe_machine;
     let result = line.command.execute(&testbed, &console, &info);
-    let exit = result.unwrap_or_else(|error| error.report(&console));
+    let exit = result.unwrap_or_else(|error| console.report(error));
     let exit = exit.or(console.exit());
     console.print_verdict(exit);
     exit.or(console.exit())
@@ -116,7 +112,7 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
     let mut words = env::args_os().skip(1).filter_map(|word| word.into_string().ok());
     let command = words.find(|word| C::has_subcommand(word));
     if let Some(message) = renamed::describe(error, command.as_deref()) {
-        return CommandError::usage(message).report(&console);
+        return console.report(CommandError::usage(message));
     }
     let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
     if let Some(name) = unknown
@@ -128,7 +124,7 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
             _ => "the installed program `seedbed` has it",
         });
         let message = format!("this build lacks the command `{name}`\n  help: {help}");
-        return CommandError::usage(message).report(&console);
+        return console.report(CommandError::usage(message));
     }
     let help_text = |has_colour| console.verbatim(&help::wrapped(&error.render(), has_colour));
     if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {

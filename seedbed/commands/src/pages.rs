@@ -25,9 +25,6 @@ use crate::signals::STOP;
 use crate::text::{allow_inputs, describe_other_result, permissions, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
-/// `run` and `sweep` write no page that would show more events, because its trace would need
-/// gigabytes. `report` can still write the page.
-const EVENTS_MAX: u64 = 500_000;
 /// `report` records the states of a run without a violation for this many events.
 const OUTLINE_STATES_MAX: u64 = 50_000;
 /// Of later events, its page has only what the timeline shows, and samples of the pictures.
@@ -154,9 +151,7 @@ pub fn write_page(
 
 /// Whether `run` and `sweep` write the page of this failure automatically.
 pub fn has_page(report: &FailureReport) -> bool {
-    report.window.as_ref().is_some_and(|window| window.traced_events() <= EVENTS_MAX)
-        && report.failure.property != RUN_PANICKED
-        && !STOP.load(Ordering::Relaxed)
+    report.is_cheap_to_explain() && !STOP.load(Ordering::Relaxed)
 }
 
 /// Writes the pages of new failure files. An error is reported, but does not change the verdict.
@@ -178,7 +173,7 @@ pub(crate) type DrawnPage = Result<(PathBuf, String), CommandError>;
 pub(crate) fn save_pages(console: &Console, pages: Vec<DrawnPage>) {
     for page in pages {
         if let Err(error) = page.and_then(|(path, html)| replace_file(&path, html.as_bytes())) {
-            error.report(console);
+            console.report(error);
         }
     }
 }

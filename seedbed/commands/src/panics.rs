@@ -1,9 +1,9 @@
 //! Prints the panics of the program itself. A panic in a run becomes the verdict of that run.
 
+use seedbed_harness::text::escape;
+
 use std::backtrace::Backtrace;
 use std::panic;
-
-use crate::console::escape;
 
 /// Installs a panic hook that escapes control characters in the message.
 pub fn install_hook() {

@@ -17,8 +17,7 @@ use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{SweepPlan, WrittenFailure};
 
-use crate::files::json_files;
-use crate::flags::read_failure;
+use crate::files::{json_files, read_failure};
 use crate::{CommandError, Console, Exit, Testbed};
 
 const FOLDER: &str = "seedbed-regressions";
@@ -37,7 +36,7 @@ pub fn replay_all(
     let files = json_files(folder).map_err(CommandError::disk(folder))?;
     for path in &files {
         let replayed =
-            replay(path, testbed, console).map_err(|error| exit = exit.or(error.report(console)));
+            replay(path, testbed, console).map_err(|error| exit = exit.or(console.report(error)));
         if let Ok(Some(record)) = replayed {
             exit = exit.or(Exit::Violated);
             let message = record.message.unwrap_or_default();
@@ -111,7 +110,7 @@ fn replay(
         );
         return Err(CommandError::new(Exit::Unproven, message));
     }
-    for unit in testbed.load_units(console, path, &[])? {
+    for unit in testbed.load_units(path, &[], &|text| console.print_stderr(text))? {
         let records = |count| (0..count).map(|seed| run(&unit, seed));
         let found = match &unit.scenario.expect {
             // Without a text, it also counts if the run violated another property first.

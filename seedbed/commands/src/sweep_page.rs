@@ -5,14 +5,14 @@ use std::fs;
 use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
-use seedbed_reports::results::{self, Results};
+use seedbed_reports::results::Results;
 use seedbed_reports::sweep::{FailureLinks, page};
 use seedbed_reports::{plot_panels, plots};
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
 
-use crate::files::{replace_file, write_file};
+use crate::files::{read_results, replace_file, write_file};
 use crate::seed_pages::SeedPages;
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{permissions, shell_path};
@@ -32,17 +32,16 @@ pub fn write_index(
     seed_pages: Option<SeedPages<'_>>,
 ) {
     let file = out.join("index.html");
-    let written =
-        results::read(&[out.to_owned()]).map_err(CommandError::from).and_then(|mut results| {
-            results.sources[0].problems = problems.for_page();
-            if is_complete {
-                draw_study(console, out, &results);
-            }
-            if let Some(seed_pages) = seed_pages {
-                seed_pages.write(console, out, &results);
-            }
-            write(console, &file, &results, &[Some(overview)], &[])
-        });
+    let written = read_results(&[out.to_owned()]).and_then(|mut results| {
+        results.sources[0].problems = problems.for_page();
+        if is_complete {
+            draw_study(console, out, &results);
+        }
+        if let Some(seed_pages) = seed_pages {
+            seed_pages.write(console, out, &results);
+        }
+        write(console, &file, &results, &[Some(overview)], &[])
+    });
     match written {
         Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
         Err(error) => {

@@ -1,9 +1,9 @@
 //! Output formatting shared by several commands.
 
-use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::Path;
 
+pub use seedbed_harness::text::{panic_help, push_field, shell_path, shell_word};
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
 use seedbed_scenarios::load::Unit;
@@ -12,7 +12,6 @@ use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
 use seedbed_scenarios::run::{CheckReport, RUN_PANICKED, RunRecord, Verdict};
 use seedbed_scenarios::sweep::Description;
 pub use seedbed_scenarios::util::text::{plain, seconds};
-use seedbed_sim::NODE_PANICKED;
 use serde_json::Value;
 
 use crate::Console;
@@ -126,12 +125,6 @@ fn scenario_text(scenario: &Value) -> String {
     format!("{{\n{}\n}}\n", lines.join(",\n"))
 }
 
-/// Says how to get the backtrace of a panic. Empty for other failures.
-pub fn panic_help(failure: &Failure) -> &'static str {
-    let is_panic = [NODE_PANICKED, RUN_PANICKED].contains(&failure.property.as_str());
-    if is_panic { "replay with RUST_BACKTRACE=1 to see the backtrace" } else { "" }
-}
-
 /// The command that replays a failure file.
 pub fn replay_command(console: &Console, path: &Path) -> String {
     failure_command(console, "replay", path)
@@ -180,13 +173,6 @@ pub fn indented(text: &str, columns: usize) -> String {
     text.lines().map(|line| format!("{:columns$}{line}\n", "")).collect()
 }
 
-/// Adds a line `name  content`, unless the content is empty.
-pub fn push_field(text: &mut String, name: &str, content: &str) {
-    if !content.is_empty() {
-        let _ = writeln!(text, "  {name:<10} {content}");
-    }
-}
-
 /// Like [`push_field`], and wraps the content. A command must stay on one line, so it is never
 /// passed here.
 pub fn push_wrapped(text: &mut String, name: &str, content: &str) {
@@ -214,17 +200,6 @@ pub fn wrap(text: &str, indent: usize) -> String {
         .break_words(false)
         .word_splitter(textwrap::WordSplitter::NoHyphenation);
     textwrap::wrap(text, layout).join(&format!("\n{:indent$}", ""))
-}
-
-/// Quotes a path for a POSIX shell, if necessary.
-pub fn shell_path(path: &Path) -> String {
-    shell_word(&path.display().to_string())
-}
-
-/// Quotes a word for a POSIX shell, if necessary.
-pub fn shell_word(text: &str) -> String {
-    // Quoting fails only for a NUL, which no path or argument can contain.
-    shlex::try_quote(text).map_or_else(|_| text.escape_default().to_string(), Cow::into_owned)
 }
 
 /// The fields `checked` and `skipped`, without optional checks.
@@ -260,17 +235,4 @@ pub fn describe_other_result(record: &RunRecord) -> String {
     };
     let reason = record.message.as_ref().map(|message| format!(": {}", plain(message)));
     format!("{} seed {} {result}{}", record.scenario, record.seed, reason.unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_survive_a_shell() {
-        assert_eq!(shell_word("failures/a-1.json"), "failures/a-1.json");
-        assert_eq!(shell_word("my file"), "'my file'");
-        assert_eq!(shell_word("it's"), r#""it's""#);
-        assert_eq!(shell_word(""), "''");
-    }
 }

@@ -225,7 +225,7 @@ impl SweepObserver for TestObserver<'_> {
         let mut marks = self.earlier.clone();
         marks.record(result);
         let published = self.grader.publish(&marks);
-        let exit = published.map_or_else(|error| error.report(console), |()| Exit::Violated);
+        let exit = published.map_or_else(|error| console.report(error), |()| Exit::Violated);
         console.print_verdict(exit);
         std::process::exit(exit as i32);
     }

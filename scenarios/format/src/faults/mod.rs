@@ -26,8 +26,8 @@ mod trigger;
 use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 pub use seedbed_interface::RandomKind;
-use serde::Serialize;
 use serde::de::{self, MapAccess};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::chances::*;
@@ -55,7 +55,7 @@ macro_rules! faults {
         }
 
         /// A kind of fault, without its settings. Kinds are ordered by their keys.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
         pub enum FaultKind {
             $($(#[doc = $doc])+ $variant,)+
             /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`Fault`].

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use seedbed_sim::{LogLevel, OutcomeKind};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::envelope::UsualValues;
 use crate::format::FaultKind;
@@ -16,7 +16,7 @@ use crate::run::{
 };
 
 /// Everything that happened in a run.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct EventGraph {
     /// The hosts in order, then the clients in order of appearance. All operators share one lane.
     pub lanes: Vec<Lane>,
@@ -49,7 +49,7 @@ pub struct EventGraph {
 }
 
 /// A call or an event of a TCP socket, other than a message.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SocketNote {
     /// The event of the socket's host.
     pub event: usize,
@@ -62,7 +62,7 @@ pub struct SocketNote {
 }
 
 /// A host or a client.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Lane {
     /// Its name, such as `n1` or `c1`.
     pub name: String,
@@ -75,7 +75,9 @@ pub struct Lane {
 }
 
 /// The kind of input or fault that started an event.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
 pub enum Trigger {
@@ -125,7 +127,7 @@ impl Trigger {
 }
 
 /// One step of a host or client.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Event {
     /// The event number in the trace. If a fault affects several hosts, their events share one
     /// number.
@@ -172,7 +174,7 @@ pub struct Event {
 }
 
 /// A log line of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LogEntry {
     /// The level, such as `warn`.
     pub level: String,
@@ -189,7 +191,7 @@ impl LogEntry {
 }
 
 /// The outcome of a message.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
     /// The receiver handled it.
@@ -229,7 +231,7 @@ impl Fate {
 }
 
 /// A message between two lanes.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Message {
     /// Its number in the trace. The request of an operator has none.
     pub number: Option<u64>,
@@ -245,6 +247,7 @@ pub struct Message {
     pub text: String,
     /// The values that most messages of the run share. An explanation omits them from a long
     /// content.
+    #[serde(skip)]
     pub usual_values: Arc<UsualValues>,
     /// The event whose handler produced it.
     pub producer: usize,
@@ -273,7 +276,7 @@ pub struct Message {
 }
 
 /// A client operation.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Operation {
     /// Its id, such as `c1#7`.
     pub id: String,
@@ -304,7 +307,7 @@ impl Operation {
 }
 
 /// A fault or a heal.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FaultSpan {
     /// Its kind.
     pub kind: FaultKind,

@@ -54,7 +54,7 @@ mod waits;
 
 use std::ops::Range;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::cited::Citation;
@@ -71,7 +71,7 @@ use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOutput, TraceWindow};
 
 /// A failing run and its causes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ExplainedRun {
     /// The run. Its recording may lack the trace lines, because `graph` replaces them.
     pub output: RunOutput,
@@ -87,7 +87,7 @@ pub struct ExplainedRun {
 
 /// The explanation of a failure in words. Fields of type `usize` are indices into the
 /// [`EventGraph`].
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Explanation {
     /// The violation in one sentence.
     pub title: String,
@@ -128,7 +128,7 @@ pub struct Explanation {
 }
 
 /// One numbered step of an explanation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Step {
     /// The event.
     pub event: usize,
@@ -141,7 +141,7 @@ pub struct Step {
 }
 
 /// A host or client that keeps sending requests without making progress.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Wait {
     /// The waiting lane.
     pub from: usize,
@@ -152,7 +152,7 @@ pub struct Wait {
 }
 
 /// The state of a host at the end of an explanation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct HostState {
     /// The host. In a large cluster, several hosts with the same status share an entry.
     pub lanes: Vec<usize>,
@@ -173,7 +173,7 @@ impl HostState {
 }
 
 /// A run without one of its faults.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FaultRemoval {
     /// The fault, in scenario syntax.
     pub fault: Value,

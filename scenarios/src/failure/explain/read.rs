@@ -71,11 +71,15 @@ impl EventGraph {
             graph.mark_snapshots(end);
         }
         graph.mark_late_replies();
-        let usual = Arc::new(UsualValues::of(graph.messages.iter().map(|message| &*message.text)));
-        for message in &mut graph.messages {
+        graph.find_usual_values();
+        graph
+    }
+
+    pub(crate) fn find_usual_values(&mut self) {
+        let usual = Arc::new(UsualValues::of(self.messages.iter().map(|message| &*message.text)));
+        for message in &mut self.messages {
             message.usual_values = Arc::clone(&usual);
         }
-        graph
     }
 
     /// Marks the first state of each lane from the event with this number.

@@ -77,7 +77,7 @@ impl CheckHistoryArgs {
                 Err(error) => {
                     let name = path.display().to_string();
                     tests.push(TestResult::new(&name, TestStatus::Unproven, error.to_text()));
-                    exit = exit.or(error.report(console));
+                    exit = exit.or(console.report(error));
                 }
             }
         }

@@ -295,7 +295,10 @@ impl NewArgs {
     }
 
     fn manifest(&self, name: &str, source: &Source) -> String {
-        let features = BTreeSet::from_iter(self.with.iter().map(|family| feature_for(family)));
+        let mut features = BTreeSet::from_iter(self.with.iter().map(|family| feature_for(family)));
+        if !self.tokio {
+            features.insert("cli");
+        }
         let features = if features.is_empty() {
             String::new()
         } else {

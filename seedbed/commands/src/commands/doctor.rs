@@ -1,7 +1,6 @@
 //! `doctor`: tests whether this machine can run external programs.
 
-use std::sync::OnceLock;
-
+use seedbed_harness::machine::{is_blocking, require_features};
 use seedbed_interface::Probe;
 use serde_json::json;
 
@@ -45,29 +44,11 @@ pub fn require_ready(
     require_features(prober(testbed, info)?, &console.program)
 }
 
-/// Like [`require_ready`]. It tests the machine only once, however many scenarios ask.
-pub(crate) fn require_features(
-    probe_machine: fn() -> Vec<Probe>,
-    program: &str,
-) -> Result<(), CommandError> {
-    static MISSING: OnceLock<Option<Probe>> = OnceLock::new();
-    let missing = MISSING.get_or_init(|| probe_machine().into_iter().find(is_blocking));
-    let Some(Probe { name, problem: Some(problem), .. }) = missing else { return Ok(()) };
-    let message = format!(
-        "this command needs {name}: {problem}\n  help: `{program} doctor` says what to change"
-    );
-    Err(CommandError::new(Exit::Internal, message))
-}
-
 fn prober(testbed: &Testbed, info: &ProgramInfo) -> Result<fn() -> Vec<Probe>, CommandError> {
     let help =
         testbed.bench.registry.missing_help().unwrap_or("use the installed program `seedbed`");
     let message = format!("this build cannot run external programs\n  help: {help}");
     info.probe_machine.ok_or(CommandError::usage(message))
-}
-
-fn is_blocking(probe: &Probe) -> bool {
-    probe.is_required && probe.problem.is_some()
 }
 
 fn table(probes: &[Probe]) -> String {

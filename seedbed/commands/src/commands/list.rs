@@ -70,7 +70,7 @@ impl ListArgs {
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
         let exit =
-            self.print(testbed, console, info.models).unwrap_or_else(|error| error.report(console));
+            self.print(testbed, console, info.models).unwrap_or_else(|error| console.report(error));
         if console.format == Format::Human && self.what != Some(Kind::Faults) {
             console.print_stderr(&testbed.missing_note());
         }

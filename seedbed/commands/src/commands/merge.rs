@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_reports::results::{self, Results};
+use seedbed_reports::results::Results;
 use seedbed_scenarios::sweep::{
     Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge, peek_header,
 };
 
 use super::sweep_text;
+use crate::files::read_results;
 use crate::flags::{JunitFlag, OutputFlags, ReachedFlag, with_note};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
@@ -43,7 +44,7 @@ impl MergeArgs {
         let results = Results::of_sweep(&peek_header(&out.join("results.jsonl"))?, &merged.summary);
         if merged.missing.is_none() && results.sources[0].study.is_some() {
             // The summary has only rounded values.
-            console.print_aside(&describe_study(&results::read(&[out.to_owned()])?, &[]));
+            console.print_aside(&describe_study(&read_results(&[out.to_owned()])?, &[]));
         }
         console.print(&match console.format {
             Format::Json => merged.summary.to_text(),
@@ -70,7 +71,7 @@ impl MergeArgs {
             let count = merged.invalid_files;
             let message =
                 format!("the shards skipped invalid files ({count}); run `validate` to list them");
-            let exit = CommandError::new(Exit::BadFile, message).report(console);
+            let exit = console.report(CommandError::new(Exit::BadFile, message));
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
         if self.reached.is_required {

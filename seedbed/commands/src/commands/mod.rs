@@ -22,7 +22,6 @@ pub(crate) mod sweep_text;
 mod validate;
 mod validate_hosts;
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
@@ -180,9 +179,4 @@ impl Execute for Command {
             Command::Digests => determinism::serve(testbed),
         }
     }
-}
-
-/// The number of cores that this process may use.
-pub fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }

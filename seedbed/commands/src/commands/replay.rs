@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use clap::Args;
+use seedbed_harness::text::{describe_build, describe_digest};
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::{
@@ -61,7 +62,7 @@ impl ReplayArgs {
         match self.replay(testbed, console) {
             // Tell `git bisect` to skip this commit. Others may be able to read the file.
             Err(error) if self.bisect => {
-                error.report(console);
+                console.report(error);
                 Ok(Exit::Skip)
             }
             result => result,
@@ -259,26 +260,6 @@ fn missing_project_file(failure: &Failure) -> Option<&String> {
     let in_project = Vec::from_iter(names.filter(|name| name.starts_with("./")));
     let is_elsewhere = in_project.iter().all(|name| !Path::new(name).exists());
     in_project.last().copied().filter(|_| is_elsewhere)
-}
-
-/// One line that says whether the replay equals the original run.
-pub(crate) fn describe_digest(failure: &Failure, replay: &Replay) -> String {
-    let (digest, known) = (&replay.output.record.digest, &failure.digest);
-    match &replay.divergence {
-        None => format!("replayed exactly (digest {digest})\n"),
-        Some(_) if digest == known => {
-            format!("replayed exactly (digest {digest}), but --digest does not match\n")
-        }
-        Some(divergence) => {
-            format!("the run differs: digest {digest}, was {known}; {divergence}\n")
-        }
-    }
-}
-
-/// One line for each difference from the build that has written the failure.
-pub(crate) fn describe_build(replay: &Replay) -> String {
-    let differences = replay.build_differences.iter();
-    differences.map(|difference| format!("  different build: {difference}\n")).collect()
 }
 
 fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {

@@ -9,6 +9,7 @@ use clap::Args;
 use seedbed_reports::failure::{PageRun, page, picture};
 use seedbed_reports::plots::StudyTable;
 use seedbed_reports::{PlotFiles, plot, plot_panels, plots, results};
+use seedbed_scenarios::failure::TraceFile;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::load::Runner;
@@ -16,7 +17,7 @@ use seedbed_scenarios::run::{RunDigest, RunOptions};
 use seedbed_scenarios::sweep::{Overview, holds_results, recount};
 use serde_json::{Value, json};
 
-use crate::files::{expect_kind, write_file};
+use crate::files::{expect_kind, read_results, write_file};
 use crate::filters;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
@@ -34,8 +35,8 @@ use crate::{CommandError, Console, Exit, Testbed, sweep_page};
     )
 ))]
 pub struct ReportArgs {
-    /// One failure file or scenario, or the results of sweeps. A result is a `sweep --out`
-    /// folder, a results.jsonl or a summary.json. Several results share the same plots.
+    /// One failure file, scenario or trace of a test, or the results of sweeps. A result is a
+    /// `sweep --out` folder, a results.jsonl or a summary.json. Several results share their plots.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Plots only the scenario with this name. Can be repeated.
@@ -71,7 +72,7 @@ impl ReportArgs {
         let names_run = |path: &PathBuf| {
             let found = testbed.locate(path).ok().filter(|found| !testbed.is_folder(found));
             let kind = found.and_then(|found| testbed.kind_of(&found));
-            matches!(kind, Some(FileKind::Failure | FileKind::Scenario))
+            matches!(kind, Some(FileKind::Failure | FileKind::Scenario | FileKind::Trace))
         };
         if files.svg.is_none() && !self.run.is_used() && !self.paths.iter().any(names_run) {
             return self.report_results(console, &files);
@@ -128,14 +129,29 @@ impl ReportArgs {
         Ok(files)
     }
 
+    fn load_runs(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+    ) -> Result<Vec<PageRun>, CommandError> {
+        if let [path] = &self.paths[..]
+            && !self.run.is_used()
+            && testbed.kind_of(path) == Some(FileKind::Trace)
+        {
+            let trace = TraceFile::read(path).map_err(|why| CommandError::bad_file(path, why))?;
+            return Ok(vec![trace.into()]);
+        }
+        let named = self.run.load_all(testbed, console, &self.paths, FileKind::Failure)?;
+        page_runs(testbed, console, NamedRun::only(named)?)
+    }
+
     fn report_run(
         &self,
         testbed: &Testbed,
         console: &Console,
         files: &ReportFiles,
     ) -> Result<Exit, CommandError> {
-        let named = self.run.load_all(testbed, console, &self.paths, FileKind::Failure)?;
-        let runs = page_runs(testbed, console, NamedRun::only(named)?)?;
+        let runs = self.load_runs(testbed, console)?;
         if let Some(file) = &files.html {
             write_file(file, page(&runs).as_bytes())?;
         }
@@ -165,7 +181,7 @@ impl ReportArgs {
             )));
         }
         self.paths.iter().try_for_each(|path| expect_kind(path, FileKind::Results))?;
-        let results = results::read(&self.paths)?;
+        let results = read_results(&self.paths)?;
         if results.groups.iter().all(|group| group.spread.runs == 0) {
             return Err(CommandError::new(Exit::NothingRan, "these results contain no runs"));
         }

@@ -131,7 +131,7 @@ impl ShrinkArgs {
         });
         // This error is not fatal. The failure's folder may be read-only, and the shrunk scenario
         // is already saved.
-        let _ = drawn.map_err(|error| error.report(console));
+        let _ = drawn.map_err(|error| console.report(error));
         let to_json = || {
             json!({
                 "scenario": shrunk.after.scenario, "seed": shrunk.after.seed,

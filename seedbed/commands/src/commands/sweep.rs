@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use seedbed_harness::outcome::{describe_mismatches, is_unexpected, representative};
 use seedbed_reports::results::{Results, Source};
 use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::format::{Errors, Nanos, Study, VariedField};
@@ -191,7 +192,7 @@ impl SweepArgs {
         let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
         problems.add(copied, SweepProblems::UNWRITTEN);
         if !invalid.is_empty() {
-            let exit = CommandError::Scenarios(invalid).report(console);
+            let exit = console.report(CommandError::Scenarios(invalid));
             problems.add(exit, SweepProblems::INVALID_FILES);
         }
         // Write these pages last. If a CI job is killed meanwhile, the results are already out.
@@ -244,7 +245,7 @@ impl SweepArgs {
         }
         match &outcome.write_error {
             Some(error) => {
-                let exit = CommandError::new(Exit::Internal, error).report(console);
+                let exit = console.report(CommandError::new(Exit::Internal, error));
                 problems.add(exit, SweepProblems::UNWRITTEN);
             }
             None => save_pages(console, pages),
@@ -307,7 +308,7 @@ impl SweepArgs {
         }
         console.print_stderr(&sweep_text::ending(self.output.out.as_deref(), outcome));
         if !outcome.broken.is_empty() {
-            console.print_stderr(&sweep_text::broken(plan, &outcome.broken));
+            console.print_stderr(&describe_mismatches(plan, &outcome.broken));
             problems.add(Exit::Nondeterministic, SweepProblems::NONDETERMINISTIC);
         }
         if outcome.ended == SweepEnd::Interrupted {
@@ -363,7 +364,7 @@ impl SweepArgs {
         unreached: &[UnmetCriterion],
     ) -> Exit {
         let kept = regressions::keep_new(known, plan, &outcome.written, console);
-        let mut exit = kept.map_or_else(|error| error.report(console), |()| Exit::Success);
+        let mut exit = kept.map_or_else(|error| console.report(error), |()| Exit::Success);
         if let Some(file) = &self.many.junit.file {
             let mut tests: Vec<_> = invalid.iter().map(ci::test_of_invalid).collect();
             tests.extend(ci::tests_of_unreached(unreached));
@@ -440,12 +441,10 @@ fn failures_with_pages<'a>(
     outcome: &'a SweepOutcome,
 ) -> Vec<(&'a Path, &'a FailureReport)> {
     let groups = outcome.summary.signatures.iter();
-    let shown =
-        groups.filter_map(|group| sweep_text::representative(plan, outcome, &group.signature));
+    let shown = groups.filter_map(|group| representative(plan, outcome, &group.signature));
     // If the time is up, skip the pages of expected failures, such as planted bugs.
-    let shown = shown.filter(|failure| {
-        outcome.ended != SweepEnd::TimeUp || sweep_text::is_unexpected(plan, failure)
-    });
+    let shown =
+        shown.filter(|failure| outcome.ended != SweepEnd::TimeUp || is_unexpected(plan, failure));
     shown.map(|written| (written.path.as_path(), &written.report)).collect()
 }
 

@@ -5,6 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use seedbed_harness::testbed::{
+    describe_skip, describe_warnings, read_settings, require_unique_name,
+};
 use seedbed_scenarios::format::{
     Document, Errors, FORMAT_VERSION, LoadedScenario, Study, VariedField, VariedFields,
     settings_at, share_defaults,
@@ -16,7 +19,6 @@ use serde_json::Value;
 
 use crate::files::{Files, find_files};
 use crate::flags::Selection;
-use crate::testbed::{describe_skip, describe_warnings, read_settings, require_unique_name};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// Scenario files, and the grid over which they run.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use seedbed_harness::outcome::{is_unexpected, representative};
 use seedbed_reports::align_columns;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::format::Expect;
@@ -11,11 +12,11 @@ use seedbed_scenarios::format::units::Probability;
 use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    DigestMismatch, MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo,
-    UnitVerdict, UnmetCriterion, WrittenFailure, describe_result,
+    MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo, UnitVerdict,
+    UnmetCriterion, WrittenFailure, describe_result,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::sweep_measures::describe_measures;
 use crate::pages::has_page;
@@ -41,21 +42,6 @@ pub fn exit_of(verdicts: &[UnitVerdict], summary: &Summary) -> Exit {
     });
     let none = if summary.seeds == 0 { Exit::NothingRan } else { Exit::Success };
     exits.fold(none, Exit::or)
-}
-
-pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
-    !plan.units[written.job.unit].criteria.tolerates(&written.report.failure.signature)
-}
-
-/// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
-pub fn representative<'a>(
-    plan: &SweepPlan,
-    outcome: &'a SweepOutcome,
-    signature: &str,
-) -> Option<&'a WrittenFailure> {
-    let mut same =
-        outcome.written.iter().filter(|written| written.report.failure.signature == signature);
-    same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
 }
 
 /// Formats the result of a sweep: failures grouped by signature, one line per scenario, and counts.
@@ -518,32 +504,6 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
         text += &indented(&format!("{scenario} seed {seed}: {message}"), 2);
     }
     text
-}
-
-/// The error for runs that gave two different digests. It describes the first, and counts the rest.
-pub fn broken(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
-    let Some(broken) = all.first() else { return String::new() };
-    let unit = &plan.units[broken.unit];
-    let others = match all.len() as u64 - 1 {
-        0 => String::new(),
-        count => format!("  also non-deterministic: {}\n", count_of(count, "other run")),
-    };
-    let help = match unit.json["params"].get("command") {
-        Some(_) => "the program may use RDRAND, or a file that it reads has changed meanwhile",
-        None => "look for the order of a HashMap, a static, a real clock, or `thread_rng`",
-    };
-    let place = match &broken.difference {
-        Some(difference) => difference.to_string(),
-        None => "the difference did not recur, so the first differing event is unknown".to_owned(),
-    };
-    let (one, other) = &broken.digests;
-    let (name, protocol, seed) = (&unit.scenario.name, &unit.protocol, broken.seed);
-    let point =
-        if unit.point.is_empty() { String::new() } else { format!(" {}", json!(unit.point)) };
-    format!(
-        "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
-         {other}; {place}\n{others}  help: {help}\n"
-    )
 }
 
 #[cfg(test)]

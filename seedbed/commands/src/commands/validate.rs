@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
+use seedbed_harness::testbed::{describe_skip, describe_warnings, require_unique_name};
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::format::{unusual_values, zone_warnings};
 use seedbed_scenarios::sweep::study::load_study;
@@ -13,7 +14,6 @@ use super::validate_hosts::HostTable;
 use crate::error::{list, render};
 use crate::files::{Files, find_files};
 use crate::flags::{ScenarioOverrides, Selection};
-use crate::testbed::{describe_skip, describe_warnings, require_unique_name};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `validate`.

@@ -4,13 +4,12 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::Args;
+use seedbed_harness::machine::{cores, entropy};
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::sweep::{SeedRange, Seeds, first_seed_of};
 
 use super::{EFFORT, JunitFlag};
 use crate::CommandError;
-use crate::commands::cores;
-use crate::console::entropy;
 
 /// The flags of `sweep`, `maelstrom` and `grade`.
 #[derive(Clone, Debug, Default, Args)]

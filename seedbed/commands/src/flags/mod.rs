@@ -10,8 +10,8 @@ mod selection;
 use clap::Arg;
 
 pub use many_runs::{JobsFlag, ManyRunsFlags, ReachedFlag, TimeLimitFlag};
+pub(crate) use one_run::OneRunArgs;
 pub use one_run::{NamedRun, RunFlags, StoredFailure};
-pub(crate) use one_run::{OneRunArgs, read_failure};
 pub use output::{JunitFlag, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag};
 pub use selection::{ProgramFlag, ScenarioOverrides, Selection, SetFlag, command_of, find_program};
 

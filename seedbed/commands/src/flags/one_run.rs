@@ -10,7 +10,7 @@ use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
 use super::{SCENARIO, ScenarioOverrides, Selection};
-use crate::files::{expect_kind, save_failure};
+use crate::files::{read_failure, save_failure};
 use crate::filters;
 use crate::pages::write_pages;
 use crate::text::{describe_other_result, shell_path, shell_word};
@@ -129,7 +129,11 @@ impl RunFlags {
             let is_generated = unit.scenario.template.is_some();
             NamedRun { unit: unit.for_seed(seed), seed, is_generated, stored: None }
         };
-        Ok(testbed.load_units(console, path, &settings)?.iter().map(run_of).collect())
+        Ok(testbed
+            .load_units(path, &settings, &|text| console.print_stderr(text))?
+            .iter()
+            .map(run_of)
+            .collect())
     }
 
     fn load_failure(&self, testbed: &Testbed, path: &Path) -> Result<NamedRun, CommandError> {
@@ -189,12 +193,4 @@ impl NamedRun {
         write_pages(testbed, console, &[(&path, &report)], 1);
         Ok(StoredFailure { path, failure: report.failure })
     }
-}
-
-/// Reads a failure file.
-pub fn read_failure(path: &Path) -> Result<Failure, CommandError> {
-    Failure::read(path).or_else(|error| {
-        expect_kind(path, FileKind::Failure)?;
-        Err(CommandError::bad_file(path, error))
-    })
 }

@@ -4,6 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use seedbed_harness::testbed::{GENERATED, generated_name};
 use seedbed_scenarios::format::nearest_path;
 use seedbed_scenarios::format::programs::PROJECT_PLACEHOLDER;
 use seedbed_scenarios::load::library::ROOT;
@@ -12,9 +13,6 @@ use serde_json::json;
 use super::SCENARIO;
 use crate::text::shell_word;
 use crate::{CommandError, Testbed};
-
-/// The built-in scenario that leaves everything but its protocol to the seed.
-pub const GENERATED: &str = "builtin:/suites/generated.base.json";
 
 /// The changes to the scenarios of a command.
 #[derive(Debug, Default, Args)]
@@ -137,7 +135,7 @@ impl ScenarioOverrides {
             selection.settings.push(format!("protocol={protocol:?}"));
             if paths.is_empty() {
                 selection.paths.push(GENERATED.into());
-                selection.settings.push(format!("name=\"{protocol}/generated\""));
+                selection.settings.push(generated_name(protocol));
             }
         }
         if let Some(program) = self.program() {

@@ -9,28 +9,28 @@ use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 pub use seedbed_interface::TestDefinition;
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::failure::{Build, Failure};
+use seedbed_scenarios::failure::{Build, Failure, TraceFile};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{
-    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, header_of,
-    run_sweep,
+    ActiveRun, Progress, SeedRange, Seeds, Shard, SweepObserver, SweepOptions, SweepOutcome,
+    SweepPlan, SweepSettings, header_of, run_sweep,
 };
 use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
 
+use self::replay::{print_note, print_uncaptured};
 pub use self::simulation::run_test;
-use crate::commands::{cores, sweep_text};
-use crate::console::escape;
-use crate::filters;
-use crate::flags::{ManyRunsFlags, ScenarioOverrides, SetFlag};
-use crate::progress::Reporter;
-use crate::signals::STOP;
-use crate::{CommandError, Console, Testbed};
+use crate::machine::{cores, entropy};
+use crate::outcome::{describe_mismatches, representative};
+use crate::testbed::{GENERATED, generated_name};
+use crate::text::escape;
+use crate::{CommandError, Exit, Testbed};
 
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
@@ -72,13 +72,22 @@ impl From<Value> for ScenarioSource {
     }
 }
 
+/// The parts of a test that depend on how the library `seedbed` was built.
+#[derive(Clone, Copy, Debug)]
+pub struct LibraryBuild {
+    /// The Git commit.
+    pub commit: &'static str,
+    /// Returns the HTML of a failure's page. Without it, a failure leaves its trace instead.
+    pub draw_page: Option<fn(TraceFile) -> String>,
+}
+
 /// A sweep of one protocol in one scenario.
 #[derive(Debug)]
 pub struct TestSweep {
     /// The protocols that the scenario may name.
     pub registry: Registry,
-    /// The commit that seedbed was built from.
-    pub commit: &'static str,
+    /// The build of seedbed.
+    pub library: LibraryBuild,
     /// The name of the protocol under test.
     pub protocol: &'static str,
     /// The scenario.
@@ -106,7 +115,8 @@ impl TestSweep {
     fn find_problems(&self) -> Result<String, CommandError> {
         let (testbed, plan) = self.plan()?;
         let unit = &plan.units[0];
-        let describe = |path: &Path, report: &_| message::describe(&testbed, path, report);
+        let describe =
+            |path: &Path, report: &_| message::describe(&testbed, self.library, path, report);
         // One test may sweep several scenarios.
         let is_own = |failure: &Failure| {
             failure.protocol == unit.protocol
@@ -121,7 +131,7 @@ impl TestSweep {
         let folder = folder.join(message::test_name().replace("::", "-"));
         let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
         let mut text = find_nondeterminism(&testbed, &plan, REPEATED);
-        text += &sweep_text::broken(&plan, &outcome.broken);
+        text += &describe_mismatches(&plan, &outcome.broken);
         if self.require_reached && outcome.summary.fail == 0 {
             text.extend(
                 outcome.summary.require_reached().into_iter().map(|finding| finding.text + "\n"),
@@ -132,7 +142,7 @@ impl TestSweep {
             return Ok(text);
         }
         for group in &outcome.summary.signatures {
-            let written = sweep_text::representative(&plan, &outcome, &group.signature)
+            let written = representative(&plan, &outcome, &group.signature)
                 .filter(|_| !unit.criteria.is_known(&group.signature));
             text.extend(written.map(|written| describe(&written.path, &written.report)));
         }
@@ -168,25 +178,18 @@ impl TestSweep {
         settings
     }
 
-    /// Loads a scenario as `--protocol` would.
-    fn load_as_own(&self, testbed: &Testbed, paths: &[PathBuf]) -> Result<Vec<Unit>, CommandError> {
-        let protocol = Some(self.protocol.to_owned());
-        let set = SetFlag { settings: self.all_settings() };
-        let selection = ScenarioOverrides { protocol, set, ..Default::default() }.select(paths);
-        let console = Console::quiet(String::new());
-        testbed.load_units(&console, &selection.paths[0], &selection.settings)
-    }
-
-    fn plan(&self) -> Result<(Testbed, SweepPlan), CommandError> {
-        let testbed = Testbed::new(self.registry.clone(), self.commit, Vec::new());
-        let mut units = match &self.scenario {
-            ScenarioSource::Generated => self.load_as_own(&testbed, &[])?,
-            ScenarioSource::File(path) if path.starts_with(SUITES) => {
-                self.load_as_own(&testbed, std::slice::from_ref(path))?
+    fn load_units(&self, testbed: &Testbed) -> Result<Vec<Unit>, CommandError> {
+        let load = |path: &Path, first_settings: &[String]| {
+            let settings = [first_settings, &self.all_settings()].concat();
+            testbed.load_units(path, &settings, &print_uncaptured)
+        };
+        let own_protocol = format!("protocol={:?}", self.protocol);
+        match &self.scenario {
+            ScenarioSource::Generated => {
+                load(Path::new(GENERATED), &[own_protocol, generated_name(self.protocol)])
             }
-            ScenarioSource::File(path) => {
-                testbed.load_units(&Console::quiet(String::new()), path, &self.all_settings())?
-            }
+            ScenarioSource::File(path) if path.starts_with(SUITES) => load(path, &[own_protocol]),
+            ScenarioSource::File(path) => load(path, &[]),
             ScenarioSource::Value(value) => {
                 let mut value = value.clone();
                 if let Some(fields) = value.as_object_mut() {
@@ -194,13 +197,14 @@ impl TestSweep {
                     fields.entry("name").or_insert(json!(self.protocol));
                     fields.entry("protocol").or_insert(json!(self.protocol));
                 }
-                testbed.units_of_value(
-                    Path::new("scenario in code"),
-                    &value,
-                    &self.all_settings(),
-                )?
+                testbed.units_of_value(Path::new("scenario in code"), &value, &self.all_settings())
             }
-        };
+        }
+    }
+
+    fn plan(&self) -> Result<(Testbed, SweepPlan), CommandError> {
+        let testbed = Testbed::new(self.registry.clone(), self.library.commit, Vec::new());
+        let mut units = self.load_units(&testbed)?;
         units.retain(|unit| unit.protocol == self.protocol);
         if units.is_empty() {
             return Err(CommandError::usage(format!(
@@ -212,13 +216,28 @@ impl TestSweep {
         let chosen = chosen.map_err(|error| CommandError::usage(format!("{SEEDS}: {error}")))?;
         let seeds = match chosen.or(self.seeds.map(SeedRange::Count)) {
             None => Seeds::Own { from: 0 },
-            Some(range) => ManyRunsFlags::default().seeds_of(range)?,
+            Some(SeedRange::Count(count)) => Seeds::Range { from: 0, count },
+            Some(SeedRange::Span { from, until }) => Seeds::Range { from, count: until - from },
+            Some(SeedRange::Random(count)) => Seeds::Random { base: entropy(), count },
         };
         let plan = SweepPlan::new(units, seeds, Shard::WHOLE);
         if plan.total == Some(0) {
             return Err(CommandError::usage("the number of seeds must be at least 1"));
         }
         Ok((testbed, plan))
+    }
+}
+
+/// Ends the process if a run never returns, because a thread cannot be killed.
+struct StuckRunWatch;
+
+impl SweepObserver for StuckRunWatch {
+    fn finished(&self, _: Progress) {}
+
+    fn stuck(&self, plan: &SweepPlan, run: &ActiveRun) {
+        let (name, seed) = (&plan.units[run.job.unit].scenario.name, run.job.seed);
+        print_note(&format!("{name} seed {seed} seems stuck; look for an infinite loop"));
+        std::process::exit(Exit::Internal as i32);
     }
 }
 
@@ -229,6 +248,7 @@ fn sweep(
     failures: PathBuf,
     fail_fast: Option<u64>,
 ) -> Result<SweepOutcome, CommandError> {
+    static NEVER: AtomicBool = AtomicBool::new(false);
     let options = SweepOptions {
         jobs: cores(),
         time_max: None,
@@ -238,17 +258,14 @@ fn sweep(
         failures,
         resume: false,
         series: None,
-        stop: &STOP,
+        stop: &NEVER,
         patience: Duration::from_secs(600),
     };
     let header = header_of(plan, build, &SweepSettings::default());
-    let console = Console::quiet(String::new());
-    let reporter = Reporter::new(&console, None);
-    let outcome = run_sweep(plan, &header, build, testbed, &options, &reporter, false)?;
+    let outcome = run_sweep(plan, &header, build, testbed, &options, &StuckRunWatch, false)?;
     if let Some(error) = &outcome.write_error {
         eprintln!("cannot save the failure: {error}");
     }
-    outcome.fatal_run.as_ref().map_or(Ok(()), filters::reject_failed)?;
     Ok(outcome)
 }
 

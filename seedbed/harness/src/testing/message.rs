@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::env;
 use std::path::Path;
 
-use seedbed_reports::failure::page;
-use seedbed_scenarios::failure::FailureReport;
-use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, FaultSpan};
+use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, FaultSpan, explain};
+use seedbed_scenarios::failure::{FailureReport, TraceFile};
 use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::load::ScenarioLoader;
+use seedbed_scenarios::util::text::{abridge, seconds};
 
-use super::{REPLAY, SEEDS, cargo_options};
+use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
 use crate::files::replace_file;
-use crate::pages::{explain_runs, has_page};
-use crate::text::{panic_help, push_field, seconds, shell_path, shell_word};
+use crate::text::{panic_help, push_field, shell_path, shell_word};
 use crate::{CommandError, Testbed};
 
 /// A message has this many log lines of each host.
@@ -21,12 +21,15 @@ const LINES_PER_HOST: usize = 8;
 const LOG_LINES_MAX: usize = 40;
 /// A message lists this many of the latest faults.
 const FAULTS_MAX: usize = 12;
+/// A longer step loses its middle.
+const STEP_CHARS_MAX: usize = 160;
 
 /// The parts of the message about one failure. Each is empty or ends with a line break.
 #[derive(Default)]
 pub(super) struct FailureText {
     /// How the violation came about.
     pub(super) how: String,
+    pub(super) steps: String,
     pub(super) faults: String,
     pub(super) log: String,
     /// The fields `page`, `help` and `replay`.
@@ -34,22 +37,24 @@ pub(super) struct FailureText {
 }
 
 impl FailureText {
-    /// Also writes the page of the failure.
-    pub(super) fn new(testbed: &Testbed, path: &Path, report: &FailureReport) -> FailureText {
+    /// Also writes the page or the trace of the failure.
+    pub(super) fn new(
+        testbed: &Testbed,
+        library: LibraryBuild,
+        path: &Path,
+        report: &FailureReport,
+    ) -> FailureText {
         let replay = test_command(&format!("{REPLAY}={}", shell_path(path)));
         let mut text = FailureText::default();
-        let page = match has_page(report).then(|| write_page(testbed, path, report, &replay)) {
-            Some(Ok(run)) => {
-                push_field(&mut text.how, "how", &run.explanation.how);
-                text.faults = latest_faults(&run.graph);
-                text.log = last_log_lines(&run.graph);
-                shell_path(&path.with_extension("html"))
-            }
-            Some(Err(error)) => error.to_text(),
-            None => String::new(),
-        };
         push_field(&mut text.next_steps, "replay", &replay);
-        push_field(&mut text.next_steps, "page", &page);
+        if let Some(run) = explain_failure(testbed, report) {
+            push_field(&mut text.how, "how", &run.explanation.how);
+            text.steps = steps(&run);
+            text.faults = latest_faults(&run.graph);
+            text.log = last_log_lines(&run.graph);
+            let page = write_page_or_trace(library, path, TraceFile { replay, run });
+            push_field(&mut text.next_steps, "page", &page.unwrap_or_else(|error| error.to_text()));
+        }
         if env::var_os("RUST_BACKTRACE").is_none_or(|value| value == "0") {
             push_field(&mut text.next_steps, "help", panic_help(&report.failure));
         }
@@ -58,31 +63,60 @@ impl FailureText {
 }
 
 /// Describes a failure of a sweep over a scenario.
-pub(super) fn describe(testbed: &Testbed, path: &Path, report: &FailureReport) -> String {
-    let FailureText { how, log, next_steps, .. } = FailureText::new(testbed, path, report);
+pub(super) fn describe(
+    testbed: &Testbed,
+    library: LibraryBuild,
+    path: &Path,
+    report: &FailureReport,
+) -> String {
+    let FailureText { how, steps, log, next_steps, .. } =
+        FailureText::new(testbed, library, path, report);
     let (failure, seed) = (&report.failure, report.failure.seed);
     // The message of a checker begins with its name.
     let prefix = format!("{}: ", failure.property);
     let message = failure.message.strip_prefix(&prefix).unwrap_or(&failure.message);
     let mut text = format!("seed {seed} violates {prefix}{message}\n");
-    text.extend([log, how, next_steps]);
+    text.extend([steps, log, how, next_steps]);
     let seeds = format!("{SEEDS}={seed}..{}", seed.saturating_add(1));
     push_field(&mut text, "retest", &test_command(&seeds));
     text
 }
 
-fn write_page(
-    testbed: &Testbed,
-    path: &Path,
-    report: &FailureReport,
-    replay: &str,
-) -> Result<ExplainedRun, CommandError> {
-    let mut runs = explain_runs(testbed, &format!("{} --", cargo("run")), path, &report.failure)?;
-    // The package may have no program, or one that lacks the test's protocol.
-    let original = runs.len() - 1;
-    runs[original].commands = vec![("Replay", replay.to_owned())];
-    replace_file(&path.with_extension("html"), page(&runs).as_bytes())?;
-    Ok(runs.swap_remove(original).explained)
+/// Returns `None` if the run has no trace, or does not fail in the same way again.
+fn explain_failure(testbed: &Testbed, report: &FailureReport) -> Option<ExplainedRun> {
+    if !report.is_cheap_to_explain() {
+        return None;
+    }
+    let failure = &report.failure;
+    let unit = testbed.prepare(&failure.scenario, &failure.protocol)?;
+    let run = explain(testbed, &unit, failure.seed)?;
+    run.output.record.reproduces(&failure.property).then_some(run)
+}
+
+/// Writes beside the failure file. Returns the path of the page, or the command that draws it.
+fn write_page_or_trace(
+    library: LibraryBuild,
+    failure_path: &Path,
+    trace: TraceFile,
+) -> Result<String, CommandError> {
+    let page = failure_path.with_extension("html");
+    if let Some(draw_page) = library.draw_page {
+        replace_file(&page, draw_page(trace).as_bytes())?;
+        return Ok(shell_path(&page));
+    }
+    let path = failure_path.with_extension("trace");
+    replace_file(&path, &trace.to_bytes())?;
+    let page = shell_path(Path::new(page.file_name().unwrap_or_default()));
+    Ok(format!("seedbed report {} --html {page}", shell_path(&path)))
+}
+
+fn steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> String {
+    let mut lines = Vec::new();
+    for step in &explanation.steps {
+        let time = seconds(graph.events[step.event].time_ns);
+        lines.push(format!("{time} {}", abridge(&step.text, STEP_CHARS_MAX)));
+    }
+    section("steps", &lines)
 }
 
 fn latest_faults(graph: &EventGraph) -> String {
@@ -135,7 +169,7 @@ fn test_command(assignment: &str) -> String {
     let is_ignored = env::args().any(|word| word == "--ignored" || word == "--include-ignored");
     let ignored = if is_ignored { " --include-ignored" } else { "" };
     let name = shell_word(&test_name());
-    let mut command = cargo("test");
+    let mut command = cargo_test();
     let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
     for word in cargo_options::of_parent(&package).unwrap_or_default() {
         command += &format!(" {}", shell_word(&word));
@@ -161,13 +195,13 @@ fn target_option() -> String {
 }
 
 /// A cargo command that selects this test's package and profile, to avoid a rebuild.
-fn cargo(command: &str) -> String {
+fn cargo_test() -> String {
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
     let program = env::current_exe().unwrap_or_default();
     let deps = program.parent().filter(|folder| folder.ends_with("deps"));
     match deps.and_then(|deps| deps.parent()?.file_name()?.to_str()) {
-        None | Some("debug") => format!("cargo {command}{package}"),
-        Some("release") => format!("cargo {command}{package} --release"),
-        Some(profile) => format!("cargo {command}{package} --profile {profile}"),
+        None | Some("debug") => format!("cargo test{package}"),
+        Some("release") => format!("cargo test{package} --release"),
+        Some(profile) => format!("cargo test{package} --profile {profile}"),
     }
 }

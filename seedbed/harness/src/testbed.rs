@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
 use seedbed_interface::Probe;
-use seedbed_interface::filter::{FILTER_PREFIX, set_executor};
+use seedbed_interface::filter::FILTER_PREFIX;
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
     Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
@@ -27,10 +27,13 @@ use seedbed_scenarios::{Registry, RunPlan};
 use seedbed_sim::panic_message;
 use serde_json::Value;
 
-use crate::commands::doctor::require_features;
 use crate::consent::describe_program_inputs;
 use crate::files::expect_kind;
-use crate::{CommandError, Console, Exit};
+use crate::machine::require_features;
+use crate::{CommandError, Exit};
+
+/// The built-in scenario that leaves everything but its protocol to the seed.
+pub const GENERATED: &str = "builtin:/suites/generated.base.json";
 
 /// The protocols of this binary.
 #[derive(Clone, Debug)]
@@ -42,13 +45,12 @@ pub struct Testbed {
     /// The disk with the folders of `--allow-read`, and the built-in scenarios.
     pub files: DiskAndLibrary,
     /// Tests the machine before a scenario starts an external program.
-    pub(crate) probe_machine: Option<fn() -> Vec<Probe>>,
+    pub probe_machine: Option<fn() -> Vec<Probe>>,
 }
 
 impl Testbed {
     /// A testbed with these protocols.
     pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Testbed {
-        set_executor(crate::filters::execute);
         let files = registry.files(allowed);
         Testbed { bench: RegistryRunner::new(registry), commit, files, probe_machine: None }
     }
@@ -92,7 +94,7 @@ impl Testbed {
     }
 
     /// Whether the hosts of a unit run external programs.
-    pub(crate) fn needs_sandbox(&self, unit: &Unit) -> bool {
+    pub fn needs_sandbox(&self, unit: &Unit) -> bool {
         self.bench.registry.plans(&unit.scenario).unwrap_or_default().iter().any(needs_sandbox)
     }
 
@@ -175,9 +177,9 @@ impl Testbed {
     /// protocol.
     pub fn load_units(
         &self,
-        console: &Console,
         name: &Path,
         settings: &[String],
+        warn: &dyn Fn(&str),
     ) -> Result<Vec<Unit>, CommandError> {
         let path = self.locate(name)?;
         if self.files.library.is_folder(&path) {
@@ -191,7 +193,7 @@ impl Testbed {
         }
         expect_kind(&path, FileKind::Scenario)?;
         let loaded = self.load_each_value(&path, settings)?.swap_remove(0);
-        console.print_stderr(&(describe_warnings(&loaded) + &describe_single_point(&loaded)));
+        warn(&(describe_warnings(&loaded) + &describe_single_point(&loaded)));
         let units = units_of(loaded, point_of(settings)?)?;
         self.require_consent(&units)?;
         Ok(units)
@@ -278,6 +280,11 @@ impl Testbed {
             )
         })
     }
+}
+
+/// The setting that names the scenario [`GENERATED`] after its protocol.
+pub fn generated_name(protocol: &str) -> String {
+    format!("name=\"{protocol}/generated\"")
 }
 
 fn needs_sandbox(plan: &RunPlan) -> bool {

@@ -13,16 +13,17 @@ use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::sweep::{SweepOutcome, trace_failure};
-use seedbed_scenarios::util::text::count_of;
+use seedbed_scenarios::util::text::{count_of, seconds};
 
 use super::message::{FailureText, test_name};
 use super::replay::{print_note, replay_if_asked};
 use super::{
-    ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result, sweep,
+    LibraryBuild, ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result,
+    sweep,
 };
-use crate::commands::sweep_text;
 use crate::files::save_failure;
-use crate::text::{push_field, seconds};
+use crate::outcome::{describe_mismatches, is_unexpected};
+use crate::text::push_field;
 use crate::{CommandError, Testbed};
 
 const SHRINK_RUNS_MAX: usize = 50;
@@ -35,10 +36,10 @@ const SLOW: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// Returns the message of the test's panic.
-pub fn run_test(test: TestDefinition, commit: &'static str) -> Result<(), String> {
+pub fn run_test(test: TestDefinition, library: LibraryBuild) -> Result<(), String> {
     let test_sweep = TestSweep {
         registry: Registry::new().with(test.protocol).with_constructor(test.constructor),
-        commit,
+        library,
         protocol: test.protocol.name(),
         scenario: ScenarioSource::Value(test.scenario),
         settings: test.settings,
@@ -76,7 +77,8 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     let (testbed, plan) = test.plan()?;
     let unit = &plan.units[0];
     let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
-    let describe_replay = |path: &Path, report: &_| describe(&testbed, path, report, "");
+    let describe_replay =
+        |path: &Path, report: &_| describe(&testbed, test.library, path, report, "");
     if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
         return Ok(text);
     }
@@ -90,15 +92,15 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     }
     // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.
     let outcome = sweep(&testbed, &plan, &Build::default(), failure_folder(), Some(1))?;
-    let broken = sweep_text::broken(&plan, &outcome.broken);
+    let broken = describe_mismatches(&plan, &outcome.broken);
     for written in &outcome.written {
         fs::remove_file(&written.path).map_err(CommandError::disk(&written.path))?;
     }
     // Other threads may have finished later seeds. The message must not depend on that.
-    let failures = outcome.written.iter().filter(|run| sweep_text::is_unexpected(&plan, run));
+    let failures = outcome.written.iter().filter(|run| is_unexpected(&plan, run));
     let failures = failures.filter(|run| !run.report.failure.is_too_slow());
     Ok(match failures.map(|written| written.job.seed).min() {
-        Some(seed) => broken + &shrink_and_describe(&testbed, unit, seed)?,
+        Some(seed) => broken + &shrink_and_describe(&testbed, test.library, unit, seed)?,
         None => {
             let differences = find_nondeterminism(&testbed, &plan, REPEATED);
             let problems = broken + &differences + &describe_findings(&plan, &outcome);
@@ -128,7 +130,12 @@ fn failure_folder() -> PathBuf {
     folder.unwrap_or(Path::new(".")).join("seedbed-failures").join(package)
 }
 
-fn shrink_and_describe(testbed: &Testbed, unit: &Unit, seed: u64) -> Result<String, CommandError> {
+fn shrink_and_describe(
+    testbed: &Testbed,
+    library: LibraryBuild,
+    unit: &Unit,
+    seed: u64,
+) -> Result<String, CommandError> {
     let ShrunkTest { unit: shrunk, before, after, runs } =
         shrink_test(testbed, unit, seed, SHRINK_RUNS_MAX);
     let (_, report) = trace_failure(testbed, &shrunk, seed, &testbed.build()?);
@@ -136,13 +143,20 @@ fn shrink_and_describe(testbed: &Testbed, unit: &Unit, seed: u64) -> Result<Stri
     let (faults, runs) = (count_of(before as u64, "random fault"), count_of(runs as u64, "run"));
     let summary =
         if before == after { "" } else { &format!("from {faults} to {after}, in {runs}") };
-    Ok(describe(testbed, &path, &report, summary))
+    Ok(describe(testbed, library, &path, &report, summary))
 }
 
-fn describe(testbed: &Testbed, path: &Path, report: &FailureReport, shrinking: &str) -> String {
-    let FailureText { faults, log, next_steps, .. } = FailureText::new(testbed, path, report);
+fn describe(
+    testbed: &Testbed,
+    library: LibraryBuild,
+    path: &Path,
+    report: &FailureReport,
+    shrinking: &str,
+) -> String {
+    let FailureText { steps, faults, log, next_steps, .. } =
+        FailureText::new(testbed, library, path, report);
     let Failure { message, seed, virtual_time_ns, .. } = &report.failure;
-    let mut text = format!("{message}\n\n{log}{faults}");
+    let mut text = format!("{message}\n\n{steps}{log}{faults}");
     push_field(&mut text, "seed", &format!("{seed}, which fails at {}", seconds(*virtual_time_ns)));
     push_field(&mut text, "shrunk", shrinking);
     text + &next_steps

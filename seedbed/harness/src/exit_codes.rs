@@ -3,6 +3,8 @@
 //! Codes above 124 are reserved: `git bisect run` reads 125 as *skip* and aborts above 127, and
 //! shells use 126 and up. 101 means that seedbed itself panicked.
 
+use std::io;
+
 /// How a command ended, with its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
@@ -46,6 +48,14 @@ impl Exit {
     /// The value with this exit code.
     pub fn of_code(code: i32) -> Option<Exit> {
         PRECEDENCE.into_iter().find(|exit| *exit as i32 == code)
+    }
+
+    /// A missing or non-regular file is a user error. Any other I/O error is internal.
+    pub fn of_unreadable_file(error: &io::Error) -> Exit {
+        match error.kind() {
+            io::ErrorKind::NotFound | io::ErrorKind::InvalidInput => Exit::BadFile,
+            _ => Exit::Internal,
+        }
     }
 
     /// Returns the exit code with the higher precedence.

@@ -9,8 +9,8 @@ use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::run::Verdict;
 
 use super::REPLAY;
-use crate::commands::replay::{describe_build, describe_digest};
-use crate::flags::read_failure;
+use crate::files::read_failure;
+use crate::text::{describe_build, describe_digest, escape};
 use crate::{CommandError, Testbed};
 
 /// Replays the file that the environment names, if it `is_own`. Returns the message if it fails.
@@ -45,8 +45,12 @@ pub(super) fn replay_if_asked(
     Ok(Some(text))
 }
 
-/// Unlike `eprintln!`, this reaches the terminal even if the test passes.
 pub(super) fn print_note(text: &str) {
+    print_uncaptured(&format!("note: {text}\n"));
+}
+
+/// Unlike `eprint!`, this reaches the terminal even if the test passes.
+pub(super) fn print_uncaptured(text: &str) {
     // A closed pipe must not fail the test.
-    let _ = std::io::stderr().write_all(format!("note: {text}\n").as_bytes());
+    let _ = std::io::stderr().write_all(escape(text).as_bytes());
 }

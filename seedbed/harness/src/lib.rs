@@ -1,0 +1,18 @@
+//! Loads scenarios, and sweeps them in `cargo test`. The command line builds on this package. Users
+//! depend on the package `seedbed`, not on this one.
+//!
+//! Every package with a simulation test compiles this crate, so it has no flags, plots or pages.
+
+mod consent;
+mod error;
+mod exit_codes;
+pub mod files;
+pub mod machine;
+pub mod outcome;
+pub mod testbed;
+pub mod testing;
+pub mod text;
+
+pub use crate::error::CommandError;
+pub use crate::exit_codes::Exit;
+pub use crate::testbed::Testbed;
