@@ -157,7 +157,7 @@ pub use node::footprint::Footprint;
 pub use node::foreign::Foreign;
 #[doc(hidden)]
 pub use node::foreign::listed_kinds;
-pub use node::hosted::{CLIENTS_DONE, RECOVERS, Startup, TEST_COMPLETE};
+pub use node::hosted::{RECOVERS, Startup, TEST_COMPLETE};
 pub use node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};
 pub use node::logs::{LogLevel, LogLine};
 pub use node::shared::Buggify;

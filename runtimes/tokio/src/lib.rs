@@ -15,43 +15,11 @@
 //!
 //! # With scenario files
 //!
-//! A scenario can also describe the hosts and faults. The program then names a function per role.
-//!
-//! ```
-//! use seedbed::prelude::*;
-//! use seedbed_tokio::{Host, Result, programs};
-//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
-//! use tokio::net::{TcpListener, TcpStream};
-//!
-//! programs!(Greeting { server => serve, client => call });
-//!
-//! async fn serve(_: Host<Greeting>) -> Result {
-//!     let listener = TcpListener::bind("0.0.0.0:80").await?;
-//!     loop {
-//!         listener.accept().await?.0.write_u8(42).await?;
-//!     }
-//! }
-//!
-//! async fn call(_: Host<Greeting>) -> Result {
-//!     tokio::time::sleep(Duration::from_secs(1)).await;
-//!     assert_eq!(TcpStream::connect("server:80").await?.read_u8().await?, 42);
-//!     Ok(())
-//! }
-//!
-//! # if cfg!(target_os = "linux") {
-//! sweep::<Greeting>(json!({
-//!     "nodes": { "server": 1, "client": 1 },
-//!     "faults": [{ "partition": { "at": "500ms", "for": "2s", "isolate": "n1" } }],
-//!     "end": { "when": "clients-done", "at_most": "30s" }
-//! }))
-//! .assert_passes();
-//! # }
-//! ```
+//! A [`Program`] runs on the hosts of a scenario, like any other protocol.
 //!
 //! | to | see |
 //! |---|---|
-//! | test a server with clients that assert | [`programs!`] |
-//! | get workloads, history checks and invariants | [`Program`], [`hosted!`], [`Host`] |
+//! | get scenario files, workloads, history checks and invariants | [`hosted!`], [`Host`] |
 //! | show your own wire format on pages | [`Decoder`] |
 //!
 //! # Limits

@@ -1,4 +1,4 @@
-//! The trait [`Program`], and the macros that turn a program into a node.
+//! The trait [`Program`], and the macro that turns a program into a node.
 
 use seedbed_sim::Node;
 use seedbed_sim::sockets::Payload;
@@ -161,74 +161,6 @@ macro_rules! hosted {
 
                 fn describe_timer(timer: Self::Timer) -> String {
                     timer.name().to_owned()
-                }
-            }
-        };
-    };
-}
-
-/// Declares a protocol from one async function for each role. The [crate](crate) has an example.
-///
-/// Each function takes a [`Host`](crate::Host) and returns a [`Result`](crate::Result). A role's
-/// name resolves to the addresses of its hosts. The protocol's name is that of the type.
-///
-/// The role `client` is special. Its function must return `Ok`, and an error fails the run like a
-/// panic. The milestone `clients-done` holds once all clients have returned. A run that has not
-/// reached it 60 s after its end fails. Any other role must keep running.
-#[macro_export]
-macro_rules! programs {
-    ($visibility:vis $name:ident { $($role:ident => $main:path),+ $(,)? }) => {
-        /// The state of a host.
-        #[derive(Debug, Default)]
-        $visibility struct $name($crate::plumbing::Progress);
-
-        $crate::hosted!($name);
-
-        const _: () = {
-            use $crate::plumbing::{self as plumbing, common, serde, sim as kernel};
-
-            impl serde::Serialize for $name {
-                fn serialize<S>(&self, to: S) -> ::std::result::Result<S::Ok, S::Error>
-                where
-                    S: serde::Serializer,
-                {
-                    serde::Serialize::serialize(&self.0, to)
-                }
-            }
-
-            impl $crate::Program for $name {
-                async fn main(host: $crate::Host<Self>) -> $crate::Result {
-                    let result = match host.role() {
-                        $(stringify!($role) => $main(host.clone()).await,)+
-                        other => panic!("unknown role `{other}`"),
-                    };
-                    plumbing::conclude(&host, result, $name).await
-                }
-            }
-
-            impl common::Protocol for $name {
-                const INFO: common::ProtocolInfo = common::ProtocolInfo {
-                    roles: &[$((stringify!($role), concat!("runs `", stringify!($main), "`"))),+],
-                    ..common::ProtocolInfo::new(stringify!($name), "")
-                };
-
-                fn properties(_: &()) -> common::Properties<Self> {
-                    common::Properties {
-                        invariants: plumbing::clients_return(&[$(stringify!($role)),+]),
-                        milestones: vec![plumbing::clients_done(|node: &Self| &node.0)],
-                        ..common::Properties::default()
-                    }
-                }
-
-                fn check_roles(
-                    _: &(),
-                    count: &dyn Fn(&str) -> u64,
-                ) -> ::std::result::Result<(), String> {
-                    plumbing::check_roles(&[$(stringify!($role)),+], count)
-                }
-
-                fn generated_fields(_: &()) -> common::generate::Declaration {
-                    plumbing::generated_fields(&[$(stringify!($role)),+])
                 }
             }
         };

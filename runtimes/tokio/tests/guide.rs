@@ -138,19 +138,36 @@ async fn a_write_survives_many_crashes(sim: Sim) -> Result {
 
 mod scenario {
     use seedbed::prelude::*;
-    use seedbed_tokio::{Host, Result, programs};
+    use seedbed_tokio::{Host, Program, Result, hosted};
 
-    programs!(Store { server => server, client => client });
+    #[derive(Default, Serialize)]
+    struct Store {}
 
-    async fn server(_: Host<Store>) -> Result {
-        crate::serve().await
+    hosted!(Store);
+
+    impl Program for Store {
+        async fn main(host: Host<Store>) -> Result {
+            if host.role() == "server" {
+                return crate::serve().await;
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            while crate::put(7).await.is_err() {}
+            assert_eq!(crate::get().await?, 7);
+            host.reached("done");
+            std::future::pending().await
+        }
     }
 
-    async fn client(_: Host<Store>) -> Result {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        while crate::put(7).await.is_err() {}
-        assert_eq!(crate::get().await?, 7);
-        Ok(())
+    impl Protocol for Store {
+        const INFO: ProtocolInfo = ProtocolInfo {
+            roles: &[("server", "stores one byte"), ("client", "writes and reads it")],
+            ..ProtocolInfo::new("store", "the store of the guide")
+        };
+
+        fn properties(_: &()) -> Properties<Store> {
+            let done = Milestone::reported("done", "the client has read its write");
+            Properties { milestones: vec![done], ..Properties::default() }
+        }
     }
 
     #[test]
@@ -158,7 +175,7 @@ mod scenario {
         let scenario = json!({
             "nodes": { "server": 1, "client": 1 },
             "faults": [{ "partition": { "at": "500ms", "for": "3s", "isolate": "server" } }],
-            "end": { "when": "clients-done", "at_most": "30s" }
+            "end": { "when": "done", "at_most": "30s" }
         });
         sweep::<Store>(scenario).seeds(20).assert_passes();
     }

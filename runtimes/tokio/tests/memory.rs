@@ -8,10 +8,10 @@ use std::hint::black_box;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicUsize};
+use std::time::Duration;
 
 use mimalloc::MiMalloc;
-use seedbed::prelude::*;
-use seedbed_tokio::{Host, Result, programs};
+use seedbed_tokio::{Result, Sim};
 
 /// mimalloc, or an allocator that seedbed does not know if `OWN_ALLOCATOR` is set.
 struct Allocator;
@@ -55,13 +55,10 @@ unsafe impl GlobalAlloc for Allocator {
 static ZEROED: [AtomicU8; 32 << 20] = [const { AtomicU8::new(0) }; 32 << 20];
 static FILLED: [AtomicU8; 1 << 18] = [const { AtomicU8::new(9) }; 1 << 18];
 
-programs!(Memory { client => client });
-
-async fn client(host: Host<Memory>) -> Result {
+async fn fill_memory(mark: u8) -> Result {
     #[repr(align(256))]
     struct Aligned(u8);
 
-    let mark = host.me().index() as u8 + 1;
     let mut blocks = Vec::new();
     for (array, initial) in [(black_box(&ZEROED[..]), 0), (black_box(&FILLED[..]), 9)] {
         for index in [0, array.len() / 2, array.len() - 1] {
@@ -75,12 +72,14 @@ async fn client(host: Host<Memory>) -> Result {
     Ok(())
 }
 
-#[test]
-fn each_boot_has_its_own_memory() {
-    let crash = json!({ "crash": { "at": "550ms", "for": "10ms", "select": "n1" } });
-    let end = json!({ "when": "clients-done", "at_most": "10s" });
-    let scenario = json!({ "nodes": { "client": 3 }, "faults": [crash], "end": end });
-    sweep::<Memory>(scenario).seeds(2).assert_passes();
+#[seedbed::test(seeds = 2)]
+async fn each_boot_has_its_own_memory(sim: Sim) -> Result {
+    sim.client("a", fill_memory(1)).detach();
+    sim.client("b", fill_memory(2));
+    sim.client("c", fill_memory(3));
+    sim.sleep(Duration::from_millis(550)).await;
+    sim.bounce("a").await;
+    sim.client("a", fill_memory(1)).await
 }
 
 #[test]

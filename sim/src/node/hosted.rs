@@ -13,8 +13,6 @@ use crate::util::rng::{Purpose, Rng};
 
 /// The property that a host which has been ready is ready again after the heal.
 pub const RECOVERS: &str = "recovers";
-/// The milestone that all hosted clients have returned, and the invariant that a run reaches it.
-pub const CLIENTS_DONE: &str = "clients-done";
 /// If a protocol has this milestone, a healed run goes on until it is reached. The protocol must
 /// limit that time itself.
 pub const TEST_COMPLETE: &str = "test-complete";

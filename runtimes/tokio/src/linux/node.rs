@@ -24,7 +24,7 @@ use super::process::{Process, Run};
 use super::testing;
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::host::{Host, Outputs, Request};
-use crate::plumbing::{CLIENT, Event, HostTimer};
+use crate::plumbing::{Event, HostTimer};
 use crate::{Packet, Program};
 
 thread_local! {
@@ -233,7 +233,7 @@ impl<P: Program> Instance<P> {
         let is_excused = |ctx: &mut Context<'_, P>, reason: &ExitReason, text: &str| {
             // A client's failure is the result of the test.
             let excuse = self.excuses.borrow().excuse(ctx, reason, &format!("\n{text}"));
-            excuse.is_some() && ctx.role() != CLIENT && !self.process.is_test_client()
+            excuse.is_some() && !self.process.is_test_client()
         };
         match ending {
             Ending::Obstacle(Obstacle { property, message }) => {
@@ -252,11 +252,7 @@ impl<P: Program> Instance<P> {
                 }
                 if !is_excused(ctx, &reason, &text) {
                     let message = format!("the program on {} {text}", ctx.me());
-                    ctx.violate(KEEPS_RUNNING, message.clone());
-                    // Even if servers may restart, a client's second attempt must not hide this.
-                    if ctx.role() == CLIENT {
-                        ctx.violate(seedbed_sim::CLIENTS_DONE, message);
-                    }
+                    ctx.violate(KEEPS_RUNNING, message);
                 }
             }
         }

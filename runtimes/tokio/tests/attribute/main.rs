@@ -8,6 +8,7 @@ mod hosts;
 #[cfg(has_runtime)]
 mod messages;
 mod network;
+mod processes;
 mod socket_faults;
 mod support;
 mod verdicts;

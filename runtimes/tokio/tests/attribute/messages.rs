@@ -3,8 +3,8 @@
 
 use std::process::Command;
 
-use seedbed::prelude::{json, sweep};
-use seedbed_tokio::{Host, RandomFaults, Result, Sim, programs};
+use seedbed::prelude::{Protocol, ProtocolInfo, Serialize, json, sweep};
+use seedbed_tokio::{Host, Program, RandomFaults, Result, Sim, hosted};
 
 use crate::support::{counter, ms, next_number};
 
@@ -19,15 +19,25 @@ async fn forgetful_counter(sim: Sim) {
     assert_eq!(sim.client("alice", next_number()).await.unwrap(), 2, "the counter has restarted");
 }
 
-/// Only a second process runs the sweep, because it writes files into the working directory.
-fn sweep_failing_client() {
-    programs!(Fruit { client => compare });
-    async fn compare(_: Host<Fruit>) -> Result {
+#[derive(Default, Serialize)]
+struct Fruit {}
+
+hosted!(Fruit);
+
+impl Program for Fruit {
+    async fn main(_: Host<Fruit>) -> Result {
         assert_eq!("apples", "pears");
         Ok(())
     }
-    let end = json!({ "when": "clients-done", "at_most": "9s" });
-    sweep::<Fruit>(json!({ "nodes": { "client": 1 }, "end": end })).seeds(1).assert_passes();
+}
+
+impl Protocol for Fruit {
+    const INFO: ProtocolInfo = ProtocolInfo::new("fruit", "");
+}
+
+/// Only a second process runs the sweep, because it writes files into the working directory.
+fn sweep_failing_client() {
+    sweep::<Fruit>(json!({ "nodes": 1 })).seeds(1).assert_passes();
 }
 
 /// The name of the package in a second process. It keeps the files of the two processes apart.
@@ -61,7 +71,8 @@ fn assert_in_order(message: &str, parts: &[&str]) {
 #[test]
 fn a_failure_is_shrunk_described_and_replayed() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- forgetful_counter"));
-    let parts = ["left: 1", "right: 2", "messages.rs:", "server", "the counter listens", "seed"];
+    let parts =
+        ["left: 1", "right: 2", "messages.rs:", "steps:", "server", "the counter listens", "seed"];
     assert_in_order(&message, &parts);
     assert_in_order(field(&message, "shrunk"), &["from 12 random faults to 1,"]);
     let page = std::fs::read_to_string(field(&message, "page").trim_matches('\'')).unwrap();

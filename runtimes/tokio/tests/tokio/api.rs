@@ -1,66 +1,19 @@
-//! The API: roles, services, published state, and what a trace shows.
+//! The API: services, published state, and what a trace shows.
 
 use std::sync::Arc;
 
 use seedbed::generate::Declaration;
 use seedbed::prelude::*;
 use seedbed::services::kv::{Keys, Kv};
-use seedbed_scenarios::run::RunOptions;
-use seedbed_tokio::{Host, Program, Result, hosted, programs};
+use seedbed_tokio::{Host, Program, Result, hosted};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
-use crate::probe::{Probe, Trial, cases, lines, run};
+use crate::probe::{Probe, Trial, cases, lines};
 
 cases![talk, buggify];
-
-programs!(Greeting { server => greet, client => fetch_greeting });
-
-async fn greet(_: Host<Greeting>) -> Result {
-    let listener = TcpListener::bind("0.0.0.0:80").await?;
-    loop {
-        listener.accept().await?.0.write_u8(42).await?;
-    }
-}
-
-async fn fetch_greeting(_: Host<Greeting>) -> Result {
-    sleep(Duration::from_secs(1)).await;
-    assert_eq!(TcpStream::connect("server:80").await?.read_u8().await?, 42);
-    Ok(())
-}
-
-fn greeting_with(fault: serde_json::Value) -> serde_json::Value {
-    let end = json!({ "when": "clients-done", "at_most": "10s" });
-    json!({ "nodes": { "server": 1, "client": 2 }, "faults": [fault], "end": end })
-}
-
-#[test]
-fn a_client_must_return_ok_in_time() {
-    let short = json!({ "partition": { "at": "500ms", "for": "2s", "isolate": "n1" } });
-    sweep::<Greeting>(greeting_with(short)).seeds(10).assert_passes();
-
-    let long = json!({ "partition": { "at": "500ms", "for": "1m", "isolate": "n3" } });
-    sweep::<Greeting>(greeting_with(long)).seeds(1).assert_violates("clients-done");
-
-    let crash =
-        json!({ "crash": { "at": "500ms", "for": "2s", "select": "server", "lose": "nothing" } });
-    let record = run::<Greeting>(greeting_with(crash), 0, &RunOptions::default()).record;
-    assert!(record.message.unwrap().contains("the client has failed: Connection refused"));
-}
-
-#[test]
-#[should_panic(expected = "give at least one host the role `client`")]
-fn a_scenario_needs_a_client() {
-    let end = json!({ "when": "clients-done", "at_most": "10s" });
-    sweep::<Greeting>(json!({ "nodes": { "server": 1 }, "end": end })).assert_passes();
-}
-
-#[test]
-fn generated_scenarios_find_a_client_without_retries() {
-    sweep_protocol::<Greeting>().seeds(200).assert_violates("node-panicked");
-}
 
 /// A store on one host, which replaces its file after each write.
 #[derive(Default, Serialize)]

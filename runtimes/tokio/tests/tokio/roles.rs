@@ -1,66 +1,76 @@
-//! The verdicts on clients that do not return, and on servers that do.
+//! A program with a server and a client, on the hosts of a scenario.
 
+use seedbed::generate::Declaration;
 use seedbed::prelude::*;
-use seedbed_scenarios::run::RunOptions;
-use seedbed_tokio::{Host, Result, programs};
+use seedbed_scenarios::run::{RunOptions, Verdict};
+use seedbed_tokio::{Host, Program, Result, hosted};
 use serde_json::Value;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::probe::run;
 
-programs!(Roles { client => client, exits => idle, failing => fail, hangs => idle });
+#[derive(Default, Serialize)]
+struct Greeting {}
 
-/// The other roles of the scenario choose the client's mistake.
-async fn client(host: Host<Roles>) -> Result {
-    if !host.members_with("exits").is_empty() && host.incarnation() == 1 {
-        std::process::exit(3);
+hosted!(Greeting);
+
+impl Program for Greeting {
+    async fn main(host: Host<Greeting>) -> Result {
+        if host.role() == "server" {
+            let listener = TcpListener::bind("0.0.0.0:80").await?;
+            loop {
+                listener.accept().await?.0.write_u8(42).await?;
+            }
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(TcpStream::connect("server:80").await?.read_u8().await?, 42);
+        host.reached("greeted");
+        std::future::pending().await
     }
-    if !host.members_with("hangs").is_empty() {
-        return idle(host).await;
+}
+
+impl Protocol for Greeting {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        roles: &[("server", "greets"), ("client", "asks once")],
+        ..ProtocolInfo::new("greeting", "")
+    };
+
+    fn properties(_: &()) -> Properties<Greeting> {
+        let greeted = Milestone::reported("greeted", "the client has its greeting");
+        Properties { milestones: vec![greeted], ..Properties::default() }
     }
-    tokio::time::sleep(Duration::from_secs(10)).await;
-    Ok(())
+
+    fn generated_fields(_: &()) -> Declaration {
+        Declaration::new().nodes(json!({ "server": 1, "client": 1 }))
+    }
 }
 
-async fn idle(_: Host<Roles>) -> Result {
-    std::future::pending().await
-}
-
-async fn fail(_: Host<Roles>) -> Result {
-    Err("the log is corrupt".into())
-}
-
-fn scenario(role: &str, without: Option<&str>) -> Value {
-    let checks = Vec::from_iter(without.map(|name| json!({ "without": [name] })));
-    let end = json!({ "heal_at": "1s", "settle": "5s" });
-    json!({ "nodes": { "client": 1, role: 1 }, "end": end, "checks": checks })
-}
-
-#[track_caller]
-fn assert_verdict(scenario: Value, start: &str) {
-    let record = run::<Roles>(scenario, 0, &RunOptions::default()).record;
-    let (property, message) = (record.property.unwrap_or_default(), record.message);
-    let text = format!("{:?} {property}: {}", record.verdict, message.unwrap_or_default());
-    assert!(text.starts_with(start), "{text}");
+fn scenario(fault: Value) -> Value {
+    let end = json!({ "when": "greeted", "at_most": "10s" });
+    json!({ "nodes": { "server": 1, "client": 1 }, "faults": [fault], "end": end })
 }
 
 #[test]
-fn a_run_waits_for_a_slow_client_and_fails_for_a_stuck_one() {
-    assert_verdict(scenario("client", None), "Pass");
-    assert_verdict(scenario("hangs", None), "Fail clients-done: a client has not returned");
-    assert_verdict(scenario("hangs", Some("clients-done")), "Pass");
+fn the_client_must_finish_in_time() {
+    let partition = |time| json!({ "partition": { "at": "500ms", "for": time, "isolate": "n1" } });
+    sweep::<Greeting>(scenario(partition("2s"))).seeds(10).assert_passes();
+    sweep::<Greeting>(scenario(partition("1m"))).seeds(1).assert_violates("greeted");
 }
 
 #[test]
-fn a_client_under_a_lasting_fault_is_unknown() {
-    let script = json!([{ "wait": "1s" }, { "pause": { "select": "client" } }]);
-    assert_verdict(json!({ "nodes": { "client": 1 }, "script": script }), "Unknown clients-done");
+fn an_error_fails_the_run_unless_the_program_has_a_supervisor() {
+    let crash = json!({ "at": "500ms", "for": "2s", "select": "server", "lose": "nothing" });
+    let mut scenario = scenario(json!({ "crash": crash }));
+    let record = run::<Greeting>(scenario.clone(), 0, &RunOptions::default()).record;
+    assert!(record.violates("keeps-running"));
+    assert!(record.message.unwrap().contains("exited with an error: Connection refused"));
+
+    scenario["checks"] = json!([{ "without": ["keeps-running"] }]);
+    assert_eq!(run::<Greeting>(scenario, 0, &RunOptions::default()).record.verdict, Verdict::Pass);
 }
 
 #[test]
-fn only_a_server_may_rely_on_a_supervisor() {
-    let error = "Fail keeps-running: the program on n2 exited with an error: the log is corrupt";
-    assert_verdict(scenario("failing", None), error);
-    assert_verdict(scenario("failing", Some("keeps-running")), "Pass");
-    let exit = "Fail clients-done: the program on n1 exited with code 3";
-    assert_verdict(scenario("exits", Some("keeps-running")), exit);
+fn generated_scenarios_find_a_client_without_retries() {
+    sweep_protocol::<Greeting>().seeds(200).assert_violates("keeps-running");
 }

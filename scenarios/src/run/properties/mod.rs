@@ -1,7 +1,6 @@
 //! The properties that judge a run. Each has a file of its own, and one line in [`of`].
 
 pub(super) mod bounds;
-mod clients_done;
 mod clients_finished;
 mod evidence;
 mod history;
@@ -19,7 +18,6 @@ mod too_slow;
 use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 
 use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
-use self::clients_done::ClientsDone;
 use self::clients_finished::ClientsFinished;
 use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
 use self::history::HistoryChecks;
@@ -57,7 +55,6 @@ pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add(TestComplete::of(world));
     list.add(MilestoneDeadline::of(scenario));
     list.add(Recovers::of(world));
-    list.add(ClientsDone::of(world));
     list.add(ClientsDeadline::of(world));
     list.add(ConvergenceDeadline::of(world));
     list.add([ClientsFinished::new(ready.checks_liveness)]);

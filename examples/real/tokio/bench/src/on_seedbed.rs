@@ -2,10 +2,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use seedbed_common::{Protocol, ProtocolInfo};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_tokio::{Host, programs};
+use seedbed_tokio::{Host, Program, hosted};
 use serde_json::json;
 use tokio::net::UdpSocket;
 
@@ -36,18 +37,27 @@ impl Platform for UdpSocket {
     }
 }
 
-programs!(Bench { ping => ping_pong, idle => idle, boot => boot });
+#[derive(Default, serde::Serialize)]
+struct Bench {}
 
-async fn ping_pong(host: Host<Bench>) -> seedbed_tokio::Result {
-    Ok(Workload::PingPong.run::<UdpSocket>(host.me().index(), crate::count).await?)
+hosted!(Bench);
+
+impl Program for Bench {
+    async fn main(host: Host<Bench>) -> seedbed_tokio::Result {
+        let workload = match host.role() {
+            "ping" => Workload::PingPong,
+            "idle" => Workload::Idle,
+            _ => Workload::Boot,
+        };
+        Ok(workload.run::<UdpSocket>(host.me().index(), crate::count).await?)
+    }
 }
 
-async fn idle(host: Host<Bench>) -> seedbed_tokio::Result {
-    Ok(Workload::Idle.run::<UdpSocket>(host.me().index(), crate::count).await?)
-}
-
-async fn boot(host: Host<Bench>) -> seedbed_tokio::Result {
-    Ok(Workload::Boot.run::<UdpSocket>(host.me().index(), crate::count).await?)
+impl Protocol for Bench {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        roles: &[("ping", "plays ping-pong"), ("idle", "mostly sleeps"), ("boot", "only boots")],
+        ..ProtocolInfo::new("Bench", "the role of a host names its workload")
+    };
 }
 
 /// The run has a process of its own, so its record supplies the count.
