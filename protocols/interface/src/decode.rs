@@ -96,7 +96,7 @@ pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<T, Box<DecodeError>>
     serde_path_to_error::deserialize(Strict(value)).map_err(|error| locate(error, value))
 }
 
-fn locate(error: serde_path_to_error::Error<DecodeErrorKind>, value: &Value) -> Box<DecodeError> {
+fn locate(error: serde_path_to_error::Error<BoxedKind>, value: &Value) -> Box<DecodeError> {
     use serde_path_to_error::Segment;
 
     let mut path = Path::root();
@@ -107,7 +107,7 @@ fn locate(error: serde_path_to_error::Error<DecodeErrorKind>, value: &Value) -> 
             Segment::Unknown => break,
         };
     }
-    let kind = match (error.into_inner(), path.find(value)) {
+    let kind = match (*error.into_inner(), path.find(value)) {
         // serde has one error for the length of a list and for the number of keys.
         (DecodeErrorKind::Length { expected, .. }, Some(Value::Object(object))) => {
             DecodeErrorKind::NotOneKey { item: expected, keys: object.keys().cloned().collect() }
@@ -130,9 +130,12 @@ impl std::error::Error for DecodeError {}
 
 impl std::error::Error for DecodeErrorKind {}
 
-impl de::Error for DecodeErrorKind {
+/// Each field of each decoded type can return an error. A pointer keeps that code small.
+type BoxedKind = Box<DecodeErrorKind>;
+
+impl de::Error for BoxedKind {
     fn custom<M: Display>(message: M) -> Self {
-        DecodeErrorKind::Custom(message.to_string())
+        Box::new(DecodeErrorKind::Custom(message.to_string()))
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
@@ -149,7 +152,7 @@ impl de::Error for DecodeErrorKind {
             Unexpected::UnitVariant => "a name without a value".to_owned(),
             _ => found.to_string(),
         };
-        DecodeErrorKind::Mismatch { expected: in_json_terms(expected), found }
+        Box::new(DecodeErrorKind::Mismatch { expected: in_json_terms(expected), found })
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
@@ -157,19 +160,19 @@ impl de::Error for DecodeErrorKind {
     }
 
     fn invalid_length(length: usize, expected: &dyn Expected) -> Self {
-        DecodeErrorKind::Length { expected: in_json_terms(expected), length }
+        Box::new(DecodeErrorKind::Length { expected: in_json_terms(expected), length })
     }
 
     fn unknown_variant(name: &str, valid: &'static [&'static str]) -> Self {
-        DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec())
+        Box::new(DecodeErrorKind::UnknownName(name.to_owned(), valid.to_vec()))
     }
 
     fn unknown_field(key: &str, valid: &'static [&'static str]) -> Self {
-        DecodeErrorKind::UnknownKey(key.to_owned(), valid.to_vec())
+        Box::new(DecodeErrorKind::UnknownKey(key.to_owned(), valid.to_vec()))
     }
 
     fn missing_field(key: &'static str) -> Self {
-        DecodeErrorKind::MissingKey(key)
+        Box::new(DecodeErrorKind::MissingKey(key))
     }
 }
 
@@ -192,7 +195,7 @@ fn in_json_terms(expected: &dyn Expected) -> String {
 }
 
 /// The error for a value of the wrong JSON type.
-fn wrong_type(found: &Value, expected: &str) -> DecodeErrorKind {
+fn wrong_type(found: &Value, expected: &dyn Expected) -> BoxedKind {
     let found = match found {
         Value::Null => Unexpected::Unit,
         Value::Bool(bool) => Unexpected::Bool(*bool),
@@ -205,7 +208,7 @@ fn wrong_type(found: &Value, expected: &str) -> DecodeErrorKind {
         Value::Array(_) => Unexpected::Seq,
         Value::Object(_) => Unexpected::Map,
     };
-    de::Error::invalid_type(found, &expected)
+    de::Error::invalid_type(found, expected)
 }
 
 /// The text of `#[serde(expecting = "a fault")]`, if an enum has that attribute.
@@ -214,18 +217,18 @@ fn own_description(visitor: &dyn Expected) -> Option<String> {
 }
 
 /// The error for a value that cannot be a variant of an enum.
-fn not_a_variant(found: &Value, item: Option<String>, names: &[&str]) -> DecodeErrorKind {
+fn not_a_variant(found: &Value, item: Option<String>, names: &[&str]) -> BoxedKind {
     let one_of_names = format!("one of `{}`", names.join("`, `"));
     match (found, item) {
         (Value::Object(object), Some(item)) => {
-            DecodeErrorKind::NotOneKey { item, keys: object.keys().cloned().collect() }
+            Box::new(DecodeErrorKind::NotOneKey { item, keys: object.keys().cloned().collect() })
         }
-        (Value::Object(object), None) => DecodeErrorKind::Mismatch {
+        (Value::Object(object), None) => Box::new(DecodeErrorKind::Mismatch {
             expected: one_of_names,
             found: format!("an object with {} keys", object.len()),
-        },
-        (_, Some(item)) => wrong_type(found, &format!("{item}, an object with one key")),
-        (_, None) => wrong_type(found, &one_of_names),
+        }),
+        (_, Some(item)) => wrong_type(found, &format!("{item}, an object with one key").as_str()),
+        (_, None) => wrong_type(found, &one_of_names.as_str()),
     }
 }
 
@@ -235,11 +238,11 @@ struct Strict<'de>(&'de Value);
 
 fn entries(
     object: &Map<String, Value>,
-) -> MapDeserializer<'_, impl Iterator<Item = (&str, Strict<'_>)>, DecodeErrorKind> {
+) -> MapDeserializer<'_, impl Iterator<Item = (&str, Strict<'_>)>, BoxedKind> {
     MapDeserializer::new(object.iter().map(|(key, value)| (key.as_str(), Strict(value))))
 }
 
-impl<'de> IntoDeserializer<'de, DecodeErrorKind> for Strict<'de> {
+impl<'de> IntoDeserializer<'de, BoxedKind> for Strict<'de> {
     type Deserializer = Self;
 
     fn into_deserializer(self) -> Self {
@@ -248,7 +251,7 @@ impl<'de> IntoDeserializer<'de, DecodeErrorKind> for Strict<'de> {
 }
 
 impl<'de> Deserializer<'de> for Strict<'de> {
-    type Error = DecodeErrorKind;
+    type Error = BoxedKind;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
@@ -260,9 +263,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
                 (None, None) => visitor.visit_f64(number.as_f64().unwrap_or(f64::NAN)),
             },
             Value::String(text) => visitor.visit_borrowed_str(text),
-            Value::Array(list) => {
-                SeqDeserializer::new(list.iter().map(Strict)).deserialize_any(visitor)
-            }
+            Value::Array(_) => self.deserialize_seq(visitor),
             Value::Object(object) => entries(object).deserialize_any(visitor),
         }
     }
@@ -282,6 +283,15 @@ impl<'de> Deserializer<'de> for Strict<'de> {
         visitor.visit_newtype_struct(self)
     }
 
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
+        match self.0 {
+            Value::Array(list) => {
+                SeqDeserializer::new(list.iter().map(Strict)).deserialize_any(visitor)
+            }
+            other => Err(wrong_type(other, &visitor)),
+        }
+    }
+
     fn deserialize_tuple<V: Visitor<'de>>(
         self,
         length: usize,
@@ -291,7 +301,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
             Value::Array(list) if list.len() != length => {
                 Err(de::Error::invalid_length(list.len(), &visitor))
             }
-            _ => self.deserialize_any(visitor),
+            _ => self.deserialize_seq(visitor),
         }
     }
 
@@ -307,7 +317,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
         match self.0 {
             Value::Object(object) => entries(object).deserialize_any(visitor),
-            other => Err(wrong_type(other, "an object")),
+            other => Err(wrong_type(other, &"an object")),
         }
     }
 
@@ -332,7 +342,7 @@ impl<'de> Deserializer<'de> for Strict<'de> {
 
     forward_to_deserialize_any! {
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
-        unit_struct seq tuple_struct identifier ignored_any
+        unit_struct tuple_struct identifier ignored_any
     }
 }
 
