@@ -68,8 +68,8 @@ fn check_formatting(shell: &Shell) -> Result<()> {
 
 fn run_clippy(shell: &Shell) -> Result<()> {
     cmd!(shell, "cargo clippy --locked --workspace --all-targets --quiet -- -D warnings").run()?;
-    // Built alone, this package gets the library without features, like one from `seedbed new`.
-    Ok(cmd!(shell, "cargo clippy --locked --package starter --quiet -- -D warnings").run()?)
+    // Built alone, the library has no features, as in a package that only has tests.
+    Ok(cmd!(shell, "cargo clippy --locked --package seedbed --quiet -- -D warnings").run()?)
 }
 
 fn check_documentation(shell: &Shell) -> Result<()> {

@@ -189,6 +189,19 @@ fn a_family_builds_only_the_families_that_it_runs() {
     }
 }
 
+/// cargo compiles a library a second time for its unit tests, even if it has none.
+#[test]
+fn a_library_builds_unit_tests_exactly_if_it_has_some() {
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
+    for package in metadata.packages.iter().filter(|package| package.name.starts_with("seedbed")) {
+        let Some(library) = package.targets.iter().find(|target| target.is_lib()) else { continue };
+        let files = glob::glob(library.src_path.with_file_name("**/*.rs").as_str());
+        let mut texts = files.expect("a pattern").flatten().flat_map(fs::read_to_string);
+        let has_tests = texts.any(|text| text.lines().any(|line| line.trim() == "#[test]"));
+        assert_eq!(library.test, has_tests, "{}: set `lib.test = {has_tests}`", package.name);
+    }
+}
+
 /// Each set of features is a build of its own. The library only re-exports, so that is cheap.
 #[test]
 fn only_the_library_has_features() {
