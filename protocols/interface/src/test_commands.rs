@@ -1,10 +1,7 @@
 //! The contract between the runner and a test whose own code adds hosts and injects faults.
 
 use std::any::Any;
-use std::cell::OnceCell;
-use std::rc::Rc;
 
-use seedbed_sim::NodeId;
 use serde_json::Value as Json;
 
 use crate::AnyProtocol;
@@ -25,42 +22,4 @@ pub struct TestDefinition {
     pub settings: Vec<String>,
     /// The lines of `Cargo.toml` that would speed the test up. `None` in an optimised build.
     pub profile_hint: Option<&'static str>,
-}
-
-/// An argument of `Context::command`. The runner executes it before the next event.
-#[derive(Debug)]
-pub enum RunnerCommand {
-    /// Gives a host its name for reports. A spare host also boots, and becomes a member.
-    AddHost {
-        /// The host.
-        host: NodeId,
-        /// Its name.
-        name: String,
-    },
-    /// Adds a host to those that random faults choose from by default.
-    AddServer(NodeId),
-    /// Injects a fault.
-    Inject(Rc<FaultCommand>),
-    /// Ends the fault with this number.
-    End(usize),
-    /// Removes links from all partitions.
-    Repair {
-        /// The senders.
-        from: Vec<NodeId>,
-        /// The receivers.
-        to: Vec<NodeId>,
-    },
-}
-
-/// A fault that starts now.
-#[derive(Debug)]
-pub struct FaultCommand {
-    /// The fault, as a step of a script has it. The times of a `random` count from now.
-    pub fault: Json,
-    /// The hosts that count as the cluster. The default is all, including the spare ones.
-    pub among: Option<Vec<NodeId>>,
-    /// The place of the call in the test.
-    pub caller: String,
-    /// The runner's answer: the number of the fault, or the reason why it is invalid.
-    pub result: OnceCell<Result<usize, String>>,
 }

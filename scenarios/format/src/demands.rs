@@ -22,6 +22,9 @@ impl Scenario {
                 fault_classes.extend(kinds.filter_map(FaultKind::fault_class));
             }
         }
+        for (_, step) in self.script_steps() {
+            fault_classes.extend(step.fault_class());
+        }
         for clock in self.clocks() {
             fault_classes.extend(clock.fault_classes().into_iter().map(|(_, class)| class));
         }

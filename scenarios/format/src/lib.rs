@@ -22,7 +22,6 @@
 //! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. The protocol or
 //! service decodes them, and [`Document::errors_at`] locates their errors.
 
-mod actions;
 pub mod catalog;
 mod comments;
 pub mod decode;
@@ -67,7 +66,6 @@ mod vary;
 pub mod wan;
 mod zones;
 
-pub use actions::*;
 pub use catalog::{
     Callback, Catalog, Entry, MissingProtocols, OptionsCheck, ProtocolEntry, ServiceEntry,
     options_of,

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::actions::TimedAction;
 use super::end::{End, Limits};
 use super::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, read_measures};
 use super::faults::{Fault, FaultKind, RandomKind};
@@ -27,7 +26,7 @@ use super::notation::{
 };
 use super::path::Path;
 use super::ranges::Ranges;
-use super::script::Step;
+use super::script::{Step, TimedAction};
 use super::search::SearchStage;
 use super::selector::{Selector, Targets};
 use super::units::{Nanos, Probability, ProbabilitySchema};
@@ -276,23 +275,33 @@ impl Scenario {
             .any(|check| matches!(check, Check::Without(names) if names.iter().any(is_wanted)))
     }
 
-    /// All faults in `faults` and `script`, each with its path. A sequence is followed by its
-    /// nested faults.
+    /// All steps of the script, including the nested ones, each with its path.
     #[must_use]
-    pub fn all_faults(&self) -> Vec<(Path, &Fault)> {
-        let (faults, script) = (Path::root().key("faults"), Path::root().key("script"));
-        let placed = self.faults.iter().enumerate();
-        let mut found: Vec<(Path, &Fault)> =
-            placed.map(|(index, fault)| (faults.index(index), fault)).collect();
-        let mut pending = vec![(script, &self.script)];
+    pub fn script_steps(&self) -> Vec<(Path, &Step)> {
+        let mut found = Vec::new();
+        let mut pending = vec![(Path::root().key("script"), &self.script)];
         while let Some((path, steps)) = pending.pop() {
             for (index, step) in steps.iter().enumerate() {
                 let place = path.index(index);
                 let inside = place.key(step.key());
                 pending.extend(step.lists().into_iter().map(|(key, list)| (inside.key(key), list)));
-                if let Step::Fault(fault) = step {
-                    found.push((place, fault));
-                }
+                found.push((place, step));
+            }
+        }
+        found
+    }
+
+    /// All faults in `faults` and `script`, each with its path. A sequence is followed by its
+    /// nested faults.
+    #[must_use]
+    pub fn all_faults(&self) -> Vec<(Path, &Fault)> {
+        let faults = Path::root().key("faults");
+        let placed = self.faults.iter().enumerate();
+        let mut found: Vec<(Path, &Fault)> =
+            placed.map(|(index, fault)| (faults.index(index), fault)).collect();
+        for (place, step) in self.script_steps() {
+            if let Step::Fault(fault) = step {
+                found.push((place, fault));
             }
         }
         let with_inner = found.into_iter().flat_map(|(place, fault)| {
@@ -311,6 +320,10 @@ impl Scenario {
             Fault::Sequence(_) => Vec::new(),
             other => vec![other.kind()],
         });
+        // A step that holds up a message or a timer demands as much as a fault that does so.
+        let mut steps = self.script_steps();
+        steps.retain(|(_, step)| !matches!(step, Step::Fault(_)) && !step.keeps_synchrony());
+        let kinds = kinds.chain(steps.iter().filter_map(|(_, step)| step.kind().recorded_as()));
         kinds.chain(self.network.priorities.map(|_| FaultKind::Priorities)).collect()
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use seedbed_interface::{AnyProtocol, AnyRun, AnyService, ClientPlan, Vocabulary};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
-    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop, VecSet,
+    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop, VecMap, VecSet,
 };
 use serde_json::Value;
 
@@ -40,19 +40,33 @@ pub(crate) struct ParamChange {
     pub(crate) params: Value,
 }
 
+/// The state that steps leave for selectors and checks.
+#[derive(Default)]
+pub(crate) struct OperatorState {
+    /// The hosts that each selector `$name` matches.
+    pub(crate) variables: VecMap<String, Vec<NodeId>>,
+    /// The invocations of the steps `submit` and `agree`, which are not part of the history.
+    pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
+    /// The hosts that the step `ask` has tried.
+    pub(crate) asked_hosts: VecSet<NodeId>,
+    /// Whether the step `request` has happened. It has no retries, so it may never succeed.
+    pub(crate) has_single_requests: bool,
+    /// Whether a step has followed the final heal. The final operations then prove nothing.
+    pub(crate) has_acted_after_heal: bool,
+    /// Whether an action has happened. The expectations of the scenario do not allow for it.
+    pub(crate) has_interfered: bool,
+    /// Whether an action has happened that the protocol does not claim to tolerate.
+    pub(crate) has_exceeded_contract: bool,
+}
+
 /// A running simulation and its protocol.
 pub(crate) struct World {
     pub(crate) run: Box<dyn AnyRun>,
     pub(crate) service: &'static dyn AnyService,
     pub(crate) check_plan: CheckPlan,
-    /// The invocations of the steps `submit` and `agree`, which are not part of the history.
-    pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
-    /// The hosts that the step `ask` has tried.
-    pub(crate) asked_hosts: VecSet<NodeId>,
-    /// Whether an action has followed the final heal. The final operations then prove nothing.
-    pub(crate) is_disturbed: bool,
-    /// Whether an action has sent a request. It has no retries, so it may never succeed.
-    pub(crate) has_manual_requests: bool,
+    pub(crate) operator: OperatorState,
+    /// The tag of the latest wake-up. Tags enter the digest, so all callers share one counter.
+    latest_tag: u64,
     /// The text of the latest `fault` line, even in a run without a trace.
     pub(crate) latest_fault: String,
     /// All hosts, including the spare ones.
@@ -114,10 +128,8 @@ impl World {
             run,
             service: protocol.service(),
             check_plan: CheckPlan::default(),
-            submissions: Vec::new(),
-            asked_hosts: VecSet::new(),
-            is_disturbed: false,
-            has_manual_requests: false,
+            operator: OperatorState::default(),
+            latest_tag: 0,
             latest_fault: String::new(),
             hosts: built.topology.hosts.to_vec(),
             final_hosts: Vec::new(),
@@ -139,6 +151,17 @@ impl World {
     /// Whether the run takes this optional measure.
     pub(crate) fn takes_measure(&self, scenario: &Scenario, name: &str) -> bool {
         is_measured(&self.vocabulary, scenario, name)
+    }
+
+    /// Makes [`World::run`] return [`Stop::Wake`] at the time `at`, with the returned tag.
+    pub(crate) fn schedule_wake(&mut self, at: SimTime) -> u64 {
+        self.latest_tag += 1;
+        self.run.kernel_mut().wake_at(at, self.latest_tag);
+        self.latest_tag
+    }
+
+    pub(crate) fn latest_tag(&self) -> u64 {
+        self.latest_tag
     }
 
     /// Adds a `fault` line to the trace.
@@ -260,7 +283,7 @@ impl World {
     pub(crate) fn submit(&mut self, host: NodeId, op: seedbed_sim::Value) -> Option<u64> {
         let number = self.run.kernel_mut().submit(host, op.clone())?;
         let time = self.now();
-        self.submissions.push(ClientRecord {
+        self.operator.submissions.push(ClientRecord {
             time,
             op: OpId { client: NodeId::operator(number as u32), number: number + 1 },
             generation: 0,

@@ -3,7 +3,7 @@
 use seedbed_interface::AnyProtocol;
 use seedbed_reports::viewer::run_data;
 use seedbed_scenarios::failure::explain::ExplainedRun;
-use seedbed_scenarios::format::{ManualAction, Nanos, Path};
+use seedbed_scenarios::format::{Nanos, Path, Step};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::reference::words::options_in_order;
 use seedbed_scenarios::run::{ActionReport, ManualReply, RunDigest, Verdict, can_postpone_heal};
@@ -52,7 +52,7 @@ struct Answer<'a> {
 struct ClickEntry<'a> {
     at_ns: u64,
     text: String,
-    action: &'a ManualAction,
+    action: &'a Step,
     reply: Option<&'a ManualReply>,
 }
 
@@ -149,7 +149,7 @@ fn list_clicks<'a>(unit: &'a Unit, reports: &'a [ActionReport]) -> Vec<ClickEntr
     for (entry, report) in unit.scenario.actions.iter().zip(reports) {
         let text = report.result.clone().unwrap_or_else(|why| format!("no effect: {why}"));
         let (at_ns, action, reply) = (entry.at.0, &entry.action, report.reply.as_ref());
-        if !matches!(action, ManualAction::Wait(_)) {
+        if !matches!(action, Step::Wait(_)) {
             clicks.push(ClickEntry { at_ns, text, action, reply });
         }
     }

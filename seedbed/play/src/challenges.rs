@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use include_dir::{Dir, include_dir};
 use seedbed_interface::{FaultClass, decode};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Fault, ManualAction, Nanos, Selector, TimedAction};
+use seedbed_scenarios::format::{Fault, Nanos, Selector, Step, TimedAction};
 use seedbed_scenarios::run::{RunOutput, ShapeChange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -134,10 +134,8 @@ impl Challenge {
         if actions.clone().any(exceeds_a_click) {
             return Some("A crash must name one host, and no disk may be erased.".to_owned());
         }
-        let is_free =
-            |action: &ManualAction| action.is_repair() || matches!(action, ManualAction::Wait(_));
-        let keys: Vec<_> =
-            actions.filter(|action| !is_free(action)).map(ManualAction::key).collect();
+        let is_free = |action: &Step| action.is_repair() || matches!(action, Step::Wait(_));
+        let keys: Vec<_> = actions.filter(|action| !is_free(action)).map(Step::key).collect();
         if let Some(key) = keys.iter().find(|key| self.allowed.iter().all(|own| own != *key)) {
             let allowed = self.allowed.join("`, `");
             return Some(format!("Undo the click `{key}`. This challenge allows `{allowed}`."));
@@ -164,8 +162,8 @@ impl Challenge {
 }
 
 /// The page offers no such action, but a link may contain one.
-fn exceeds_a_click(action: &ManualAction) -> bool {
-    let ManualAction::Fault(fault) = action else { return false };
+fn exceeds_a_click(action: &Step) -> bool {
+    let Step::Fault(fault) = action else { return false };
     let is_one_host = |selectors: &[Selector]| matches!(selectors, [Selector::Host(_)]);
     action.fault_class() == Some(FaultClass::Amnesia)
         || matches!(&**fault, Fault::Crash(crash) if !is_one_host(&crash.select.0))

@@ -85,7 +85,7 @@ fn extend(json: &mut Value, parsed: &Scenario, now: Nanos) {
     let fixed_until = parsed.actions.last().map_or(now, |last| last.at.max(now));
     match movable_heal(parsed, fixed_until) {
         Some(heal_at) => json["end"]["heal_at"] = json!(sum(heal_at, EXTENSION)),
-        None => click(json, parsed, sum(fixed_until, EXTENSION), &json!({ "wait": {} })),
+        None => click(json, parsed, sum(fixed_until, EXTENSION), &json!({ "wait": "0" })),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Requests by hand: the suggestions, and their short notation.
 
 use seedbed_interface::AnyService;
-use seedbed_scenarios::format::{ManualAction, Scenario};
+use seedbed_scenarios::format::{Scenario, Step};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{ClientView, Next, NodeId};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ const SAMPLES: u64 = 4;
 /// Requests for the page to offer. Many checks need unique values, so each request changes them.
 pub(crate) fn suggest(service: &dyn AnyService, scenario: &Scenario) -> Vec<String> {
     let actions = scenario.actions.iter();
-    let sent = actions.filter(|entry| matches!(entry.action, ManualAction::Request(_))).count();
+    let sent = actions.filter(|entry| matches!(entry.action, Step::Request(_))).count();
     if service.examples().is_empty() {
         return sample_workloads(service, scenario, sent as u32);
     }

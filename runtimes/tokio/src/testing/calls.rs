@@ -1,9 +1,11 @@
 //! The calls from hosted code to the state of the test, and to the runner.
 
 use std::future::poll_fn;
+use std::panic::Location;
+use std::rc::Rc;
 use std::task::{Context, Poll};
 
-use seedbed_interface::RunnerCommand;
+use seedbed_format::{RunnerCommand, Step, StepCommand};
 use seedbed_sim::{NodeId, Obstacle};
 
 use super::state::{Awaited, TestEffect, TestState, Waiter};
@@ -38,6 +40,15 @@ pub(super) fn emit(effect: TestEffect) {
 pub(super) fn execute(command: RunnerCommand) {
     emit(TestEffect::Command(command));
     await_next_step();
+}
+
+/// Makes the runner perform a step. Returns the number of a fault.
+#[track_caller]
+pub(super) fn perform(step: Step, among: Option<Vec<NodeId>>) -> Option<usize> {
+    let caller = Location::caller().to_string();
+    let command = Rc::new(StepCommand { step, among, caller, fault_number: Default::default() });
+    execute(RunnerCommand::Perform(command.clone()));
+    command.fault_number.get().copied()
 }
 
 fn await_next_step() {

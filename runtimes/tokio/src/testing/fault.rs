@@ -1,15 +1,13 @@
 //! [`Fault`]: every fault of a scenario, with typed arguments.
 
 use std::ops::{Range, RangeInclusive};
-use std::panic::Location;
-use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_format::{
     BRIDGE_HOSTS_MIN, Bandwidth, CrashLoss, CrashMoment, FaultKind, Nanos, RING_HOSTS_MIN,
-    SignedNanos, Size,
+    RunnerCommand, SignedNanos, Size, Step,
 };
-use seedbed_interface::{FaultCommand, RunnerCommand};
+use seedbed_interface::decode;
 use seedbed_sim::NodeId;
 use serde_json::{Value, json};
 
@@ -78,17 +76,12 @@ impl Sim {
         {
             fields["only"] = json!(kept);
         }
-        let command = Rc::new(FaultCommand {
-            fault: json!({ kind.key(): fields }),
-            among,
-            caller: Location::caller().to_string(),
-            result: Default::default(),
-        });
-        calls::execute(RunnerCommand::Inject(command.clone()));
-        match command.result.get().expect("the runner answers between two steps") {
-            Ok(number) => InjectedFault { number: *number, kind },
-            Err(problem) => panic!("invalid fault `{kind}`: {problem}"),
-        }
+        let fault = match decode(&json!({ kind.key(): fields })) {
+            Ok(fault) => fault,
+            Err(error) => panic!("invalid fault `{kind}`: {}", error.kind),
+        };
+        let number = calls::perform(Step::Fault(Box::new(fault)), among);
+        InjectedFault { number: number.expect("the runner numbers each fault"), kind }
     }
 }
 

@@ -13,7 +13,7 @@ use seedbed_common::units::Nanos;
 use seedbed_common::{
     BeyondTolerance, Contract, Properties, PropertySet, Protocol, ProtocolInfo, default_contract,
 };
-use seedbed_interface::RunnerCommand;
+use seedbed_format::RunnerCommand;
 use seedbed_sim::{Invariant, Milestone, NodeId, Watch, invariant};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Builder;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use seedbed_format::{CrashLoss, FaultKind, RandomKind, RestartAddress};
-use seedbed_interface::RunnerCommand;
+use seedbed_format::{
+    CrashLoss, FaultKind, RandomKind, Reconnect, RestartAddress, Selector, Step, Targets,
+};
 use serde_json::json;
 
 use super::calls::{self, with_state};
@@ -47,7 +48,8 @@ impl Sim {
     /// Like [`Sim::repair`], in one direction.
     #[track_caller]
     pub fn repair_oneway(self, from: impl Hosts, to: impl Hosts) {
-        calls::execute(RunnerCommand::Repair { from: resolve_all(&from), to: resolve_all(&to) });
+        let links = Reconnect { from: targets(&from), to: targets(&to), one_way: true };
+        calls::perform(Step::Reconnect(links), None);
     }
 
     /// Holds back the packets that two sets of hosts send to each other from now on.
@@ -118,6 +120,11 @@ impl Sim {
             with_state(|state| state.link_settings.insert(key, injected));
         }
     }
+}
+
+#[track_caller]
+fn targets(hosts: &dyn Hosts) -> Targets {
+    Targets(resolve_all(hosts).iter().map(|host| Selector::Host(host.index() as u32 + 1)).collect())
 }
 
 #[track_caller]

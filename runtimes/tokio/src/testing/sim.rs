@@ -7,8 +7,8 @@ use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use seedbed_format::RunnerCommand;
 use seedbed_format::names::suggest;
-use seedbed_interface::RunnerCommand;
 use seedbed_sim::NodeId;
 use tokio::time::Sleep;
 

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
-use seedbed_interface::RunnerCommand;
+use seedbed_format::RunnerCommand;
 use seedbed_sim::{Assertion, NodeId, Obstacle};
 
 use super::fault::InjectedFault;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::{self, SeqAccess};
+use serde::de::{self, MapAccess, SeqAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_with::skip_serializing_none;
 
@@ -214,6 +214,11 @@ impl fmt::Display for Comparison {
     }
 }
 
+impl Wait {
+    /// A wait that only lets the events of the current instant happen.
+    pub const ZERO: Wait = Wait { low: Nanos::ZERO, high: Nanos::ZERO };
+}
+
 impl Times {
     /// Once.
     pub const ONCE: Times = Times { low: 1, high: 1 };
@@ -277,6 +282,14 @@ impl Notations for Wait {
 
     fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
         read_pair(list).map(|[low, high]| Wait { low, high })
+    }
+
+    /// The `actions` of older files have `{}` instead of `"0"`.
+    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
+        match object.next_key::<String>()? {
+            None => Ok(Wait::ZERO),
+            Some(_) => Err(de::Error::invalid_type(de::Unexpected::Map, &Self::EXPECTED)),
+        }
     }
 }
 

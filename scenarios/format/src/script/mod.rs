@@ -1,22 +1,27 @@
-//! Scripts: sequences of operator actions and assertions.
+//! Steps: the one vocabulary with which scripts, `actions` and tests direct a run.
 //!
 //! To add a built-in verb, declare a struct in this module and add it to [`Step`]. Implement it in
-//! `scenarios/src/run/script/`.
+//! `scenarios/src/run/steps/` if it takes no time, and otherwise in `scenarios/src/run/script/`.
 
 mod assertions;
 mod flow;
+mod instant;
 mod operations;
+mod origins;
 mod random;
 
 use std::collections::BTreeMap;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use seedbed_interface::FaultClass;
 use serde::Serialize;
 use serde::de::MapAccess;
 
 pub use self::assertions::*;
 pub use self::flow::*;
+pub use self::instant::*;
 pub use self::operations::*;
+pub use self::origins::*;
 pub use self::random::{RandomValue, with_random};
 use super::faults::{Fault, FaultKind};
 use super::selector::Selector;
@@ -26,7 +31,7 @@ use crate::notation::{Notations, deserialize_by_notations, only_key};
 /// Declares the built-in verbs, and adds variants for faults and service verbs.
 macro_rules! steps {
     ($($(#[$attribute:meta])+ $variant:ident($type:ty) = $name:literal,)+) => {
-        /// A step of a script.
+        /// A step of a script, of `actions` or of a test.
         #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
         pub enum Step {
             $($(#[$attribute])+ #[serde(rename = $name)] $variant($type),)+
@@ -63,6 +68,16 @@ macro_rules! steps {
         impl Step {
             /// The built-in verbs, excluding faults.
             pub const NAMES: &'static [&'static str] = &[$($name),+];
+
+            /// The kind of this step.
+            #[must_use]
+            pub fn kind(&self) -> StepKind {
+                match self {
+                    $(Step::$variant(_) => StepKind::$variant,)+
+                    Step::Fault(fault) => StepKind::Fault(fault.kind()),
+                    Step::Service(_) => StepKind::Service,
+                }
+            }
 
             /// The JSON key of this step.
             #[must_use]
@@ -146,9 +161,81 @@ steps! {
     /// Binds variables to the hosts that selectors match now.
     #[schemars(with = "BTreeMap<String, Selector>")]
     Bind(Bind) = "bind",
+    /// Loses one message in flight.
+    DropMessage(ChosenMessage) = "drop_message",
+    /// Makes one message in flight arrive later.
+    DelayMessage(ChosenMessage) = "delay_message",
+    /// Makes one message in flight arrive now, even on a clogged link.
+    DeliverMessage(ChosenMessage) = "deliver_message",
+    /// Fires one timer now.
+    FireTimer(FireTimer) = "fire_timer",
+    /// Lets timers fire only through `fire_timer`.
+    HoldTimers(HoldTimers) = "hold_timers",
+    /// Ends `hold_timers`.
+    ReleaseTimers(ReleaseTimers) = "release_timers",
+    /// Ends the partitions between some hosts.
+    Reconnect(Reconnect) = "reconnect",
+    /// Sends one client request, without retries and without waiting.
+    Request(SingleRequest) = "request",
+}
+
+impl StepKind {
+    /// The kind of fault under which traces and records list such a step.
+    #[must_use]
+    pub fn recorded_as(self) -> Option<FaultKind> {
+        use StepKind as K;
+        match self {
+            K::Fault(kind) => Some(kind),
+            K::DropMessage | K::DelayMessage | K::DeliverMessage => Some(FaultKind::Message),
+            K::FireTimer | K::HoldTimers | K::ReleaseTimers => Some(FaultKind::Timer),
+            K::Reconnect => Some(FaultKind::Heal),
+            _ => None,
+        }
+    }
 }
 
 impl Step {
+    /// Whether it takes no time, and needs no script around it.
+    #[must_use]
+    pub fn is_instant(&self) -> bool {
+        match self {
+            Step::Fault(fault) => !fault.kind().is_composite(),
+            Step::Wait(wait) => *wait == Wait::ZERO,
+            Step::Request(_) => true,
+            other => other.kind().recorded_as().is_some(),
+        }
+    }
+
+    /// Whether it ends the effect of other steps or faults.
+    #[must_use]
+    pub fn is_repair(&self) -> bool {
+        match self {
+            Step::Fault(fault) => fault.kind().is_repair(),
+            other => matches!(other, Step::ReleaseTimers(_) | Step::Reconnect(_)),
+        }
+    }
+
+    /// The class of fault that a protocol must tolerate.
+    #[must_use]
+    pub fn fault_class(&self) -> Option<FaultClass> {
+        match self {
+            Step::Fault(fault) => fault.fault_class(),
+            Step::FireTimer(_) | Step::HoldTimers(_) => Some(FaultClass::FROZEN_CLOCKS),
+            _ => None,
+        }
+    }
+
+    /// Whether all messages between running hosts still arrive in time.
+    #[must_use]
+    pub fn keeps_synchrony(&self) -> bool {
+        match self {
+            Step::Fault(fault) => fault.kind().keeps_synchrony(),
+            Step::DropMessage(_) | Step::DelayMessage(_) => false,
+            Step::FireTimer(_) | Step::HoldTimers(_) => false,
+            _ => true,
+        }
+    }
+
     /// The lists of steps inside it, each with its key.
     #[must_use]
     pub fn lists(&self) -> Vec<(&'static str, &Vec<Step>)> {

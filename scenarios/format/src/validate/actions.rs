@@ -1,12 +1,9 @@
 //! Validates the actions by hand. They may exceed the contract, and may follow the final heal.
 
-use serde_json::Value;
-
-use super::faults::{FaultContext, check_fault};
-use super::script::check_operation;
-use super::{Cursor, NameKind};
-use crate::actions::{ChosenMessage, ManualAction};
-use crate::script::with_random;
+use super::Cursor;
+use super::faults::FaultContext;
+use super::script::{check_instant, check_verb};
+use crate::script::Step;
 use crate::units::Nanos;
 
 pub(super) fn check(at: &Cursor<'_>) {
@@ -21,35 +18,22 @@ pub(super) fn check(at: &Cursor<'_>) {
     }
 }
 
-fn check_action(action: &ManualAction, outer: &Cursor<'_>) {
-    use ManualAction as A;
-    let at = &outer.key(action.key());
-    match action {
-        A::Fault(fault) if fault.kind().is_composite() || fault.params().is_some() => {
+fn check_action(step: &Step, outer: &Cursor<'_>) {
+    let at = &outer.key(step.key());
+    match step {
+        Step::Fault(fault) if fault.kind().is_composite() || fault.params().is_some() => {
             let message = "an action must be a single fault without `params`";
             at.key_error(message, Some("move it to `faults`"));
         }
-        A::Fault(fault) => check_fault(fault, outer, FaultContext::Manual),
-        A::DelayMessage(message) => {
-            at.error_if(message.by.is_none(), "`by` is missing");
-            check_kind(message, at);
+        _ if step.is_instant() => check_instant(step, outer, FaultContext::Manual),
+        Step::Service(verb) => check_verb(verb, at),
+        Step::Wait(_) => {
+            at.error_with_help("an action takes no time", "write `\"0\"`, and a later `at`");
         }
-        A::DropMessage(message) | A::DeliverMessage(message) => {
-            at.key("by").error_if(message.by.is_some(), "only `delay_message` has `by`");
-            check_kind(message, at);
+        _ => {
+            let message =
+                format!("`{}` cannot be an action, which acts at one instant", step.key());
+            at.key_error(message, Some("move it to `script`, after a `wait`"));
         }
-        A::Request(request) => {
-            let has_placeholder = with_random(&request.op, &mut |_| Value::Null) != request.op;
-            at.key("op").error_if(has_placeholder, "only a script may use `$random`");
-            check_operation(&request.op, at);
-        }
-        A::FireTimer(_) | A::HoldTimers(_) | A::ReleaseTimers(_) => {}
-        A::Reconnect(_) | A::Wait(_) => {}
-    }
-}
-
-fn check_kind(message: &ChosenMessage, at: &Cursor<'_>) {
-    if let Some(kind) = &message.kind {
-        at.key("kind").require(NameKind::Kind, kind);
     }
 }

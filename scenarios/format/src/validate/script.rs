@@ -8,15 +8,15 @@ use crate::faults::{Fault, check_kinds};
 use crate::named::Named;
 use crate::names::suggest;
 use crate::script::{
-    Ask, ExpectReply, If, MeasureSteps, RandomValue, Repeat, Step, StepCondition, Submit, Times,
-    with_random,
+    Ask, ChosenMessage, ExpectReply, If, MeasureSteps, RandomValue, Repeat, Step, StepCondition,
+    Submit, Times, with_random,
 };
 use crate::selector::Selector;
 
-use super::Cursor;
 use super::faults::{FaultContext, check_fault};
 use super::hosts::check_range;
 use super::selectors::describe_hosts;
+use super::{Cursor, NameKind, contract};
 
 /// The variables and enclosing blocks visible to a step.
 #[derive(Clone, Default)]
@@ -115,20 +115,46 @@ fn check_step(step: &Step, scope: &mut Scope, outer: &Cursor<'_>) {
                 at.key("files").error_with_help("`files` is empty", "omit it to match all files");
             }
         }
-        Step::Chance(_)
-        | Step::Beside(_)
-        | Step::InOneTerm(_)
-        | Step::Finish(_)
-        | Step::ExpectOneTerm(_)
-        | Step::ExpectMemory(_) => {}
         Step::Bind(names) => {
             at.error_if(names.is_empty(), "`bind` must define at least one name");
             for name in names.keys() {
                 bind(name, &mut scope.hosts, &at.key(name));
             }
         }
-        Step::Fault(fault) => check_fault(fault, outer, FaultContext::Inline),
         Step::Service(verb) => check_verb(verb, at),
+        _ => check_instant(step, outer, FaultContext::Inline),
+    }
+}
+
+/// Validates the steps that scripts share with `actions`.
+pub(super) fn check_instant(step: &Step, outer: &Cursor<'_>, context: FaultContext) {
+    let at = &outer.key(step.key());
+    match step {
+        Step::Fault(fault) => check_fault(fault, outer, context),
+        Step::DelayMessage(message) => {
+            at.error_if(message.by.is_none(), "`by` is missing");
+            check_message_kind(message, at);
+        }
+        Step::DropMessage(message) | Step::DeliverMessage(message) => {
+            at.key("by").error_if(message.by.is_some(), "only `delay_message` has `by`");
+            check_message_kind(message, at);
+        }
+        Step::FireTimer(_) | Step::HoldTimers(_) if context != FaultContext::Manual => {
+            contract::check_tolerated(step.fault_class(), at);
+        }
+        Step::Request(request) => {
+            let has_placeholder = with_random(&request.op, &mut |_| Value::Null) != request.op;
+            let message = "`request` cannot use `$random`: write a value, or use `ask` in a script";
+            at.key("op").error_if(has_placeholder, message);
+            check_operation(&request.op, at);
+        }
+        _ => {}
+    }
+}
+
+fn check_message_kind(message: &ChosenMessage, at: &Cursor<'_>) {
+    if let Some(kind) = &message.kind {
+        at.key("kind").require(NameKind::Kind, kind);
     }
 }
 
@@ -359,7 +385,7 @@ fn check_selectors(step: &Step, scope: &Scope, outer: &Cursor<'_>) {
     }
 }
 
-fn check_verb(verb: &Named, at: &Cursor<'_>) {
+pub(super) fn check_verb(verb: &Named, at: &Cursor<'_>) {
     let verbs: &[Entry] = at.vocabulary.service.map_or(&[], |service| &service.verbs);
     if let Some(known) = verbs.iter().find(|known| known.name == verb.name) {
         at.options(known.options.as_ref(), &verb.options);

@@ -191,7 +191,9 @@ fn omit(
 fn disarm(scenario: &mut Value, step: &Path, kinds: &[FaultKind]) {
     let original = scenario.clone();
     for entry in entries(&original) {
-        if entry.is_within(step) && entry.fault().is_some_and(|kind| kinds.contains(&kind)) {
+        if entry.is_within(step)
+            && entry.kind.recorded_as().is_some_and(|kind| kinds.contains(&kind))
+        {
             disable_step(scenario, &entry.place);
         }
     }

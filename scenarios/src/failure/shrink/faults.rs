@@ -9,7 +9,7 @@ use super::Case;
 use crate::failure::edit::{
     Entry, body_of, chunks, entries, items, shorter_lists, top, with, without,
 };
-use crate::format::{Every, Fault, FaultKind, Nanos, Path, Selector};
+use crate::format::{Every, Fault, FaultKind, Nanos, Path, Selector, StepKind};
 use crate::run::Decision;
 
 /// The maximum number of firings into which a repeated fault is unrolled.
@@ -39,6 +39,7 @@ pub(super) fn can_remove(all: &[Entry<'_>], places: &[Path]) -> bool {
     let (removed, kept): (Vec<&Entry<'_>>, Vec<&Entry<'_>>) = all.iter().partition(is_removed);
     let is_needed = |entry: &&Entry<'_>| {
         changes_params(entry, all)
+            || matches!(entry.kind, StepKind::Reconnect | StepKind::ReleaseTimers)
             || (entry.is_repair() && kept.iter().any(|fault| may_end(entry, fault, &kept)))
     };
     !removed.iter().any(is_needed)

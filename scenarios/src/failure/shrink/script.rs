@@ -20,6 +20,8 @@ pub(super) fn assertions(scenario: &Value) -> Vec<String> {
     use StepKind as K;
     let can_fail = |step: &&Entry<'_>| match step.kind {
         K::Wait | K::Repeat | K::Chance | K::If | K::Beside | K::Finish | K::Fault(_) => false,
+        K::DropMessage | K::DelayMessage | K::DeliverMessage | K::Request => false,
+        K::FireTimer | K::HoldTimers | K::ReleaseTimers | K::Reconnect => false,
         K::Submit => step.body.get("expect").is_some(),
         K::Ask
         | K::Answered

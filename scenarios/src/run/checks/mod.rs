@@ -53,7 +53,7 @@ fn planned_results(world: &World) -> Vec<CheckResult> {
         let verdict = match origin {
             Origin::Requested => None,
             Origin::Impossible(why) => Some(Verdict::Unknown(why.to_owned())),
-            _ if world.check_plan.needs_sticky_clients && world.asked_hosts.len() > 1 => {
+            _ if world.check_plan.needs_sticky_clients && world.operator.asked_hosts.len() > 1 => {
                 skipped("promised only to sticky clients, but the script asks several hosts")
             }
             Origin::Promised => None,
@@ -93,7 +93,7 @@ pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
     if results.is_empty() {
         return results;
     }
-    if world.is_disturbed {
+    if world.operator.has_acted_after_heal {
         for result in results.iter_mut().filter(|result| result.is_eventual) {
             result.verdict = Some(Verdict::Vacuous("an action followed the final heal".to_owned()));
         }
@@ -131,7 +131,7 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
     for (result, verdict) in results.into_iter().zip(verdicts) {
         result.has_found_nothing = matches!(verdict, Some(Verdict::Vacuous(_)));
         result.verdict = verdict;
-        if result.has_failed() && !world.submissions.is_empty() {
+        if result.has_failed() && !world.operator.submissions.is_empty() {
             recheck_with_submissions(world, history, result);
         }
         if let Some(Verdict::Fail(message, subject)) = &result.verdict
@@ -152,15 +152,15 @@ fn cites_result(history: &ClientHistory, subject: &Subject) -> bool {
 /// Whether a check may have failed only because an action has left an operation without a result.
 fn is_excused(world: &World, history: &ClientHistory, subject: &Subject) -> bool {
     let mut by_hand = history.iter().filter(|record| record.op.client.is_operator());
-    let cites_request = world.has_manual_requests
+    let cites_request = world.operator.has_single_requests
         && by_hand.any(|record| subject.items.contains(&record.op.to_string()));
-    (world.is_disturbed || cites_request) && !cites_result(history, subject)
+    (world.operator.has_acted_after_heal || cites_request) && !cites_result(history, subject)
 }
 
 /// A client may have read a value that the script has submitted. So a violation counts only if it
 /// remains when each submission is an operation with an unknown outcome.
 fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut CheckResult) {
-    let mut complete = [&world.submissions[..], history].concat();
+    let mut complete = [&world.operator.submissions[..], history].concat();
     complete.sort_by_key(|record| record.time);
     match world.service.check_history(&complete, &[result.name()]).pop().flatten() {
         Some(Verdict::Fail(..)) | None => {}

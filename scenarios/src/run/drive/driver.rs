@@ -7,8 +7,9 @@ use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, VecMap};
 
 use super::progress::Stages;
 use super::property::{Alarm, Claim, Finding, Judgement, Property};
-use crate::format::{Nanos, Scenario, TimedAction};
-use crate::run::faults::{FaultInjector, Reminder};
+use crate::format::{Nanos, Scenario};
+use crate::run::faults::FaultInjector;
+use crate::run::steps::StepLog;
 use crate::run::world::World;
 use crate::run::{Reason, RunOptions, Warning};
 
@@ -51,6 +52,7 @@ impl RunEnd {
 pub(crate) struct Driver<'a> {
     pub(crate) world: &'a mut World,
     pub(crate) injector: FaultInjector,
+    pub(crate) steps: StepLog,
     pub(crate) scenario: &'a Scenario,
     options: &'a RunOptions,
     pub(super) properties: &'a [Box<dyn Property>],
@@ -58,22 +60,44 @@ pub(crate) struct Driver<'a> {
     pub(super) misses: Vec<Finding>,
     pub(crate) warnings: VecMap<Warning, String>,
     pub(crate) progress: Stages,
-    end_at: SimTime,
-    /// The watch id of the milestone that ends the run.
-    end_watch: Option<u64>,
-    end_reached: bool,
+    pub(crate) ending: Ending,
+    agenda: Agenda,
+}
+
+/// Decides when the run ends.
+pub(crate) struct Ending {
+    at: SimTime,
+    /// The watch id of the milestone that ends the run sooner.
+    watch: Option<u64>,
+    has_reached_milestone: bool,
+    /// While this is set, reaching the milestone does not end the run.
+    pub(crate) awaits_script: bool,
+}
+
+/// The wake-ups and milestones at which the driver itself must act.
+#[derive(Default)]
+struct Agenda {
+    /// By the tag of their wake-up.
+    reminders: VecMap<u64, Reminder>,
     /// The watch id and the name of the milestone of `faults_after`, until the run reaches it.
     faults_watch: Option<(u64, String)>,
     /// The same for `end.heal_when`.
     heal_watch: Option<(u64, String)>,
-    /// While this is set, reaching the end milestone does not end the run.
-    pub(crate) in_script: bool,
+}
+
+/// Work that the driver must do at a wake-up.
+enum Reminder {
+    /// Switch to another seed.
+    Reseed(u64),
+    /// Perform the next entry of `actions`.
+    Action,
 }
 
 impl<'a> Driver<'a> {
     pub(super) fn new(
         world: &'a mut World,
         injector: FaultInjector,
+        steps: StepLog,
         scenario: &'a Scenario,
         options: &'a RunOptions,
         properties: &'a [Box<dyn Property>],
@@ -82,18 +106,20 @@ impl<'a> Driver<'a> {
         Driver {
             world,
             injector,
+            steps,
             scenario,
             options,
             properties,
             misses: Vec::new(),
             warnings: VecMap::new(),
             progress,
-            end_at: SimTime::MAX,
-            end_watch: None,
-            end_reached: false,
-            faults_watch: None,
-            heal_watch: None,
-            in_script: !scenario.script.is_empty(),
+            ending: Ending {
+                at: SimTime::MAX,
+                watch: None,
+                has_reached_milestone: false,
+                awaits_script: !scenario.script.is_empty(),
+            },
+            agenda: Agenda::default(),
         }
     }
 
@@ -102,8 +128,8 @@ impl<'a> Driver<'a> {
         let scenario = self.scenario;
         match &scenario.faults_after {
             Some(name) => {
-                self.faults_watch = self.watch_milestone(name);
-                self.end_at = self.world.now().saturating_add(MILESTONE_PATIENCE);
+                self.agenda.faults_watch = self.watch_milestone(name);
+                self.ending.at = self.world.now().saturating_add(MILESTONE_PATIENCE);
             }
             None => self.start_faults(),
         }
@@ -122,9 +148,9 @@ impl<'a> Driver<'a> {
 
     fn start_faults(&mut self) {
         self.injector.start(self.scenario, self.world);
-        self.end_at = self.settled_at();
+        self.ending.at = self.settled_at();
         if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
-            self.heal_watch = self.watch_milestone(name);
+            self.agenda.heal_watch = self.watch_milestone(name);
         }
     }
 
@@ -136,14 +162,15 @@ impl<'a> Driver<'a> {
     }
 
     fn on_condition(&mut self, watch: u64) {
-        if self.end_watch == Some(watch) {
-            self.end_reached = true;
-        } else if self.faults_watch.take_if(|(known, _)| *known == watch).is_some() {
+        if self.ending.watch == Some(watch) {
+            self.ending.has_reached_milestone = true;
+        } else if self.agenda.faults_watch.take_if(|(known, _)| *known == watch).is_some() {
             self.start_faults();
-        } else if let Some((_, name)) = self.heal_watch.take_if(|(known, _)| *known == watch) {
+        } else if let Some((_, name)) = self.agenda.heal_watch.take_if(|(known, _)| *known == watch)
+        {
             if !self.injector.healed {
                 self.injector.heal_early(&name, self.world);
-                self.end_at = self.settled_at();
+                self.ending.at = self.settled_at();
             }
         } else {
             self.injector.on_condition(watch, self.world);
@@ -151,23 +178,23 @@ impl<'a> Driver<'a> {
     }
 
     fn remind(&mut self, at: SimTime, due: Reminder) {
-        self.injector.remind_at(self.world, at, due);
+        self.agenda.reminders.insert(self.world.schedule_wake(at), due);
     }
 
     /// Makes the driver call [`Property::on_wake`] with the returned alarm at the time `at`.
     pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
-        Alarm(self.injector.remind_at(self.world, at, Reminder::Nothing))
+        Alarm(self.world.schedule_wake(at))
     }
 
     /// Like [`Driver::set_alarm`], but the run also lasts at least until then.
     pub(crate) fn stay_until(&mut self, at: SimTime) -> Alarm {
-        self.end_at = self.end_at.max(at);
+        self.ending.at = self.ending.at.max(at);
         self.set_alarm(at)
     }
 
     /// Whether the run ends now, unless a property extends it.
     pub(crate) fn is_at_end(&self) -> bool {
-        self.world.now() >= self.end_at
+        self.world.now() >= self.ending.at
     }
 
     pub(crate) fn is_past_until(&self) -> bool {
@@ -176,13 +203,31 @@ impl<'a> Driver<'a> {
 
     /// Advances to `until`. Returns an error if the run ends first.
     pub(crate) fn advance(&mut self, until: SimTime) -> Result<(), RunEnd> {
+        self.advance_watching(until, None)
+    }
+
+    /// Like [`Driver::advance`], but stops after an event that sends a message. Returns whether
+    /// that has happened.
+    pub(crate) fn advance_to_send(&mut self, until: SimTime) -> Result<bool, RunEnd> {
+        let count = self.world.counts().sent + 1;
+        let watch = self.world.watch(Condition::Sent { kind: None, count });
+        let result = self.advance_watching(until, Some(watch));
+        self.world.unwatch(watch);
+        result.map(|()| self.world.counts().sent >= count)
+    }
+
+    /// The main loop. It returns at the time `until`, or when the watch `awaited` fires.
+    fn advance_watching(&mut self, until: SimTime, awaited: Option<u64>) -> Result<(), RunEnd> {
         loop {
-            if self.end_reached && !self.in_script {
+            if self.ending.has_reached_milestone && !self.ending.awaits_script {
                 return Err(RunEnd::End);
             }
             let early = self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos);
-            let stop_at = until.min(self.end_at).min(early);
-            let action_at = self.next_action().map(|next| SimTime::from_nanos(next.at.0));
+            let stop_at = until.min(self.ending.at).min(early);
+            // An action is scheduled only when its time has come. So it cannot change an earlier
+            // event, not even that event's digest.
+            let action = self.steps.actions.upcoming(&self.scenario.actions);
+            let action_at = action.map(|next| SimTime::from_nanos(next.at.0));
             // At the time `stop_at` itself, the script goes first.
             let pause_at = action_at.map_or(stop_at, |at| at.min(stop_at));
             let stop = self.world.run(pause_at);
@@ -191,26 +236,26 @@ impl<'a> Driver<'a> {
             }
             match stop {
                 Stop::Until | Stop::Idle if pause_at < stop_at => {
-                    self.remind(pause_at, Reminder::ManualAction)
+                    self.remind(pause_at, Reminder::Action)
                 }
                 // Time only advances with events, so schedule one.
-                Stop::Idle if self.world.now() < stop_at => self.remind(stop_at, Reminder::Nothing),
+                Stop::Idle if self.world.now() < stop_at => {
+                    self.world.schedule_wake(stop_at);
+                }
                 Stop::Until | Stop::Idle => match self.world.now() {
                     now if now >= early => return Err(RunEnd::stopped_at(now)),
-                    now if now >= self.end_at => return Err(RunEnd::End),
+                    now if now >= self.ending.at => return Err(RunEnd::End),
                     now if now >= until => return Ok(()),
                     _ => {}
                 },
-                Stop::Wake(tag) => {
-                    let due = self.injector.on_wake(tag, self.world);
-                    for property in self.properties {
-                        property.on_wake(self, Alarm(tag))?;
-                    }
-                    self.on_due(due);
-                }
+                Stop::Wake(tag) => self.on_wake(tag)?,
+                Stop::Condition(watch) if awaited == Some(watch) => return Ok(()),
                 Stop::Condition(watch) => self.on_condition(watch),
                 Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
-                Stop::Command => self.injector.on_command(self.world),
+                Stop::Command => {
+                    let StepLog { performer, commands, .. } = &mut self.steps;
+                    commands.execute(performer, &mut self.injector, self.world);
+                }
                 Stop::Violation => {
                     let last = self.world.violations().last();
                     let panicked = last.is_some_and(|last| last.property == NODE_PANICKED);
@@ -223,30 +268,36 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// An action is scheduled only when its time has come. So it cannot change an earlier event,
-    /// not even that event's digest.
-    fn next_action(&self) -> Option<&'a TimedAction> {
-        self.scenario.actions.get(self.injector.manual.reports.len())
-    }
-
-    fn on_due(&mut self, due: Reminder) {
-        match due {
-            Reminder::Nothing => {}
-            Reminder::ManualAction => {
-                let next = self.next_action().expect("the reminder was set for it");
-                self.injector.perform(&next.action, self.world);
+    fn on_wake(&mut self, tag: u64) -> Result<(), RunEnd> {
+        let was_healed = self.injector.healed;
+        self.injector.on_wake(tag, self.world);
+        let is_heal = self.injector.healed && !was_healed;
+        for property in self.properties {
+            property.on_wake(self, Alarm(tag))?;
+        }
+        if is_heal {
+            self.on_heal();
+        }
+        match self.agenda.reminders.remove(&tag) {
+            None => {}
+            Some(Reminder::Action) => {
+                let StepLog { performer, actions, .. } = &mut self.steps;
+                let planned = &self.scenario.actions;
+                actions.perform_upcoming(planned, performer, &mut self.injector, self.world);
             }
-            Reminder::Healed => {
-                let due = self.world.now().saturating_add(self.progress.estimate);
-                self.announce_final_operations(due.min(self.end_at));
-                for property in self.properties {
-                    property.on_heal(self);
-                }
-            }
-            Reminder::Reseed(seed) => {
+            Some(Reminder::Reseed(seed)) => {
                 self.world.reseed(seed);
                 self.injector.reseed(seed, self.world);
             }
+        }
+        Ok(())
+    }
+
+    fn on_heal(&mut self) {
+        let due = self.world.now().saturating_add(self.progress.estimate);
+        self.announce_final_operations(due.min(self.ending.at));
+        for property in self.properties {
+            property.on_heal(self);
         }
     }
 
@@ -272,7 +323,7 @@ impl<'a> Driver<'a> {
         property: &str,
         message: String,
     ) -> Result<(), RunEnd> {
-        let finding = Finding::miss(claim, property, message, (self.world, &self.injector));
+        let finding = Finding::miss(claim, property, message, self.world);
         let ends_run = finding.is_violation() && !self.options.keep_going;
         if let Judgement::Violated(violation) = &finding.judgement {
             self.world.trace_violation(property, &violation.message);
@@ -288,7 +339,7 @@ impl<'a> Driver<'a> {
         if self.scenario.end.is_some() {
             self.run_to_end()?;
         }
-        if let Some((_, name)) = self.faults_watch.take() {
+        if let Some((_, name)) = self.agenda.faults_watch.take() {
             return Err(RunEnd::before_milestone(&name, self.world.now()));
         }
         for property in self.properties {
@@ -301,19 +352,19 @@ impl<'a> Driver<'a> {
 
     /// Ends the run when it reaches this milestone, or when its script is over after that.
     pub(crate) fn end_at_milestone(&mut self, name: &str) {
-        self.end_watch = self.watch_milestone(name).map(|(watch, _)| watch);
-        self.end_reached = false;
+        self.ending.watch = self.watch_milestone(name).map(|(watch, _)| watch);
+        self.ending.has_reached_milestone = false;
     }
 
     /// Whether the run still waits for the milestone of [`Driver::end_at_milestone`].
     pub(crate) fn awaits_milestone(&self) -> bool {
-        self.end_watch.is_some() && !self.end_reached
+        self.ending.watch.is_some() && !self.ending.has_reached_milestone
     }
 
     /// Continues a run that has ended, until it reaches this milestone. It gives up after a day.
     pub(crate) fn extend_to_milestone(&mut self, name: &str) -> Result<(), RunEnd> {
         self.end_at_milestone(name);
-        self.end_at = self.world.now().saturating_add(MILESTONE_PATIENCE);
+        self.ending.at = self.world.now().saturating_add(MILESTONE_PATIENCE);
         self.run_to_end()
     }
 
@@ -333,9 +384,9 @@ impl<'a> Driver<'a> {
 
     /// Continues a run that has ended, at least until this time.
     pub(crate) fn extend(&mut self, until: SimTime) -> Result<(), RunEnd> {
-        self.end_at = until;
-        self.end_watch = None;
-        self.end_reached = false;
+        self.ending.at = until;
+        self.ending.watch = None;
+        self.ending.has_reached_milestone = false;
         self.run_to_end()
     }
 

@@ -21,6 +21,7 @@ use super::script::Script;
 use super::script::ledger::Ledger;
 use super::search::{Findings, Search};
 use super::setup::ReadyRun;
+use super::steps::StepLog;
 use super::world::World;
 use super::{Reason, RunRequest, Warning};
 
@@ -29,6 +30,7 @@ pub(super) struct FinishedRun<'a> {
     pub(super) request: RunRequest<'a>,
     pub(super) world: World,
     pub(super) injector: FaultInjector,
+    pub(super) steps: StepLog,
     /// Invariant: after [`RunEnd::Violation`], the kernel or `misses` has one.
     pub(super) end: RunEnd,
     /// The number of committed operations, if there was a script.
@@ -65,10 +67,11 @@ pub(super) fn run_to_end<'a>(
     ready: ReadyRun<'a>,
     properties: &[Box<dyn Property>],
 ) -> FinishedRun<'a> {
-    let ReadyRun { request, mut world, injector, mut search, ledger, .. } = ready;
+    let ReadyRun { request, mut world, injector, steps, mut search, ledger, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
     let progress = Stages::new(ready.contract);
-    let mut driver = Driver::new(&mut world, injector, scenario, options, properties, progress);
+    let mut driver =
+        Driver::new(&mut world, injector, steps, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach
     // a kernel limit.
     let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger));
@@ -80,11 +83,22 @@ pub(super) fn run_to_end<'a>(
         },
     };
 
-    let Driver { mut injector, misses, warnings, progress, .. } = driver;
+    let Driver { mut injector, steps, misses, warnings, progress, .. } = driver;
     injector.count_open(&world);
     let committed = (!scenario.script.is_empty()).then(|| ledger.borrow().operations());
     let searched = search.map(|search| search.findings).unwrap_or_default();
-    FinishedRun { request, world, injector, end, committed, misses, searched, progress, warnings }
+    FinishedRun {
+        request,
+        world,
+        injector,
+        steps,
+        end,
+        committed,
+        misses,
+        searched,
+        progress,
+        warnings,
+    }
 }
 
 /// Runs the search, the script, and then the rest of the run. Fails if the run ends early.
@@ -97,7 +111,7 @@ fn drive(
         search.follow(driver)?;
     }
     driver.start();
-    if driver.in_script {
+    if driver.ending.awaits_script {
         let script = Script::new(driver, ledger);
         match script.run() {
             Err(RunEnd::End) => {
@@ -107,7 +121,7 @@ fn drive(
                 return Err(RunEnd::Unfinished(Reason::new("script", why)));
             }
             Err(over) => return Err(over),
-            Ok(()) => driver.in_script = false,
+            Ok(()) => driver.ending.awaits_script = false,
         }
     }
     driver.finish()

@@ -5,7 +5,6 @@ use seedbed_sim::{SimTime, Subject, Violation};
 use super::FinishedRun;
 use super::driver::{Driver, RunEnd};
 use crate::run::Reason;
-use crate::run::faults::FaultInjector;
 use crate::run::measure::Measurements;
 use crate::run::world::World;
 
@@ -120,15 +119,12 @@ impl Finding {
     }
 
     /// A missed deadline or bound. It is undecided if the scenario's `actions` may have caused it.
-    pub(crate) fn miss(
-        claim: Claim,
-        property: &str,
-        message: String,
-        (world, injector): (&World, &FaultInjector),
-    ) -> Finding {
+    pub(crate) fn miss(claim: Claim, property: &str, message: String, world: &World) -> Finding {
         let is_excused = match claim {
-            Claim::Recovery => world.is_disturbed || injector.manual.beyond_contract().is_some(),
-            Claim::Expectation => injector.manual.has_interfered,
+            Claim::Recovery => {
+                world.operator.has_acted_after_heal || world.operator.has_exceeded_contract
+            }
+            Claim::Expectation => world.operator.has_interfered,
         };
         if is_excused {
             let why = Reason::excused(property, &message).message;

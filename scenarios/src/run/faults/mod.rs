@@ -4,7 +4,6 @@
 //! at wake-ups and triggers, which the kernel delivers in event order. This keeps runs
 //! deterministic.
 
-mod commanded;
 mod decisions;
 mod disks;
 mod evidence;
@@ -13,8 +12,8 @@ mod holds;
 mod hosts;
 mod idle;
 mod keep_down;
-pub(super) mod manual;
 mod network;
+mod on_demand;
 mod partitions;
 mod phases;
 mod plan;
@@ -41,12 +40,11 @@ pub use self::decisions::Decision;
 use self::evidence::Evidence;
 use self::holds::ActiveFault;
 pub(crate) use self::holds::{Span, join_cut, list};
-use self::manual::ActionLog;
 use self::plan::FaultState;
 use self::random::Draw;
 use self::rare_events::EventWatch;
 use self::triggered::{EVENT_TAG, Strike};
-use self::waiting::PendingFault;
+use self::waiting::{PendingFault, WRITE_TIMEOUT};
 use super::FaultSource;
 use super::setup::build::{RunSetup, duration};
 use super::setup::topology::Topology;
@@ -109,20 +107,6 @@ enum Action {
     Prioritize(u32),
     /// The final heal.
     Heal,
-    /// Return a reminder to the driver.
-    Reminder(Reminder),
-}
-
-/// Work that the driver must do at a wake-up.
-#[derive(Clone, Debug)]
-pub(crate) enum Reminder {
-    Nothing,
-    /// The final heal has happened.
-    Healed,
-    /// Switch to another seed.
-    Reseed(u64),
-    /// Perform the next entry of `actions`.
-    ManualAction,
 }
 
 /// The fault scheduler of one run.
@@ -135,8 +119,8 @@ pub(crate) struct FaultInjector {
     faults: Vec<FaultState>,
     /// The scheduled actions, by the tag of their wake-up.
     agenda: BTreeMap<u64, Action>,
-    /// The latest tag.
-    tags: u64,
+    /// After the final heal, only the wake-ups with a later tag count. `None` means that none does.
+    resumed_after: Option<u64>,
     /// Pending triggers: the fault id and the delay, by watch id.
     watched: VecMap<u64, (usize, Duration)>,
     draws: Vec<Draw>,
@@ -161,9 +145,6 @@ pub(crate) struct FaultInjector {
     pub(crate) drawn: Vec<String>,
     /// The random faults injected so far.
     pub(crate) decisions: Vec<Decision>,
-    /// The hosts that the script has bound to names.
-    pub(crate) bound: VecMap<String, Vec<NodeId>>,
-    pub(crate) manual: ActionLog,
     pub(crate) healed: bool,
     /// `None` until [`FaultInjector::start`], and in a scenario without a heal.
     pub(crate) heal_at: Option<SimTime>,
@@ -177,7 +158,8 @@ pub(crate) struct FaultInjector {
     are_crashes_unsafe: bool,
     /// The hosts to heal. `None` means all.
     core: Option<Vec<NodeId>>,
-    pub(crate) commands: commanded::CommandLog,
+    /// The number of random faults that [`FaultInjector::inject_unplanned`] has generated.
+    unplanned_draws: u32,
     kept_down: keep_down::KeptDown,
 }
 
@@ -205,7 +187,6 @@ impl FaultInjector {
             tolerance: Some(tolerance).filter(|_| scenario.contract == ContractMode::Within),
             are_crashes_unsafe: !built.contract.recovers_from_any_crashes(),
             core,
-            manual: ActionLog::new(tolerance),
             ..FaultInjector::default()
         }
     }
@@ -280,29 +261,17 @@ impl FaultInjector {
     }
 
     fn schedule(&mut self, world: &mut World, at: SimTime, action: Action) {
-        self.tags += 1;
-        self.agenda.insert(self.tags, action);
-        world.wake_at(at, self.tags);
-    }
-
-    /// Makes [`FaultInjector::on_wake`] return `due` at time `at`. Returns the wake-up's tag.
-    pub(crate) fn remind_at(&mut self, world: &mut World, at: SimTime, due: Reminder) -> u64 {
-        self.schedule(world, at, Action::Reminder(due));
-        self.tags
+        self.agenda.insert(world.schedule_wake(at), action);
     }
 
     /// Executes the action scheduled under `tag`.
-    pub(crate) fn on_wake(&mut self, tag: u64, world: &mut World) -> Reminder {
+    pub(crate) fn on_wake(&mut self, tag: u64, world: &mut World) {
         match self.agenda.remove(&tag) {
             None if tag == EVENT_TAG && !self.healed => self.on_event(world),
             None => {}
-            Some(Action::Heal) => {
-                self.heal_everything(world);
-                return Reminder::Healed;
-            }
-            Some(Action::Reminder(due)) => return due,
-            // After the final heal, only the faults of later `actions` start or end.
-            Some(_) if self.healed && self.manual.resumed_after.is_none_or(|last| tag <= last) => {}
+            Some(Action::Heal) => self.heal_everything(world),
+            // After the final heal, only the faults of later steps start or end.
+            Some(_) if self.healed && self.resumed_after.is_none_or(|last| tag <= last) => {}
             Some(Action::Prioritize(number)) => self.assign_priorities(number, world),
             Some(Action::Release { active }) => self.release(active, world),
             Some(Action::GiveUp { hold }) => self.give_up(hold, world),
@@ -328,7 +297,6 @@ impl FaultInjector {
                 self.attribute(spans, firing.fault_id, None);
             }
         }
-        Reminder::Nothing
     }
 
     /// Schedules the fault whose trigger has fired.
@@ -445,4 +413,19 @@ fn condition_in(condition: &format::Condition, world: &World) -> Option<Conditio
             Condition::Sent { kind: Some(world.kind_index(&sent.kind)?), count: sent.count }
         }
     })
+}
+
+/// Whether a later `heal_at` leaves all events up to `time` as they are.
+#[must_use]
+pub fn can_postpone_heal(scenario: &Scenario, time: Nanos) -> bool {
+    let Some(heal_at) = scenario.end.as_ref().and_then(|end| end.heal_at) else { return false };
+    // Shortly before the heal, a random crash no longer waits for a write.
+    let is_random = scenario.faults.iter().any(|fault| fault.kind() == FaultKind::Random);
+    let margin = if is_random { WRITE_TIMEOUT } else { Duration::ZERO };
+    // Link priorities change at times between the start and the heal.
+    let is_fixed = scenario.faults_after.is_none()
+        && scenario.end.as_ref().is_some_and(|end| end.heal_when.is_none());
+    is_fixed
+        && scenario.network.priorities.is_none()
+        && time.duration() + margin < heal_at.duration()
 }

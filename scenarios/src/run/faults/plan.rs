@@ -4,7 +4,7 @@ use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{SimTime, VecSet};
 
 use super::{FaultInjector, Span};
-use crate::format::{Fault, FaultKind, Path, Segment};
+use crate::format::{Fault, FaultKind};
 use crate::run::{FaultSource, Reason};
 
 /// The state of one fault of the scenario, across all its firings.
@@ -82,21 +82,6 @@ impl FaultInjector {
         fault_id
     }
 
-    /// Registers a fault of the script.
-    pub(crate) fn add_script_fault(&mut self, fault: &Fault, path: String) -> usize {
-        let segments = Path::parse(&path).unwrap_or_default().0;
-        let Some(&Segment::Index(entry)) = segments.get(1) else {
-            unreachable!("`{path}` must begin with `script[INDEX]`")
-        };
-        let source = FaultSource { entry, in_script: true, ..FaultSource::default() };
-        let first = self.add_fault(fault, path, source, false);
-        // Swarm testing does not disable the faults of a script.
-        for fault in &mut self.faults[first..] {
-            fault.switched_off = fault.fault.is_neutral();
-        }
-        first
-    }
-
     /// The start, the end and the label of each fault, for time series. The label is the kind, with
     /// the name that the scenario gives to an explicit fault.
     pub(crate) fn intervals(&self, end: SimTime) -> Vec<(u64, u64, String)> {
@@ -127,11 +112,10 @@ impl FaultInjector {
 
     /// Finds the first required fault that never took effect. The property is its path.
     pub(crate) fn vacuous(&self) -> Option<Reason> {
-        let idle_fault = self.faults.iter().find_map(|fault| {
+        self.faults.iter().find_map(|fault| {
             let why = self.why_too_late(fault).or_else(|| fault.vacuous().map(str::to_owned))?;
             Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
-        });
-        idle_fault.or_else(|| self.manual.first_idle.clone())
+        })
     }
 }
 

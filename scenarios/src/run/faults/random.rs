@@ -84,8 +84,8 @@ impl FaultInjector {
             let (offset, kind, lasts) = draw_one(&mut rng, random, &random.kinds, Nanos::ZERO);
             let offset =
                 u128::from(offset.0) * u128::from(position).pow(3) / u128::from(count).pow(3);
-            self.commands.draws += 1;
-            let number = self.commands.draws;
+            self.unplanned_draws += 1;
+            let number = self.unplanned_draws;
             if random.includes(number) {
                 let rng = self.stream_of_draw(fault_id, position);
                 self.draws.push(Draw {

@@ -61,7 +61,7 @@ impl Resolver<'_> {
             Selector::Majority => self.draw(self.members().count() / 2 + 1),
             Selector::Minority => self.draw(self.members().count().saturating_sub(1) / 2),
             Selector::Rest => self.free(),
-            Selector::Bound { name, offset } => match self.injector.bound.get(name) {
+            Selector::Bound { name, offset } => match self.world.operator.variables.get(name) {
                 Some(hosts) if *offset == 0 => hosts.clone(),
                 Some(hosts) => self.stepped(hosts, *offset),
                 None => Vec::new(),

@@ -105,7 +105,7 @@ impl Property for MeasureBound {
         }
         vec![match self.judge(run, measured) {
             Ok(judgement) => Finding::of_check(name, judgement),
-            Err(miss) => Finding::miss(Claim::Expectation, name, miss, (&run.world, &run.injector)),
+            Err(miss) => Finding::miss(Claim::Expectation, name, miss, &run.world),
         }]
     }
 }
@@ -180,12 +180,11 @@ impl Property for ClientsDeadline {
         }
         let most = format_measure(CLIENTS_FINISHED_TIME, self.longest.as_nanos() as f64);
         let message = format!("the clients must finish within {most} of the heal, but never did");
-        let context = (&run.world, &run.injector);
         vec![Finding::miss(
             Claim::Expectation,
             measure_name(CLIENTS_FINISHED_TIME),
             message,
-            context,
+            &run.world,
         )]
     }
 }

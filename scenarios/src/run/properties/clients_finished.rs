@@ -44,7 +44,7 @@ impl ClientsFinished {
             estimate,
         };
         // After an action by hand, the final operations prove nothing.
-        let is_hopeless = run.world.is_disturbed && run.is_at_end();
+        let is_hopeless = run.world.operator.has_acted_after_heal && run.is_at_end();
         let deadline = if is_hopeless { None } else { run.deadline_for(&wait)? };
         let Some(deadline) = deadline else {
             let after = approximate(now - heal_time(run));

@@ -5,12 +5,13 @@ use crate::run::drive::{Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
 use crate::run::{IDLE_WORKLOADS, Reason};
 
-/// Each fault that is due and not optional takes effect.
+/// Each fault or step that is due and not optional takes effect.
 pub(super) struct FaultsTookEffect;
 
 impl Property for FaultsTookEffect {
     fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
-        let Some(Reason { property, message }) = run.injector.vacuous() else { return Vec::new() };
+        let idle = run.injector.vacuous().or_else(|| run.steps.performer.first_idle());
+        let Some(Reason { property, message }) = idle else { return Vec::new() };
         vec![Finding::of_run(&property, Judgement::Vacuous(message))]
     }
 }

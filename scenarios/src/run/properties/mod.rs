@@ -97,6 +97,6 @@ fn is_free_of_faults(run: &Driver<'_>) -> bool {
     let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
     let is_undisturbed = scenario.faults.is_empty()
         && scenario.script.is_empty()
-        && !run.injector.manual.has_interfered;
+        && !run.world.operator.has_interfered;
     is_undisturbed || (run.injector.healed && !is_core_only)
 }

@@ -57,7 +57,7 @@ fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
     if !run.world.are_all_members_back() || !run.world.clients_finished() {
         return Ok(unjudged("the run has no final heal that brings back all hosts"));
     }
-    if !run.scenario.actions.is_empty() {
+    if !run.scenario.actions.is_empty() || run.world.operator.has_acted_after_heal {
         return Ok(unjudged("the run has actions"));
     }
 

@@ -66,7 +66,7 @@ pub(super) fn output_of(
         backlog,
         shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
         files: if options.files { world.run.outputs() } else { Vec::new() },
-        actions: run.injector.manual.with_replies(world),
+        actions: run.steps.actions.with_replies(world),
         drawn: run.injector.drawn,
         searched: run.searched.lines,
         decisions: run.injector.decisions,
@@ -124,7 +124,11 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         succeeded: succeeded_in(world),
         operations: measured.operations,
         faults: count_faults(run),
-        assertions: world.assertions().cloned().chain(injector.assertions()).collect(),
+        assertions: world
+            .assertions()
+            .cloned()
+            .chain(run.steps.commands.assertions(injector))
+            .collect(),
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
         refused_calls: world.footprint().refused_calls.into_iter().collect(),
         reseeds: request.scenario.reseeds.clone(),
@@ -177,7 +181,7 @@ fn conditions_of(
         has_faults: has_active_faults || (is_about_history && had_faults),
     };
     let mut conditions = failed.conditions();
-    conditions.extend(run.injector.manual.beyond_contract());
+    conditions.extend(run.steps.actions.beyond_contract());
     if !record.refused_calls.is_empty() {
         conditions.push(format!("system calls refused: {}", record.refused_calls.join(", ")));
     }

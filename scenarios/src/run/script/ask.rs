@@ -85,7 +85,7 @@ impl Program<'_, '_, '_> {
         let mut next = || cycle.next().expect("there is a host to ask");
         let mut host = first.unwrap_or_else(&mut next);
         loop {
-            self.shared().driver.world.asked_hosts.insert(host);
+            self.shared().driver.world.operator.asked_hosts.insert(host);
             let is_up = self.shared().driver.world.hand_over(number, host);
             // Without retries, wait for this host until the deadline.
             let until = if repeats { self.now() + ATTEMPT_MAX } else { deadline };

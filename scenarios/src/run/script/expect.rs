@@ -37,7 +37,12 @@ impl Program<'_, '_, '_> {
             match self.leader(&among, step.within) {
                 Ok(leader) => {
                     if let Some(name) = &step.bind {
-                        self.shared().driver.injector.bound.insert(name.clone(), vec![leader]);
+                        self.shared()
+                            .driver
+                            .world
+                            .operator
+                            .variables
+                            .insert(name.clone(), vec![leader]);
                     }
                     return Ok(());
                 }

@@ -8,6 +8,7 @@ mod agree;
 mod ask;
 mod committed;
 mod expect;
+mod instant;
 pub(super) mod ledger;
 mod measure;
 mod program;
@@ -30,14 +31,14 @@ use crate::format::Step;
 pub(super) struct SharedState<'d, 'w> {
     driver: &'d mut Driver<'w>,
     ledger: Rc<RefCell<Ledger>>,
-    /// The ids of the script's faults, by path.
-    faults: VecMap<String, usize>,
     /// Programs that were spawned but are not scheduled yet.
     begun: Vec<Spawn>,
     /// Whether unbounded loops must stop after their current round.
     is_finishing: bool,
     /// The wake-up condition of the program that was just polled.
     rest: Option<WakeUp>,
+    /// Whether that program also wakes when a message is sent.
+    awaits_send: bool,
     /// The path of the main program's current step.
     at: String,
     /// The number of steps that all programs have begun.
@@ -63,6 +64,8 @@ type Bound = VecMap<String, Vec<NodeId>>;
 /// The wake-up condition of a program. Its `Ord` decides which program resumes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum WakeUp {
+    /// Wakes before the next event.
+    AtOnce,
     Until(SimTime),
     /// Wakes when every other program has ended.
     Alone,
@@ -72,6 +75,45 @@ enum WakeUp {
 struct Task<'s> {
     future: Pin<Box<dyn Future<Output = StepResult> + 's>>,
     bound: Bound,
+}
+
+/// The place of a program among the sleeping ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    wake_up: WakeUp,
+    /// Breaks ties in FIFO order.
+    sequence: u64,
+}
+
+/// The sleeping programs, in the order in which they resume.
+#[derive(Default)]
+struct Sleepers<'s> {
+    tasks: BTreeMap<Turn, Task<'s>>,
+    /// The programs that also wake when a message is sent. Invariant: each is a key of `tasks`.
+    awaiting_send: Vec<Turn>,
+    latest_sequence: u64,
+}
+
+impl<'s> Sleepers<'s> {
+    fn add(&mut self, wake_up: WakeUp, task: Task<'s>) -> Turn {
+        self.latest_sequence += 1;
+        let turn = Turn { wake_up, sequence: self.latest_sequence };
+        self.tasks.insert(turn, task);
+        turn
+    }
+
+    fn on_send(&mut self) {
+        for turn in std::mem::take(&mut self.awaiting_send) {
+            let task = self.tasks.remove(&turn).expect("the program is asleep");
+            self.add(WakeUp::AtOnce, task);
+        }
+    }
+
+    fn pop_first(&mut self) -> Option<Task<'s>> {
+        let (turn, task) = self.tasks.pop_first()?;
+        self.awaiting_send.retain(|other| *other != turn);
+        Some(task)
+    }
 }
 
 /// A running script.
@@ -84,10 +126,10 @@ impl<'d, 'w> Script<'d, 'w> {
         let shared = SharedState {
             driver,
             ledger: ledger.clone(),
-            faults: VecMap::new(),
             begun: Vec::new(),
             is_finishing: false,
             rest: None,
+            awaits_send: false,
             at: "script".to_owned(),
             steps: 0,
             instant: (SimTime::ZERO, 0),
@@ -106,24 +148,18 @@ impl<'d, 'w> Script<'d, 'w> {
         let steps = self.shared.borrow().driver.scenario.script.clone().into();
         let (references, bound) = (References::new(), Bound::new());
         let script = Spawn { steps, path: "script".to_owned(), references, bound };
-        let (mut programs, mut turns) = (0, 0);
-        // Sleeping programs, keyed by wake-up condition and a sequence number that breaks ties in
-        // FIFO order.
-        let mut sleeping = BTreeMap::new();
+        let mut programs = 0;
+        let mut sleepers = Sleepers::default();
         let now = || WakeUp::Until(self.shared.borrow().driver.world.now());
-        sleeping.insert((now(), turns), self.task(script, programs));
-        while let Some(((rest, _), mut task)) = sleeping.pop_first() {
-            match rest {
-                WakeUp::Until(time) => self.shared.borrow_mut().driver.advance(time)?,
-                // Several programs are waiting for each other.
-                WakeUp::Alone if !sleeping.is_empty() => break,
-                WakeUp::Alone => {}
-            }
-            turns += 1;
+        sleepers.add(now(), self.task(script, programs));
+        while let Some(mut task) = self.advance_to_next(&mut sleepers)? {
             match self.poll_task(&mut task) {
                 Poll::Pending => {
                     let rest = self.shared.borrow_mut().rest.take();
-                    sleeping.insert((rest.unwrap_or_else(now), turns), task);
+                    let turn = sleepers.add(rest.unwrap_or_else(now), task);
+                    if std::mem::take(&mut self.shared.borrow_mut().awaits_send) {
+                        sleepers.awaiting_send.push(turn);
+                    }
                 }
                 Poll::Ready(Ok(())) => {}
                 Poll::Ready(Err(Halt::RunEnd(over))) => return Err(over),
@@ -133,11 +169,29 @@ impl<'d, 'w> Script<'d, 'w> {
             }
             let begun = std::mem::take(&mut self.shared.borrow_mut().begun);
             for begun in begun {
-                (programs, turns) = (programs + 1, turns + 1);
-                sleeping.insert((now(), turns), self.task(begun, programs));
+                programs += 1;
+                sleepers.add(now(), self.task(begun, programs));
             }
         }
         Ok(())
+    }
+
+    /// Advances the simulation until a program wakes. `None` if no program can go on.
+    fn advance_to_next<'s>(&self, sleepers: &mut Sleepers<'s>) -> Result<Option<Task<'s>>, RunEnd> {
+        let driver = &mut *self.shared.borrow_mut().driver;
+        let Some(first) = sleepers.tasks.keys().next() else { return Ok(None) };
+        match first.wake_up {
+            WakeUp::Until(time) if sleepers.awaiting_send.is_empty() => driver.advance(time)?,
+            WakeUp::Until(time) => {
+                if driver.advance_to_send(time)? {
+                    sleepers.on_send();
+                }
+            }
+            // Several programs are waiting for each other.
+            WakeUp::Alone if sleepers.tasks.len() > 1 => return Ok(None),
+            WakeUp::Alone | WakeUp::AtOnce => {}
+        }
+        Ok(sleepers.pop_first())
     }
 
     fn task(&self, begun: Spawn, number: u64) -> Task<'_> {
@@ -145,10 +199,10 @@ impl<'d, 'w> Script<'d, 'w> {
         Task { future: Box::pin(program.run(begun.steps, begun.path)), bound: begun.bound }
     }
 
-    /// Passes a program's bound names to the fault injector, and polls the program.
+    /// Passes a program's variables to the selectors, and polls the program.
     fn poll_task(&self, task: &mut Task<'_>) -> Poll<StepResult> {
         let swap = |bound: &mut Bound| {
-            std::mem::swap(bound, &mut self.shared.borrow_mut().driver.injector.bound);
+            std::mem::swap(bound, &mut self.shared.borrow_mut().driver.world.operator.variables);
         };
         swap(&mut task.bound);
         let polled = task.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));

@@ -13,8 +13,8 @@ use serde_json::Value;
 
 use super::{SharedState, Spawn, WakeUp};
 use crate::format::{
-    Beside, Bind, Fault, If, InOneTerm, RandomValue, Repeat, Selector, SequenceStep, Step,
-    StepCondition, Targets, Times, with_random,
+    Beside, Bind, If, InOneTerm, RandomValue, Repeat, Selector, Step, StepCondition, Targets,
+    Times, with_random,
 };
 use crate::run::drive::{Claim, RunEnd};
 use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
@@ -177,6 +177,14 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             Step::ExpectMemory(step) => self.expect_memory(step, path),
             Step::Bind(names) => self.bind(names, path).await,
             Step::Fault(fault) => self.fault(fault, path).await,
+            Step::DropMessage(_) | Step::DelayMessage(_) | Step::DeliverMessage(_) => {
+                self.move_message(step, path).await
+            }
+            Step::FireTimer(_)
+            | Step::HoldTimers(_)
+            | Step::ReleaseTimers(_)
+            | Step::Reconnect(_)
+            | Step::Request(_) => self.perform_when_possible(step, path).await,
             // No service defines its own steps yet, so validation rejects them all.
             Step::Service(verb) => {
                 panic!(
@@ -282,7 +290,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 steps: steps.clone(),
                 path: format!("{path}(program {program}).steps"),
                 references: self.references.clone(),
-                bound: shared.driver.injector.bound.clone(),
+                bound: shared.driver.world.operator.variables.clone(),
             };
             shared.begun.push(begun);
         }
@@ -308,36 +316,8 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 }
             }
         }
-        self.shared().driver.injector.bound.extend(found);
+        self.shared().driver.world.operator.variables.extend(found);
         Ok(())
-    }
-
-    /// Fires a fault as soon as its selectors match, or gives up after a timeout.
-    async fn fault(&mut self, fault: &Fault, path: &str) -> StepResult {
-        let fault_id = self.shared().fault_id_of(fault, path);
-        let Fault::Sequence(sequence) = fault else {
-            self.fire(fault_id).await;
-            return Ok(());
-        };
-        // The ids of the nested faults follow the id of the sequence.
-        let mut inner = fault_id;
-        for step in &sequence.steps {
-            match step {
-                SequenceStep::Wait(time) => self.sleep(duration(*time)).await,
-                SequenceStep::Fault(_) => {
-                    inner += 1;
-                    self.fire(inner).await;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    async fn fire(&mut self, fault_id: usize) {
-        self.poll(self.now() + SELECTOR_TIMEOUT, POLL, |script| {
-            script.shared().fire(fault_id).then_some(())
-        })
-        .await;
     }
 
     /// Borrows the shared state. Never hold the borrow across an `await`.
@@ -356,6 +336,12 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
 
     pub(super) async fn until(&self, time: SimTime) {
         self.rest(WakeUp::Until(time)).await;
+    }
+
+    /// Sleeps until the next event that sends a message, but not past `deadline`.
+    pub(super) async fn until_send(&self, deadline: SimTime) {
+        self.shared().awaits_send = true;
+        self.until(deadline).await;
     }
 
     /// Yields to the executor once.
@@ -445,35 +431,5 @@ impl SharedState<'_, '_> {
         } else {
             Ok(())
         }
-    }
-
-    /// The id of the fault at `path`. All rounds of a loop share one id.
-    fn fault_id_of(&mut self, fault: &Fault, path: &str) -> usize {
-        let place = without_rounds(path);
-        let add = || self.driver.injector.add_script_fault(fault, place.clone());
-        *self.faults.entry(place.clone()).or_insert_with(add)
-    }
-
-    /// Fires a fault. Returns false if a selector matches no host.
-    fn fire(&mut self, fault_id: usize) -> bool {
-        // No fault fires after the final heal.
-        let driver = &mut *self.driver;
-        driver.injector.healed || driver.injector.fire(fault_id, driver.world)
-    }
-}
-
-/// The path of a step, without the numbers of loop rounds, retries and `beside` copies.
-fn without_rounds(path: &str) -> String {
-    path.split('(').map(|part| part.split_once(')').map_or(part, |(_, after)| after)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rounds_are_no_part_of_a_place() {
-        let path = "script[0].repeat(round 3).steps[1].in_one_term(try 12).steps[0].crash";
-        assert_eq!(without_rounds(path), "script[0].repeat.steps[1].in_one_term.steps[0].crash");
     }
 }

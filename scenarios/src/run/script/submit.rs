@@ -87,7 +87,7 @@ impl Program<'_, '_, '_> {
         let isolated = shared.driver.injector.isolated();
         let hosts = || taken.iter().rev().map(|(host, _, _)| *host);
         let last = hosts().find(|host| !isolated.contains(host)).or(hosts().next());
-        shared.driver.injector.bound.insert(name.to_owned(), last.into_iter().collect());
+        shared.driver.world.operator.variables.insert(name.to_owned(), last.into_iter().collect());
     }
 
     /// Submits an operation to a host. Returns `None` if the host is down.

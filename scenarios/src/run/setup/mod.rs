@@ -18,6 +18,7 @@ use super::measure::meter::Meter;
 use super::programs::{AllowedPrograms, NOT_ALLOWED};
 use super::script::ledger::{Ledger, attach_ledger};
 use super::search::Search;
+use super::steps::{StepLog, needs_manual_control};
 use super::trace::tracer::{Recorder, SharedRecorder};
 use super::world::{World, is_measured};
 use super::{Reason, RunOptions, RunRequest, TraceLevel};
@@ -27,6 +28,7 @@ pub(super) struct ReadyRun<'a> {
     pub(super) request: RunRequest<'a>,
     pub(super) world: World,
     pub(super) injector: FaultInjector,
+    pub(super) steps: StepLog,
     /// The planned schedule, if the scenario has a search.
     pub(super) search: Option<Search>,
     pub(super) ledger: Rc<RefCell<Ledger>>,
@@ -78,7 +80,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     plan.reject_unchecked_invariants(&vocabulary);
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
-    if !scenario.actions.is_empty() {
+    if needs_manual_control(scenario) {
         run.kernel_mut().enable_manual_control();
     }
     let recorder = (options.trace != TraceLevel::Off).then(|| {
@@ -95,6 +97,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     });
 
     let injector = FaultInjector::new(scenario, seed, &built);
+    let steps = StepLog::new(&built.contract);
     let mut world = World::new(protocol, run, built, vocabulary, scenario.protocol.is_list());
     world.meter = meter;
     world.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
@@ -107,7 +110,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let checks_liveness = without_liveness.is_none();
     let contract = terms.common_contract();
     world.convergence = contract.convergence_time;
-    ReadyRun { request, world, injector, search, ledger, contract, checks_liveness }
+    ReadyRun { request, world, injector, steps, search, ledger, contract, checks_liveness }
 }
 
 fn apply_options(kernel: &mut Kernel, options: &RunOptions) {
