@@ -10,9 +10,25 @@ import { Session } from "./session.js";
 import { TourList } from "./tour.js";
 import { CopyButton, Dialog, Icon, IconButton, useKeys, useWindowEvent } from "./ui.js";
 
+const addressOfFile = (text) => `data:application/json,${encodeURIComponent(text)}`;
+
+function ScriptDownload({ answer }) {
+  const [script, setScript] = useState();
+  useLayoutEffect(() => {
+    ask({ script: { link: answer.link } }).then(setScript);
+  }, [answer.link]);
+  if (!script) return html`<p class="muted">Checking the script…</p>`;
+  if (script.error) return html`<p class="muted">Cannot save a script: ${script.error}</p>`;
+  const name = `${answer.protocol}-script.json`;
+  const file = addressOfFile(script.file);
+  return html`
+    <p><a id="download-script" download=${name} href=${file}>Download ${name}</a></p>
+    <p class="muted">It has your clicks as a script, to which you can add expectations.</p>`;
+}
+
 function ShareDialog({ session: { answer }, onClose }) {
   const name = `${answer.protocol}-playground.json`;
-  const file = `data:application/json,${encodeURIComponent(answer.file)}`;
+  const file = addressOfFile(answer.file);
   return html`
     <${Dialog} id="share" title="Share this run" onClose=${onClose}>
       <p>The address holds the scenario, the seed and your clicks.</p>
@@ -24,6 +40,9 @@ function ShareDialog({ session: { answer }, onClose }) {
       <p><a id="download" download=${name} href=${file}>Download ${name}</a></p>
       <pre>seedbed run ${name}</pre>
       <p class="muted">The command gives the same digest: <code>${answer.digest}</code></p>
+      ${answer.link && answer.clicks.length > 0 && html`
+        <h3>Keep it as a test</h3>
+        <${ScriptDownload} answer=${answer} />`}
     <//>`;
 }
 

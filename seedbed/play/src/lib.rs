@@ -11,6 +11,7 @@
 //! edit      clicks and changed options -> another session
 //! examples  requests by hand: suggestions, and their short notation
 //! answer    a finished run -> JSON for the page
+//! script    the clicks of a run -> a script
 //! challenges  the tasks of the course, and whether a run solves one
 //! tours     narrated runs
 //! ```
@@ -21,6 +22,7 @@ mod edit;
 mod examples;
 mod request;
 mod sandbox;
+mod script;
 mod session;
 mod starts;
 mod tours;
@@ -106,6 +108,11 @@ impl Playground {
     pub fn answer(&self, request: &str) -> String {
         let answer = Request::parse(request).and_then(|request| match request {
             Request::Catalog => Ok(self.catalog().to_string()),
+            Request::Script(open) => {
+                let played = self.play(&PlayRequest { open, edit: None })?;
+                let file = script::save(&played, &self.sandbox)?;
+                Ok(json!({ "file": format!("{file:#}\n") }).to_string())
+            }
             Request::Play(request) => {
                 let played = self.play(&request)?;
                 let restarted = request.edit.as_ref().is_some_and(Edit::restarts);

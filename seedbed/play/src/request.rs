@@ -11,6 +11,8 @@ pub(crate) enum Request {
     /// Lists the protocols and the built-in scenarios.
     Catalog,
     Play(PlayRequest),
+    /// Returns the scenario file of a session, with its clicks as a script.
+    Script(Source),
 }
 
 /// Asks for a run.

@@ -7,6 +7,7 @@ mod figure_8;
 mod links;
 mod pictures;
 mod protocols;
+mod scripts;
 mod tours;
 mod verdicts;
 
