@@ -65,4 +65,14 @@ pub const CASES: &[(&str, &str, &str)] = &[
     ),
     ("heal with empty kinds", WAIT, r#"{ "heal": { "kinds": [] } }"#),
     ("heal with an unknown kind", WAIT, r#"{ "heal": { "kinds": ["partitions"] } }"#),
+    ("drop_message with an unknown kind", WAIT, r#"{ "drop_message": { "kind": "vote-repl" } }"#),
+    ("delay_message without by", WAIT, r#"{ "delay_message": { "from": "$L" } }"#),
+    ("fire_timer on an unknown host", WAIT, r#"{ "fire_timer": { "host": "n9", "timer": "t" } }"#),
+    (
+        "actions that take time or do not exist",
+        "\"script\":",
+        r#""actions": [ { "at": "1s", "do": { "expect_leader": {} } },
+    { "at": "1s", "do": { "wait": "1s" } }, { "at": "1s", "do": { "fire_time": {} } } ],
+  "script":"#,
+    ),
 ];

@@ -66,7 +66,41 @@ pub const STEP_EXAMPLES: &[(&str, &str)] = &[
     ),
     ("expect_memory", r#"{ "expect_memory": { "select": "n1", "at_most": "20MB" } }"#),
     ("bind", r#"{ "bind": { "L1": "leader", "other": "$L1+1" } }"#),
+    ("drop_message", r#"{ "drop_message": { "kind": "vote-reply", "to": "n1" } }"#),
+    ("delay_message", r#"{ "delay_message": { "from": "leader", "by": "200ms" } }"#),
+    ("deliver_message", r#"{ "deliver_message": { "from": "n2", "to": "n1" } }"#),
+    ("fire_timer", r#"{ "fire_timer": { "host": "n1", "timer": "election" } }"#),
+    ("hold_timers", r#"{ "hold_timers": { "timer": "election" } }"#),
+    ("release_timers", r#"{ "release_timers": {} }"#),
+    ("reconnect", r#"{ "reconnect": { "from": "n1", "to": ["n2", "n3"] } }"#),
+    ("request", r#"{ "request": { "to": "leader", "op": 7 } }"#),
 ];
+
+const WALKTHROUGH: &str = r#"## Direct one election
+
+The scenario `raft/lost-vote` lets the hosts boot, and lets only `n1` time out. It then drops one
+vote, and expects `n1` to win:
+
+```json
+"script": [
+  { "hold_timers": { "timer": "election" } },
+  { "wait": "100ms" },
+  { "fire_timer": { "host": "n1", "timer": "election" } },
+  { "drop_message": { "kind": "vote-reply" } },
+  { "expect_leader": { "among": "n1", "within": "1s" } }
+]
+```
+
+- A step that moves a message takes the oldest match in flight, or waits for the next one. It cannot
+  move a message that uses a connection, or waits for bandwidth or in an inbox.
+- `fire_timer` waits until its host has set the timer, and `request` until its host is up.
+- After 5 s of waiting, the run ends as *unknown*. The message names the step and the cause.
+- For the contract, `fire_timer` and `hold_timers` count as clocks that stop.
+
+The steps that take no time can also be [actions](actions.md), which have fixed times.
+[The playground](../guides/playground.md#keep-it) saves its clicks as a script.
+
+"#;
 
 /// Definitions that only steps use. The page explains them at the end.
 const VALUES: &[&str] = &["Comparison", "ExpectReply", "Indexes", "Times"];
@@ -84,6 +118,7 @@ pub fn steps_page() -> String {
          `random`](faults.md#in-a-script) can also be a step. A scenario without `end` ends with \
          its script.\n\n",
     );
+    page.push_str(WALKTHROUGH);
     for (verb, example) in STEP_EXAMPLES {
         let forms = choices(&schema["$defs"]["Step"]);
         let form = forms.into_iter().find(|form| form["required"][0] == **verb);
@@ -114,5 +149,9 @@ pub fn steps_page() -> String {
 /// The description of a step. Prefers the text of the step's definition, which is more detailed.
 fn about(form: &Value, inner: &Value) -> String {
     let own = one_line(&inner["description"]);
+    // Several verbs share this definition, so it does not say what each of them does.
+    if *inner == schema()["$defs"]["ChosenMessage"] {
+        return one_line(&form["description"]);
+    }
     if own.is_empty() { one_line(&form["description"]) } else { own }
 }

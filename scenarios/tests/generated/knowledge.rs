@@ -10,6 +10,18 @@ const WHEN: [&str; 3] = ["at", "when", "every"];
 /// The keys that all faults share.
 const COMMON: [&str; 8] = ["at", "when", "after", "every", "for", "name", "optional", "$comment"];
 
+/// Most of these steps need a message or timer of the run. `tests/run/steps.rs` covers them.
+pub const TARGETED_STEPS: [&str; 8] = [
+    "drop_message",
+    "delay_message",
+    "deliver_message",
+    "fire_timer",
+    "hold_timers",
+    "release_timers",
+    "reconnect",
+    "request",
+];
+
 /// The script steps that contain other steps.
 const OUTER_STEPS: [&str; 6] = ["repeat", "chance", "if", "measure", "in_one_term", "beside"];
 
@@ -472,6 +484,7 @@ impl<'s> Writer<'s> {
             .filter(|step| {
                 let key = required(step).first().copied().unwrap_or_default();
                 match key {
+                    _ if TARGETED_STEPS.contains(&key) => false,
                     "beside" if self.is_beside => false,
                     "answered" => !self.submissions.is_empty(),
                     "finish" => self.has_beside_step && !self.is_beside,

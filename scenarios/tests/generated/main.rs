@@ -128,19 +128,20 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
 /// scenarios cover them.
 const INPUT_DEFINITIONS: [&str; 4] = ["Input", "RandomText", "Numbers", "Blank"];
 
-/// Most actions need a message or timer of the run. The tests of the playground cover them.
+/// The definitions of `actions` and of [`knowledge::TARGETED_STEPS`].
 const ACTION_DEFINITIONS: [&str; 6] =
-    ["TimedAction", "ManualAction", "ChosenMessage", "FireTimer", "HoldTimers", "ManualRequest"];
+    ["TimedAction", "Reconnect", "ChosenMessage", "FireTimer", "HoldTimers", "SingleRequest"];
 
 /// Whether a form is exempt from coverage.
 fn is_exempt(form: &str) -> bool {
-    let (owner, _) = form.split_once([':', '.']).unwrap_or((form, ""));
+    let (owner, rest) = form.split_once([':', '.']).unwrap_or((form, ""));
     // The generator builds single-key objects, such as faults, without `$comment`.
     form.ends_with(".$comment")
         || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug", "NamedHost"]
             .contains(&owner)
         || ["VariedFields", "VariedField"].contains(&owner)
         || ACTION_DEFINITIONS.contains(&owner)
+        || (owner == "Step" && knowledge::TARGETED_STEPS.contains(&rest.trim()))
         || INPUT_DEFINITIONS.contains(&owner)
         || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)
 }

@@ -38,6 +38,7 @@ mod search;
 mod series;
 mod shrinking;
 mod silences;
+mod steps;
 mod stores;
 mod templates;
 mod tick;
