@@ -24,8 +24,31 @@ const PACKAGES: [Layers; 2] = [
     },
 ];
 
-/// The stages of a run, in order. They are folders of `scenarios/src/run`.
-const STAGES: [&str; 4] = ["setup", "drive", "verdict", "record"];
+/// The modules of `scenarios/src/run`. Each imports only the ones before it.
+const RUN_MODULES: &[&str] = &[
+    "seed",
+    "panics",
+    "programs",
+    "outcome",
+    "series",
+    "request",
+    "trace",
+    "setup",
+    "checks",
+    "world",
+    "history",
+    "faults",
+    "steps",
+    "measure",
+    "drive",
+    "script",
+    "search",
+    "prepare",
+    "properties",
+    "verdict",
+    "record",
+    "execute",
+];
 
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
@@ -54,11 +77,10 @@ fn breaks_layers(line: &str, allowed: &[&str]) -> bool {
     line.contains("super::super") || !line.split("crate::").skip(1).all(is_allowed)
 }
 
-/// Whether a line names an item of a stage, or imports the stage as a module.
-fn names_stage(line: &str, stage: &str) -> bool {
-    let mut words = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
-    let is_path = line.contains(&format!("{stage}::")) || line.trim_start().starts_with("use ");
-    is_path && words.any(|word| word == stage)
+/// Like [`breaks_layers`], for the modules of `run`. Other folders have their own test.
+fn breaks_run_layers(line: &str, allowed: &[&str]) -> bool {
+    let mut paths = line.split("crate::run::").skip(1);
+    paths.any(|path| breaks_layers(&format!("crate::{path}"), allowed))
 }
 
 /// The lines of code below `path` that are wrong, with their places.
@@ -106,20 +128,30 @@ fn folders_import_only_lower_layers() {
 }
 
 #[test]
-fn no_stage_of_a_run_uses_a_later_one() {
-    for (index, stage) in STAGES.iter().enumerate() {
-        let folder = in_repository("scenarios/src/run").join(stage);
-        let later = &STAGES[index + 1..];
-        let wrong = wrong_lines(folder, |line| later.iter().any(|other| names_stage(line, other)));
-        assert!(wrong.is_empty(), "`{stage}` must not use {later:?}:\n{}", wrong.join("\n"));
+fn the_modules_of_a_run_import_only_lower_ones() {
+    let mut wrong = Vec::new();
+    for path in entries(&in_repository("scenarios/src/run")) {
+        let name = path.file_stem().expect("a name").to_string_lossy();
+        if name == "mod" {
+            continue;
+        }
+        let Some(level) = RUN_MODULES.iter().position(|module| *module == name) else {
+            panic!("add `{name}` to `RUN_MODULES`, and to the list in `run/mod.rs`")
+        };
+        let root = if path.is_dir() { path.join("mod.rs") } else { path.clone() };
+        wrong.extend(wrong_lines(root, |line| line.starts_with("use super::")));
+        wrong.extend(wrong_lines(path, |line| breaks_run_layers(line, &RUN_MODULES[..=level])));
     }
+    let wrong = wrong.join("\n");
+    assert!(wrong.is_empty(), "import `crate::run::MODULE` in the order {RUN_MODULES:?}:\n{wrong}");
 }
 
 #[test]
 fn upward_and_hidden_imports_are_detected() {
-    assert!(names_stage("use super::verdict::decide;", "verdict"));
-    assert!(names_stage("use super::{record, world};", "record"));
-    assert!(!names_stage("use super::trace::recording::Recording;", "record"));
+    assert!(!breaks_run_layers("use crate::run::trace::recording::Recording;", &["trace"]));
+    assert!(breaks_run_layers("use crate::run::verdict::decide;", &["trace"]));
+    assert!(breaks_run_layers("use crate::run::{record, trace};", &["trace"]));
+    assert!(breaks_run_layers("use crate::run::RunOutput;", &["trace"]));
 
     let allowed = ["util", "network"];
     assert!(!breaks_layers("use crate::util::time::SimTime;", &allowed));

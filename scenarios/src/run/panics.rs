@@ -1,13 +1,8 @@
 //! Learns where a run has panicked. Only a panic hook is told the file and the line.
 
 use std::cell::{Cell, RefCell};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 use std::{env, panic};
-
-use seedbed_sim::panic_message;
-
-use super::{RUN_PANICKED, Reason, RunOutput, RunRequest, Verdict};
 
 thread_local! {
     static IN_RUN: Cell<bool> = const { Cell::new(false) };
@@ -69,16 +64,6 @@ pub(crate) fn stable_location(message: &str) -> Option<&str> {
     let version = folder.rsplit('-').next().unwrap_or_default();
     let is_released = version.split('.').filter(|part| part.parse::<u32>().is_ok()).count() == 3;
     if is_released { Some(location) } else { location.rsplit('/').next()?.split(':').next() }
-}
-
-/// Calls `run`. A panic becomes the verdict of the run.
-pub(super) fn as_failure(request: RunRequest<'_>, run: impl FnOnce() -> RunOutput) -> RunOutput {
-    observed(|| catch_unwind(AssertUnwindSafe(run))).unwrap_or_else(|payload| {
-        let message = format!("the run panicked outside a handler: {}", panic_message(&*payload));
-        let mut output = request.aborted(Reason::new(RUN_PANICKED, with_location(&message)));
-        output.record.verdict = Verdict::Fail;
-        output
-    })
 }
 
 #[cfg(test)]

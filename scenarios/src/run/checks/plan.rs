@@ -1,12 +1,21 @@
 //! Decides before a run which checks it makes.
 
-use seedbed_interface::{AnyProtocol, Circumstance, Contract, Guarantee, Vocabulary};
+use seedbed_interface::{
+    AnyProtocol, Circumstance, Contract, Guarantee, NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER,
+    STEADY_TRAFFIC, Vocabulary,
+};
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
 use super::terms::Terms;
 use crate::format::{Check, Named, PROMISED, Scenario};
-use crate::run::QUALITY_CHECKS;
+
+/// The name and summary of each check that a scenario must name to get it.
+pub(crate) const QUALITY_CHECKS: &[NameAndAbout] = &[
+    (STABLE_LEADER, "the leader at the first fault keeps its term; for faults of followers only"),
+    (STEADY_TRAFFIC, "after the heal and the final operations, traffic does not keep growing"),
+    (OPERATIONS_RESUME, "after the final operations, each kind of operation succeeds again"),
+];
 
 /// The names under which reports list the criteria of a whole sweep.
 pub(crate) const SOMETIMES: &str = "sometimes-milestones";

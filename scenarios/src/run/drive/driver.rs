@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{Condition, Limit, NODE_PANICKED, SimTime, Stop, VecMap};
+use seedbed_sim::{Condition, NODE_PANICKED, SimTime, Stop, VecMap};
 
 use super::progress::Stages;
 use super::property::{Alarm, Claim, Finding, Judgement, Property};
 use crate::format::{Nanos, Scenario};
 use crate::run::faults::FaultInjector;
+use crate::run::outcome::{RunEnd, Warning};
+use crate::run::request::RunOptions;
 use crate::run::steps::StepLog;
 use crate::run::world::World;
-use crate::run::{Reason, RunOptions, Warning};
 
 /// A run that waits for a condition continues for this long, then for twice as long, and so on.
 const FIRST_EXTENSION: Duration = Duration::from_millis(100);
@@ -19,34 +20,6 @@ const FIRST_EXTENSION: Duration = Duration::from_millis(100);
 const MILESTONE_PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
 /// A run lasts at least this long after its last action.
 const TIME_AFTER_ACTIONS: Duration = Duration::from_secs(5);
-
-/// The reason why a run ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum RunEnd {
-    /// It ended normally.
-    End,
-    /// A property was violated.
-    Violation,
-    /// It has reached a limit of the kernel.
-    Limit(Limit),
-    /// It stopped in the middle of its work, so its history cannot be judged.
-    CutOff(Reason),
-    /// Its time was over before its script or search. Its history can still be judged.
-    Unfinished(Reason),
-}
-
-impl RunEnd {
-    /// The run has reached `--until`.
-    pub(crate) fn stopped_at(time: SimTime) -> RunEnd {
-        RunEnd::CutOff(Reason::new("until", format!("the run was stopped at {time}")))
-    }
-
-    /// The run has not reached a milestone without which it tests nothing.
-    pub(crate) fn before_milestone(name: &str, time: SimTime) -> RunEnd {
-        let why = format!("the run ended at {time}, before the milestone `{name}`");
-        RunEnd::CutOff(Reason::new(name, why))
-    }
-}
 
 /// A run in progress.
 pub(crate) struct Driver<'a> {
@@ -57,7 +30,7 @@ pub(crate) struct Driver<'a> {
     options: &'a RunOptions,
     pub(super) properties: &'a [Box<dyn Property>],
     /// The deadlines and expectations that the run has missed, in order.
-    pub(super) misses: Vec<Finding>,
+    pub(crate) misses: Vec<Finding>,
     pub(crate) warnings: VecMap<Warning, String>,
     pub(crate) progress: Stages,
     pub(crate) ending: Ending,
@@ -94,7 +67,7 @@ enum Reminder {
 }
 
 impl<'a> Driver<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         world: &'a mut World,
         injector: FaultInjector,
         steps: StepLog,
@@ -124,7 +97,7 @@ impl<'a> Driver<'a> {
     }
 
     /// Schedules faults, deadlines and reseeds.
-    pub(super) fn start(&mut self) {
+    pub(crate) fn start(&mut self) {
         let scenario = self.scenario;
         match &scenario.faults_after {
             Some(name) => {
@@ -309,8 +282,8 @@ impl<'a> Driver<'a> {
 
     /// Makes the clients, which have finished, repeat their final operations after `wait`.
     pub(crate) fn repeat_final_operations(&mut self, wait: Duration) -> Result<(), RunEnd> {
-        self.world.repeat_final_operations(wait);
-        let usual = self.progress.estimate.saturating_sub(self.world.convergence);
+        self.world.finals.repeat(wait, self.world.run.kernel_mut());
+        let usual = self.progress.estimate.saturating_sub(self.world.finals.convergence);
         let due = self.world.now().saturating_add(wait).saturating_add(usual);
         self.announce_final_operations(due);
         self.extend(due)
@@ -335,7 +308,7 @@ impl<'a> Driver<'a> {
     }
 
     /// Advances to the end of the scenario, and then lets each property conclude.
-    pub(super) fn finish(&mut self) -> Result<(), RunEnd> {
+    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
         if self.scenario.end.is_some() {
             self.run_to_end()?;
         }

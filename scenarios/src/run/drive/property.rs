@@ -3,9 +3,9 @@
 use seedbed_sim::{SimTime, Subject, Violation};
 
 use super::FinishedRun;
-use super::driver::{Driver, RunEnd};
-use crate::run::Reason;
+use super::driver::Driver;
 use crate::run::measure::Measurements;
+use crate::run::outcome::{Reason, RunEnd};
 use crate::run::world::World;
 
 /// Something that a run must satisfy. It judges the run, and reports what it has found.

@@ -9,7 +9,7 @@ use super::random::Draw;
 use super::sockets::ResetTarget;
 use super::{FaultInjector, Firing};
 use crate::format::{Nanos, SignedNanos};
-use crate::run::FaultSource;
+use crate::run::trace::recording::FaultSource;
 use crate::run::world::World;
 
 /// A random fault that has been injected.

@@ -124,7 +124,7 @@ impl FaultInjector {
     }
 
     fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {
-        let is_traced = world.fault_hosts.is_some();
+        let is_traced = world.tracing.fault_hosts.is_some();
         let hosts = is_traced.then(|| hosts_of_links(&links, &self.topology.members));
         repaired(
             FaultKind::Unclog,

@@ -195,7 +195,7 @@ pub(crate) struct Span {
 impl Span {
     /// Starts a span at the latest `fault` line.
     fn new(kind: FaultKind, until: Option<SimTime>, world: &World) -> Span {
-        let line = world.fault_hosts.as_ref().and_then(|lines| lines.len().checked_sub(1));
+        let line = world.tracing.fault_hosts.as_ref().and_then(|lines| lines.len().checked_sub(1));
         Span { from: world.now(), until, kind, line, source: None, exposure: Exposure::default() }
     }
 
@@ -256,7 +256,7 @@ impl FaultInjector {
             awaited.dedup();
             self.open.extend(awaited.into_iter().map(|evidence| (evidence, *firing)));
         }
-        let traced = holds.iter().filter(|_| world.fault_hosts.is_some());
+        let traced = holds.iter().filter(|_| world.tracing.fault_hosts.is_some());
         let hosts = traced.flat_map(|(_, hold)| hold.hosts(&self.topology.members)).collect();
         self.activate(firing.kind, target.text, &distinct(hosts), holds, lasts, world);
         if fired == FireResult::Pending {
@@ -330,7 +330,7 @@ impl FaultInjector {
 
     /// Adds hosts and intervals to the `fault` lines of a finished run.
     pub(crate) fn annotate(&self, lines: &mut [TraceLine], world: &World) {
-        let Some(hosts) = &world.fault_hosts else { return };
+        let Some(hosts) = &world.tracing.fault_hosts else { return };
         let mut lines: Vec<_> =
             lines.iter_mut().filter(|line| line.what == TraceKind::Fault).collect();
         assert_eq!(lines.len(), hosts.len(), "only `World::trace_fault` adds `fault` lines");

@@ -45,13 +45,13 @@ use self::random::Draw;
 use self::rare_events::EventWatch;
 use self::triggered::{EVENT_TAG, Strike};
 use self::waiting::{PendingFault, WRITE_TIMEOUT};
-use super::FaultSource;
-use super::setup::build::{RunSetup, duration};
-use super::setup::topology::Topology;
-use super::world::World;
 use crate::format::{
     self, ContractMode, Every, Fault, FaultKind, Nanos, Placement, Scenario, SequenceStep,
 };
+use crate::run::setup::build::{RunSetup, duration};
+use crate::run::setup::topology::Topology;
+use crate::run::trace::recording::FaultSource;
+use crate::run::world::World;
 
 /// The time that a fault waits for its selector to match a host.
 pub(crate) const SELECTOR_TIMEOUT: Duration = Duration::from_secs(5);
@@ -391,12 +391,12 @@ impl FaultInjector {
             None => {
                 world.trace_fault(FaultKind::Heal, &[], "heal everything");
                 world.heal();
-                world.finish_clients(&self.topology.members);
+                world.finals.begin(&self.topology.members, world.run.kernel_mut());
             }
             Some(core) => {
                 world.trace_fault(FaultKind::Heal, &core, &format!("heal core {}", list(&core)));
                 world.heal_core(&core);
-                world.finish_clients(&core);
+                world.finals.begin(&core, world.run.kernel_mut());
             }
         }
         world.trace_cuts();

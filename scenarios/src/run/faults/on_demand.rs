@@ -4,7 +4,7 @@ use seedbed_sim::{Links, NodeId, NodeSet};
 
 use super::{Action, FaultInjector};
 use crate::format::{Fault, FaultKind, Heal};
-use crate::run::FaultSource;
+use crate::run::trace::recording::FaultSource;
 use crate::run::world::World;
 
 impl FaultInjector {

@@ -5,7 +5,8 @@ use seedbed_sim::{SimTime, VecSet};
 
 use super::{FaultInjector, Span};
 use crate::format::{Fault, FaultKind};
-use crate::run::{FaultSource, Reason};
+use crate::run::outcome::Reason;
+use crate::run::trace::recording::FaultSource;
 
 /// The state of one fault of the scenario, across all its firings.
 #[derive(Clone, Debug)]

@@ -6,10 +6,11 @@
 use seedbed_interface::{Circumstance, Vocabulary};
 use seedbed_sim::{HistoryEvent, LatestActivity, MilestoneTimes, SimTime, VecMap};
 
+use super::MeasuredRun;
 use super::standard::count_by_kind;
 use crate::format::Scenario;
-use crate::run::drive::{FinishedRun, RunEnd};
 use crate::run::faults::{FaultInjector, Span};
+use crate::run::outcome::RunEnd;
 use crate::run::world::World;
 
 pub(crate) const CONVERGENCE_AFTER_HEAL: &str = "time_to_converge_after_heal_ns";
@@ -79,29 +80,30 @@ impl ConvergenceInterval {
 }
 
 /// The name and the value of the run's convergence time.
-pub(super) fn convergence_time(run: &FinishedRun<'_>) -> Option<(&'static str, f64)> {
-    let interval = ConvergenceInterval::of(&run.world, &run.injector)?;
-    Some((interval.measure(), interval.length_ns(&run.world, run.request.scenario)?))
+pub(super) fn convergence_time(run: &MeasuredRun<'_>) -> Option<(&'static str, f64)> {
+    let interval = ConvergenceInterval::of(run.world, run.injector)?;
+    Some((interval.measure(), interval.length_ns(run.world, run.scenario)?))
 }
 
 /// Whether the run was cut short, or did not converge in its own world after the heal.
-fn ends_busy(run: &FinishedRun<'_>) -> bool {
+fn ends_busy(run: &MeasuredRun<'_>) -> bool {
     let has_converged = convergence_time(run).is_none_or(|(_, time)| time.is_finite());
-    let has_settled = has_converged && run.world.clients_finished() && run.progress.stall.is_none();
-    run.end != RunEnd::End || (run.injector.healed && !has_settled)
+    let has_settled = has_converged && run.world.clients_finished() && !run.has_stalled;
+    *run.end != RunEnd::End || (run.injector.healed && !has_settled)
 }
 
 /// The activity after which the run was idle. Only a run that has healed and converged has an idle
 /// end.
-pub(super) fn last_activity<'a>(run: &'a FinishedRun<'_>) -> Option<&'a LatestActivity> {
+pub(super) fn last_activity<'a>(run: &'a MeasuredRun<'_>) -> Option<&'a LatestActivity> {
     // The clients repeat their final operations only if the hosts were still converging.
-    let has_idle_end = run.injector.healed && !ends_busy(run) && run.world.last_round.is_none();
+    let has_idle_end =
+        run.injector.healed && !ends_busy(run) && run.world.finals.last_round.is_none();
     run.world.latest_activity().filter(|_| has_idle_end)
 }
 
 /// The end of the time series, if the run has an idle end. The series show the start of each
 /// fault, and enough of the idle part to see its traffic.
-pub(in crate::run) fn series_end(run: &FinishedRun<'_>) -> Option<SimTime> {
+pub(in crate::run) fn series_end(run: &MeasuredRun<'_>) -> Option<SimTime> {
     let onsets = run.injector.spans.iter().filter_map(Span::onset);
     let busy_ns = onsets.fold(last_activity(run)?.time, SimTime::max).nanos();
     Some(SimTime::from_nanos(busy_ns.saturating_add(busy_ns / 10)))
@@ -119,8 +121,8 @@ pub(super) fn idle_messages(world: &World, last: &LatestActivity) -> VecMap<Stri
 }
 
 /// The measures of traffic between hosts. Without a last activity, the whole run counts.
-pub(super) fn costs(run: &FinishedRun<'_>) -> Vec<(&'static str, f64)> {
-    let (world, last) = (&run.world, last_activity(run));
+pub(super) fn costs(run: &MeasuredRun<'_>) -> Vec<(&'static str, f64)> {
+    let (world, last) = (run.world, last_activity(run));
     let all: u64 = world.counts().by_kind.iter().sum();
     let active = last.map_or(all, |last| last.by_kind.iter().sum());
     let until = last.map_or(world.now(), |last| last.time);

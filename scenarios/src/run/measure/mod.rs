@@ -1,23 +1,39 @@
-//! Computes the measures and time series of a run.
+//! Computes the measures of a run.
 
 pub(crate) mod convergence;
+pub(crate) mod counters;
 pub(crate) mod latency;
 pub(crate) mod main_measures;
-pub(crate) mod meter;
 pub(crate) mod received;
-pub(crate) mod series;
 pub(crate) mod standard;
+
+use std::time::Duration;
 
 use seedbed_sim::VecMap;
 
 use self::convergence::{convergence_time, costs, idle_messages, last_activity};
+use self::counters::{Messages, Operations};
 use self::latency::Demand;
-use self::standard::{
-    CLIENTS_FINISHED_TIME, OPERATIONS_COMMITTED, measures, messages_of, open_operations,
-};
-use super::drive::{FinishedRun, RunEnd};
-use super::search::{Findings, SEARCH_DELIVERIES, SEARCH_STATES};
-use super::{Messages, Operations};
+use self::standard::{CLIENTS_FINISHED_TIME, measures, messages_of};
+use crate::format::Scenario;
+use crate::run::faults::FaultInjector;
+use crate::run::outcome::RunEnd;
+use crate::run::series::meter::open_operations;
+use crate::run::world::World;
+
+/// The parts of a finished run that its measures depend on.
+pub(super) struct MeasuredRun<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) world: &'a World,
+    pub(super) injector: &'a FaultInjector,
+    pub(super) end: &'a RunEnd,
+    /// Whether the run went on in the fast world.
+    pub(super) has_stalled: bool,
+    /// The time from the heal until the clients had finished for the first time.
+    pub(super) clients_finished_after: Option<Duration>,
+    /// The measures that a script or a search has counted.
+    pub(super) counted: &'a [(&'static str, u64)],
+}
 
 /// The numbers of a finished run.
 pub(super) struct Measurements {
@@ -31,8 +47,8 @@ pub(super) struct Measurements {
 }
 
 impl Measurements {
-    pub(super) fn of(run: &FinishedRun<'_>) -> Measurements {
-        let (world, scenario) = (&run.world, run.request.scenario);
+    pub(super) fn of(run: &MeasuredRun<'_>) -> Measurements {
+        let (world, scenario) = (run.world, run.scenario);
         let demand = Demand::of(world);
         let mut messages = messages_of(world.kinds(), world.messages());
         if let Some(last) = last_activity(run) {
@@ -45,16 +61,10 @@ impl Measurements {
 
         let mut measures = measures(world, scenario, &messages, &operations, &demand);
         let mut set = |name: &str, number: f64| measures.insert(name.to_owned(), number);
-        if let Some(count) = run.committed {
-            set(OPERATIONS_COMMITTED, count as f64);
+        for (name, count) in run.counted {
+            set(name, *count as f64);
         }
-        let Findings { states, deliveries, .. } = run.searched;
-        for (name, count) in [(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)] {
-            if count > 0 {
-                set(name, count as f64);
-            }
-        }
-        if let Some(time) = run.progress.clients_finished_after
+        if let Some(time) = run.clients_finished_after
             && world.takes_measure(scenario, CLIENTS_FINISHED_TIME)
         {
             set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
@@ -74,7 +84,7 @@ impl Measurements {
         let infinite = measures.iter().filter(|(_, number)| number.is_infinite());
         let mut unfinished: Vec<String> = infinite.map(|(name, _)| name.clone()).collect();
         // A violated invariant stops the run at once. That says nothing about convergence.
-        if run.end == RunEnd::Violation && !world.violations().is_empty() {
+        if *run.end == RunEnd::Violation && !world.violations().is_empty() {
             occurrences.retain(|name, _| !unfinished.contains(name));
             unfinished.clear();
         }

@@ -2,24 +2,28 @@
 
 use std::borrow::Cow;
 
-use seedbed_interface::ClientHistory;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, VecMap};
+use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, VecMap};
 
 use super::convergence::{
     CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START, IDLE_MESSAGE_RATE, MESSAGES_PER_OPERATION,
     MESSAGES_UNTIL_IDLE, TIME_UNTIL_IDLE,
 };
+use super::counters::{Messages, Operations};
 use super::latency::{
     AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,
     SERVICE_TIME_P99, SUCCESS_SHARE,
 };
 use crate::format::Scenario;
-use crate::run::search::{SEARCH_DELIVERIES, SEARCH_STATES};
 use crate::run::world::World;
-use crate::run::{Messages, Operations};
 
 /// The measure that counts committed operations. Only runs with a script have it.
 pub const OPERATIONS_COMMITTED: &str = "operations_committed";
+
+/// The measure that counts the visited states.
+pub(crate) const SEARCH_STATES: &str = "search_states";
+
+/// The measure that counts the adversary's deliveries.
+pub(crate) const SEARCH_DELIVERIES: &str = "search_deliveries";
 
 const OPERATIONS_INFO: &str = "operations_info";
 /// The measure of the time from the heal until the clients have finished.
@@ -98,13 +102,6 @@ pub(crate) fn measures(
         set(name, number);
     }
     measures
-}
-
-/// The number of operations that never completed.
-pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
-    let begun =
-        records.iter().filter(|record| matches!(record.event, HistoryEvent::Invoke { .. })).count();
-    (2 * begun - records.len()) as u64
 }
 
 /// Names the message counts, and omits those that are zero.

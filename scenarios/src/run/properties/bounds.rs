@@ -6,13 +6,12 @@ use seedbed_sim::SimTime;
 use serde::Deserialize;
 
 use crate::format::{Band, measure_name};
-use crate::run::drive::{
-    Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
-};
+use crate::run::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
 use crate::run::faults::FaultInjector;
 use crate::run::measure::Measurements;
 use crate::run::measure::convergence::ConvergenceInterval;
 use crate::run::measure::standard::CLIENTS_FINISHED_TIME;
+use crate::run::outcome::RunEnd;
 use crate::run::world::World;
 use crate::util::text::{format_measure, is_time_measure};
 
@@ -154,7 +153,8 @@ impl ClientsDeadline {
 
     /// The first moment at which the deadline is missed. `None` once the clients have finished.
     fn missed_at(&self, world: &World, injector: &FaultInjector) -> Option<SimTime> {
-        let is_open = injector.healed && world.last_round.is_none() && !world.clients_finished();
+        let is_open =
+            injector.healed && world.finals.last_round.is_none() && !world.clients_finished();
         let heal_at = injector.heal_at.filter(|_| is_open)?;
         Some(heal_at.saturating_add(self.longest).saturating_add_nanos(1))
     }

@@ -7,9 +7,10 @@ use seedbed_sim::{Outstanding, SimTime};
 
 use super::NO_HEAL;
 use crate::run::drive::progress::{Awaited, approximate};
-use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
-use crate::run::{CLIENTS_FINISHED, Warning};
+use crate::run::outcome::{RunEnd, Warning};
+use seedbed_interface::CLIENTS_FINISHED;
 
 /// How often the property looks at unfinished clients within one estimate. In the fast world, it
 /// looks less often as time passes.
@@ -31,7 +32,7 @@ impl ClientsFinished {
 
     /// Reports a client that is stuck, or extends the run for another look.
     fn look(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
-        if run.world.last_round.is_none() {
+        if run.world.finals.last_round.is_none() {
             run.progress.suspicion = None;
         }
         let Some(client) = run.world.unfinished_client() else { return Ok(()) };

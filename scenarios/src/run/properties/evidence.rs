@@ -3,7 +3,7 @@
 use crate::format::Scenario;
 use crate::run::drive::{Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
-use crate::run::{IDLE_WORKLOADS, Reason};
+use crate::run::outcome::{IDLE_WORKLOADS, Reason};
 
 /// Each fault or step that is due and not optional takes effect.
 pub(super) struct FaultsTookEffect;

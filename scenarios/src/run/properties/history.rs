@@ -6,14 +6,14 @@ use std::time::Duration;
 use seedbed_interface::Verdict;
 use seedbed_sim::{Limit, NodeId, Target};
 
-use crate::run::Warning;
-use crate::run::checks::growing::earliest_violation;
 use crate::run::checks::plan::Origin;
-use crate::run::checks::{CheckResult, check_history, history_checks};
 use crate::run::drive::progress::{Awaited, PATIENCE, approximate};
-use crate::run::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
 use crate::run::faults::list;
+use crate::run::history::growing::earliest_violation;
+use crate::run::history::{CheckResult, check_history, history_checks};
 use crate::run::measure::Measurements;
+use crate::run::outcome::{RunEnd, Warning};
 
 #[derive(Default)]
 pub(super) struct HistoryChecks {
@@ -134,7 +134,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
     }
 
     // Many protocols state no time to converge, although they need some.
-    let expected = run.world.convergence;
+    let expected = run.world.finals.convergence;
     let estimate = if expected.is_zero() { run.progress.estimate } else { expected };
     let mut waited = expected;
     while let Some(failed) = unconverged(&results) {

@@ -6,8 +6,9 @@ use seedbed_sim::SimTime;
 
 use super::NO_HEAL;
 use crate::format::{Check, EndShape, MilestoneCheck, Nanos, Scenario, Since};
-use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
+use crate::run::outcome::RunEnd;
 use crate::run::world::World;
 
 /// A check `milestone` with a deadline.

@@ -1,4 +1,4 @@
-//! The properties that judge a run. Each has a file of its own, and one line in [`of`].
+//! The properties that judge a run. Each has its own file, and one line in [`properties_of`].
 
 pub(super) mod bounds;
 mod clients_finished;
@@ -15,8 +15,6 @@ mod steps;
 mod test_complete;
 mod too_slow;
 
-use seedbed_interface::{NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
-
 use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
 use self::clients_finished::ClientsFinished;
 use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
@@ -31,22 +29,15 @@ use self::steady_traffic::SteadyTraffic;
 use self::steps::Steps;
 use self::test_complete::TestComplete;
 use self::too_slow::TooSlow;
-use super::drive::{Driver, Judgement, Property};
-use super::setup::ReadyRun;
 use crate::format::{Check, Scenario};
-
-/// The name and summary of each check that a scenario must name to get it.
-pub(crate) const QUALITY_CHECKS: &[NameAndAbout] = &[
-    (STABLE_LEADER, "the leader at the first fault keeps its term; for faults of followers only"),
-    (STEADY_TRAFFIC, "after the heal and the final operations, traffic does not keep growing"),
-    (OPERATIONS_RESUME, "after the final operations, each kind of operation succeeds again"),
-];
+use crate::run::drive::{Driver, Judgement, Property};
+use crate::run::prepare::ReadyRun;
 
 const NO_HEAL: &str = "the run has no final heal";
 
 /// The properties of a run. They conclude in this order. If several are violated at one event, or
 /// have no verdict, the first one gives the reason.
-pub(super) fn of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
+pub(super) fn properties_of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     let (scenario, world) = (ready.request.scenario, &ready.world);
     let mut list = PropertyList::default();
     list.add([Invariants]);

@@ -12,10 +12,9 @@ use seedbed_interface::{OPERATIONS_RESUME, OperationTally};
 use super::unwatched;
 use crate::format::Scenario;
 use crate::run::drive::progress::{Awaited, approximate};
-use crate::run::drive::{
-    Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
-};
+use crate::run::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
+use crate::run::outcome::RunEnd;
 
 /// The operations of the first round, summed over all clients.
 const STEPS_PER_ROUND: u32 = 16;
@@ -54,7 +53,7 @@ impl Property for OperationsResume {
 fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
     let scenario = run.scenario;
     let unjudged = |why| unwatched(scenario, OPERATIONS_RESUME, why);
-    if !run.world.are_all_members_back() || !run.world.clients_finished() {
+    if !run.world.finals.reach_all(run.world.members()) || !run.world.clients_finished() {
         return Ok(unjudged("the run has no final heal that brings back all hosts"));
     }
     if !run.scenario.actions.is_empty() || run.world.operator.has_acted_after_heal {
@@ -100,7 +99,7 @@ fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
 }
 
 fn run_round(run: &mut Driver<'_>, growth: u32, timeout: Duration) -> Result<(), RunEnd> {
-    let clients = run.world.clients_without_cleanup();
+    let clients = run.world.finals.clients_without_cleanup();
     for &client in &clients {
         let steps = (STEPS_PER_ROUND / clients.len() as u32).max(STEPS_MIN);
         run.world.resume_client(client, steps * growth, timeout);

@@ -5,9 +5,9 @@ use std::cell::Cell;
 use seedbed_sim::{NodeId, RECOVERS, Startup};
 
 use super::is_free_of_faults;
-use crate::run::Reason;
-use crate::run::drive::{Claim, Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::drive::{Claim, Driver, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
+use crate::run::outcome::{Reason, RunEnd};
 use crate::run::world::World;
 
 pub(super) struct Recovers {

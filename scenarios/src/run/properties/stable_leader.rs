@@ -7,8 +7,9 @@ use seedbed_sim::{NodeId, SimTime};
 
 use super::unwatched;
 use crate::format::Scenario;
-use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
+use crate::run::outcome::RunEnd;
 use crate::run::world::World;
 
 #[derive(Default)]

@@ -8,10 +8,9 @@ use seedbed_sim::Outstanding;
 use super::{NO_HEAL, unwatched};
 use crate::format::Scenario;
 use crate::run::drive::progress::TIMER_HORIZON;
-use crate::run::drive::{
-    Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property, RunEnd,
-};
+use crate::run::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
+use crate::run::outcome::RunEnd;
 
 /// The check compares this many periods, each as long as the protocol's estimate.
 const PERIODS: usize = 4;

@@ -2,8 +2,9 @@
 
 use seedbed_sim::TEST_COMPLETE;
 
-use crate::run::drive::{Driver, Finding, FinishedRun, Judgement, Property, RunEnd};
+use crate::run::drive::{Driver, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
+use crate::run::outcome::RunEnd;
 use crate::run::world::World;
 
 pub(super) struct TestComplete;

@@ -1,6 +1,6 @@
 //! `too-slow`: a system that made progress only in the fast world has neither passed nor failed.
 
-use crate::run::TOO_SLOW;
+use crate::run::drive::progress::TOO_SLOW;
 use crate::run::drive::{Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
 

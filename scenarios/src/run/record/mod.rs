@@ -1,7 +1,10 @@
 //! The last stage of a run: builds its record, and the other output that the caller asked for.
 
 pub(super) mod digest;
+mod host_names;
+pub(super) mod output;
 pub(super) mod run_record;
+pub(super) mod window;
 
 use std::time::Duration;
 
@@ -9,16 +12,17 @@ use seedbed_sim::{MilestoneTimes, NodeId, Subject, VecMap, VecSet, Violation};
 use serde_json::Value;
 
 use self::digest::RunDigest;
-use self::run_record::{RECORD_VERSION, RunRecord, Verdict, Warning};
-use super::drive::FinishedRun;
-use super::host_names::use_names;
-use super::measure::Measurements;
-use super::measure::convergence::series_end;
-use super::measure::received::{received_in, succeeded_in};
-use super::programs::hash_program_files;
-use super::verdict::{Conclusion, FailedRun};
-use super::world::World;
-use super::{RunOutput, ViolationPoint};
+use self::host_names::use_names;
+use self::output::{RunOutput, ViolationPoint};
+use self::run_record::{RECORD_VERSION, RunRecord};
+use crate::run::drive::FinishedRun;
+use crate::run::measure::Measurements;
+use crate::run::measure::convergence::series_end;
+use crate::run::measure::received::{received_in, succeeded_in};
+use crate::run::outcome::{Verdict, Warning};
+use crate::run::programs::hash_program_files;
+use crate::run::verdict::{Conclusion, FailedRun};
+use crate::run::world::World;
 use crate::util::text::is_time_measure;
 
 pub(super) fn output_of(
@@ -42,8 +46,9 @@ pub(super) fn output_of(
         is_invariant: false,
     });
     if let Some(meter) = run.world.meter.take() {
-        let end = series_end(&run);
-        record.series = Some(meter.finish(&*run.world.run, &latencies, &run.injector, end));
+        let end = series_end(&run.for_measures());
+        let faults = run.injector.intervals(run.world.now());
+        record.series = Some(meter.finish(&*run.world.run, &latencies, faults, end));
     }
 
     let (world, options) = (&run.world, run.request.options);
@@ -52,7 +57,8 @@ pub(super) fn output_of(
         Some(first) => conditions_of(&run, &record, first, !faults_active.is_empty()),
         None => Vec::new(),
     };
-    let mut recording = world.recorder.as_ref().map(|recorder| recorder.borrow_mut().finish());
+    let mut recording =
+        world.tracing.recorder.as_ref().map(|recorder| recorder.borrow_mut().finish());
     if let Some(recording) = &mut recording {
         run.injector.annotate(&mut recording.lines, world);
     }
@@ -68,7 +74,7 @@ pub(super) fn output_of(
         files: if options.files { world.run.outputs() } else { Vec::new() },
         actions: run.steps.actions.with_replies(world),
         drawn: run.injector.drawn,
-        searched: run.searched.lines,
+        searched: run.searched,
         decisions: run.injector.decisions,
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
@@ -192,7 +198,7 @@ fn locate(world: &World, violation: Violation) -> ViolationPoint {
     let Violation { property, subject, time, event, .. } = violation;
     let is_invariant =
         world.violations().iter().any(|found| found.event == event && found.property == property);
-    let recorder = world.recorder.as_ref().filter(|_| is_invariant);
+    let recorder = world.tracing.recorder.as_ref().filter(|_| is_invariant);
     let host = recorder.and_then(|recorder| recorder.borrow().host_of(event));
     let host = host.map(|host| world.host_names().of(host));
     ViolationPoint { event, time_ns: time.nanos(), host, subject, is_invariant }

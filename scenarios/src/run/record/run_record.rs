@@ -1,17 +1,17 @@
 //! The record of a run, as written by `run --format json` and to `results.jsonl`.
 
-use std::fmt;
-
 use seedbed_sim::{Assertion, VecMap};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
 use super::digest::RunDigest;
 use crate::format::{ExpectedViolation, Reseed};
-use crate::run::CheckReport;
+use crate::run::checks::report::CheckReport;
 use crate::run::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
+use crate::run::measure::counters::{Messages, Operations};
 use crate::run::measure::received::{KindSet, Received};
-use crate::run::measure::series::Series;
+use crate::run::outcome::{Verdict, Warning};
+use crate::run::series::Series;
 
 /// The version of the object's layout.
 pub const RECORD_VERSION: u32 = 1;
@@ -125,13 +125,14 @@ impl RunRecord {
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
         self.verdict == Verdict::Unknown
-            && self.property.as_deref() == Some(crate::run::INTERRUPTED)
+            && self.property.as_deref() == Some(crate::run::outcome::INTERRUPTED)
     }
 
     /// Whether the run made progress only after its world had become fast.
     #[must_use]
     pub fn is_too_slow(&self) -> bool {
-        self.verdict == Verdict::Unknown && self.property.as_deref() == Some(crate::run::TOO_SLOW)
+        self.verdict == Verdict::Unknown
+            && self.property.as_deref() == Some(crate::run::drive::progress::TOO_SLOW)
     }
 
     /// Whether the run gets a failure file and a page. A run that is too slow does, because it may
@@ -144,7 +145,8 @@ impl RunRecord {
     /// Whether the run shows the `property` of a failure file.
     #[must_use]
     pub fn reproduces(&self, property: &str) -> bool {
-        self.violates(property) || (self.is_too_slow() && property == crate::run::TOO_SLOW)
+        self.violates(property)
+            || (self.is_too_slow() && property == crate::run::drive::progress::TOO_SLOW)
     }
 
     /// Whether any of the run's violations concerns this property.
@@ -206,102 +208,6 @@ fn plain_numbers<S: Serializer>(
         let whole = number.fract() == 0.0 && number.abs() <= EXACT_MAX;
         (name, if whole { Value::from(*number as i64) } else { Value::from(*number) })
     }))
-}
-
-/// The verdict of a run. In order of precedence: fail, unknown, vacuous, pass.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Verdict {
-    /// Every property held, and every required fault that was due took effect.
-    #[default]
-    Pass,
-    /// Every property held, but a required fault never took effect, or the workloads completed
-    /// nothing.
-    Vacuous,
-    /// A limit or a budget ran out before a verdict, or the system is too slow for its world.
-    Unknown,
-    /// A property was violated.
-    Fail,
-}
-
-/// A finding that does not change the verdict of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Warning {
-    /// The clients finished later than the protocol's bounds expect.
-    SlowRecovery,
-    /// The hosts converged later than the protocol's bound expects.
-    SlowConvergence,
-    /// Fewer than a tenth of the operations succeeded.
-    FewSuccesses,
-    /// A fault took effect, but met no message, no work and no stored data.
-    IdleFault,
-    /// A host has joined, but the checks of convergence read only the initial members.
-    UnreadHost,
-    /// The clients cannot keep up with their rate, so latencies show their queues.
-    OverloadedClients,
-}
-
-impl fmt::Display for Warning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Warning::SlowRecovery => "slow recovery",
-            Warning::SlowConvergence => "slow convergence",
-            Warning::FewSuccesses => "few successes",
-            Warning::IdleFault => "idle fault",
-            Warning::UnreadHost => "unread host",
-            Warning::OverloadedClients => "overloaded clients",
-        })
-    }
-}
-
-/// The message counters of a run. `sent + duplicated` equals the sum of all outcomes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Messages {
-    /// Messages sent, including client traffic.
-    pub sent: u64,
-    /// Copies that the network made.
-    pub duplicated: u64,
-    /// Handed to a handler.
-    pub delivered: u64,
-    /// Lost in the network.
-    pub lost: u64,
-    /// Sent into a partition.
-    pub cut: u64,
-    /// Dropped from a full inbox.
-    pub queue_dropped: u64,
-    /// Rejected because of an invalid encoding, a wrong checksum or a wrong addressee.
-    pub undecodable: u64,
-    /// Had bits flipped. These messages are also counted under their outcome.
-    #[serde(default)]
-    pub corrupted: u64,
-    /// Routed to the wrong host. These messages are also counted under their outcome.
-    #[serde(default)]
-    pub misdirected: u64,
-    /// Arrived at a host that was down.
-    pub host_down: u64,
-    /// Not handled when the run ended.
-    pub in_flight_at_end: u64,
-    /// The total size of the sent messages.
-    pub bytes: u64,
-    /// Messages sent, by kind. Client traffic is `client-request` and `client-reply`.
-    pub by_kind: VecMap<String, u64>,
-    /// The part of `by_kind` that was sent in the idle end of the run.
-    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
-    pub idle_by_kind: VecMap<String, u64>,
-}
-
-/// The number of operations with each outcome.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Operations {
-    /// Succeeded.
-    pub ok: u64,
-    /// Failed without taking effect.
-    pub fail: u64,
-    /// May or may not have taken effect.
-    pub info: u64,
 }
 
 #[cfg(test)]

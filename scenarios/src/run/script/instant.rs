@@ -6,9 +6,9 @@ use seedbed_sim::SimTime;
 use super::SharedState;
 use super::program::{Program, StepResult};
 use crate::format::{Fault, SequenceStep, Step};
-use crate::run::Reason;
-use crate::run::drive::{Driver, RunEnd};
+use crate::run::drive::Driver;
 use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
+use crate::run::outcome::{Reason, RunEnd};
 use crate::run::steps::{NoEffect, StepOrigin};
 
 impl Program<'_, '_, '_> {

@@ -24,8 +24,9 @@ use seedbed_sim::{NodeId, SimTime, VecMap};
 
 use self::ledger::Ledger;
 use self::program::{Halt, Program, References, StepResult};
-use super::drive::{Driver, RunEnd};
 use crate::format::Step;
+use crate::run::drive::Driver;
+use crate::run::outcome::RunEnd;
 
 /// The state that all programs of a script share.
 pub(super) struct SharedState<'d, 'w> {

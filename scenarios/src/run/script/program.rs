@@ -16,10 +16,10 @@ use crate::format::{
     Beside, Bind, If, InOneTerm, RandomValue, Repeat, Selector, Step, StepCondition, Targets,
     Times, with_random,
 };
-use crate::run::drive::{Claim, RunEnd};
+use crate::run::drive::Claim;
 use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
+use crate::run::outcome::{LIMITS, Reason, RunEnd};
 use crate::run::setup::build::duration;
-use crate::run::{LIMITS, Reason};
 
 pub(super) type StepResult = Result<(), Halt>;
 

@@ -16,19 +16,15 @@ use seedbed_sim::{Input, InputEvent, Limit, NodeId, Retry, Stop};
 use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};
 use self::stage::Stage;
-use super::Interrupt;
-use super::Reason;
-use super::drive::{Claim, Driver, RunEnd};
-use super::setup::build::duration;
-use super::setup::topology::Topology;
 use crate::format::{Scenario, SearchOrder, SearchStage, Targets};
+use crate::run::drive::{Claim, Driver};
+use crate::run::outcome::{Reason, RunEnd};
+use crate::run::request::Interrupt;
+use crate::run::setup::build::duration;
+use crate::run::setup::topology::Topology;
 
 /// The property that a search violates if a goal of `until` or `never` is not met.
 pub(super) const SEARCH: &str = "search";
-/// The measure that counts the visited states.
-pub(super) const SEARCH_STATES: &str = "search_states";
-/// The measure that counts the adversary's deliveries.
-pub(super) const SEARCH_DELIVERIES: &str = "search_deliveries";
 
 /// The default `depth` of the orders `random` and `adversary`.
 const DEPTH: u32 = 1000;

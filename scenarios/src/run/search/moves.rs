@@ -7,7 +7,7 @@ use seedbed_sim::rng::Draws;
 use seedbed_sim::{Input, Kernel, Stop, Taken, Value};
 
 use crate::format::{Limits, Size};
-use crate::run::Interrupt;
+use crate::run::request::Interrupt;
 
 /// One entry of a schedule.
 #[derive(Clone, Debug)]

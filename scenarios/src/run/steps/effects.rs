@@ -5,8 +5,8 @@ use seedbed_sim::{NodeId, PendingMessage, VecMap};
 
 use super::{NoEffect, Performed};
 use crate::format::{ChosenMessage, FireTimer, Reconnect, Selector, SingleRequest, Step};
-use crate::run::FaultSource;
 use crate::run::faults::{FaultInjector, list};
+use crate::run::trace::recording::FaultSource;
 use crate::run::world::World;
 
 /// The kernel's number of each session's latest request.

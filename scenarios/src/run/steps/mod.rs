@@ -20,10 +20,11 @@ use seedbed_sim::{NodeId, VecMap, VecSet};
 use self::actions::ActionLog;
 use self::commands::CommandLog;
 use self::effects::{Effects, Sessions};
-use super::faults::FaultInjector;
-use super::world::World;
-use super::{FaultSource, Reason};
 use crate::format::{Fault, Path, Scenario, Segment, Step};
+use crate::run::faults::FaultInjector;
+use crate::run::outcome::Reason;
+use crate::run::trace::recording::FaultSource;
+use crate::run::world::World;
 
 /// The author of a step.
 #[derive(Clone, Copy)]
@@ -170,7 +171,11 @@ impl Performer {
             let why = format!("`{}` changes nothing at this time", fault.key());
             return Err(NoEffect::Unchanged(why));
         }
-        Ok(Performed { text: world.latest_fault.clone(), fault_id: Some(fault_id), request: None })
+        Ok(Performed {
+            text: world.tracing.latest_fault.clone(),
+            fault_id: Some(fault_id),
+            request: None,
+        })
     }
 
     /// The id of a fault of the scenario. The first call also registers the steps of a sequence.

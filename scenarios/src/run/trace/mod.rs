@@ -8,4 +8,3 @@ pub(crate) mod recording;
 pub(crate) mod spans;
 pub(crate) mod tasks;
 pub(crate) mod tracer;
-pub(crate) mod window;

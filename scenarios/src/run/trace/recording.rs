@@ -16,18 +16,6 @@ use super::tasks::TaskSpan;
 use crate::format::FaultKind;
 use crate::util::text::{count_of, seconds};
 
-/// The amount of detail that a run records.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TraceLevel {
-    /// Only the final digest and the counters.
-    #[default]
-    Off,
-    /// The digest after each event.
-    Digests,
-    /// Digests and trace lines.
-    Full,
-}
-
 /// The recorded digests and trace of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recording {

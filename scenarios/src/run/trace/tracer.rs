@@ -15,10 +15,10 @@ use super::changes::{ITEMS_MAX, diff};
 use super::line::line_of;
 use super::milestones::MilestoneRecorder;
 use super::pictures::{PictureRecorder, PictureSample};
-use super::recording::{Omission, Recording, Success, TraceKind, TraceLevel, TraceLine};
+use super::recording::{Omission, Recording, Success, TraceKind, TraceLine};
 use super::spans::SpanRecorder;
 use super::tasks::TaskRecorder;
-use crate::run::RunOptions;
+use crate::run::request::{RunOptions, TraceLevel};
 
 /// Few protocols have more trace lines per event, on average.
 const LINES_PER_EVENT: usize = 6;

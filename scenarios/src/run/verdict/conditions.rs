@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::format::{Nanos, Scenario, measure_name};
 use crate::run::drive::progress::saturated_link;
 use crate::run::faults::{join_cut, list};
-use crate::run::measure_names;
+use crate::run::measure::standard::measure_names;
 use crate::run::setup::topology::Topology;
 use crate::run::world::{ParamChange, World};
 use crate::util::text::count_of;
@@ -128,10 +128,10 @@ impl FailedRun<'_> {
         let world = self.world;
         let is_applied =
             |change: &&ParamChange| world.incarnation(change.host) > change.incarnation;
-        let changes: Vec<_> = world.param_changes.iter().filter(is_applied).collect();
+        let changes: Vec<_> = world.params.changes.iter().filter(is_applied).collect();
         let mut by_role = BTreeMap::<&str, HostParams<'_>>::new();
         for (host, role) in self.topology.with_roles().into_iter().filter(|_| !changes.is_empty()) {
-            by_role.entry(role).or_default().insert(host, world.initial_params(host));
+            by_role.entry(role).or_default().insert(host, world.params.initial(host));
         }
         let mut lines = Vec::new();
         for mut params in by_role.into_values() {

@@ -1,18 +1,13 @@
 //! Explains a run that has reached a limit: which limit, and which messages filled the run.
 
 use std::cmp::Reverse;
-use std::fmt::{self, Display};
-use std::sync::Arc;
+use std::fmt::Display;
 
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, Kernel, Limit, MessageCounts};
 
 use crate::format::{Limits, Nanos, Size};
+use crate::run::outcome::{INTERRUPTED, LIMITS};
 use crate::util::text::count_of;
-
-/// The property of a run that has reached a limit.
-pub(crate) const LIMITS: &str = "limits";
-/// The property of a run that an [`Interrupt`] has ended.
-pub const INTERRUPTED: &str = "interrupted";
 
 /// The most message kinds that an explanation names.
 const KINDS_MAX: usize = 3;
@@ -20,17 +15,6 @@ const KINDS_MAX: usize = 3;
 const EVENTS_MIN: u64 = 5000;
 /// A kind grows if it is sent at this many times its earlier rate.
 const GROWTH_MIN: u128 = 3;
-
-/// Ends a run early, with the verdict unknown. The run calls the function every few events, and
-/// ends once it returns true.
-#[derive(Clone)]
-pub struct Interrupt(pub Arc<dyn Fn() -> bool + Send + Sync>);
-
-impl fmt::Debug for Interrupt {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Interrupt")
-    }
-}
 
 pub(crate) fn property_of(limit: Limit, kernel: &Kernel) -> &'static str {
     match kernel.obstacle() {

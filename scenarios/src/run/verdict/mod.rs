@@ -6,9 +6,10 @@ pub(super) mod limits;
 use seedbed_sim::{VecMap, VecSet, Violation};
 
 pub(super) use self::conditions::FailedRun;
-use super::drive::{Finding, FinishedRun, Judgement, Property, RunEnd, Scope};
-use super::measure::Measurements;
-use super::{CheckReport, Reason, Verdict, Warning};
+use crate::run::checks::report::CheckReport;
+use crate::run::drive::{Finding, FinishedRun, Judgement, Property, Scope};
+use crate::run::measure::Measurements;
+use crate::run::outcome::{Reason, RunEnd, Verdict, Warning};
 
 /// A verdict and its evidence.
 pub(super) struct Conclusion {

@@ -18,10 +18,10 @@ use seedbed_sim::{FastWorld, NodeId, Outstanding, SimTime};
 use self::backlogs::BacklogTracker;
 pub(crate) use self::cause::saturated_link;
 use self::cause::{Cause, slowest_round_trip, slowest_sync};
-use super::driver::{Driver, RunEnd};
+use super::driver::Driver;
 use crate::format::{FaultKind, Nanos};
-use crate::run::Reason;
 use crate::run::faults::list;
+use crate::run::outcome::{Reason, RunEnd};
 use crate::run::world::World;
 
 /// The property of a run that made progress only in the fast world. Its verdict is unknown.
@@ -92,7 +92,7 @@ pub(crate) struct Awaited<'a> {
 }
 
 impl Stages {
-    pub(super) fn new(contract: Contract) -> Stages {
+    pub(crate) fn new(contract: Contract) -> Stages {
         Stages {
             estimate: contract.recovery_time(),
             contract,

@@ -3,8 +3,9 @@
 use seedbed_sim::HostNames;
 use serde_json::{Value, json};
 
-use super::{RunOutput, TraceKind};
+use super::output::RunOutput;
 use crate::format::Selector;
+use crate::run::trace::recording::TraceKind;
 
 pub(super) fn use_names(output: &mut RunOutput) {
     let names = &output.host_names;

@@ -1,24 +1,31 @@
 //! The interface through which the fault injector and the script use the simulation. It combines
 //! the kernel with a type-erased protocol.
 
+mod finals;
+mod operator;
+mod params;
+
 use std::cell::RefCell;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
-use std::time::Duration;
 
-use seedbed_interface::{AnyProtocol, AnyRun, AnyService, ClientPlan, Vocabulary};
+use seedbed_interface::{AnyProtocol, AnyRun, AnyService, Vocabulary};
 use seedbed_sim::{
     Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
-    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop, VecMap, VecSet,
+    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop,
 };
 use serde_json::Value;
 
-use super::checks::plan::CheckPlan;
-use super::measure::meter::Meter;
-use super::setup::build::{RunSetup, read_params};
-use super::setup::topology::distinct;
-use super::trace::tracer::Recorder;
+use self::finals::FinalOperations;
+use self::operator::OperatorState;
+use self::params::HostParams;
+pub(crate) use self::params::ParamChange;
 use crate::format::{FaultKind, Scenario};
+use crate::run::checks::plan::CheckPlan;
+use crate::run::series::meter::Meter;
+use crate::run::setup::build::RunSetup;
+use crate::run::setup::topology::distinct;
+use crate::run::trace::tracer::Recorder;
 
 /// A host's reply to an operation of the script.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,34 +38,6 @@ pub(crate) enum Reply {
     Lost,
 }
 
-/// A fault's change to the params of a host. It takes effect with the host's next boot.
-pub(crate) struct ParamChange {
-    pub(crate) time: SimTime,
-    pub(crate) host: NodeId,
-    /// The host's incarnation at that time.
-    pub(crate) incarnation: u32,
-    pub(crate) params: Value,
-}
-
-/// The state that steps leave for selectors and checks.
-#[derive(Default)]
-pub(crate) struct OperatorState {
-    /// The hosts that each selector `$name` matches.
-    pub(crate) variables: VecMap<String, Vec<NodeId>>,
-    /// The invocations of the steps `submit` and `agree`, which are not part of the history.
-    pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
-    /// The hosts that the step `ask` has tried.
-    pub(crate) asked_hosts: VecSet<NodeId>,
-    /// Whether the step `request` has happened. It has no retries, so it may never succeed.
-    pub(crate) has_single_requests: bool,
-    /// Whether a step has followed the final heal. The final operations then prove nothing.
-    pub(crate) has_acted_after_heal: bool,
-    /// Whether an action has happened. The expectations of the scenario do not allow for it.
-    pub(crate) has_interfered: bool,
-    /// Whether an action has happened that the protocol does not claim to tolerate.
-    pub(crate) has_exceeded_contract: bool,
-}
-
 /// A running simulation and its protocol.
 pub(crate) struct World {
     pub(crate) run: Box<dyn AnyRun>,
@@ -67,34 +46,29 @@ pub(crate) struct World {
     pub(crate) operator: OperatorState,
     /// The tag of the latest wake-up. Tags enter the digest, so all callers share one counter.
     latest_tag: u64,
-    /// The text of the latest `fault` line, even in a run without a trace.
-    pub(crate) latest_fault: String,
     /// All hosts, including the spare ones.
     pub(crate) hosts: Vec<NodeId>,
-    /// The time that hosts get to converge. It starts at the heal and ends with the final
-    /// operations.
-    pub(crate) convergence: Duration,
     /// Collects time series, if requested.
     pub(crate) meter: Option<Box<Meter>>,
-    /// Collects the trace, if requested.
-    pub(crate) recorder: Option<Rc<RefCell<Recorder>>>,
     /// The external programs that any host may start.
     pub(crate) programs: Vec<String>,
+    pub(crate) protocol: &'static dyn AnyProtocol,
+    pub(crate) vocabulary: Vocabulary,
+    pub(crate) finals: FinalOperations,
+    pub(crate) params: HostParams,
+    pub(crate) tracing: Tracing,
+}
+
+/// The trace of a run, and the facts about its `fault` lines.
+#[derive(Default)]
+pub(crate) struct Tracing {
+    /// Collects the trace, if requested.
+    pub(crate) recorder: Option<Rc<RefCell<Recorder>>>,
     /// The hosts of each `fault` line of the trace. `None` in a run without a full trace.
     /// Invariant: one entry for each such line, in the same order.
     pub(crate) fault_hosts: Option<Vec<Vec<NodeId>>>,
-    pub(crate) protocol: &'static dyn AnyProtocol,
-    pub(crate) vocabulary: Vocabulary,
-    workloads: Vec<ClientPlan>,
-    /// The hosts that get the final operations.
-    final_hosts: Vec<NodeId>,
-    /// The length of the history when the clients last began to repeat their final operations.
-    pub(crate) last_round: Option<usize>,
-    /// Each host's params, as the scenario sets them. A fault may override single fields.
-    params: Vec<Rc<Value>>,
-    pub(crate) param_changes: Vec<ParamChange>,
-    /// Whether params are keyed by protocol.
-    keyed: bool,
+    /// The text of the latest `fault` line, even in a run without a trace.
+    pub(crate) latest_fault: String,
 }
 
 /// Whether the protocol or the scenario asks for this optional measure.
@@ -124,27 +98,22 @@ impl World {
         vocabulary: Vocabulary,
         keyed: bool,
     ) -> World {
+        let params = built.host_params.into_iter().map(|(_, given)| given).collect();
+        let convergence = built.contract.convergence_time;
         World {
             run,
             service: protocol.service(),
             check_plan: CheckPlan::default(),
             operator: OperatorState::default(),
             latest_tag: 0,
-            latest_fault: String::new(),
             hosts: built.topology.hosts.to_vec(),
-            final_hosts: Vec::new(),
-            last_round: None,
-            convergence: built.contract.convergence_time,
             meter: None,
-            recorder: None,
             programs: built.programs.into_iter().collect(),
-            fault_hosts: None,
             protocol,
             vocabulary,
-            workloads: built.workloads,
-            params: built.host_params.into_iter().map(|(_, given)| given).collect(),
-            param_changes: Vec::new(),
-            keyed,
+            finals: FinalOperations::new(protocol.service(), built.workloads, convergence),
+            params: HostParams::new(params, keyed),
+            tracing: Tracing::default(),
         }
     }
 
@@ -167,8 +136,8 @@ impl World {
     /// Adds a `fault` line to the trace.
     pub(crate) fn trace_fault(&mut self, kind: FaultKind, hosts: &[NodeId], text: &str) {
         self.run.kernel_mut().trace_fault(kind.key(), text);
-        text.clone_into(&mut self.latest_fault);
-        if let Some(lines) = &mut self.fault_hosts {
+        text.clone_into(&mut self.tracing.latest_fault);
+        if let Some(lines) = &mut self.tracing.fault_hosts {
             lines.push(hosts.to_vec());
         }
         self.trace_cuts();
@@ -176,7 +145,7 @@ impl World {
 
     /// Records the links that are cut now, if the run has a full trace.
     pub(crate) fn trace_cuts(&self) {
-        if let (Some(recorder), Some(_)) = (&self.recorder, &self.fault_hosts) {
+        if let (Some(recorder), Some(_)) = (&self.tracing.recorder, &self.tracing.fault_hosts) {
             recorder.borrow_mut().spans.record_cuts(self, &self.hosts);
         }
     }
@@ -195,18 +164,7 @@ impl World {
 
     /// Overrides params of a host, starting with its next boot.
     pub(crate) fn set_params(&mut self, host: NodeId, over: &Value) {
-        let mut params = Value::clone(&self.params[host.index()]);
-        Scenario::merge_keyed_params(self.protocol.name(), self.keyed, &mut params, over);
-        match read_params(self.protocol, "params", &params) {
-            Ok(typed) => self.run.set_params(host, &*typed, &params.to_string()),
-            Err(error) => panic!("{error}: params are validated before the run"),
-        }
-        let (time, incarnation) = (self.now(), self.incarnation(host));
-        self.param_changes.push(ParamChange { time, host, incarnation, params });
-    }
-
-    pub(crate) fn initial_params(&self, host: NodeId) -> &Value {
-        &self.params[host.index()]
+        self.params.set(host, over, self.protocol, &mut *self.run);
     }
 
     /// The preferred match of the selector `leader`, if the protocol has that selector.
@@ -219,47 +177,6 @@ impl World {
     pub(crate) fn durable_files(&self, host: NodeId) -> Vec<(String, u64)> {
         let disk = self.disk(host).durable();
         disk.list("").map(|name| (name.to_owned(), disk.len(name).unwrap_or(0))).collect()
-    }
-
-    /// Stops the workloads. Clients then retry the final operations on `hosts` until they succeed.
-    pub(crate) fn finish_clients(&mut self, hosts: &[NodeId]) {
-        // A host that has left does not reply, and a host with bit rot may refuse to start.
-        let mut asked = hosts.to_vec();
-        asked.retain(|host| !self.has_left(*host) && !self.disk(*host).has_bit_rot());
-        self.final_hosts = asked;
-        self.begin_final_operations(self.convergence);
-    }
-
-    /// Makes the clients, which have finished, repeat their final operations after `wait`.
-    pub(crate) fn repeat_final_operations(&mut self, wait: Duration) {
-        self.last_round = Some(self.records().len());
-        self.begin_final_operations(wait);
-    }
-
-    fn begin_final_operations(&mut self, wait: Duration) {
-        let hosts = &self.final_hosts;
-        let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
-        let mut finals = self.service.final_operations(hosts);
-        finals.extend(self.workloads.iter().flat_map(|plan| (plan.final_operations)(hosts)));
-        self.run.kernel_mut().finish_clients(cleanup, wait, finals);
-    }
-
-    /// Whether the final operations have begun, and every initial member can answer them.
-    pub(crate) fn are_all_members_back(&self) -> bool {
-        self.members().iter().all(|host| self.final_hosts.contains(host))
-    }
-
-    /// The numbers of the clients whose workloads leave nothing to undo, unlike an operator's.
-    pub(crate) fn clients_without_cleanup(&self) -> Vec<u32> {
-        let mut clients = Vec::new();
-        let mut first = 0;
-        for plan in &self.workloads {
-            if (plan.cleanup)(&self.final_hosts).is_empty() {
-                clients.extend(first..first + plan.clients);
-            }
-            first += plan.clients;
-        }
-        clients
     }
 
     pub(crate) fn kind_index(&self, name: &str) -> Option<u16> {

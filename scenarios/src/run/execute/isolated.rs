@@ -10,9 +10,12 @@ use seedbed_sim::{IsolatedJob, Isolation, IsolationError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{INTERRUPTED, Reason, RunOptions, RunOutput, RunRequest, execute, panics};
+use super::{as_failure, simulate};
 use crate::format::Scenario;
+use crate::run::outcome::{INTERRUPTED, Reason};
 use crate::run::programs::AllowedPrograms;
+use crate::run::record::output::RunOutput;
+use crate::run::request::{RunOptions, RunRequest};
 
 /// The property of a run whose process could not start, or ended without a result.
 const NO_RESULT: &str = "no-result";
@@ -27,7 +30,7 @@ struct IsolatedInput<'a> {
 
 pub(super) fn run(isolation: Isolation, request: RunRequest<'_>) -> RunOutput {
     let RunRequest { protocol, scenario, seed, options } = request;
-    let unknown = |property, message| request.aborted(Reason::new(property, message));
+    let unknown = |property, message| RunOutput::aborted(request, Reason::new(property, message));
     let input = IsolatedInput {
         scenario: scenario.to_json(),
         files: Cow::Borrowed(&scenario.given.files),
@@ -57,7 +60,6 @@ fn run_in_new_process(protocol: Box<dyn Any>, input: &[u8]) -> Vec<u8> {
     scenario.given.files = input.files.into();
     let request =
         RunRequest { protocol, scenario: &scenario, seed: input.seed, options: &input.options };
-    let output =
-        panics::as_failure(request, || execute::simulate(request, &AllowedPrograms::default()));
+    let output = as_failure(request, || simulate(request, &AllowedPrograms::default()));
     serde_json::to_vec(&output).expect("a result is JSON")
 }

@@ -5,7 +5,8 @@
 
 use std::ops::Range;
 
-use crate::run::{RunOptions, RunOutput, TraceLevel};
+use super::output::RunOutput;
+use crate::run::request::{RunOptions, TraceLevel};
 
 /// States are recorded for this many events before the violation, and a tenth as many after it.
 const STATES_MAX: u64 = 10_000;

@@ -1,5 +1,7 @@
 //! The time series of a run: traffic, latencies, fault intervals and milestone times.
 
+pub(super) mod meter;
+
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 

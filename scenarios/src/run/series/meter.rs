@@ -9,10 +9,8 @@ use seedbed_sim::{
     CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
 };
 
-use super::series::{LatencyByBin, Series, SeriesOptions, bins_together};
+use super::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
-use crate::run::faults::FaultInjector;
-use crate::run::measure::standard::open_operations;
 use crate::util::quantile::percentile;
 
 /// The bins of a finished run are widened until there are at most this many.
@@ -176,7 +174,7 @@ impl Meter {
         mut self,
         run: &dyn AnyRun,
         took: &[Latency],
-        injector: &FaultInjector,
+        mut faults: Vec<(u64, u64, String)>,
         end: Option<SimTime>,
     ) -> Series {
         self.read(run);
@@ -193,7 +191,6 @@ impl Meter {
         let kinds = kinds.chain([CLIENT_REQUEST, CLIENT_REPLY].map(str::to_owned));
         let mut sent: VecMap<String, Vec<u64>> = kinds.zip(self.rows).collect();
         sent.retain(|_, row| !row.is_empty());
-        let mut faults = injector.intervals(sim.now());
         faults.retain(|(from_ns, ..)| *from_ns <= until_ns);
         let host_times = sim.host_times();
         // Include hosts that reached a milestone and then left.
@@ -279,4 +276,11 @@ fn latency_by_bin(took: &[Latency], width_ns: u64) -> LatencyByBin {
         bins.iter().map(|bin| percentile(bin, percent).unwrap_or_default()).collect()
     };
     LatencyByBin { p50: of(50), p99: of(99), max: of(100) }
+}
+
+/// The number of operations that never completed.
+pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
+    let begun =
+        records.iter().filter(|record| matches!(record.event, HistoryEvent::Invoke { .. })).count();
+    (2 * begun - records.len()) as u64
 }

@@ -1,0 +1,69 @@
+//! The operations that clients send after the final heal.
+
+use std::time::Duration;
+
+use seedbed_interface::{AnyService, ClientPlan};
+use seedbed_sim::{Kernel, NodeId};
+
+pub(crate) struct FinalOperations {
+    service: &'static dyn AnyService,
+    /// The time that hosts get to converge. It starts at the heal and ends with the final
+    /// operations.
+    pub(crate) convergence: Duration,
+    workloads: Vec<ClientPlan>,
+    /// The hosts that get the final operations.
+    hosts: Vec<NodeId>,
+    /// The length of the history when the clients last began to repeat their final operations.
+    pub(crate) last_round: Option<usize>,
+}
+
+impl FinalOperations {
+    pub(super) fn new(
+        service: &'static dyn AnyService,
+        workloads: Vec<ClientPlan>,
+        convergence: Duration,
+    ) -> FinalOperations {
+        FinalOperations { service, convergence, workloads, hosts: Vec::new(), last_round: None }
+    }
+
+    /// Stops the workloads. Clients then retry the final operations on `hosts` until they succeed.
+    pub(crate) fn begin(&mut self, hosts: &[NodeId], kernel: &mut Kernel) {
+        // A host that has left does not reply, and a host with bit rot may refuse to start.
+        let mut asked = hosts.to_vec();
+        asked.retain(|host| !kernel.has_left(*host) && !kernel.disk(*host).has_bit_rot());
+        self.hosts = asked;
+        self.begin_round(self.convergence, kernel);
+    }
+
+    /// Makes the clients, which have finished, repeat their final operations after `wait`.
+    pub(crate) fn repeat(&mut self, wait: Duration, kernel: &mut Kernel) {
+        self.last_round = Some(kernel.records().len());
+        self.begin_round(wait, kernel);
+    }
+
+    fn begin_round(&self, wait: Duration, kernel: &mut Kernel) {
+        let hosts = &self.hosts;
+        let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
+        let mut finals = self.service.final_operations(hosts);
+        finals.extend(self.workloads.iter().flat_map(|plan| (plan.final_operations)(hosts)));
+        kernel.finish_clients(cleanup, wait, finals);
+    }
+
+    /// Whether the final operations have begun, and each of these hosts can answer them.
+    pub(crate) fn reach_all(&self, hosts: &[NodeId]) -> bool {
+        hosts.iter().all(|host| self.hosts.contains(host))
+    }
+
+    /// The numbers of the clients whose workloads leave nothing to undo, unlike an operator's.
+    pub(crate) fn clients_without_cleanup(&self) -> Vec<u32> {
+        let mut clients = Vec::new();
+        let mut first = 0;
+        for plan in &self.workloads {
+            if (plan.cleanup)(&self.hosts).is_empty() {
+                clients.extend(first..first + plan.clients);
+            }
+            first += plan.clients;
+        }
+        clients
+    }
+}
