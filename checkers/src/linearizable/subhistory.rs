@@ -7,7 +7,7 @@ use std::fmt;
 
 use crate::history::{AnyHistory, History, OperationId, Outcome};
 use crate::interner::Interner;
-use crate::models::{Call, Model, Others, Step};
+use crate::models::{Call, Model, Others, Transition};
 
 use super::part::{CallIndex, CallIndexBuilder, CallKind};
 use super::polynomial::Decision;
@@ -181,7 +181,7 @@ impl<'a, M: Model> TypedStates<'a, M> {
         TypedStates { model, informed, calls, states }
     }
 
-    fn step(&self, state: u32, place: u32) -> Step<M::State> {
+    fn step(&self, state: u32, place: u32) -> Transition<M::State> {
         let call = &self.calls[place as usize];
         let model = self.informed.as_ref().unwrap_or(self.model);
         model.step(self.states.value(state), call.op, call.ret)
@@ -194,14 +194,14 @@ impl<M: Model> States for TypedStates<'_, M> {
     }
 
     fn allows(&self, state: u32, place: u32) -> bool {
-        !matches!(self.step(state, place), Step::Refused)
+        !matches!(self.step(state, place), Transition::Refused)
     }
 
     fn after(&mut self, state: u32, place: u32) -> Option<u32> {
         match self.step(state, place) {
-            Step::Refused => None,
-            Step::Same => Some(state),
-            Step::Next(next) => Some(self.states.intern(next)),
+            Transition::Refused => None,
+            Transition::Same => Some(state),
+            Transition::Next(next) => Some(self.states.intern(next)),
         }
     }
 

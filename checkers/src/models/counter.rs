@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Model, Others, Step};
+use super::model::{Model, Others, Transition};
 
 /// An operation on a counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -72,17 +72,19 @@ impl Model for Counter {
     }
 
     /// Rejects an add that would overflow `i64`.
-    fn step(&self, state: &i64, op: &CounterOp, ret: Option<&CounterRet>) -> Step<i64> {
+    fn step(&self, state: &i64, op: &CounterOp, ret: Option<&CounterRet>) -> Transition<i64> {
         match (op, ret) {
-            (CounterOp::Read, None) => Step::Same,
-            (CounterOp::Read, Some(CounterRet::Value(count))) => Step::same_if(count == state),
-            (CounterOp::Read, Some(CounterRet::Done)) => Step::Refused,
+            (CounterOp::Read, None) => Transition::Same,
+            (CounterOp::Read, Some(CounterRet::Value(count))) => {
+                Transition::same_if(count == state)
+            }
+            (CounterOp::Read, Some(CounterRet::Done)) => Transition::Refused,
             (CounterOp::Add(number), ret) => match (state.checked_add(*number), ret) {
-                (Some(sum), None | Some(CounterRet::Done)) => Step::to(sum, state),
+                (Some(sum), None | Some(CounterRet::Done)) => Transition::to(sum, state),
                 (Some(sum), Some(CounterRet::Value(count))) if sum == *count => {
-                    Step::to(sum, state)
+                    Transition::to(sum, state)
                 }
-                (Some(_) | None, _) => Step::Refused,
+                (Some(_) | None, _) => Transition::Refused,
             },
         }
     }

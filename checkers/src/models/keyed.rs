@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Call, Model, Step};
+use super::model::{Call, Model, Transition};
 use crate::linearizable::Subhistory;
 
 /// An operation on the object of a key.
@@ -59,7 +59,7 @@ impl<K: Clone + Eq + Hash + fmt::Debug, M: Model> Model for Keyed<K, M> {
         self.model.init()
     }
 
-    fn step(&self, state: &M::State, op: &Self::Op, ret: Option<&M::Ret>) -> Step<M::State> {
+    fn step(&self, state: &M::State, op: &Self::Op, ret: Option<&M::Ret>) -> Transition<M::State> {
         self.model.step(state, &op.op, ret)
     }
 

@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use serde::{Deserialize, Serialize};
 
 use super::append::{Append, can_be_completed};
-use super::model::{Call, Model, Others, Step, value_mark};
+use super::model::{Call, Model, Others, Transition, value_mark};
 use crate::linearizable::{Access, Decision, unique_appends, unique_register};
 use crate::stable_hash::hash_of;
 
@@ -133,10 +133,12 @@ where
         self.missing.clone()
     }
 
-    fn step(&self, state: &V, op: &KvOp<K, V>, ret: Option<&KvRet<V>>) -> Step<V> {
+    fn step(&self, state: &V, op: &KvOp<K, V>, ret: Option<&KvRet<V>>) -> Transition<V> {
         let fits = match (op, ret) {
             (_, None) => true,
-            (KvOp::Get(_), Some(KvRet::Value(value))) => return Step::same_if(value == state),
+            (KvOp::Get(_), Some(KvRet::Value(value))) => {
+                return Transition::same_if(value == state);
+            }
             (KvOp::CompareAndSet(_, old, _), Some(KvRet::Swapped(swapped))) => {
                 *swapped == (old == state)
             }
@@ -154,9 +156,11 @@ where
             ) => false,
         };
         match (fits, op) {
-            (false, _) => Step::Refused,
-            (true, KvOp::Get(_)) => Step::Same,
-            (true, _) => self.effect(state, op).map_or(Step::Refused, |next| Step::to(next, state)),
+            (false, _) => Transition::Refused,
+            (true, KvOp::Get(_)) => Transition::Same,
+            (true, _) => self
+                .effect(state, op)
+                .map_or(Transition::Refused, |next| Transition::to(next, state)),
         }
     }
 

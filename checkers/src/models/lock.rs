@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Call, Model, Others, Step, value_mark};
+use super::model::{Call, Model, Others, Transition, value_mark};
 use crate::linearizable::{Decision, owned_lock};
 
 /// An operation on a lock. The argument is the owner, usually the client number. A client keeps
@@ -68,15 +68,20 @@ impl Model for Lock {
         None
     }
 
-    fn step(&self, state: &Option<u32>, op: &LockOp, ret: Option<&LockRet>) -> Step<Option<u32>> {
+    fn step(
+        &self,
+        state: &Option<u32>,
+        op: &LockOp,
+        ret: Option<&LockRet>,
+    ) -> Transition<Option<u32>> {
         let (possible, next) = match op {
             LockOp::Acquire(owner) => (state.is_none(), Some(*owner)),
             LockOp::Release(owner) => (*state == Some(*owner), None),
         };
         match (possible, ret) {
-            (true, None | Some(LockRet::Done)) => Step::Next(next),
-            (false, None | Some(LockRet::Refused)) => Step::Same,
-            (true, Some(LockRet::Refused)) | (false, Some(LockRet::Done)) => Step::Refused,
+            (true, None | Some(LockRet::Done)) => Transition::Next(next),
+            (false, None | Some(LockRet::Refused)) => Transition::Same,
+            (true, Some(LockRet::Refused)) | (false, Some(LockRet::Done)) => Transition::Refused,
         }
     }
 

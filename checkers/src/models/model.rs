@@ -8,7 +8,7 @@ use crate::stable_hash::hash_of;
 
 /// The effect of an operation on a state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step<S> {
+pub enum Transition<S> {
     /// The result is impossible in this state.
     Refused,
     /// The result is valid, and the state does not change.
@@ -17,15 +17,15 @@ pub enum Step<S> {
     Next(S),
 }
 
-impl<S: PartialEq> Step<S> {
+impl<S: PartialEq> Transition<S> {
     /// The step from `state` to `next`, which may be the same.
-    pub fn to(next: S, state: &S) -> Step<S> {
-        if next == *state { Step::Same } else { Step::Next(next) }
+    pub fn to(next: S, state: &S) -> Transition<S> {
+        if next == *state { Transition::Same } else { Transition::Next(next) }
     }
 
-    /// Returns [`Step::Same`] if `fits` is true, and [`Step::Refused`] otherwise.
-    pub fn same_if(fits: bool) -> Step<S> {
-        if fits { Step::Same } else { Step::Refused }
+    /// Returns [`Transition::Same`] if `fits` is true, and [`Transition::Refused`] otherwise.
+    pub fn same_if(fits: bool) -> Transition<S> {
+        if fits { Transition::Same } else { Transition::Refused }
     }
 }
 
@@ -96,7 +96,7 @@ pub trait Model: Sized {
         state: &Self::State,
         op: &Self::Op,
         ret: Option<&Self::Ret>,
-    ) -> Step<Self::State>;
+    ) -> Transition<Self::State>;
 
     /// The key that `op` accesses; `None` if it accesses several. If every operation has a key,
     /// each key is checked separately, which makes long histories feasible. This is sound because

@@ -6,7 +6,7 @@ use std::hash::Hash;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Call, Model, Others, Step, value_mark};
+use super::model::{Call, Model, Others, Transition, value_mark};
 use super::takes::{
     MARK_TAKES, PendingConstraints, ValueCalls, can_be_taken, concurrent, seen_pending, stays,
 };
@@ -103,7 +103,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
         state: &VecDeque<V>,
         op: &QueueOp<V>,
         ret: Option<&TakeRet<V>>,
-    ) -> Step<VecDeque<V>> {
+    ) -> Transition<VecDeque<V>> {
         if let (Some(constraints), None) = (&self.constraints, ret) {
             let is_possible = match op {
                 QueueOp::Enqueue(value) => constraints.may_be_put(value),
@@ -112,7 +112,7 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
                 }
             };
             if !is_possible {
-                return Step::Refused;
+                return Transition::Refused;
             }
         }
         let fits = match (op, ret) {
@@ -123,11 +123,11 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Queue<V> {
             | (QueueOp::Dequeue, Some(TakeRet::Done)) => false,
         };
         match (fits, op) {
-            (false, _) => Step::Refused,
-            (true, QueueOp::Dequeue) if state.is_empty() => Step::Same,
-            (true, QueueOp::Dequeue) => Step::Next(state.iter().skip(1).cloned().collect()),
+            (false, _) => Transition::Refused,
+            (true, QueueOp::Dequeue) if state.is_empty() => Transition::Same,
+            (true, QueueOp::Dequeue) => Transition::Next(state.iter().skip(1).cloned().collect()),
             (true, QueueOp::Enqueue(value)) => {
-                Step::Next(state.iter().chain([value]).cloned().collect())
+                Transition::Next(state.iter().chain([value]).cloned().collect())
             }
         }
     }

@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Call, Model, Others, Step, value_mark};
+use super::model::{Call, Model, Others, Transition, value_mark};
 use crate::linearizable::{Access, Decision, unique_register};
 use crate::stable_hash::hash_of;
 
@@ -84,26 +84,28 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Register<V> {
         self.initial.clone()
     }
 
-    fn step(&self, state: &V, op: &RegisterOp<V>, ret: Option<&RegisterRet<V>>) -> Step<V> {
+    fn step(&self, state: &V, op: &RegisterOp<V>, ret: Option<&RegisterRet<V>>) -> Transition<V> {
         match (op, ret) {
-            (RegisterOp::Read, None) => Step::Same,
-            (RegisterOp::Read, Some(RegisterRet::Value(value))) => Step::same_if(value == state),
+            (RegisterOp::Read, None) => Transition::Same,
+            (RegisterOp::Read, Some(RegisterRet::Value(value))) => {
+                Transition::same_if(value == state)
+            }
             (RegisterOp::Write(value), None | Some(RegisterRet::Done)) => {
-                Step::to(value.clone(), state)
+                Transition::to(value.clone(), state)
             }
             (RegisterOp::CompareAndSet(old, new), None | Some(RegisterRet::Swapped(true)))
                 if old == state =>
             {
-                Step::to(new.clone(), state)
+                Transition::to(new.clone(), state)
             }
-            (RegisterOp::CompareAndSet(..), None) => Step::Same,
+            (RegisterOp::CompareAndSet(..), None) => Transition::Same,
             (RegisterOp::CompareAndSet(old, _), Some(RegisterRet::Swapped(false))) => {
-                Step::same_if(old != state)
+                Transition::same_if(old != state)
             }
             (
                 RegisterOp::Read | RegisterOp::Write(_) | RegisterOp::CompareAndSet(..),
                 Some(RegisterRet::Value(_) | RegisterRet::Done | RegisterRet::Swapped(_)),
-            ) => Step::Refused,
+            ) => Transition::Refused,
         }
     }
 

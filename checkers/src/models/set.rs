@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Call, Model, Others, Step, value_mark};
+use super::model::{Call, Model, Others, Transition, value_mark};
 use crate::linearizable::{Decision, element_once, growing_set};
 use crate::stable_hash::hash_of;
 
@@ -113,15 +113,15 @@ impl<V: Clone + Ord + Hash + fmt::Debug> Model for Set<V> {
         state: &BTreeSet<V>,
         op: &SetOp<V>,
         ret: Option<&SetRet<V>>,
-    ) -> Step<BTreeSet<V>> {
+    ) -> Transition<BTreeSet<V>> {
         let changed = |changes: bool, change: &dyn Fn(&mut BTreeSet<V>)| match ret {
-            Some(SetRet::Members(_)) => Step::Refused,
-            Some(SetRet::Answer(answer)) if *answer != changes => Step::Refused,
-            None | Some(SetRet::Done | SetRet::Answer(_)) if !changes => Step::Same,
+            Some(SetRet::Members(_)) => Transition::Refused,
+            Some(SetRet::Answer(answer)) if *answer != changes => Transition::Refused,
+            None | Some(SetRet::Done | SetRet::Answer(_)) if !changes => Transition::Same,
             None | Some(SetRet::Done | SetRet::Answer(_)) => {
                 let mut next = state.clone();
                 change(&mut next);
-                Step::Next(next)
+                Transition::Next(next)
             }
         };
         match (op, ret) {
@@ -131,15 +131,15 @@ impl<V: Clone + Ord + Hash + fmt::Debug> Model for Set<V> {
             (SetOp::Remove(value), _) => changed(state.contains(value), &|next| {
                 next.remove(value);
             }),
-            (SetOp::Contains(_) | SetOp::Read, None) => Step::Same,
+            (SetOp::Contains(_) | SetOp::Read, None) => Transition::Same,
             (SetOp::Contains(value), Some(SetRet::Answer(answer))) => {
-                Step::same_if(*answer == state.contains(value))
+                Transition::same_if(*answer == state.contains(value))
             }
             (SetOp::Read, Some(SetRet::Members(members))) => {
-                Step::same_if(members.len() == state.len() && is_set_of(members, state))
+                Transition::same_if(members.len() == state.len() && is_set_of(members, state))
             }
             (SetOp::Contains(_), Some(SetRet::Done | SetRet::Members(_)))
-            | (SetOp::Read, Some(SetRet::Done | SetRet::Answer(_))) => Step::Refused,
+            | (SetOp::Read, Some(SetRet::Done | SetRet::Answer(_))) => Transition::Refused,
         }
     }
 

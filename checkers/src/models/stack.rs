@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Call, Model, Others, Step};
+use super::model::{Call, Model, Others, Transition};
 use super::queue::{TakeRet, mark_in};
 use super::takes::{
     MARK_TAKES, PendingConstraints, ValueCalls, can_be_taken, concurrent, seen_pending, stays,
@@ -71,14 +71,19 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
         Vec::new()
     }
 
-    fn step(&self, state: &Vec<V>, op: &StackOp<V>, ret: Option<&TakeRet<V>>) -> Step<Vec<V>> {
+    fn step(
+        &self,
+        state: &Vec<V>,
+        op: &StackOp<V>,
+        ret: Option<&TakeRet<V>>,
+    ) -> Transition<Vec<V>> {
         if let (Some(constraints), None) = (&self.constraints, ret) {
             let is_possible = match op {
                 StackOp::Push(value) => constraints.may_be_put(value),
                 StackOp::Pop => state.last().is_none_or(|value| constraints.may_be_taken(value)),
             };
             if !is_possible {
-                return Step::Refused;
+                return Transition::Refused;
             }
         }
         let fits = match (op, ret) {
@@ -89,11 +94,11 @@ impl<V: Clone + Eq + Hash + fmt::Debug> Model for Stack<V> {
             | (StackOp::Pop, Some(TakeRet::Done)) => false,
         };
         match (fits, op, state.split_last()) {
-            (false, _, _) => Step::Refused,
-            (true, StackOp::Pop, None) => Step::Same,
-            (true, StackOp::Pop, Some((_, below))) => Step::Next(below.to_vec()),
+            (false, _, _) => Transition::Refused,
+            (true, StackOp::Pop, None) => Transition::Same,
+            (true, StackOp::Pop, Some((_, below))) => Transition::Next(below.to_vec()),
             (true, StackOp::Push(value), _) => {
-                Step::Next(state.iter().chain([value]).cloned().collect())
+                Transition::Next(state.iter().chain([value]).cloned().collect())
             }
         }
     }

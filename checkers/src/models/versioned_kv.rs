@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::{Model, Others, Step};
+use super::model::{Model, Others, Transition};
 
 /// An operation on a versioned store with keys `K` and values `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -107,28 +107,30 @@ where
         state: &Self::State,
         op: &VersionedKvOp<K, V>,
         ret: Option<&VersionedKvRet<V>>,
-    ) -> Step<Self::State> {
+    ) -> Transition<Self::State> {
         use VersionedKvRet::{Done, Maybe, NoKey, Value, VersionMismatch};
         match op {
             VersionedKvOp::Get(_) => match ret {
-                None => Step::Same,
-                Some(NoKey) => Step::same_if(state.is_none()),
-                Some(Value(value, version)) => Step::same_if(
+                None => Transition::Same,
+                Some(NoKey) => Transition::same_if(state.is_none()),
+                Some(Value(value, version)) => Transition::same_if(
                     state.as_ref().is_some_and(|(held, at)| held == value && at == version),
                 ),
-                Some(Done | VersionMismatch | Maybe) => Step::Refused,
+                Some(Done | VersionMismatch | Maybe) => Transition::Refused,
             },
             VersionedKvOp::Put(_, value, expected) => {
                 let matches = version_of(state) == *expected;
                 match (ret, matches) {
                     (None | Some(Done | Maybe), true) => {
                         let version = expected.checked_add(1).expect("versions fit 64 bits");
-                        Step::Next(Some((value.clone(), version)))
+                        Transition::Next(Some((value.clone(), version)))
                     }
-                    (None | Some(Maybe), false) => Step::Same,
-                    (Some(VersionMismatch), matches) => Step::same_if(!matches && state.is_some()),
-                    (Some(NoKey), matches) => Step::same_if(!matches && state.is_none()),
-                    (Some(Done), false) | (Some(Value(..)), _) => Step::Refused,
+                    (None | Some(Maybe), false) => Transition::Same,
+                    (Some(VersionMismatch), matches) => {
+                        Transition::same_if(!matches && state.is_some())
+                    }
+                    (Some(NoKey), matches) => Transition::same_if(!matches && state.is_none()),
+                    (Some(Done), false) | (Some(Value(..)), _) => Transition::Refused,
                 }
             }
         }

@@ -47,7 +47,7 @@ struct Simulation {
 }
 
 /// One step: `(kind, client, random argument, delay before the step in nanoseconds)`.
-type Step = (u8, usize, usize, u64);
+type LogChange = (u8, usize, usize, u64);
 
 impl Simulation {
     fn new(may_repeat: bool) -> Simulation {
@@ -66,7 +66,7 @@ impl Simulation {
 
     /// Runs `steps`. Then runs sequential appends that produce each outcome at least twice. Ends
     /// with two final reads.
-    fn run(steps: &[Step], may_repeat: bool) -> LogHistory<Value> {
+    fn run(steps: &[LogChange], may_repeat: bool) -> LogHistory<Value> {
         let mut simulation = Simulation::new(may_repeat);
         for &(kind, client, number, pause_ns) in steps {
             simulation.now_ns += pause_ns;
@@ -155,7 +155,7 @@ impl Simulation {
     }
 }
 
-fn steps(random: &mut Random) -> Vec<Step> {
+fn steps(random: &mut Random) -> Vec<LogChange> {
     let count = random.below(120);
     let mut step = |_| {
         let (kind, client) = (random.below(8) as u8, random.below(4) as usize);

@@ -60,7 +60,7 @@ fn event_text(graph: &EventGraph, event: &Event) -> String {
 
 #[cfg(test)]
 mod tests {
-    use seedbed_scenarios::failure::explain::{Explanation, Lane, Step};
+    use seedbed_scenarios::failure::explain::{ExplainedStep, Explanation, Lane};
 
     use super::*;
 
@@ -68,7 +68,12 @@ mod tests {
     fn failure(text: &str, steps: usize) -> (EventGraph, Explanation) {
         let lanes = vec![Lane { name: "n1".to_owned(), ..Lane::default() }];
         let events = vec![Event { text: text.to_owned(), ..Event::default() }];
-        let step = Step { event: 0, text: text.to_owned(), details: Vec::new(), is_decisive: true };
+        let step = ExplainedStep {
+            event: 0,
+            text: text.to_owned(),
+            details: Vec::new(),
+            is_decisive: true,
+        };
         let explanation = Explanation {
             title: text.to_owned(),
             steps: vec![step; steps],

@@ -97,7 +97,7 @@ fn add_faults(figure: &mut Figure, lanes: Vec<Lane>, reached: &[ReachCurve]) {
 /// The time until a given share of the hosts reached the milestone. The three times are the p10,
 /// p50 and p90 over all runs.
 #[derive(PartialEq)]
-struct Step {
+struct ShareTimes {
     share: f64,
     /// In nanoseconds, or `None` if too few runs reached this share.
     early: Option<f64>,
@@ -109,7 +109,7 @@ struct Step {
 struct ReachCurve {
     name: String,
     style: Style,
-    steps: Vec<Step>,
+    steps: Vec<ShareTimes>,
 }
 
 impl ReachCurve {
@@ -118,7 +118,7 @@ impl ReachCurve {
             let times = Sample::of_histogram(&times, 1);
             let [early, middle, late] =
                 [100, 500, 900].map(|thousandths| times.quantile(thousandths, series.runs));
-            Step { share, early, middle, late }
+            ShareTimes { share, early, middle, late }
         };
         ReachCurve { name, style, steps: reach.shares().into_iter().map(step).collect() }
     }
@@ -128,7 +128,7 @@ impl ReachCurve {
     }
 
     /// The highest share reached by `time`. `when` selects the percentile.
-    fn share_at(&self, time: f64, when: impl Fn(&Step) -> Option<f64>) -> f64 {
+    fn share_at(&self, time: f64, when: impl Fn(&ShareTimes) -> Option<f64>) -> f64 {
         let reached = self.steps.iter().filter(|step| when(step).is_some_and(|at| at <= time));
         reached.map(|step| step.share).fold(0.0, f64::max)
     }
@@ -143,7 +143,7 @@ impl ReachCurve {
         times.sort_by(f64::total_cmp);
         times.dedup();
         let point = |time: &f64| {
-            let share = |when: fn(&Step) -> Option<f64>| self.share_at(*time, when);
+            let share = |when: fn(&ShareTimes) -> Option<f64>| self.share_at(*time, when);
             let band = (share(|step| step.late), share(|step| step.early));
             let y = share(|step| step.middle);
             Point { x: time / unit.size, y, band: has_band.then_some(band) }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_checkers::models::{Model, Step};
+use seedbed_checkers::models::{Model, Transition};
 use seedbed_checkers::value::Value;
 use seedbed_checkers::verdict::Verdict;
 use seedbed_checkers_transactions::{
@@ -66,7 +66,7 @@ impl Model for MultiRegister {
         state: &Self::State,
         op: &Self::Op,
         ret: Option<&Self::Ret>,
-    ) -> Step<Self::State> {
+    ) -> Transition<Self::State> {
         let mut next = state.clone();
         for micro_op in ret.map_or(op.micro_ops(), |ret| &ret.0) {
             let stored = next.get(micro_op.key());
@@ -83,10 +83,10 @@ impl Model for MultiRegister {
                 MicroOp::Append(..) => false,
             };
             if !fits && ret.is_some() {
-                return Step::Refused;
+                return Transition::Refused;
             }
         }
-        Step::to(next, state)
+        Transition::to(next, state)
     }
 
     fn key(&self, _: &Self::Op) -> Option<()> {

@@ -19,7 +19,7 @@ pub use messages::{
 };
 pub use store::EtcdStore;
 
-use seedbed_checkers::models::{Call, Model, Step};
+use seedbed_checkers::models::{Call, Model, Transition};
 
 /// etcd's store, which starts empty at revision 1.
 #[derive(Clone, Debug, Default)]
@@ -99,25 +99,25 @@ impl Model for Etcd {
         store: &EtcdStore,
         request: &EtcdRequest,
         response: Option<&EtcdResponse>,
-    ) -> Step<EtcdStore> {
+    ) -> Transition<EtcdStore> {
         // These two cases are the most frequent, and need no copy of the store.
         if let EtcdRequest::Range { range } = request {
-            return Step::same_if(response.is_none_or(|got| store.allows_read(range, got)));
+            return Transition::same_if(response.is_none_or(|got| store.allows_read(range, got)));
         }
         let reported = response.and_then(|got| request.revision_in(got));
         if reported.is_some_and(|at| at != store.revision && at != store.revision + 1) {
-            return Step::Refused;
+            return Transition::Refused;
         }
 
         let mut next = store.clone();
         if !next.execute(request, response) {
-            return Step::Refused;
+            return Transition::Refused;
         }
         let is_unanswered_write = response.is_none() && next.revision > store.revision;
         if is_unanswered_write && self.known.as_ref().is_some_and(|known| !known.allows(&next)) {
-            return Step::Refused;
+            return Transition::Refused;
         }
-        Step::to(next, store)
+        Transition::to(next, store)
     }
 
     fn key(&self, _: &EtcdRequest) -> Option<()> {

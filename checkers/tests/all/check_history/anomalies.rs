@@ -12,7 +12,7 @@ fn cases() -> Vec<Value> {
 }
 
 /// One operation of a case.
-struct Step {
+struct CaseOperation {
     process: u64,
     kind: &'static str,
     f: String,
@@ -23,7 +23,7 @@ struct Step {
     end: Option<u64>,
 }
 
-fn steps(case: &Value) -> Vec<Step> {
+fn steps(case: &Value) -> Vec<CaseOperation> {
     let operations = case["txns"].as_array().or(case["ops"].as_array()).unwrap();
     let kind = |operation: &Value| match operation["type"].as_str() {
         Some("fail") => "fail",
@@ -41,7 +41,7 @@ fn steps(case: &Value) -> Vec<Step> {
                 "read" => Value::Null,
                 _ => answered.clone(),
             };
-            Step {
+            CaseOperation {
                 process: operation["process"].as_u64().unwrap(),
                 kind: kind(operation),
                 key: operation["key"].as_str().map(str::to_owned),
@@ -67,8 +67,8 @@ fn without_answers(micro_ops: &Value) -> Value {
 }
 
 /// The invocation and completion of each step, sorted by time. Ties keep the order of the case.
-fn records<'a>(steps: &'a [Step]) -> Vec<(u64, bool, &'a Step)> {
-    let mut records: Vec<(u64, usize, bool, &'a Step)> = Vec::new();
+fn records<'a>(steps: &'a [CaseOperation]) -> Vec<(u64, bool, &'a CaseOperation)> {
+    let mut records: Vec<(u64, usize, bool, &'a CaseOperation)> = Vec::new();
     for (number, step) in steps.iter().enumerate() {
         records.push((step.start, number, false, step));
         records.push((step.end.unwrap_or(step.start), number, true, step));
@@ -89,8 +89,8 @@ fn edn(value: &Value) -> String {
     }
 }
 
-fn as_edn(steps: &[Step]) -> String {
-    let line = |(time, is_end, step): &(u64, bool, &Step)| {
+fn as_edn(steps: &[CaseOperation]) -> String {
+    let line = |(time, is_end, step): &(u64, bool, &CaseOperation)| {
         let (kind, value) =
             if *is_end { (step.kind, &step.answered) } else { ("invoke", &step.asked) };
         let key = step.key.as_ref().map(|key| format!(" :key \"{key}\",")).unwrap_or_default();
@@ -103,7 +103,7 @@ fn as_edn(steps: &[Step]) -> String {
 }
 
 /// Jepsen's records as one JSON array.
-fn as_json(steps: &[Step]) -> String {
+fn as_json(steps: &[CaseOperation]) -> String {
     let records = records(steps).into_iter().map(|(time, is_end, step)| {
         let (kind, value) =
             if is_end { (step.kind, &step.answered) } else { ("invoke", &step.asked) };
@@ -116,7 +116,7 @@ fn as_json(steps: &[Step]) -> String {
     Value::Array(records.collect()).to_string()
 }
 
-fn as_json_lines(steps: &[Step]) -> String {
+fn as_json_lines(steps: &[CaseOperation]) -> String {
     let mut text = String::new();
     for (time, is_end, step) in records(steps) {
         let op = match (step.f.as_str(), &step.key) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use seedbed_checkers::linearizable::{Prefix, Remaining, Violation, check_linearizable};
-use seedbed_checkers::models::{Model, Step};
+use seedbed_checkers::models::{Model, Transition};
 use seedbed_checkers::{Budget, History, Operation, OperationId, Outcome, Verdict};
 
 use crate::support::cases::cases;
@@ -106,9 +106,9 @@ fn check_prefix<M: Model>(
     let mut state = family.model.init();
     for (place, &(id, operation)) in operations.iter().enumerate() {
         match family.model.step(&state, &operation.op, ret(id, operation)) {
-            Step::Refused => panic!("{}: {operation} is refused", family.name),
-            Step::Same => {}
-            Step::Next(next) => state = next,
+            Transition::Refused => panic!("{}: {operation} is refused", family.name),
+            Transition::Same => {}
+            Transition::Next(next) => state = next,
         }
         for &(later, before) in &operations[place + 1..] {
             let is_late = is_whole(later) && before.ended_ns.unwrap() < operation.invoked_ns;
@@ -123,7 +123,7 @@ fn check_prefix<M: Model>(
         .iter()
         .filter(|(id, _)| !prefix.order.contains(id))
         .any(|(id, other)| is_whole(id) && other.ended_ns.unwrap() < blocked.invoked_ns);
-    assert!(step == Step::Refused || can_follow, "{}: {blocked} can follow", family.name);
+    assert!(step == Transition::Refused || can_follow, "{}: {blocked} can follow", family.name);
 }
 
 fn check_violation<M: Model>(

@@ -1,7 +1,7 @@
 //! Small random histories of any model, and a brute-force linearizability checker.
 
 use seedbed_checkers::linearizable::Rules;
-use seedbed_checkers::models::{Model, Step};
+use seedbed_checkers::models::{Model, Transition};
 use seedbed_checkers::{History, Outcome, Process};
 
 /// SplitMix64.
@@ -70,7 +70,9 @@ where
         let rets = (family.rets)(&draft.op, count);
         let fitting: Vec<&M::Ret> = rets
             .iter()
-            .filter(|ret| !matches!(family.model.step(&state, &draft.op, Some(ret)), Step::Refused))
+            .filter(|ret| {
+                !matches!(family.model.step(&state, &draft.op, Some(ret)), Transition::Refused)
+            })
             .collect();
         let ret = match fitting.is_empty() {
             true => random.pick(&rets).clone(),
@@ -79,7 +81,7 @@ where
         let is_lost = random.chance(crashes);
         // Half of the indeterminate operations take effect, so that reads can observe some.
         if (!is_lost || random.chance(50))
-            && let Step::Next(next) = family.model.step(&state, &draft.op, Some(&ret))
+            && let Transition::Next(next) = family.model.step(&state, &draft.op, Some(&ret))
         {
             state = next;
         }
@@ -153,9 +155,9 @@ pub fn brute_force<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> boo
                 let part = self.keys.iter().position(|key| *key == self.keys[index]).unwrap();
                 let mut next = states.to_vec();
                 match self.model.step(&states[part], &operation.op, ret) {
-                    Step::Refused => continue,
-                    Step::Same => {}
-                    Step::Next(state) => next[part] = state,
+                    Transition::Refused => continue,
+                    Transition::Same => {}
+                    Transition::Next(state) => next[part] = state,
                 }
                 if self.has_order(done | 1 << index, &next) {
                     return true;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_checkers::models::{Model, Step};
+use seedbed_checkers::models::{Model, Transition};
 use seedbed_checkers::{History, Process};
 
 use super::fuzz::Random;
@@ -61,9 +61,9 @@ where
         let state = states.entry(key).or_insert_with(|| model.init());
         let ret = answer(state, op);
         match model.step(state, op, Some(&ret)) {
-            Step::Refused => panic!("{op} cannot return {ret} in {state:?}"),
-            Step::Same => {}
-            Step::Next(next) => *state = next,
+            Transition::Refused => panic!("{op} cannot return {ret} in {state:?}"),
+            Transition::Same => {}
+            Transition::Next(next) => *state = next,
         }
         asked.ret = Some(ret);
     }

@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
-use seedbed_checkers::models::Step;
+use seedbed_checkers::models::Transition;
 use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
 use seedbed_interface::timing::{latencies, timings};
 use seedbed_sim::{HistoryEvent, InvariantResult, OpId, Outcome, Service, SimTime, codec};
@@ -280,12 +280,12 @@ impl<S: Service, T: Clone + Eq + Hash + fmt::Debug> Model for Specification<S, T
         self.initial.clone()
     }
 
-    fn step(&self, state: &T, op: &Self::Op, ret: Option<&Self::Ret>) -> Step<T> {
+    fn step(&self, state: &T, op: &Self::Op, ret: Option<&Self::Ret>) -> Transition<T> {
         let mut next = state.clone();
         let correct = (self.apply)(&mut next, &op.value);
         // An operation without a reply may have returned anything.
         let is_possible = ret.is_none_or(|ret| ret.bytes == codec::encode(&correct));
-        if is_possible { Step::to(next, state) } else { Step::Refused }
+        if is_possible { Transition::to(next, state) } else { Transition::Refused }
     }
 
     fn key(&self, _: &Self::Op) -> Option<()> {

@@ -39,16 +39,16 @@ pub(crate) fn unique_dots() -> Box<dyn Invariant<Dynamo>> {
 
 /// A step of a client's operation that needs a quorum.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum QuorumPhase {
     Read(OpId),
     Write(OpId),
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for QuorumPhase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Step::Read(id) => write!(f, "the read of {id}"),
-            Step::Write(id) => write!(f, "the write of {id}"),
+            QuorumPhase::Read(id) => write!(f, "the read of {id}"),
+            QuorumPhase::Write(id) => write!(f, "the write of {id}"),
         }
     }
 }
@@ -78,8 +78,8 @@ pub(crate) fn reply_quorum() -> Box<dyn Invariant<Dynamo>> {
         },
         Observation::Replied { host, op, answer } => {
             let step = match answer {
-                Answer::Done(KvRet::Value(_) | KvRet::Siblings(..)) => Step::Read(op),
-                Answer::Done(KvRet::Done) | Answer::DoneWithoutDedup(_) => Step::Write(op),
+                Answer::Done(KvRet::Value(_) | KvRet::Siblings(..)) => QuorumPhase::Read(op),
+                Answer::Done(KvRet::Done) | Answer::DoneWithoutDedup(_) => QuorumPhase::Write(op),
                 _ => return Ok(()),
             };
             let Some(node) = world.node(host) else { return Ok(()) };
@@ -90,7 +90,7 @@ pub(crate) fn reply_quorum() -> Box<dyn Invariant<Dynamo>> {
 }
 
 fn on_new_request(
-    replies: &mut SentReplies<Step>,
+    replies: &mut SentReplies<QuorumPhase>,
     host: NodeId,
     node: &Dynamo,
     number: u64,
@@ -100,16 +100,16 @@ fn on_new_request(
     let Some(client) = &request.client else { return Ok(()) };
     let params = node.params();
     let (step, count) = match request.access {
-        Access::Read => (Step::Read(client.id), params.r),
-        Access::Write(_) => (Step::Write(client.id), params.w),
+        Access::Read => (QuorumPhase::Read(client.id), params.r),
+        Access::Write(_) => (QuorumPhase::Write(client.id), params.w),
     };
     let reads_first = match client.op {
         KvOp::Put(..) => params.reconcile == Reconcile::Siblings,
         KvOp::Append(..) | KvOp::Delete(_) => true,
         _ => false,
     };
-    if reads_first && matches!(step, Step::Write(_)) {
-        replies.check_with_limit(host, Step::Read(client.id), largest_quorum(node))?;
+    if reads_first && matches!(step, QuorumPhase::Write(_)) {
+        replies.check_with_limit(host, QuorumPhase::Read(client.id), largest_quorum(node))?;
     }
     let among = params.strict.then(|| node.storage.ring.homes(&request.key));
     replies.add_request(host, number, step, RequiredReplies { count: count as usize, among });

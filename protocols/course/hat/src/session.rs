@@ -28,7 +28,7 @@ pub(crate) struct Session {
     /// Under read uncommitted: the transaction's stamp, and the number of its writes so far.
     last_write: WriteId,
     /// The steps of the request that are not complete. The first one is in progress.
-    steps: VecDeque<Step>,
+    steps: VecDeque<SessionStep>,
     results: ReadValues,
     /// The values that a read returns without asking a replica: the transaction's own writes and,
     /// with `item_cut`, its earlier reads.
@@ -41,7 +41,7 @@ pub(crate) struct Session {
 }
 
 #[derive(Clone, Debug, Serialize)]
-enum Step {
+enum SessionStep {
     Access(Access),
     Commit,
 }
@@ -125,9 +125,9 @@ impl Hat {
         };
 
         session.request = id;
-        session.steps = request.accesses().iter().cloned().map(Step::Access).collect();
+        session.steps = request.accesses().iter().cloned().map(SessionStep::Access).collect();
         if matches!(request, Commit | Run(_)) {
-            session.steps.push_back(Step::Commit);
+            session.steps.push_back(SessionStep::Commit);
         }
         // An abort needs no message: the buffered writes are simply never sent.
         session.is_open = !matches!(request, Commit | Run(_) | Abort);
@@ -139,11 +139,11 @@ impl Hat {
         let mut session = self.sessions.remove(&client).expect("the client has a session");
         while let Some(step) = session.steps.front().cloned() {
             match step {
-                Step::Access(Access::Read(key)) => self.start_read(ctx, &mut session, key),
-                Step::Access(Access::Write(key, value)) => {
+                SessionStep::Access(Access::Read(key)) => self.start_read(ctx, &mut session, key),
+                SessionStep::Access(Access::Write(key, value)) => {
                     self.start_write(ctx, &mut session, key, value);
                 }
-                Step::Commit => self.start_commit(ctx, &mut session),
+                SessionStep::Commit => self.start_commit(ctx, &mut session),
             }
             if session.in_flight.is_some() {
                 break;
@@ -230,7 +230,7 @@ impl Hat {
         }
         session.in_flight = None;
 
-        if let Some(Step::Access(Access::Read(key))) = session.steps.pop_front() {
+        if let Some(SessionStep::Access(Access::Read(key))) = session.steps.pop_front() {
             if let Some(set) = &found {
                 self.clock.observe(set.id.stamp);
             }

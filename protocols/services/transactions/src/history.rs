@@ -12,7 +12,7 @@ use super::load::{OPENING_BALANCE, balance};
 use super::{Access, TransactionRequest, Transactions};
 
 type Joined = TransactionHistory<Text, u64>;
-type Step = MicroOp<Text, u64>;
+type KeyAccess = MicroOp<Text, u64>;
 
 /// The levels that scenarios can name. `seedbed check-history` knows more.
 const LEVELS: [(IsolationLevel, &str); 8] = [
@@ -30,7 +30,7 @@ struct JoinedSession {
     process: Process,
     begun_ns: u64,
     ended_ns: u64,
-    steps: Vec<Step>,
+    steps: Vec<KeyAccess>,
     /// A transaction is aborted until its client asks to commit.
     outcome: Outcome<()>,
 }
@@ -155,7 +155,7 @@ fn check_of_joined(
 /// The final reads cover only two accounts, so they are not audits.
 fn total_kept(records: &[HistoryRecord<Transactions>]) -> Verdict {
     let history = transactions(&without_final(records));
-    let balance_read = |step: &Step| match step {
+    let balance_read = |step: &KeyAccess| match step {
         MicroOp::Read(_, Seen::Value(value)) => Some(balance(Some(*value))),
         MicroOp::Read(..) => Some(balance(None)),
         MicroOp::Write(..) | MicroOp::Append(..) => None,

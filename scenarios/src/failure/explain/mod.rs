@@ -108,7 +108,7 @@ pub struct Explanation {
     /// The lanes that take part, in order.
     pub lanes: Vec<usize>,
     /// The steps in order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<ExplainedStep>,
     /// The messages that the steps mention.
     pub messages: Vec<usize>,
     /// The operations that contradict each other, or that never succeeded.
@@ -129,7 +129,7 @@ pub struct Explanation {
 
 /// One numbered step of an explanation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Step {
+pub struct ExplainedStep {
     /// The event.
     pub event: usize,
     /// One sentence, which starts with the host.

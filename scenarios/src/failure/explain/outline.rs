@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{Event, EventGraph, ExplainedRun, Explanation, Step, Trigger};
+use super::{Event, EventGraph, ExplainedRun, ExplainedStep, Explanation, Trigger};
 use crate::load::Unit;
 use crate::run::{RunOutput, RunRecord, Verdict};
 
@@ -19,7 +19,7 @@ pub fn outline(unit: &Unit, output: RunOutput, states: Range<u64>) -> ExplainedR
     let mut lanes: Vec<usize> = events().map(|event| event.lane).chain(senders).collect();
     lanes.sort_unstable();
     lanes.dedup();
-    let step = |event: &usize| Step {
+    let step = |event: &usize| ExplainedStep {
         event: *event,
         text: graph.sentence(*event),
         details: Vec::new(),

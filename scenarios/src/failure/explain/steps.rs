@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use seedbed_sim::CLIENT_REQUEST;
 
-use super::Step;
+use super::ExplainedStep;
 use super::graph::{Message, Trigger};
 use super::phrases::join;
 use super::select::{Selection, Weight};
@@ -90,7 +90,7 @@ impl Selection<'_> {
     }
 
     /// Describes an event. `chosen` has the events of all steps.
-    pub(super) fn step(&mut self, index: usize, chosen: &[usize]) -> Step {
+    pub(super) fn step(&mut self, index: usize, chosen: &[usize]) -> ExplainedStep {
         let (graph, event) = (self.graph, &self.graph.events[index]);
         let request = graph.received(index).and_then(|message| message.reply_to);
         self.explanation.messages.extend(event.received.into_iter().chain(request));
@@ -105,7 +105,7 @@ impl Selection<'_> {
             invoked.map(|time| format!("invoked at {}", seconds(time))).or(delayed),
             self.fields.describe(event, &self.topic).or_else(|| self.ignored(index)),
         ];
-        Step {
+        ExplainedStep {
             event: index,
             text: graph.sentence_about(index, &self.topic),
             details: details.into_iter().flatten().chain(sends).collect(),

@@ -12,7 +12,7 @@ use super::log::outage_phrase;
 use super::rules::{RECENT_STALL_NS, STALLS_MAX};
 use super::symptom::Symptom;
 use super::topic::Topic;
-use super::{Explanation, Step};
+use super::{ExplainedStep, Explanation};
 use crate::run::ViolationPoint;
 use crate::util::text::{count_of, seconds};
 
@@ -229,7 +229,12 @@ impl Trail<'_> {
         let events: Vec<usize> = steps.keys().copied().collect();
         for (event, mut details) in steps {
             let is_decisive = Some(event) == explanation.violation;
-            explanation.steps.push(Step { event, text: details.remove(0), details, is_decisive });
+            explanation.steps.push(ExplainedStep {
+                event,
+                text: details.remove(0),
+                details,
+                is_decisive,
+            });
         }
 
         let receivers = explanation.messages.iter().map(|index| graph.messages[*index].to);
