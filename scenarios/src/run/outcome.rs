@@ -17,7 +17,7 @@ pub const IDLE_WORKLOADS: &str = "workloads";
 /// The property of a run that has reached a limit.
 pub(crate) const LIMITS: &str = "limits";
 
-/// The property of a run that an [`Interrupt`] has ended.
+/// The property of a run that an [`Interrupt`](crate::run::Interrupt) has ended.
 pub const INTERRUPTED: &str = "interrupted";
 
 /// The verdict of a run. In order of precedence: fail, unknown, vacuous, pass.

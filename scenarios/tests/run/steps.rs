@@ -11,7 +11,7 @@ use super::{fault_lines, run, ticks, traced};
 
 #[test]
 fn a_candidate_survives_one_lost_vote_but_not_two() {
-    let registry = Registry::from_iter(seedbed_protocols::standard());
+    let registry = Registry::from_iter(seedbed_protocols_all::standard());
     let file = Path::new("library/raft/lost-vote.json");
     let one = load(file, &[], &registry.catalog()).unwrap().scenario;
     let mut two = one.clone();
@@ -94,7 +94,7 @@ fn a_step_must_have_an_effect_in_some_round() {
 
 #[test]
 fn a_script_must_respect_the_contract() {
-    let catalog = Registry::from_iter(seedbed_protocols::standard()).catalog();
+    let catalog = Registry::from_iter(seedbed_protocols_all::standard()).catalog();
     let error = |protocol: &str, params: Value, step: Value| {
         let file = json!({ "protocol": protocol, "params": params, "script": [step] });
         load_text(Path::new("test.json"), &file.to_string(), &[], &catalog).unwrap_err().to_string()

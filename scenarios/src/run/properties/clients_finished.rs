@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use seedbed_interface::CLIENTS_FINISHED;
 use seedbed_sim::{Outstanding, SimTime};
 
 use super::NO_HEAL;
@@ -10,7 +11,6 @@ use crate::run::drive::progress::{Awaited, approximate};
 use crate::run::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
 use crate::run::measure::Measurements;
 use crate::run::outcome::{RunEnd, Warning};
-use seedbed_interface::CLIENTS_FINISHED;
 
 /// How often the property looks at unfinished clients within one estimate. In the fast world, it
 /// looks less often as time passes.

@@ -21,7 +21,7 @@ use crate::util::text::{count_of, seconds};
 pub struct Recording {
     /// The digest after each event: `digests[0]` is that of event 1.
     pub digests: Vec<u64>,
-    /// Everything that happened, in order; empty unless the level was [`TraceLevel::Full`].
+    /// Everything that happened, in order; empty unless the run has a full trace.
     pub lines: Vec<TraceLine>,
     /// The changes of the hosts' pictures, in order, for the events whose states are recorded.
     pub pictures: Vec<ShapeChange>,
