@@ -30,7 +30,7 @@ fn each_step_has_the_same_effect_in_a_script_and_in_actions() {
     let link = json!({ "from": "n1", "to": "n2" });
     let steps = [
         json!({ "hold_timers": {} }),
-        json!({ "fire_timer": { "host": "n1", "timer": "tick" } }),
+        json!({ "fire_timer": { "host": "n1", "timer": "Tick" } }),
         json!({ "delay_message": { "from": "n1", "to": "n2", "by": "1s" } }),
         json!({ "deliver_message": link }),
         json!({ "drop_message": { "from": "n1" } }),
@@ -42,8 +42,10 @@ fn each_step_has_the_same_effect_in_a_script_and_in_actions() {
     let mut script = vec![json!({ "wait": "105ms" })];
     script.extend(steps.iter().flat_map(|step| [step.clone(), json!({ "wait": "0" })]));
     let actions = steps.map(|step| json!({ "at": "105ms", "do": step }));
-    let scripted = traced(json!({ "script": script }));
-    let clicked = traced(json!({ "actions": actions }));
+    // A run lasts at least 5 s beyond its last action.
+    let end = json!({ "heal_at": "2s", "settle": "4s" });
+    let scripted = traced(json!({ "script": script, "end": end }));
+    let clicked = traced(json!({ "actions": actions, "end": end }));
     assert_eq!(scripted.record.verdict, Verdict::Pass, "{:?}", scripted.record.message);
     assert_eq!(fault_lines(&scripted), fault_lines(&clicked));
     assert_eq!(scripted.record.messages, clicked.record.messages);
@@ -77,11 +79,13 @@ fn reconnect_can_restore_one_direction() {
 fn a_step_without_a_target_ends_the_run_as_unknown() {
     let timer = json!({ "fire_timer": { "host": "n1", "timer": "tock" } });
     let message = json!({ "drop_message": { "kind": "client-reply" } });
-    for (step, cause) in [(timer, "its timers are [tick]"), (message, "no such datagram")] {
+    for (step, cause) in [(timer, "its timers are [Tick]"), (message, "no such datagram")] {
         let record = run(json!({ "script": [step], "end": null }));
         let text = record.message.unwrap();
         assert_eq!(record.verdict, Verdict::Unknown);
         assert!(text.starts_with("script[0].") && text.contains(cause), "{text}");
+        let ended_sooner = run(json!({ "script": [step] }));
+        assert!(ended_sooner.message.unwrap().contains(cause));
     }
 }
 

@@ -73,7 +73,10 @@ fn drive(
             Err(RunEnd::End) => {
                 let step = script.at();
                 let time = driver.world.now();
-                let why = format!("the run ended at {time}, when the script was at {step}");
+                let mut why = format!("the run ended at {time}, when the script was at {step}");
+                if let Some(idle) = driver.steps.performer.first_idle() {
+                    why = format!("{why}\n{}", idle.message);
+                }
                 return Err(RunEnd::Unfinished(Reason::new("script", why)));
             }
             Err(over) => return Err(over),
