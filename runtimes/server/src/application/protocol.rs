@@ -60,6 +60,7 @@ impl Protocol for ServiceHost {
             },
             // The orchestrator has its own limits.
             completion_time: Duration::ZERO,
+            final_milestone: Some(TEST_COMPLETE),
             ..default_contract::<Self>(hosts)
         }
     }

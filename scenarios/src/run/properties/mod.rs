@@ -3,6 +3,7 @@
 pub(super) mod bounds;
 mod clients_finished;
 mod evidence;
+mod final_milestone;
 mod history;
 mod invariants;
 mod left_out;
@@ -12,12 +13,12 @@ mod recovers;
 mod stable_leader;
 mod steady_traffic;
 mod steps;
-mod test_complete;
 mod too_slow;
 
 use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
 use self::clients_finished::ClientsFinished;
 use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
+use self::final_milestone::FinalMilestone;
 use self::history::HistoryChecks;
 use self::invariants::Invariants;
 use self::left_out::LeftOut;
@@ -27,7 +28,6 @@ use self::recovers::Recovers;
 use self::stable_leader::StableLeader;
 use self::steady_traffic::SteadyTraffic;
 use self::steps::Steps;
-use self::test_complete::TestComplete;
 use self::too_slow::TooSlow;
 use crate::format::{Check, Scenario};
 use crate::run::drive::{Driver, Judgement, Property};
@@ -43,7 +43,7 @@ pub(super) fn properties_of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add([Invariants]);
     list.add(Steps::of(scenario));
     list.add(EndMilestone::of(scenario));
-    list.add(TestComplete::of(world));
+    list.add(FinalMilestone::of(&ready.contract));
     list.add(MilestoneDeadline::of(scenario));
     list.add(Recovers::of(world));
     list.add(ClientsDeadline::of(world));
