@@ -114,7 +114,10 @@ fn an_error_comes_with_its_client_a_hint_and_the_ends_of_faults() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- server_on_localhost"));
     assert_in_order(&message, &["just before", "alice's client at", "messages.rs:", "log lines"]);
     assert_in_order(&message, &["server warn", "only this host can reach 127.0.0.1:80"]);
-    assert_in_order(&message, &["partition", ", ended at", "crash server, ended at", "heal bob"]);
+    assert_in_order(
+        &message,
+        &["partition", ", ended at", "crash server, ended at", "reconnect bob"],
+    );
     assert!(!message.contains("passed") && !message.contains("shrunk"), "{message}");
 }
 
