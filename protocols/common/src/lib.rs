@@ -33,7 +33,7 @@ pub use seedbed_interface::{
     ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,
     HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, PropertySet,
     ProtocolInfo, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, ScenarioDefaults, ScenarioOutline,
-    Shape, ShapeKind, Status, Tile, TileState, Tolerance, Waiver, filter, units,
+    Shape, ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver, filter, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

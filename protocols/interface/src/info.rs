@@ -40,6 +40,22 @@ pub struct ProtocolInfo {
     pub main_measures: Option<&'static [&'static str]>,
     /// Supplies the fields that a short scenario leaves out.
     pub defaults: fn(&ScenarioOutline<'_>) -> ScenarioDefaults,
+    /// The parts of a failing scenario that the shrinker works on.
+    pub shrinking: ShrinkPolicy,
+}
+
+/// The parts of a failing scenario that the shrinker works on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ShrinkPolicy {
+    /// Faults, script, hosts, load and seed. This takes thousands of runs.
+    #[default]
+    Everything,
+    /// Only the faults, in few runs. For slow programs that can make their own load. A scenario
+    /// that adds `workloads` or a `script` has more to remove, and shrinks as with `Everything`.
+    Faults,
+    /// Only the random faults that the protocol's own code injects. Its assertions depend on all
+    /// else. The protocol must read the option [`KEPT_FAULTS_PARAM`](crate::KEPT_FAULTS_PARAM).
+    RandomFaults,
 }
 
 impl ProtocolInfo {
@@ -57,6 +73,7 @@ impl ProtocolInfo {
             takes_inputs: false,
             main_measures: None,
             defaults: |_| ScenarioDefaults::default(),
+            shrinking: ShrinkPolicy::Everything,
         }
     }
 }

@@ -31,7 +31,7 @@ pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use defaults::{ScenarioDefaults, ScenarioOutline};
 pub use encode::encode;
 pub use exemption::{Exemption, ExemptionKind};
-pub use info::ProtocolInfo;
+pub use info::{ProtocolInfo, ShrinkPolicy};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use picture::{Picture, Shape, ShapeKind, Tile, TileState};

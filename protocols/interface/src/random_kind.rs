@@ -1,4 +1,7 @@
 //! The kinds of faults that a seed can generate.
+//!
+//! This package has only their names, for the contracts of protocols. `seedbed_format::faults`
+//! declares the kinds. Add a variant at the end: generated scenarios depend on the order.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,8 +27,31 @@ use strum::IntoStaticStr;
 pub enum RandomKind {
     /// A host loses power, or its process is killed. It then restarts.
     Crash,
+    /// The partition cuts off a random minority or one host. It may cut off a single host in
+    /// one direction only.
+    Partition,
     /// A host's process pauses and resumes.
     Pause,
+    /// A host's links are clogged.
+    Clog,
+    /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
+    PartialPartition,
+    /// Messages are lost, either on all links or on the links of one host.
+    Loss,
+    /// Messages are delayed, up to a random maximum.
+    Delay,
+    /// Messages arrive twice.
+    Duplicate,
+    /// Messages overtake each other.
+    Reorder,
+    /// Hosts are clogged one by one, and unclogged in another order.
+    SwizzleClog,
+    /// The bandwidth of links is limited to a random rate.
+    Bandwidth,
+    /// Bits of messages flip.
+    Corrupt,
+    /// Messages reach the wrong host.
+    Misdirect,
     /// The handlers of a host take longer.
     Slow,
     /// The wall clock of a host jumps once.
@@ -36,49 +62,26 @@ pub enum RandomKind {
     ClockStrobe,
     /// The clocks of a host freeze.
     ClockFreeze,
-    /// The partition cuts off a random minority or one host. It may cut off a single host in
-    /// one direction only.
-    Partition,
-    /// A partition of the form `bridge`, `majorities_ring` or `one_way`.
-    PartialPartition,
-    /// A host's links are clogged.
-    Clog,
-    /// A disk loses acknowledged writes.
-    LostWrites,
-    /// A disk tears acknowledged writes.
-    TornWrites,
-    /// A disk misdirects acknowledged writes.
-    MisdirectedWrites,
-    /// Bits on a disk flip, and are restored when the fault ends.
-    BitRot,
+    /// A disk is slow.
+    DiskSlow,
+    /// A disk stops responding.
+    DiskStuck,
+    /// A disk is full.
+    DiskFull,
     /// Reads of a disk fail.
     ReadErrors,
     /// Writes to a disk fail.
     WriteErrors,
     /// Syncs of a disk fail.
     FailedSync,
-    /// A disk is full.
-    DiskFull,
-    /// A disk is slow.
-    DiskSlow,
-    /// A disk stops responding.
-    DiskStuck,
-    /// Hosts are clogged one by one, and unclogged in another order.
-    SwizzleClog,
-    /// Messages are lost, either on all links or on the links of one host.
-    Loss,
-    /// Messages arrive twice.
-    Duplicate,
-    /// Messages overtake each other.
-    Reorder,
-    /// Messages are delayed, up to a random maximum.
-    Delay,
-    /// Bits of messages flip.
-    Corrupt,
-    /// Messages reach the wrong host.
-    Misdirect,
-    /// The bandwidth of links is limited to a random rate.
-    Bandwidth,
+    /// Bits on a disk flip, and are restored when the fault ends.
+    BitRot,
+    /// A disk loses acknowledged writes.
+    LostWrites,
+    /// A disk tears acknowledged writes.
+    TornWrites,
+    /// A disk misdirects acknowledged writes.
+    MisdirectedWrites,
     /// The lookups of one host, or of all, fail. Only for programs with sockets.
     DnsErrors,
     /// The lookups of one host, or of all, take up to 3.2 s. Only for programs with sockets.
@@ -92,15 +95,6 @@ pub enum RandomKind {
 }
 
 impl RandomKind {
-    /// The kinds that apply only to programs with sockets.
-    pub const FOR_SOCKETS: [RandomKind; 5] = [
-        RandomKind::DnsErrors,
-        RandomKind::DnsSlow,
-        RandomKind::Reset,
-        RandomKind::NewAddress,
-        RandomKind::PortPartition,
-    ];
-
     /// The name in scenario files.
     #[must_use]
     pub fn key(self) -> &'static str {

@@ -8,7 +8,7 @@ use seedbed_common::parts::leader;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     ClockTolerance, Contract, Guarantee, OptionsError, Properties, Protocol, ProtocolInfo,
-    RoleKind, Selector, Status, Tolerance, default_contract,
+    RoleKind, Selector, ShrinkPolicy, Status, Tolerance, default_contract,
 };
 use seedbed_maelstrom::service::{self, EACH_TYPE_TESTED, KEEPS_RUNNING, WELL_FORMED, reported};
 use seedbed_process::exits::EXIT_INVARIANT;
@@ -29,6 +29,7 @@ impl Protocol for ServerHost {
             ("monitor", "runs a server that watches the others"),
             ("proxy", "runs a server that forwards requests"),
         ],
+        shrinking: ShrinkPolicy::Faults,
         ..ProtocolInfo::new(
             "server",
             "an unmodified server, such as etcd, that the scenario describes",

@@ -4,16 +4,17 @@
 use std::fmt;
 use std::sync::Arc;
 
-use seedbed_interface::{ScenarioDefaults, ScenarioOutline, Tolerance};
+use seedbed_interface::{OptionsError, ScenarioDefaults, ScenarioOutline, Tolerance};
 use seedbed_sim::{TransportNeeds, VecMap};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::document::Document;
-use super::error::Error;
-use super::generate::Completion;
-use super::names::suggest;
-use super::path::Path;
+use crate::document::Document;
+use crate::error::Error;
+use crate::faults::RandomKind;
+use crate::generate::{GeneratedField, GeneratorStreams};
+use crate::names::suggest;
+use crate::path::Path;
 
 /// Validates the raw JSON options of a workload, check, verb or `params`. Returns errors with their
 /// source locations.
@@ -46,6 +47,43 @@ pub type DefaultsOf = dyn Fn(&ScenarioOutline<'_>) -> ScenarioDefaults + Send + 
 
 /// The hosts that an operation names.
 pub type HostsOf = dyn Fn(&Value) -> Vec<u32> + Send + Sync;
+
+/// The input of a [`Completion`].
+#[derive(Clone, Debug)]
+pub struct GenerateRequest<'a> {
+    /// The fields to generate. The values that the scenario has must stay.
+    pub fields: Vec<GeneratedField>,
+    /// The kinds of faults to leave out.
+    pub without: Vec<RandomKind>,
+    /// The source of all decisions.
+    pub streams: GeneratorStreams,
+    /// The names that a declaration may use.
+    pub catalog: &'a Catalog,
+}
+
+/// Why a [`Completion`] failed.
+#[derive(Clone, Debug)]
+pub enum GenerateError {
+    /// The scenario has a mistake. The path starts at its root.
+    Scenario(OptionsError),
+    /// The `generated_fields` of the protocol or its service have a mistake.
+    Declaration {
+        /// The error message, with the place in the source code.
+        message: String,
+        /// A suggested fix.
+        help: Option<String>,
+    },
+}
+
+impl From<OptionsError> for GenerateError {
+    fn from(error: OptionsError) -> GenerateError {
+        GenerateError::Scenario(error)
+    }
+}
+
+/// Adds the requested fields to a scenario.
+pub type Completion =
+    dyn Fn(&mut Value, &GenerateRequest<'_>) -> Result<(), GenerateError> + Send + Sync;
 
 /// A shared function that a protocol or service supplies.
 pub struct Callback<F: ?Sized>(pub Arc<F>);

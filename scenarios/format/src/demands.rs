@@ -83,9 +83,7 @@ impl Scenario {
 
 /// The kind under which [`Circumstance::Faults`] names this one.
 fn as_circumstance(kind: FaultKind) -> Option<RandomKind> {
-    use FaultKind as K;
-    let stops_host = matches!(kind, K::Leave | K::RollingRestart | K::NewAddress);
-    if stops_host { Some(RandomKind::Crash) } else { kind.as_random() }
+    if kind.traits().stops_host { Some(RandomKind::Crash) } else { kind.traits().random }
 }
 
 impl ClockSettings {

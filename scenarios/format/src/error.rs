@@ -286,10 +286,8 @@ impl Errors {
     }
 
     /// Blames the errors on these `--set` options. Use it if the file is valid without them.
-    pub(super) fn of_settings(mut self, settings: &[String]) -> Errors {
-        let named: Vec<String> =
-            settings.iter().map(|text| crate::Setting::flag_of(text)).collect();
-        let help = printable(&format!("this file is valid without {}", named.join(", ")));
+    pub(super) fn of_settings(mut self, flags: &[String]) -> Errors {
+        let help = printable(&format!("this file is valid without {}", flags.join(", ")));
         for error in self.0.iter_mut().filter(|error| !error.is_command_line()) {
             error.kind = ErrorKind::CommandLine;
             error.help.get_or_insert_with(|| help.clone());

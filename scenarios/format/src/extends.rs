@@ -1,121 +1,35 @@
 //! `"extends": "base.json"`: a file inherits the top-level fields that it does not define.
 
-use std::io;
 use std::path::{Path as FilePath, PathBuf};
 
 use seedbed_interface::decode;
 use seedbed_sim::VecMap;
 use serde_json::{Map, Value};
 
-use super::document::{Document, ParsedFile, Source, parse};
-use super::error::{Error, ErrorKind, Errors};
-use super::files::{may_be_quoted, read_regular};
-use super::inputs::list_disk;
-use super::path::Path;
-use super::spec::Scenario;
-
-/// A file system: the disk, or memory in tests.
-pub trait Files {
-    /// Reads a file.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read.
-    fn read(&self, path: &FilePath) -> io::Result<Vec<u8>>;
-
-    /// The canonical path of a file, used to detect cycles.
-    fn identity(&self, path: &FilePath) -> PathBuf;
-
-    /// The path that a file in `folder` means by `written`.
-    fn resolve(&self, folder: &FilePath, written: &str) -> PathBuf {
-        folder.join(written)
-    }
-
-    /// Lists the files in a folder, sorted. For a file, returns only that file.
-    ///
-    /// # Errors
-    /// Fails if the path is neither a file nor a folder.
-    fn list(&self, path: &FilePath) -> io::Result<Vec<PathBuf>>;
-
-    /// Whether a scenario in `folder` may read `path` as an input.
-    fn allows(&self, folder: &FilePath, path: &FilePath) -> bool {
-        self.identity(path).starts_with(self.identity(folder))
-    }
-}
-
-/// The real file system.
-#[derive(Clone, Debug, Default)]
-pub struct DiskFiles {
-    /// Folders from which inputs may be read, in addition to the scenario's folder.
-    pub allowed: Vec<PathBuf>,
-}
-
-/// Files in memory, by path.
-#[derive(Clone, Debug, Default)]
-pub struct MemoryFiles(pub VecMap<PathBuf, Vec<u8>>);
-
-impl Files for DiskFiles {
-    fn read(&self, path: &FilePath) -> io::Result<Vec<u8>> {
-        read_regular(path)
-    }
-
-    fn identity(&self, path: &FilePath) -> PathBuf {
-        std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
-    }
-
-    fn list(&self, path: &FilePath) -> io::Result<Vec<PathBuf>> {
-        list_disk(path)
-    }
-
-    fn allows(&self, folder: &FilePath, path: &FilePath) -> bool {
-        let real = |path: &FilePath| FilePath::new(".").join(path).canonicalize();
-        let roots = self.allowed.iter().map(PathBuf::as_path).chain([folder]);
-        real(path).is_ok_and(|path| roots.flat_map(real).any(|root| path.starts_with(root)))
-    }
-}
-
-impl Files for MemoryFiles {
-    fn read(&self, path: &FilePath) -> io::Result<Vec<u8>> {
-        let found = self.0.get(&self.identity(path)).cloned();
-        found.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no such file"))
-    }
-
-    fn list(&self, path: &FilePath) -> io::Result<Vec<PathBuf>> {
-        let path = self.identity(path);
-        let is_in = |file: &&PathBuf| **file == path || file.parent() == Some(&path);
-        let found: Vec<PathBuf> = self.0.keys().filter(is_in).cloned().collect();
-        if found.is_empty() {
-            return Err(io::Error::new(io::ErrorKind::NotFound, "no such file or folder"));
-        }
-        Ok(found)
-    }
-
-    /// Resolves `.` and `..`.
-    fn identity(&self, path: &FilePath) -> PathBuf {
-        let mut plain = PathBuf::new();
-        for part in path.components() {
-            match part {
-                std::path::Component::CurDir => {}
-                std::path::Component::ParentDir => {
-                    plain.pop();
-                }
-                std::path::Component::Normal(_)
-                | std::path::Component::RootDir
-                | std::path::Component::Prefix(_) => plain.push(part),
-            }
-        }
-        plain
-    }
-}
+use crate::error::{Error, ErrorKind, Errors};
+use crate::files::{Files, may_be_quoted};
+use crate::path::Path;
+use crate::source::{ParsedFile, Source, parse};
+use crate::spec::Scenario;
 
 /// The maximum length of an `extends` chain.
 const BASES_MAX: usize = 32;
+
+/// A file with the fields of its bases.
+pub(super) struct MergedFiles {
+    /// The file itself first, then the bases.
+    pub(super) sources: Vec<Source>,
+    pub(super) value: Value,
+    /// Which source each top-level field is from.
+    pub(super) origins: VecMap<String, usize>,
+}
 
 /// Parses a file and merges its bases. A top-level field replaces the base's field entirely.
 pub(super) fn read_with_bases(
     files: &dyn Files,
     path: &FilePath,
     bytes: &[u8],
-) -> Result<Document, Errors> {
+) -> Result<MergedFiles, Errors> {
     let first = parse(path, bytes)?;
     if !first.source.may_be_quoted() {
         let message = "this file is not a scenario";
@@ -136,15 +50,7 @@ pub(super) fn read_with_bases(
         }
         sources.push(parsed.source);
     }
-    let value = Value::Object(fields);
-    Ok(Document {
-        sources,
-        value,
-        origins,
-        settings: Vec::new(),
-        varied: Vec::new(),
-        replaced_protocol: None,
-    })
+    Ok(MergedFiles { sources, value: Value::Object(fields), origins })
 }
 
 /// Removes `extends` from a file's fields, and reads the base file.

@@ -3,13 +3,10 @@
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use seedbed_sim::{HostNames, NodeId};
 use serde::de::{self, SeqAccess};
 use serde::{Serialize, Serializer};
 
-use super::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
-use super::selector::Selector;
-use super::spec::Scenario;
+use crate::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
 
 /// The longest name that Linux can give a host.
 const NAME_BYTES_MAX: usize = 64;
@@ -21,28 +18,6 @@ pub struct NamedHost {
     pub name: String,
     /// Further names under which programs can look up the host.
     pub aliases: Vec<String>,
-}
-
-impl Scenario {
-    /// The field `names` as a table.
-    #[must_use]
-    pub fn host_names(&self) -> HostNames {
-        let mut names = HostNames::default();
-        for (index, host) in (0..).zip(&self.names) {
-            names.insert(NodeId::host(index), &host.name, &host.aliases);
-        }
-        names
-    }
-
-    /// Turns the name of a host into its id. Any other selector stays as it is.
-    #[must_use]
-    pub fn with_host_id<'a>(&self, selector: &'a Selector) -> Cow<'a, Selector> {
-        let is_meant = |host: &NamedHost| selector.host_name() == Some(&host.name);
-        match self.names.iter().position(is_meant) {
-            Some(index) => Cow::Owned(Selector::Host(index as u32 + 1)),
-            None => Cow::Borrowed(selector),
-        }
-    }
 }
 
 pub(crate) fn check_host_name(name: &str) -> Result<(), String> {

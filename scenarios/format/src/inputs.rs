@@ -5,10 +5,8 @@
 //! embedded in failure files need this fallback.
 
 mod text;
-mod unmatched;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::collections::BTreeMap;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
@@ -20,14 +18,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use strum::IntoStaticStr;
 
-pub use self::unmatched::input_warnings;
-use super::document::Document;
-use super::error::Errors;
-use super::extends::Files;
-use super::notation::{is_default, one};
-use super::path::Path;
-use super::spec::Scenario;
-use super::units::Size;
+use crate::notation::{is_default, one};
+use crate::units::Size;
 
 /// Input files for a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
@@ -55,7 +47,7 @@ impl Input {
     }
 
     /// The approximate memory needed to generate it, in bytes.
-    fn memory(&self) -> u64 {
+    pub(crate) fn memory(&self) -> u64 {
         let each = |count: u32, bytes: u64| u64::from(count).saturating_mul(bytes);
         match self {
             Input::Files(_) => 0,
@@ -75,7 +67,7 @@ impl Input {
     }
 
     /// The name of the first count field that is 0. Such a field makes the input empty.
-    fn empty_by(&self) -> Option<&'static str> {
+    pub(crate) fn empty_by(&self) -> Option<&'static str> {
         let counts: &[(&str, u32)] = match self {
             Input::Files(_) => &[],
             Input::RandomText(text) => &[("files", text.files), ("words", text.words)],
@@ -210,107 +202,9 @@ impl LoadedInputs {
     }
 }
 
-/// Reads or generates the inputs of a scenario.
-///
-/// # Errors
-/// Returns an error for each input that cannot be read or generated.
-pub(super) fn read_inputs(
-    files: &dyn Files,
-    document: &Document,
-    scenario: &Scenario,
-) -> Result<LoadedInputs, Errors> {
-    let folder = document.folder_of("inputs");
-    let mut free = scenario.limits.memory.0;
-    let (mut given, mut found, mut errors) = (Vec::new(), VecMap::new(), Vec::new());
-    for (index, input) in scenario.inputs.iter().enumerate() {
-        let place = Path::root().key("inputs").index(index);
-        if let Some(key) = input.empty_by() {
-            let place = place.key(input.key()).key(key);
-            errors.push(document.error(&place, "must be at least 1", None));
-            continue;
-        }
-        let made = match input {
-            Input::Files(path) => {
-                read_files(files, folder, path, &mut free).map(|(place, read)| {
-                    found.insert(index, place);
-                    read
-                })
-            }
-            Input::RandomText(text) => reserve(input.memory(), &mut free).map(|()| text.files()),
-            Input::Numbers(numbers) => reserve(input.memory(), &mut free).map(|()| numbers.files()),
-            Input::Blank(blank) => reserve(input.memory(), &mut free).map(|()| blank.files()),
-        };
-        match made {
-            Ok(made) => given.extend(made),
-            Err(message) => errors.push(document.error(&place, message, None)),
-        }
-    }
-    let mut names = BTreeSet::new();
-    if let Some(name) = given.iter().map(|file| &file.name).find(|name| !names.insert(*name)) {
-        let message = format!("several input files are named `{name}`");
-        errors.push(document.error(&Path::root().key("inputs"), message, None));
-    }
-    Errors::check(errors)?;
-    Ok(LoadedInputs { files: given.into(), found: Arc::new(found) })
-}
-
-fn read_files(
-    files: &dyn Files,
-    folder: &FilePath,
-    path: &str,
-    free: &mut u64,
-) -> Result<(InputPaths, Vec<InputFile>), String> {
-    let here = PathBuf::from(path);
-    let beside = folder.join(path);
-    let found = [&beside, &here].into_iter().find_map(|at| Some((at, files.list(at).ok()?)));
-    let Some((at, paths)) = found else {
-        let nor = if here == beside { String::new() } else { format!(" or `{}`", here.display()) };
-        return Err(format!("there is no regular file or folder `{}`{nor}", beside.display()));
-    };
-    if let Some(outside) = [at].into_iter().chain(&paths).find(|path| !files.allows(folder, path)) {
-        let real = files.identity(outside);
-        let (name, real) = (outside.display(), real.display());
-        return Err(format!(
-            "`{name}` is outside the folder of this file. If you trust the file, pass \
-             `--allow-read {real}`"
-        ));
-    }
-    if paths.is_empty() {
-        return Err(format!("the folder `{}` has no files", at.display()));
-    }
-    let read = paths.iter().map(|path| {
-        let bytes = files.read(path);
-        let bytes = bytes.map_err(|error| format!("cannot read `{}`: {error}", path.display()))?;
-        reserve(bytes.len() as u64, free)?;
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        Ok(InputFile { name, content: Content::Bytes(bytes.into()) })
-    });
-    let read = read.collect::<Result<_, String>>()?;
-    Ok((InputPaths { at: at.clone(), files: paths }, read))
-}
-
-/// Lists the regular, non-hidden files in a folder, sorted by name. For a file, returns only that
-/// file.
-pub(super) fn list_disk(path: &FilePath) -> io::Result<Vec<PathBuf>> {
-    if path.is_file() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(path)? {
-        let path = entry?.path();
-        let is_hidden =
-            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
-        if path.is_file() && !is_hidden {
-            found.push(path);
-        }
-    }
-    found.sort();
-    Ok(found)
-}
-
 /// Subtracts the memory needed for an input of this size from `free`, the unused part of
 /// `limits.memory`.
-fn reserve(bytes: u64, free: &mut u64) -> Result<(), String> {
+pub(crate) fn reserve(bytes: u64, free: &mut u64) -> Result<(), String> {
     let needed = bytes.saturating_mul(EXPANSION);
     *free = free.checked_sub(needed).ok_or_else(|| {
         let needed = needed.div_ceil(1 << 20);
@@ -320,7 +214,7 @@ fn reserve(bytes: u64, free: &mut u64) -> Result<(), String> {
 }
 
 impl Numbers {
-    fn files(&self) -> Vec<InputFile> {
+    pub(crate) fn files(&self) -> Vec<InputFile> {
         let text = |file: u32| {
             let numbers = (file..self.below).step_by(self.files as usize);
             let text: String = numbers.map(|number| format!("{number}\n")).collect();
@@ -331,7 +225,7 @@ impl Numbers {
 }
 
 impl Blank {
-    fn files(&self) -> Vec<InputFile> {
+    pub(crate) fn files(&self) -> Vec<InputFile> {
         (0..self.files).map(|file| file_of("blank", file, Content::Blank(self.size.0))).collect()
     }
 }

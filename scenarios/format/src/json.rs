@@ -7,7 +7,8 @@ use seedbed_interface::{DecodeError, decode};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use crate::{Scenario, Study};
+use crate::spec::Scenario;
+use crate::study::Study;
 
 impl Scenario {
     /// Reads the result of [`Scenario::to_json`]. For a user's file, call [`crate::load`], which

@@ -127,6 +127,12 @@ impl Shape {
     const MAX: f64 = 1_000_000.0;
 }
 
+impl Default for Latency {
+    fn default() -> Latency {
+        Latency::Constant(Nanos::ZERO)
+    }
+}
+
 impl Latency {
     /// Converts it to the kernel's distribution.
     pub fn distribution(&self) -> Distribution {

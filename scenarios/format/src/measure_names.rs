@@ -3,7 +3,9 @@
 //! A measure has one name, such as `failover_time`. Its *key* in JSON records adds the unit of a
 //! time: `failover_time_ns`. Files may give either, and a loaded scenario has only keys.
 
-use crate::{Catalog, Check, Entry, Expect, Scenario};
+use crate::catalog::{Catalog, Entry};
+use crate::expect::{Check, Expect};
+use crate::spec::Scenario;
 
 const TIME_UNIT: &str = "_ns";
 

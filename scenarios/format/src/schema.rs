@@ -6,10 +6,8 @@ use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{Schema, schema_for};
 use serde_json::{Value, json};
 
-use super::ranges::unusual;
-use super::spec::Scenario;
-use super::study::Study;
-use super::{Catalog, ErrorReport, Errors, LoadedScenario, Path};
+use crate::spec::Scenario;
+use crate::study::Study;
 
 /// The schema of [`Scenario`], as derived. The loader finds ranges and selectors with it.
 pub(crate) static SCENARIO: LazyLock<Schema> = LazyLock::new(|| schema_for!(Scenario));
@@ -21,38 +19,6 @@ pub(crate) static STUDY: LazyLock<Schema> = LazyLock::new(|| schema_for!(Study))
 pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
     let properties = schema.get("properties").and_then(Value::as_object);
     properties.into_iter().flatten().map(|(key, _)| key.as_str())
-}
-
-/// A warning for each value of a scenario that is outside its usual range.
-#[must_use]
-pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorReport> {
-    let LoadedScenario { document, scenario, .. } = loaded;
-    let root = Path::root();
-    let mut parts = vec![(root.clone(), SCENARIO.as_value())];
-    let of_hosts = (0..scenario.hosts.len()).map(|index| root.key("hosts").index(index));
-    let of_faults = scenario.all_faults().into_iter().map(|(path, fault)| path.key(fault.key()));
-    let owners: Vec<Path> = [root.clone()].into_iter().chain(of_hosts).chain(of_faults).collect();
-    for name in scenario.protocol.names() {
-        let protocol = &catalog.protocols[name];
-        for path in owners.iter().map(|owner| owner.key("params")) {
-            parts.push((
-                if scenario.protocol.is_list() { path.key(name) } else { path },
-                &protocol.schema,
-            ));
-        }
-        for kind in protocol.service.iter().flat_map(|name| &catalog.services[name].workloads) {
-            let paths =
-                (0..scenario.workloads.len()).map(|index| root.key("workloads").index(index));
-            parts.extend(paths.map(|path| (path.key(&kind.name), &kind.schema)));
-        }
-    }
-    let mut warnings = Vec::new();
-    for (path, schema) in parts {
-        for (inside, message) in unusual(path.find(document.value()).unwrap_or_default(), schema) {
-            warnings.push(document.error(&path.join(&inside), message, None));
-        }
-    }
-    Errors::check(warnings).err().map(|warnings| warnings.reports()).unwrap_or_default()
 }
 
 /// The JSON schema of scenario files.

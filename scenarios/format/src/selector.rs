@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use seedbed_sim::NodeId;
 use serde::de::{self, SeqAccess};
 use serde::{Serialize, Serializer};
 
@@ -85,6 +86,16 @@ impl SampleSize {
 /// A list of selectors, which matches the union of their hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Targets(pub Vec<Selector>);
+
+impl Targets {
+    /// Exactly these hosts or clients.
+    #[must_use]
+    pub fn of_hosts(hosts: &[NodeId]) -> Targets {
+        let selector =
+            |host: &NodeId| Selector::parse(&host.to_string()).expect("an id is a selector");
+        Targets(hosts.iter().map(selector).collect())
+    }
+}
 
 /// The words with a fixed meaning.
 const WORDS: &[(&str, Selector)] = &[

@@ -2,35 +2,38 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use seedbed_sim::{VecMap, VecSet};
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{self, MapAccess, SeqAccess};
+use seedbed_sim::{HostNames, NodeId, VecMap, VecSet};
+use serde::de::{self, SeqAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::end::{End, Limits};
-use super::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, read_measures};
-use super::faults::{Fault, FaultKind, RandomKind};
-use super::generate::{GeneratedFields, Template};
-use super::host_names::NamedHost;
-use super::hosts::{HOSTS_MAX, HostSettings, Nodes};
-use super::inputs::{Input, LoadedInputs};
-use super::known::KnownBug;
-use super::named::Named;
-use super::network::NetworkSettings;
-use super::notation::{
+use crate::buggify::BuggifySettings;
+use crate::end::{End, Limits};
+use crate::error::Errors;
+use crate::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, PROMISED, read_measures};
+use crate::faults::{Fault, FaultKind, RandomKind};
+use crate::generate::GeneratedFields;
+use crate::host_names::NamedHost;
+use crate::hosts::{HOSTS_MAX, HostSet, HostSettings, Nodes};
+use crate::inputs::{Input, LoadedInputs};
+use crate::known::KnownBug;
+use crate::named::Named;
+use crate::network::NetworkSettings;
+use crate::notation::{
     Notations, deserialize_by_notations, is_default, one, read_list, write_one_or_many,
 };
-use super::path::Path;
-use super::ranges::Ranges;
-use super::script::{Step, TimedAction};
-use super::search::SearchStage;
-use super::selector::{Selector, Targets};
-use super::units::{Nanos, Probability, ProbabilitySchema};
-use super::vary::VariedFields;
+use crate::path::Path;
+use crate::ranges::Ranges;
+use crate::script::{Step, TimedAction};
+use crate::search::SearchStage;
+use crate::selector::{Selector, Targets};
+use crate::units::{Nanos, Probability, ProbabilitySchema};
+use crate::vary::VariedFields;
 
 /// The version of the format that this build reads.
 pub const FORMAT_VERSION: u32 = 1;
@@ -71,7 +74,7 @@ pub struct Scenario {
     pub params: Value,
     /// The hosts: a number, a list of names, or an object that maps roles to hosts. If the protocol
     /// needs roles, it divides a number among them.
-    #[serde(default = "crate::defaults::default_nodes")]
+    #[serde(default = "default_nodes")]
     pub nodes: Nodes,
     /// Names for the hosts `n1`, `n2` and so on: `["db", "web"]`. Selectors, name lookups and
     /// reports use them. Select a host with a name such as `all` or `n2` as `host:all`.
@@ -190,12 +193,54 @@ pub struct Scenario {
     pub template: Option<Template>,
 }
 
+fn default_nodes() -> Nodes {
+    Nodes::Plain(HostSet::Count(5))
+}
+
 fn default_boot_spread() -> Nanos {
     Nanos::from_millis(10)
 }
 
 fn default_seeds() -> u64 {
     200
+}
+
+/// A scenario that leaves fields to the seed. Cloning is cheap.
+#[derive(Clone)]
+pub struct Template {
+    pub(crate) json: Arc<Value>,
+    pub(crate) generate: Arc<dyn Fn(u64) -> Result<GeneratedScenario, Errors> + Send + Sync>,
+}
+
+/// The ordinary scenario that a [`Template`] gives for one seed.
+#[derive(Clone, Debug)]
+pub struct GeneratedScenario {
+    /// The scenario.
+    pub scenario: Scenario,
+    /// The same, as a file would have it.
+    pub json: Value,
+}
+
+impl Template {
+    /// The ordinary scenario of a seed.
+    ///
+    /// # Errors
+    /// Fails if the seed generates an invalid scenario.
+    pub fn generate(&self, seed: u64) -> Result<GeneratedScenario, Errors> {
+        (self.generate)(seed)
+    }
+}
+
+impl fmt::Debug for Template {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Template").field(&self.json).finish()
+    }
+}
+
+impl PartialEq for Template {
+    fn eq(&self, other: &Template) -> bool {
+        self.json == other.json
+    }
 }
 
 /// One protocol, or several that offer the same service.
@@ -216,6 +261,26 @@ impl Protocols {
 }
 
 impl Scenario {
+    /// The field `names` as a table.
+    #[must_use]
+    pub fn host_names(&self) -> HostNames {
+        let mut names = HostNames::default();
+        for (index, host) in (0..).zip(&self.names) {
+            names.insert(NodeId::host(index), &host.name, &host.aliases);
+        }
+        names
+    }
+
+    /// Turns the name of a host into its id. Any other selector stays as it is.
+    #[must_use]
+    pub fn with_host_id<'a>(&self, selector: &'a Selector) -> Cow<'a, Selector> {
+        let is_meant = |host: &NamedHost| selector.host_name() == Some(&host.name);
+        match self.names.iter().position(is_meant) {
+            Some(index) => Cow::Owned(Selector::Host(index as u32 + 1)),
+            None => Cow::Borrowed(selector),
+        }
+    }
+
     /// The `params` of one of its protocols; `null` if the file gives none.
     #[must_use]
     pub fn params_of(&self, protocol: &str) -> &Value {
@@ -249,7 +314,7 @@ impl Scenario {
     pub fn checks_promises(&self) -> bool {
         let Some(checks) = &self.checks else { return true };
         let only_disables = checks.iter().all(|check| matches!(check, Check::Without(_)));
-        self.has_check(crate::PROMISED) || (only_disables && !checks.is_empty())
+        self.has_check(PROMISED) || (only_disables && !checks.is_empty())
     }
 
     /// Whether `checks` names this history checker, bound or invariant.
@@ -304,12 +369,7 @@ impl Scenario {
                 found.push((place, fault));
             }
         }
-        let with_inner = found.into_iter().flat_map(|(place, fault)| {
-            let steps = place.key(fault.key()).key("steps");
-            let inner = fault.inner().map(move |(step, inner)| (steps.index(step), inner));
-            std::iter::once((place, fault)).chain(inner)
-        });
-        with_inner.collect()
+        found.into_iter().flat_map(|(place, fault)| fault.with_inner(place)).collect()
     }
 
     /// The fault kinds that the scenario uses.
@@ -322,7 +382,7 @@ impl Scenario {
         });
         // A step that holds up a message or a timer demands as much as a fault that does so.
         let mut steps = self.script_steps();
-        steps.retain(|(_, step)| !matches!(step, Step::Fault(_)) && !step.keeps_synchrony());
+        steps.retain(|(_, step)| !matches!(step, Step::Fault(_)) && !step.traits().keeps_synchrony);
         let kinds = kinds.chain(steps.iter().filter_map(|(_, step)| step.kind().recorded_as()));
         kinds.chain(self.network.priorities.map(|_| FaultKind::Priorities)).collect()
     }
@@ -445,79 +505,4 @@ pub struct Reseed {
     pub at: Nanos,
     /// The new seed.
     pub seed: u32,
-}
-
-/// How often a protocol's `buggify` points fire. Written `true`, `false` (the default), or as an
-/// object with both probabilities.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct BuggifySettings {
-    /// The probability that a point is enabled in a run.
-    pub on: Probability,
-    /// The probability that an enabled point fires each time it is reached.
-    pub fires: Probability,
-}
-
-impl BuggifySettings {
-    /// Whether nothing ever fires.
-    #[must_use]
-    pub fn is_off(&self) -> bool {
-        self.on == Probability::NEVER || self.fires == Probability::NEVER
-    }
-}
-
-/// The object form of `buggify`.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct BuggifyObject {
-    #[serde(default = "quarter")]
-    on: Probability,
-    #[serde(default = "quarter")]
-    fires: Probability,
-}
-
-/// FoundationDB uses 25% for both probabilities.
-fn quarter() -> Probability {
-    Probability::from_ratio(1, 4)
-}
-
-impl Notations for BuggifySettings {
-    const EXPECTED: &str = "true, false, or { \"on\": \"25%\", \"fires\": \"25%\" }";
-
-    fn from_bool<E: de::Error>(is_on: bool) -> Result<Self, E> {
-        let chance = if is_on { quarter() } else { Probability::NEVER };
-        Ok(BuggifySettings { on: chance, fires: chance })
-    }
-
-    fn from_object<'de, A: MapAccess<'de>>(object: A) -> Result<Self, A::Error> {
-        let BuggifyObject { on, fires } =
-            BuggifyObject::deserialize(MapAccessDeserializer::new(object))?;
-        Ok(BuggifySettings { on, fires })
-    }
-}
-
-deserialize_by_notations!(BuggifySettings);
-
-impl JsonSchema for BuggifySettings {
-    fn schema_name() -> Cow<'static, str> {
-        "Buggify".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "Enables unusual but legal protocol behaviour. `true` enables 25% of \
-                            the buggify points in each run, and each fires 25% of the time. An \
-                            object sets both probabilities.",
-            "anyOf": [
-                { "type": "boolean" },
-                {
-                    "type": "object",
-                    "properties": {
-                        "on": generator.subschema_for::<ProbabilitySchema>(),
-                        "fires": generator.subschema_for::<ProbabilitySchema>(),
-                    },
-                    "additionalProperties": false,
-                },
-            ],
-        })
-    }
 }

@@ -3,14 +3,13 @@
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use seedbed_interface::decode;
 use serde::de::{MapAccess, SeqAccess};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
 use crate::notation::{Notations, deserialize_by_notations, is_default, read_list};
-use crate::{Document, Errors, Path, Segment, Setting};
+use crate::path::{Path, Segment};
 
 /// Fields that describe the sweep as a whole, and so must be equal at all points.
 const FIXED_FIELDS: [&str; 6] = ["name", "seeds", "expect", "sometimes", "measures", "vary"];
@@ -116,38 +115,4 @@ pub struct WrittenField {
     pub place: Path,
     /// The parsed path of the field.
     pub(crate) target: Path,
-}
-
-/// Reads `vary`, in the order of the file.
-pub(crate) fn read(document: &Document) -> Result<Vec<WrittenField>, Errors> {
-    let Some(written) = document.value.get("vary") else { return Ok(Vec::new()) };
-    let root = Path::root().key("vary");
-    Errors::check(
-        document.errors_at(&root, written, &|value| decode::<VariedFields>(value).err()),
-    )?;
-    let VariedFields(fields) = decode(written).unwrap_or_default();
-    let mut all = Vec::new();
-    for (index, field) in fields.into_iter().enumerate() {
-        let entry = if written.is_array() { root.index(index) } else { root.key(&field.path) };
-        let target = field.check().map_err(|why| document.error(&entry, why, None))?;
-        let place = if written.is_array() { entry.key("values") } else { entry };
-        all.push(WrittenField { field, place, target });
-    }
-    // A JSON object does not keep the order of its keys.
-    all.sort_by_key(|one| document.source_of("vary").place(&one.place, false).span.start);
-    Ok(all)
-}
-
-/// Removes `vary` from a scenario. A varied field that has no value yet gets its first one.
-pub(crate) fn choose_point(document: &mut Document) -> Result<(), Errors> {
-    if document.value.as_object_mut().and_then(|fields| fields.remove("vary")).is_none() {
-        return Ok(());
-    }
-    for WrittenField { field, target, .. } in document.varied.clone() {
-        if target.find(&document.value).is_none() {
-            let text = format!("{}={}", field.path, field.values[0]);
-            document.apply(Setting::parse(&text)?)?;
-        }
-    }
-    Ok(())
 }

@@ -1,6 +1,11 @@
 //! The role and the zone of each host, and warnings about likely mistakes in `zones`.
 
-use super::{ErrorReport, Errors, Host, HostSet, LoadedScenario, Nodes, Path, Scenario, Selector};
+use crate::error::{ErrorReport, Errors};
+use crate::hosts::{Host, HostSet, Nodes};
+use crate::loaded::LoadedScenario;
+use crate::path::Path;
+use crate::selector::Selector;
+use crate::spec::Scenario;
 
 /// The role of hosts that only run a client library, such as Kafka's producers.
 const CLIENT_ROLE: &str = "client";

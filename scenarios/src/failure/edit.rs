@@ -1,10 +1,36 @@
-//! Reads and edits a scenario as JSON, so that the result keeps the notation of its author.
+//! Edits a scenario, and keeps the notation of its author.
+//!
+//! Decisions read the typed [`Scenario`]. An edit either changes that value too, through
+//! [`edited`], or removes a place from the JSON.
 
 use std::ops::Range;
 
 use serde_json::{Value, json};
 
-use crate::format::{FaultKind, Nanos, Path, Segment, StepKind};
+use crate::format::{Fault, FaultKind, Nanos, Path, Scenario, Segment, Step, StepKind};
+
+/// A top-level list of a scenario.
+#[derive(Clone, Copy, Debug, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub(super) enum Section {
+    Faults,
+    Script,
+    Actions,
+    Checks,
+    Workloads,
+    Silences,
+    Measures,
+}
+
+impl Section {
+    pub(super) fn place(self) -> Path {
+        top(self.into())
+    }
+
+    pub(super) fn item(self, index: usize) -> Path {
+        self.place().index(index)
+    }
+}
 
 /// An entry of `faults` or `script`, or a step inside one.
 #[derive(Clone, Debug)]
@@ -13,28 +39,24 @@ pub(super) struct Entry<'a> {
     pub(super) kind: StepKind,
     /// The entry's only key, such as `crash` or `wait`.
     pub(super) key: &'a str,
-    pub(super) body: &'a Value,
+    /// Set if the entry is a fault.
+    pub(super) fault: Option<&'a Fault>,
+    /// Set for every other step.
+    pub(super) step: Option<&'a Step>,
 }
 
 impl Entry<'_> {
-    pub(super) fn fault(&self) -> Option<FaultKind> {
-        match self.kind {
-            StepKind::Fault(kind) => Some(kind),
-            _ => None,
-        }
-    }
-
     pub(super) fn is_fault(&self) -> bool {
-        self.fault().is_some()
+        self.fault.is_some()
     }
 
     pub(super) fn is(&self, kind: FaultKind) -> bool {
-        self.fault() == Some(kind)
+        self.kind == StepKind::Fault(kind)
     }
 
     /// Whether it ends other faults, as `heal` and `restart` do.
     pub(super) fn is_repair(&self) -> bool {
-        self.fault().is_some_and(FaultKind::is_repair)
+        self.fault.is_some_and(|fault| fault.kind().is_repair())
     }
 
     /// Whether it is the entry at `place`, or a step inside that entry.
@@ -43,13 +65,13 @@ impl Entry<'_> {
     }
 
     pub(super) fn is_in_script(&self) -> bool {
-        self.is_within(&top("script"))
+        self.is_within(&Section::Script.place())
     }
 
     /// Its index, if it is an item of the top-level field `list`.
-    pub(super) fn index_in(&self, list: &str) -> Option<usize> {
+    pub(super) fn index_in(&self, list: Section) -> Option<usize> {
         match &self.place.0[..] {
-            [Segment::Key(field), Segment::Index(index)] if field == list => Some(*index),
+            [_, Segment::Index(index)] if self.is_within(&list.place()) => Some(*index),
             _ => None,
         }
     }
@@ -59,8 +81,51 @@ impl Entry<'_> {
         self.place.key(self.key)
     }
 
-    pub(super) fn time(&self, field: &str) -> Option<Nanos> {
-        time_of(self.body.get(field)?)
+    /// The `at` of a fault.
+    pub(super) fn start(&self) -> Option<Nanos> {
+        self.fault?.common()?.at
+    }
+
+    /// The JSON of this fault after a change. `None` if the change has no effect.
+    pub(super) fn edited(&self, scenario: &Value, change: &dyn Fn(&mut Fault)) -> Option<Value> {
+        let (before, written) = (self.fault?, self.place.find(scenario)?);
+        let mut after = before.clone();
+        change(&mut after);
+        (after != *before).then(|| rewrite(written, &before.to_json(), &after.to_json()))
+    }
+}
+
+/// The JSON `written`, which loads as `parsed`, after a change.
+pub(crate) fn edited(written: &Value, parsed: &Scenario, change: &dyn Fn(&mut Scenario)) -> Value {
+    let mut after = parsed.clone();
+    change(&mut after);
+    rewrite(written, &parsed.to_json(), &after.to_json())
+}
+
+/// Applies the difference between `before` and `after` to `written`, which is another notation of
+/// `before`. The parts that do not differ stay as they are written.
+fn rewrite(written: &Value, before: &Value, after: &Value) -> Value {
+    match (written, before, after) {
+        _ if before == after => written.clone(),
+        (Value::Object(fields), Value::Object(old), Value::Object(new)) => {
+            let mut fields = fields.clone();
+            fields.retain(|key, _| new.contains_key(key) || !old.contains_key(key));
+            for (key, value) in new.iter().filter(|(key, value)| before[key] != **value) {
+                fields.insert(key.clone(), rewrite(&written[key], &before[key], value));
+            }
+            Value::Object(fields)
+        }
+        (Value::Array(items), Value::Array(old), Value::Array(new)) if items.len() == old.len() => {
+            let item =
+                |(index, value): (usize, &Value)| match old.iter().position(|known| known == value)
+                {
+                    Some(kept) => items[kept].clone(),
+                    None if old.len() == new.len() => rewrite(&items[index], &old[index], value),
+                    None => value.clone(),
+                };
+            new.iter().enumerate().map(item).collect()
+        }
+        _ => after.clone(),
     }
 }
 
@@ -70,33 +135,35 @@ pub(super) fn top(field: &str) -> Path {
 }
 
 /// All entries of `faults` and `script`. Each entry precedes the steps inside it.
-pub(super) fn entries(scenario: &Value) -> Vec<Entry<'_>> {
-    fn collect<'a>(scenario: &'a Value, list: &Path, found: &mut Vec<Entry<'a>>) {
-        for (index, item) in items(scenario, list).iter().enumerate() {
-            let mut fields = item.as_object().into_iter().flatten();
-            let Some((key, body)) = fields.find(|(key, _)| *key != "$comment") else { continue };
-            let entry =
-                Entry { place: list.index(index), kind: StepKind::from_key(key), key, body };
-            let inside = entry.inside();
-            found.push(entry);
-            for steps in ["steps", "else"].into_iter().filter(|steps| body.get(steps).is_some()) {
-                collect(scenario, &inside.key(steps), found);
-            }
-        }
-    }
+pub(super) fn entries(scenario: &Scenario) -> Vec<Entry<'_>> {
     let mut found = Vec::new();
-    collect(scenario, &top("faults"), &mut found);
-    collect(scenario, &top("script"), &mut found);
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        collect_fault(fault, &Section::Faults.item(index), &mut found);
+    }
+    collect_steps(&scenario.script, &Section::Script.place(), &mut found);
     found
 }
 
-/// The body of an item of `faults`, if the item has this kind.
-pub(super) fn body_of(fault: &Value, kind: FaultKind) -> Option<&Value> {
-    fault.get(kind.key())
+fn collect_fault<'a>(outer: &'a Fault, place: &Path, found: &mut Vec<Entry<'a>>) {
+    for (place, fault) in outer.with_inner(place.clone()) {
+        let (kind, key) = (StepKind::Fault(fault.kind()), fault.key());
+        found.push(Entry { place, kind, key, fault: Some(fault), step: None });
+    }
 }
 
-pub(super) fn time_of(value: &Value) -> Option<Nanos> {
-    serde_json::from_value(value.clone()).ok()
+fn collect_steps<'a>(steps: &'a [Step], list: &Path, found: &mut Vec<Entry<'a>>) {
+    for (index, step) in steps.iter().enumerate() {
+        let (place, key) = (list.index(index), step.key());
+        if let Step::Fault(fault) = step {
+            collect_fault(fault, &place, found);
+            continue;
+        }
+        let (kind, inside) = (StepKind::from_key(key), place.key(key));
+        found.push(Entry { place, kind, key, fault: None, step: Some(step) });
+        for (field, inner) in step.lists() {
+            collect_steps(inner, &inside.key(field), found);
+        }
+    }
 }
 
 /// The items of the list at `place`; none if the list is missing.
@@ -150,7 +217,7 @@ pub(super) fn remove_empty_fields(scenario: &mut Value) {
     if let Some(fields) = scenario.as_object_mut() {
         fields.retain(|key, value| match value {
             // Without `checks`, the default checks would run.
-            Value::Array(list) => !list.is_empty() || key == "checks",
+            Value::Array(list) => !list.is_empty() || key == <&str>::from(Section::Checks),
             Value::Object(inner) => !inner.is_empty(),
             _ => true,
         });
@@ -180,6 +247,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_typed_edit_keeps_the_notation_of_all_else() {
+        let loss = |at| json!({ "loss": { "at": at, "chance": "5%", "for": "1000ms" } });
+        let with_faults = |faults: &[Value]| json!({ "protocol": "raft", "faults": faults });
+        let written = with_faults(&[loss("1s"), loss("2s")]);
+        let parsed = Scenario::from_json(&written).unwrap();
+
+        let later = edited(&written, &parsed, &|new| new.faults[0].set_time(Nanos::from_secs(3)));
+        assert_eq!(later, with_faults(&[loss("3s"), loss("2s")]));
+        let fewer = edited(&written, &parsed, &|new| drop(new.faults.remove(0)));
+        assert_eq!(fewer, with_faults(&[loss("2s")]));
+    }
+
+    #[test]
     fn chunks_go_from_everything_to_single_items() {
         let all: Vec<Range<usize>> = chunks(5).collect();
         assert_eq!(all[0], 0..5);
@@ -191,12 +271,12 @@ mod tests {
     #[test]
     #[should_panic(expected = "the scenario has no `faults[1]` to edit")]
     fn an_edit_at_a_wrong_place_is_not_ignored() {
-        with(&json!({ "faults": [1] }), &top("faults").index(1), json!(2));
+        with(&json!({ "faults": [1] }), &Section::Faults.item(1), json!(2));
     }
 
     #[test]
     fn an_emptied_list_goes_as_a_whole() {
         let scenario = json!({ "nodes": 3, "faults": [{ "pause": {} }] });
-        assert_eq!(shorter_lists(&scenario, &top("faults"), 0), [json!({ "nodes": 3 })]);
+        assert_eq!(shorter_lists(&scenario, &Section::Faults.place(), 0), [json!({ "nodes": 3 })]);
     }
 }

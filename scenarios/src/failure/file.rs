@@ -205,6 +205,12 @@ fn tail(digests: &[u64]) -> Vec<RunDigest> {
 }
 
 impl Failure {
+    /// The name of its scenario.
+    #[must_use]
+    pub fn scenario_name(&self) -> &str {
+        self.scenario["name"].as_str().unwrap_or_default()
+    }
+
     /// Whether the run was too slow for its world. It has then violated nothing.
     #[must_use]
     pub fn is_too_slow(&self) -> bool {

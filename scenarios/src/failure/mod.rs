@@ -1,7 +1,7 @@
 //! Stores a failing run in a file, replays it, shrinks its scenario, and explains it.
 
 pub mod difference;
-mod edit;
+pub(crate) mod edit;
 pub mod explain;
 mod file;
 pub mod replay;

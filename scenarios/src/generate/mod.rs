@@ -34,7 +34,8 @@ use seedbed_interface::{
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
 
-use crate::format::generate::{GenerateError, GenerateRequest, GeneratedField, GeneratorStreams};
+use crate::format::catalog::{GenerateError, GenerateRequest};
+use crate::format::generate::{GeneratedField, GeneratorStreams};
 use crate::format::{Nanos, Nodes, RandomKind, Silence};
 use declared::ChosenFields;
 use options::OptionTree;

@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 
 use super::Generator;
 use super::cluster::HOSTS_MAX;
+use crate::format::catalog::GenerateError;
 use crate::format::decode::explain;
-use crate::format::generate::{GenerateError, check_choices, sample_choices};
+use crate::format::generate::{check_choices, sample_choices};
 use crate::format::names::{nearest, suggest};
 use crate::format::{
     Catalog, Document, Error, FORMAT_VERSION, MemoryFiles, Named, PROMISED, Path, Problem, Segment,

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use seedbed_interface::ShrinkPolicy;
 use serde_json::Value;
 
 use super::Registry;
@@ -21,6 +22,11 @@ pub trait ScenarioLoader: Runner {
     /// another must forward this call.
     fn crashes_tolerated(&self, _unit: &Unit) -> Option<usize> {
         None
+    }
+
+    /// The policy that a protocol states. A loader that wraps another must forward this call.
+    fn shrink_policy(&self, _protocol: &str) -> ShrinkPolicy {
+        ShrinkPolicy::default()
     }
 }
 
@@ -65,6 +71,13 @@ impl ScenarioLoader for RegistryRunner {
         let json = loaded.scenario.given.locate(loaded.document.value());
         let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;
         units.into_iter().find(|unit| unit.protocol == protocol)
+    }
+
+    fn shrink_policy(&self, protocol: &str) -> ShrinkPolicy {
+        self.registry
+            .protocol(protocol)
+            .map(|protocol| protocol.info().shrinking)
+            .unwrap_or_default()
     }
 
     fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {

@@ -15,7 +15,7 @@ use seedbed_sim::{NodeId, Service, VecMap};
 use serde_json::Value;
 
 use crate::format;
-use crate::format::generate::GenerateRequest;
+use crate::format::catalog::GenerateRequest;
 use crate::format::{
     Band, Callback, Catalog, Document, Entry, ErrorKind, OptionsCheck, PROMISED, Path, Problem,
     ProtocolEntry, Scenario, ServiceEntry,

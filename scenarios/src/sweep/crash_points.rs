@@ -9,16 +9,16 @@ use std::sync::{Mutex, PoisonError};
 use seedbed_interface::{FaultClass, STABLE_LEADER};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, PassedPoint};
-use serde_json::{Value, json};
 
-use crate::format::CrashLoss;
+use crate::failure::edit::edited;
+use crate::format::{Crash, CrashLoss, Fault, Nanos, Targets};
 use crate::generate;
 use crate::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use crate::run::{RunOptions, RunOutput, RunRecord, Verdict};
 use crate::util::threads::parallel_for;
 
 /// The time for which a crashed host stays down.
-const DOWNTIME: &str = "100ms";
+const DOWNTIME: Nanos = Nanos::from_millis(100);
 /// A point that no run reaches. A crash that waits for it only makes the kernel number the points.
 const UNREACHABLE_POINT: u64 = 1_000_000_000_000;
 /// A point gets a case for each subset of this many latest unsynced operations.
@@ -98,7 +98,7 @@ impl<'a> CrashPoints<'a> {
         let Some(heal_at) = heal_at.filter(|heal_at| heal_at.0 > 0) else {
             return Err("crash points need a scenario with `heal_at` after 0s".to_owned());
         };
-        if unit.json["checks"].as_array().is_some_and(|all| all.contains(&json!(STABLE_LEADER))) {
+        if scenario.has_check(STABLE_LEADER) {
             return Err(format!("a crash of the leader would violate the check `{STABLE_LEADER}`"));
         }
 
@@ -186,22 +186,20 @@ impl<'a> CrashPoints<'a> {
     /// Never: [`CrashPoints::new`] has checked that the scenario allows them.
     #[must_use]
     pub fn unit_of(&self, case: &[PointCrash]) -> Unit {
-        let mut scenario = Value::clone(&self.unit.json);
-        let mut faults = scenario["faults"].as_array().cloned().unwrap_or_default();
-        for PointCrash { host, point, lose, only } in case {
-            let mut crash = json!({
-                "at": "0s",
-                "select": host.to_string(),
-                "point": point,
-                "lose": lose,
-                "for": DOWNTIME,
-            });
-            if let Some(only) = only {
-                crash["only"] = json!(only);
-            }
-            faults.push(json!({ "crash": crash }));
-        }
-        scenario["faults"] = Value::from(faults);
+        let fault = |crash: &PointCrash| {
+            Fault::Crash(Crash {
+                at: Some(Nanos::ZERO),
+                select: Targets::of_hosts(&[crash.host]),
+                point: Some(crash.point),
+                lose: crash.lose,
+                only: crash.only.clone(),
+                duration: Some(DOWNTIME),
+                ..Crash::default()
+            })
+        };
+        let scenario = edited(&self.unit.json, &self.unit.scenario, &|scenario| {
+            scenario.faults.extend(case.iter().map(fault));
+        });
         let unit = self.runner.prepare(&scenario, &self.unit.protocol).expect("a valid scenario");
         let points = case.iter().map(|crash| {
             let lost = crash.only.iter().flatten().map(|number| format!("-lost{number}"));

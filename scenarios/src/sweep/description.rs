@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::failure::edit::edited;
 use crate::format::{Fault, Path, Scenario, VariedField};
 use crate::load::Unit;
 use crate::util::text::abridge;
@@ -30,17 +31,18 @@ impl Description {
     #[must_use]
     pub fn of(units: &[&Unit], varied: &[VariedField]) -> Description {
         let hide_varied = |unit: &&Unit| {
-            let mut json = Value::clone(&unit.json);
+            // Only a baseline is optional, so the faults of the points would differ.
+            let mut json = edited(&unit.json, &unit.scenario, &|scenario| {
+                // The faults of a template are those of one seed, and not those of its JSON.
+                if scenario.template.is_none() {
+                    for fault in &mut scenario.faults {
+                        fault.set_optional(None);
+                    }
+                }
+            });
             for path in varied.iter().filter_map(|field| Path::parse(&field.path).ok()) {
                 if let Some(value) = path.find_mut(&mut json) {
                     *value = "varied".into();
-                }
-            }
-            // Only a baseline has this field, so the faults of the points would differ.
-            let faults = json.get_mut("faults").and_then(Value::as_array_mut).into_iter().flatten();
-            for fault in faults.filter_map(Value::as_object_mut) {
-                for fields in fault.values_mut().filter_map(Value::as_object_mut) {
-                    fields.remove("optional");
                 }
             }
             json

@@ -129,7 +129,7 @@ pub fn write_failure(path: &Path, failure: &Failure) -> io::Result<()> {
 pub fn unclaimed_path(folder: &Path, file_stem: &str, failure: &Failure) -> PathBuf {
     let is_claimed = |path: &Path| {
         Failure::read(path).is_ok_and(|other| {
-            other.scenario["name"] != failure.scenario["name"] || other.point != failure.point
+            other.scenario_name() != failure.scenario_name() || other.point != failure.point
         })
     };
     let mut path = failure_path(folder, file_stem, failure.seed);

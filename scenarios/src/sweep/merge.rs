@@ -140,7 +140,7 @@ fn copy_failures(
                 *seed == failure.seed
                     && unit.protocol == failure.protocol
                     && unit.point == failure.point
-                    && failure.scenario["name"] == unit.scenario.as_str()
+                    && failure.scenario_name() == unit.scenario.as_str()
             };
             let place = wanted.iter().position(is_wanted);
             match place.zip(path.file_name()) {

@@ -163,7 +163,7 @@ pub fn discard_results(folder: &Path) -> Result<(), StoreError> {
     for entry in fs::read_dir(folder.join("failures")).into_iter().flatten().flatten() {
         let path = entry.path();
         let Ok(failure) = Failure::read(&path) else { continue };
-        let scenario = failure.scenario["name"].as_str().unwrap_or_default().to_owned();
+        let scenario = failure.scenario_name().to_owned();
         if failing.contains(&(scenario, failure.seed)) {
             stale.extend([path.with_extension("html"), path]);
         }

@@ -19,7 +19,7 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use seedbed_scenarios::format::{Catalog, Errors, LoadedScenario, RandomKind, load_text, schema};
+use seedbed_scenarios::format::{Catalog, Errors, FaultKind, LoadedScenario, load_text, schema};
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
@@ -45,7 +45,9 @@ fn schema_without_sockets() -> Value {
     for name in ["DnsErrors", "DnsSlow", "Reset", "RestartAddress"] {
         definitions.remove(name);
     }
-    let needs_sockets = |key: &Value| RandomKind::FOR_SOCKETS.iter().any(|kind| key == kind.key());
+    let needs_sockets = |key: &Value| {
+        FaultKind::ALL.iter().any(|kind| kind.traits().needs_sockets && key == kind.key())
+    };
     for definition in definitions.values_mut() {
         if let Some(Value::Array(forms)) = definition.get_mut("oneOf") {
             forms.retain(|form| !needs_sockets(form.get("const").unwrap_or(&form["required"][0])));

@@ -24,8 +24,9 @@ fn scenario_with(fault: &Value) -> Value {
 fn the_shrinker_can_make_each_random_fault_explicit() {
     let runner = runner();
     for kind in FaultKind::ALL {
-        let Some(random) = kind.as_random().filter(|_| !kind.needs_sockets()) else { continue };
-        assert_eq!(random.key(), kind.key());
+        let Some(random) = kind.traits().random.filter(|_| !kind.traits().needs_sockets) else {
+            continue;
+        };
         let storm = json!({ "random": {
             "from": "1s", "until": "1500ms", "kinds": [random], "times": [4, 4],
             "for": ["100ms", "200ms"],
@@ -49,8 +50,9 @@ fn each_kind_names_the_repairs_that_end_it() {
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     for repair in [FaultKind::Heal, FaultKind::Restart, FaultKind::Unclog] {
         let mut ended = Vec::new();
-        for kind in
-            FaultKind::ALL.iter().filter(|kind| kind.as_random().is_some() && !kind.needs_sockets())
+        for kind in FaultKind::ALL
+            .iter()
+            .filter(|kind| kind.traits().random.is_some() && !kind.traits().needs_sockets)
         {
             let storm = json!({ "random": {
                 "from": "1s", "until": "1100ms", "kinds": [kind.key()], "times": [1, 1],
@@ -67,7 +69,10 @@ fn each_kind_names_the_repairs_that_end_it() {
         }
         assert!(!ended.is_empty(), "`{repair}` ended no fault");
         for kind in ended {
-            assert!(kind.ended_by().contains(&repair), "`ended_by` of `{kind}` lacks `{repair}`");
+            assert!(
+                kind.traits().ended_by.contains(&repair),
+                "`ended_by` of `{kind}` lacks `{repair}`"
+            );
         }
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
-use seedbed_interface::Probe;
 use seedbed_interface::filter::FILTER_PREFIX;
+use seedbed_interface::{Probe, ShrinkPolicy};
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
     Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
@@ -352,6 +352,10 @@ pub fn read_settings(texts: &[String]) -> Result<Vec<(String, Value)>, Errors> {
 impl ScenarioLoader for Testbed {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         self.bench.prepare(scenario, protocol)
+    }
+
+    fn shrink_policy(&self, protocol: &str) -> ShrinkPolicy {
+        self.bench.shrink_policy(protocol)
     }
 
     fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {

@@ -5,7 +5,7 @@ use std::fmt;
 use super::Notation;
 
 /// Bits per second. Written `"1mbit"`, as `tc` does: powers of 1000.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bandwidth(pub u64);
 
 const BANDWIDTH: Notation = Notation {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use seedbed_common::{
     ClockTolerance, Contract, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    Selector, Status, Tile, Tolerance, default_contract,
+    Selector, ShrinkPolicy, Status, Tile, Tolerance, default_contract,
 };
 use seedbed_process::exits::{CHILD_INVARIANT, KEEPS_RUNNING};
 use seedbed_sim::{ASSERTIONS_INVARIANT, Milestone, RECOVERS, TEST_COMPLETE};
@@ -40,6 +40,7 @@ impl Protocol for ServiceHost {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: ApplicationParams::schema,
         roles: &[("node", "runs the service that has its name")],
+        shrinking: ShrinkPolicy::Faults,
         ..ProtocolInfo::new(
             "application",
             "the unmodified services of an application, as in a Compose file",

@@ -11,7 +11,8 @@ use futures_util::stream::FuturesUnordered;
 use seedbed_checkers::linearizable::NAME as LINEARIZABLE;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    BeyondTolerance, Contract, Properties, PropertySet, Protocol, ProtocolInfo, default_contract,
+    BeyondTolerance, Contract, Properties, PropertySet, Protocol, ProtocolInfo, ShrinkPolicy,
+    default_contract,
 };
 use seedbed_format::RunnerCommand;
 use seedbed_sim::{Invariant, Milestone, NodeId, Watch, invariant};
@@ -53,7 +54,8 @@ pub(super) struct TestParams {
 crate::hosted!(TestProgram, params = TestParams);
 
 impl Protocol for TestProgram {
-    const INFO: ProtocolInfo = ProtocolInfo::new("test", "");
+    const INFO: ProtocolInfo =
+        ProtocolInfo { shrinking: ShrinkPolicy::RandomFaults, ..ProtocolInfo::new("test", "") };
 
     fn properties(_: &TestParams) -> Properties<Self> {
         Properties {

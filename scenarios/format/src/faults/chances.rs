@@ -3,12 +3,14 @@
 use seedbed_interface::FaultClass;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 
+use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
+use super::neutral::NeutralValue;
 use super::sockets::{PORT_RANGES, check_ports};
+use super::{RandomKind, Symptom};
 use crate::latency::Latency;
 use crate::selector::{Selector, Targets};
 use crate::units::{Probability, ProbabilitySchema};
-use crate::validate::{Cursor, NameKind, check_correlation, check_latency};
 
 const AREA: Area = Area::Network;
 
@@ -48,7 +50,7 @@ macro_rules! shaping_fault {
                 Traffic { from, to, kinds: kinds.as_deref().unwrap_or_default(), ports }
             }
 
-            fn check_traffic(&self, at: &Cursor<'_>) {
+            fn check_traffic(&self, at: &FieldCursor<'_>) {
                 check_kinds(self.kinds.as_ref(), at);
                 check_ports(self.ports.as_deref(), at);
             }
@@ -70,10 +72,10 @@ pub struct Traffic<'a> {
 }
 
 /// Rejects unknown message kinds and an empty list.
-pub(crate) fn check_kinds(kinds: Option<&Vec<String>>, at: &Cursor<'_>) {
+pub(crate) fn check_kinds(kinds: Option<&Vec<String>>, at: &FieldCursor<'_>) {
     let (Some(kinds), at) = (kinds, at.key("kinds")) else { return };
     for (kind, at) in at.each(kinds) {
-        at.require(NameKind::Kind, kind);
+        at.require(Requirement::MessageKind(kind));
     }
     if kinds.is_empty() {
         at.error_with_help("`kinds` is empty", "omit it to match all messages");
@@ -81,7 +83,7 @@ pub(crate) fn check_kinds(kinds: Option<&Vec<String>>, at: &Cursor<'_>) {
 }
 
 /// Rejects a host-to-host fault that selects only client traffic.
-fn check_between_hosts(traffic: Traffic<'_>, at: &Cursor<'_>) {
+fn check_between_hosts(traffic: Traffic<'_>, at: &FieldCursor<'_>) {
     const HELP: &str = "it affects only messages between hosts";
     let of_client = |kind: &String| [CLIENT_REQUEST, CLIENT_REPLY].contains(&kind.as_str());
     if !traffic.kinds.is_empty() && traffic.kinds.iter().all(of_client) {
@@ -113,13 +115,19 @@ shaping_fault! {
     example: r#"{ "loss": { "at": "2s", "chance": "30%", "correlation": "50%", "for": "2s" } }"#,
     evidence: "`messages.lost`.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        random: Some(RandomKind::Loss),
+        weight: 3,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 impl FaultSettings for Loss {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.check_traffic(at);
         if let Some(correlation) = self.correlation {
-            check_correlation(correlation, &at.key("correlation"));
+            at.key("correlation").require(Requirement::Correlation(correlation));
         }
     }
 }
@@ -135,10 +143,17 @@ shaping_fault! {
     example: r#"{ "duplicate": { "at": "2s", "chance": "30%", "for": "2s" } }"#,
     evidence: "`messages.duplicated`.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        random: Some(RandomKind::Duplicate),
+        weight: 1,
+        keeps_synchrony: true,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 impl FaultSettings for Duplicate {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.check_traffic(at);
         check_between_hosts(self.traffic(), at);
     }
@@ -159,13 +174,21 @@ shaping_fault! {
         "for": "2s" } }"#,
     evidence: "The trace shows later messages of a link arriving before earlier ones.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        random: Some(RandomKind::Reorder),
+        weight: 1,
+    },
+    neutral: |fault| {
+        NeutralValue::chance(fault.chance).or_else(|| NeutralValue::delay(fault.by.as_ref()?))
+    },
 }
 
 impl FaultSettings for Reorder {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.check_traffic(at);
         if let Some(by) = &self.by {
-            check_latency(by, &at.key("by"));
+            at.key("by").require(Requirement::Latency(by));
         }
     }
 }
@@ -180,12 +203,19 @@ shaping_fault! {
     example: r#"{ "delay": { "at": "2s", "by": { "uniform": ["10ms", "50ms"] }, "for": "2s" } }"#,
     evidence: "The trace shows longer delivery times on the link.",
     fault_class: None,
+    traits: {
+        symptom: Symptom::LateMessages,
+        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        random: Some(RandomKind::Delay),
+        weight: 3,
+    },
+    neutral: |fault| NeutralValue::delay(&fault.by),
 }
 
 impl FaultSettings for Delay {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.check_traffic(at);
-        check_latency(&self.by, &at.key("by"));
+        at.key("by").require(Requirement::Latency(&self.by));
     }
 }
 
@@ -203,10 +233,16 @@ shaping_fault! {
     evidence: "`messages.corrupted` counts the messages; `messages.undecodable` counts those \
          that were dropped.",
     fault_class: Some(FaultClass::Corruption),
+    traits: {
+        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        random: Some(RandomKind::Corrupt),
+        weight: 2,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 impl FaultSettings for Corrupt {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.check_traffic(at);
         check_between_hosts(self.traffic(), at);
     }
@@ -224,10 +260,16 @@ shaping_fault! {
     needs: r#""network": { "addressee": true }"#,
     evidence: "`messages.misdirected`. With `addressee`, also `messages.undecodable`.",
     fault_class: Some(FaultClass::Misdirection),
+    traits: {
+        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        random: Some(RandomKind::Misdirect),
+        weight: 2,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 impl FaultSettings for Misdirect {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.check_traffic(at);
         check_between_hosts(self.traffic(), at);
     }

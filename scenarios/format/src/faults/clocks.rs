@@ -5,11 +5,13 @@ use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 
+use super::RandomKind;
+use super::check::FieldCursor;
 use super::declare::{Area, FaultSettings, fault};
+use super::neutral::NeutralValue;
 use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::{Drift, Nanos, SignedNanos};
-use crate::validate::Cursor;
 
 const AREA: Area = Area::Clocks;
 
@@ -30,6 +32,13 @@ fault! {
     example: r#"{ "clock_step": { "at": "2s", "select": "leader", "by": "-500ms" } }"#,
     evidence: "The counter `faults.clock_step`. The trace shows the host and the size of the step.",
     fault_class: Some(FaultClass::WallClock),
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::ClockStep),
+        weight: 2,
+        is_instant: true,
+    },
+    neutral: |fault| NeutralValue::when(fault.by.0 == 0, &["by"], "`by` must not be 0"),
 }
 
 impl FaultSettings for ClockStep {}
@@ -52,6 +61,8 @@ fault! {
     evidence: "The counter `faults.clock_drift`. The trace shows the start, and the host's \
          timers fire early or late.",
     fault_class: Some(FaultClass::Drift { ppm: RANDOM_DRIFT_PPM_MAX }),
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::ClockDrift), weight: 1 },
+    neutral: |fault| NeutralValue::when(fault.drift.ppm == 0, &["drift"], "`drift` must not be 0"),
 }
 
 impl FaultSettings for ClockDrift {
@@ -79,10 +90,12 @@ fault! {
         "for": "2s" } }"#,
     evidence: "The counter `faults.clock_strobe`. The trace shows the start.",
     fault_class: Some(FaultClass::WallClock),
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::ClockStrobe), weight: 1 },
+    neutral: |fault| NeutralValue::when(fault.by.0 == 0, &["by"], "`by` must not be 0"),
 }
 
 impl FaultSettings for ClockStrobe {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         let at = at.key("period");
         let is_too_long = self.duration.is_some_and(|lasts| lasts < self.period);
         at.error_if(is_too_long, "`period` must be at most `for`, or the clock never jumps back");
@@ -105,6 +118,7 @@ fault! {
     evidence: "The counter `faults.clock_freeze`. The trace shows no timer on the host during \
          the freeze.",
     fault_class: Some(FaultClass::FROZEN_CLOCKS),
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::ClockFreeze), weight: 1 },
 }
 
 impl FaultSettings for ClockFreeze {

@@ -8,13 +8,16 @@ use serde::de::{self, MapAccess};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
-use super::declare::{Area, CommonFields, FaultDeclaration, FaultSettings, Manual, fault, manual};
-use super::{CrashLoss, CrashMoment, Fault, FaultKind, RandomKind, RandomTrigger};
+use super::check::FieldCursor;
+use super::declare::{
+    Area, CommonFields, CommonFieldsMut, FaultDeclaration, FaultSettings, Manual, fault, manual,
+};
+use super::neutral::NeutralValue;
+use super::{CrashLoss, CrashMoment, Fault, FaultKind, KindTraits, RandomKind, RandomTrigger};
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::Nanos;
-use crate::validate::{Cursor, check_random};
 
 const AREA: Area = Area::Composite;
 
@@ -29,10 +32,11 @@ fault! {
         "1s" }, { "heal": { "select": "n1" } } ] } }"#,
     evidence: "Each step is counted under its own kind.",
     fault_class: None,
+    traits: { ended_by: &[] },
 }
 
 impl FaultSettings for Sequence {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         at.key("steps").error_if(self.steps.is_empty(), "`steps` must not be empty");
     }
 }
@@ -51,7 +55,7 @@ pub enum SequenceStep {
 /// Injects random faults. Each run chooses their number, kinds, times and targets. A fault only
 /// picks a target that it can affect.
 #[skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RandomFaults {
     /// The earliest start time.
@@ -129,6 +133,11 @@ impl RandomFaults {
         fault_class: None,
     );
 
+    pub(crate) const TRAITS: KindTraits = KindTraits {
+        ended_by: &[FaultKind::Heal, FaultKind::Restart, FaultKind::Unclog],
+        ..KindTraits::DEFAULT
+    };
+
     /// Whether `only` allows the fault with this number.
     #[must_use]
     pub fn includes(&self, number: u32) -> bool {
@@ -145,11 +154,20 @@ impl FaultDeclaration for RandomFaults {
         let (name, optional) = (self.name.as_deref(), self.optional.as_deref());
         CommonFields { name, optional, ..CommonFields::default() }
     }
+
+    fn common_mut(&mut self) -> CommonFieldsMut<'_> {
+        let RandomFaults { name, optional, .. } = self;
+        CommonFieldsMut { at: None, every: None, duration: None, name, optional }
+    }
+
+    fn neutral_value(&self) -> Option<NeutralValue> {
+        let message = "the maximum of `times` must be at least 1";
+        NeutralValue::when(self.times == (0, 0), &["times"], message)
+    }
 }
 
 impl FaultSettings for RandomFaults {
-    fn check(&self, at: &Cursor<'_>) {
-        check_random(self, at);
+    fn check(&self, at: &FieldCursor<'_>) {
         if let Some(trigger) = &self.trigger {
             trigger.check(&at.key("trigger"));
         }

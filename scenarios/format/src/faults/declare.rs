@@ -3,10 +3,11 @@
 use seedbed_interface::FaultClass;
 use serde_json::Value;
 
+use super::check::FieldCursor;
+use super::neutral::NeutralValue;
 use crate::placement::{Condition, Every, Placement};
 use crate::ranges::Ranges;
 use crate::units::Nanos;
-use crate::validate::Cursor;
 
 /// The methods that [`fault!`] generates for a fault kind.
 pub(crate) trait FaultDeclaration {
@@ -15,6 +16,14 @@ pub(crate) trait FaultDeclaration {
 
     /// The fields that all kinds have.
     fn common(&self) -> CommonFields<'_>;
+
+    /// The same fields, for an edit.
+    fn common_mut(&mut self) -> CommonFieldsMut<'_>;
+
+    /// The value of its own fields that turns the fault off, if it has one.
+    fn neutral_value(&self) -> Option<NeutralValue> {
+        None
+    }
 }
 
 /// The methods that each fault kind implements by hand.
@@ -22,6 +31,13 @@ pub(crate) trait FaultSettings: FaultDeclaration {
     /// The duration, if the file sets one.
     fn duration(&self) -> Option<Nanos> {
         self.common().duration
+    }
+
+    /// Sets the duration. Returns whether the kind has one.
+    fn set_duration(&mut self, duration: Nanos) -> bool {
+        let Some(field) = self.common_mut().duration else { return false };
+        *field = Some(duration);
+        true
     }
 
     /// The class of fault that a protocol must tolerate. `None` if the fault is no worse than a
@@ -36,7 +52,7 @@ pub(crate) trait FaultSettings: FaultDeclaration {
     }
 
     /// Validates the fields specific to this kind. Placement and selectors are validated elsewhere.
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         let _ = at;
     }
 }
@@ -144,6 +160,15 @@ impl CommonFields<'_> {
     }
 }
 
+/// The common fields that other packages edit. A field is `None` if the kind lacks it.
+pub(crate) struct CommonFieldsMut<'a> {
+    pub(super) at: Option<&'a mut Option<Nanos>>,
+    pub(super) every: Option<&'a mut Option<Every>>,
+    pub(super) duration: Option<&'a mut Option<Nanos>>,
+    pub(super) name: &'a mut Option<String>,
+    pub(super) optional: &'a mut Option<String>,
+}
+
 /// The ranges of a fault's `for`.
 pub(super) const DURATION_RANGES: Ranges = Ranges { valid: "0s..87600h", usual: "1us..24h" };
 
@@ -170,8 +195,7 @@ macro_rules! manual {
     };
 }
 
-/// Declares the struct and the catalogue entry of a fault kind. The optional argument `lasts` adds
-/// a `for` field and supplies its documentation.
+/// Declares a kind of fault. The documentation of [`super`] describes the entries.
 ///
 /// The macro appends the common fields, because `#[serde(flatten)]` would lose the location of
 /// errors and accept unknown keys.
@@ -180,11 +204,17 @@ macro_rules! fault {
         $(#[$about:meta])+
         pub struct $name:ident { $($own_fields:tt)* }
         $(lasts: $lasts:literal,)?
-        models: $($manual:tt)+
+        models: $models:literal,
+        example: $example:literal,
+        $(needs: $needs:literal,)?
+        evidence: $evidence:literal,
+        fault_class: $fault_class:expr,
+        traits: { $($trait:ident: $value:expr),* $(,)? },
+        $(neutral: |$fault:ident| $neutral:expr,)?
     ) => {
         $(#[$about])+
         #[serde_with::skip_serializing_none]
-        #[derive(Clone, Debug, PartialEq)]
+        #[derive(Clone, Debug, Default, PartialEq)]
         #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
         #[serde(deny_unknown_fields)]
         pub struct $name {
@@ -211,8 +241,18 @@ macro_rules! fault {
         }
 
         impl $name {
-            pub(crate) const MANUAL: $crate::faults::Manual =
-                $crate::faults::declare::manual!(models: $($manual)+);
+            pub(crate) const MANUAL: $crate::faults::Manual = $crate::faults::declare::manual!(
+                models: $models,
+                example: $example,
+                $(needs: $needs,)?
+                evidence: $evidence,
+                fault_class: $fault_class,
+            );
+
+            pub(crate) const TRAITS: $crate::faults::KindTraits = $crate::faults::KindTraits {
+                $($trait: $value,)*
+                ..$crate::faults::KindTraits::DEFAULT
+            };
         }
 
         impl $crate::faults::declare::FaultDeclaration for $name {
@@ -226,22 +266,38 @@ macro_rules! fault {
                     when: self.when.as_ref(),
                     after: self.after,
                     every: self.every,
-                    duration: $crate::faults::declare::duration!(self $($lasts)?),
+                    duration: $crate::faults::declare::duration!(self.duration, $($lasts)?),
                     name: self.name.as_deref(),
                     optional: self.optional.as_deref(),
                 }
             }
+
+            fn common_mut(&mut self) -> $crate::faults::declare::CommonFieldsMut<'_> {
+                $crate::faults::declare::CommonFieldsMut {
+                    at: Some(&mut self.at),
+                    every: Some(&mut self.every),
+                    duration:
+                        $crate::faults::declare::duration!(Some(&mut self.duration), $($lasts)?),
+                    name: &mut self.name,
+                    optional: &mut self.optional,
+                }
+            }
+
+            $(fn neutral_value(&self) -> Option<$crate::faults::neutral::NeutralValue> {
+                let $fault = self;
+                $neutral
+            })?
         }
     };
 }
 
 /// Expands to the fault's `for` field, or to `None` if it has no such field.
 macro_rules! duration {
-    ($fault:ident) => {
+    ($field:expr,) => {
         None
     };
-    ($fault:ident $lasts:literal) => {
-        $fault.duration
+    ($field:expr, $lasts:literal) => {
+        $field
     };
 }
 

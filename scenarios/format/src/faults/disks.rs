@@ -5,12 +5,14 @@
 
 use seedbed_interface::FaultClass;
 
+use super::RandomKind;
+use super::check::FieldCursor;
 use super::declare::{Area, FaultSettings, fault};
+use super::neutral::NeutralValue;
 use crate::notation::{is_one, one};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::{Nanos, Probability, ProbabilitySchema, Size};
-use crate::validate::Cursor;
 
 const AREA: Area = Area::Disks;
 
@@ -41,7 +43,7 @@ macro_rules! disk_operation_fault {
         }
 
         impl FaultSettings for $name {
-            fn check(&self, at: &Cursor<'_>) {
+            fn check(&self, at: &FieldCursor<'_>) {
                 check_files(self.files.as_ref(), at);
             }
         }
@@ -60,6 +62,8 @@ disk_operation_fault! {
     evidence: "`faults.lost_writes` counts disks that lost a write. After a power failure, \
          acknowledged data is missing on the host.",
     fault_class: Some(FaultClass::Disks),
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::LostWrites), weight: 2 },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 disk_operation_fault! {
@@ -72,6 +76,8 @@ disk_operation_fault! {
     needs: r#""contract": "beyond""#,
     evidence: "`faults.torn_writes` counts disks that tore a write of two sectors or more.",
     fault_class: Some(FaultClass::Disks),
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::TornWrites), weight: 2 },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 disk_operation_fault! {
@@ -85,6 +91,12 @@ disk_operation_fault! {
     needs: r#""contract": "beyond""#,
     evidence: "`faults.misdirected_writes` counts disks on which a write landed elsewhere.",
     fault_class: Some(FaultClass::Disks),
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::MisdirectedWrites),
+        weight: 2,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 disk_operation_fault! {
@@ -97,6 +109,13 @@ disk_operation_fault! {
     evidence: "`faults.write_errors` counts disks on which a write failed. A Raft host then \
          crashes and restarts.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::WriteErrors),
+        weight: 2,
+        may_crash_host: true,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 disk_operation_fault! {
@@ -109,6 +128,13 @@ disk_operation_fault! {
     evidence: "`faults.failed_sync` counts disks on which a sync failed. Messages that wait for \
          the sync are never sent, and by default the host reboots.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::FailedSync),
+        weight: 2,
+        may_crash_host: true,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 disk_operation_fault! {
@@ -126,6 +152,13 @@ disk_operation_fault! {
     evidence: "`faults.read_errors` counts disks on which a read failed. Raft reads only at \
          boot, so combine this fault with a crash.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::ReadErrors),
+        weight: 1,
+        may_crash_host: true,
+    },
+    neutral: |fault| NeutralValue::chance(fault.chance),
 }
 
 fault! {
@@ -152,10 +185,11 @@ fault! {
         "3s", "select": "n1", "for": "200ms" } }"#,
     evidence: "Raft's milestone `disk-damage-noticed`. Raft reads the data only after a crash.",
     fault_class: Some(FaultClass::Rot),
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::BitRot), weight: 3 },
 }
 
 impl FaultSettings for BitRot {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         check_files(self.files.as_ref(), at);
         if let Some((start, end)) = self.bytes
             && start >= end
@@ -184,10 +218,16 @@ fault! {
     example: r#"{ "disk_full": { "at": "2s", "select": "n1", "free": "100B", "for": "2s" } }"#,
     evidence: "The milestone `restarted`: a Raft host crashes when a write does not fit.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::DiskFull),
+        weight: 1,
+        may_crash_host: true,
+    },
 }
 
 impl FaultSettings for DiskFull {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         if self.free.is_some() == self.capacity.is_some() {
             let help = "`free` is the remaining space, and `capacity` is the total size";
             at.error_with_help("exactly one of `free` and `capacity` is required", help);
@@ -212,6 +252,12 @@ fault! {
     example: r#"{ "disk_slow": { "at": "2s", "select": "leader", "factor": 50, "for": "2s" } }"#,
     evidence: "The counter `faults.disk_slow`. Operations take longer.",
     fault_class: None,
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::DiskSlow), weight: 2 },
+    neutral: |fault| NeutralValue::hosts(&fault.select).or(NeutralValue::when(
+        fault.factor.unwrap_or(1.0) == 1.0 && fault.by.unwrap_or_default() == Nanos::ZERO,
+        &["factor", "by"],
+        "this fault does not slow the disk: set `factor` above 1, or `by` above 0",
+    )),
 }
 
 impl FaultSettings for DiskSlow {}
@@ -227,11 +273,13 @@ fault! {
     example: r#"{ "disk_stuck": { "at": "2s", "select": "n1", "for": "1s" } }"#,
     evidence: "The counter `faults.disk_stuck`. Messages that wait for a sync are not sent.",
     fault_class: None,
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::DiskStuck), weight: 2 },
+    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for DiskStuck {}
 
-fn check_files(files: Option<&String>, at: &Cursor<'_>) {
+fn check_files(files: Option<&String>, at: &FieldCursor<'_>) {
     if files.is_some_and(String::is_empty) {
         at.key("files").error_with_help("`files` is empty", "omit it to match all files");
     }

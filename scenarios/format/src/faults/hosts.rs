@@ -5,15 +5,16 @@ use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
-use super::{Fault, FaultKind, RandomKind, RestartAddress};
+use super::neutral::NeutralValue;
+use super::sockets::RestartAddress;
+use super::{FaultKind, RandomKind, Symptom};
 use crate::notation::is_default;
-use crate::path::Path;
 use crate::ranges::Ranges;
-use crate::selector::{Selector, Targets};
+use crate::selector::Targets;
 use crate::speed::Speed;
 use crate::units::Nanos;
-use crate::validate::{Cursor, NameKind};
 
 const AREA: Area = Area::Hosts;
 
@@ -59,6 +60,17 @@ fault! {
     evidence: "`messages.host_down`. A power failure that loses writes reaches the milestone \
          `unsynced-data-lost`, and a process crash that leaves some reaches `unsynced-data-kept`.",
     fault_class: Some(FaultClass::Crashes),
+    traits: {
+        ended_by: &[FaultKind::Heal, FaultKind::Restart],
+        symptom: Symptom::Crash,
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::Crash),
+        weight: 8,
+        stops_host: true,
+        may_crash_host: true,
+        keeps_synchrony: true,
+    },
+    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for Crash {
@@ -67,7 +79,7 @@ impl FaultSettings for Crash {
         Some(if blank { FaultClass::Amnesia } else { FaultClass::Crashes })
     }
 
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.address.check(at);
         if self.address == RestartAddress::New && (self.point.is_some() || self.moment.is_some()) {
             let message = "`address` cannot be combined with `in` or `point`";
@@ -87,7 +99,7 @@ impl FaultSettings for Crash {
         }
         if let Some(kind) = &self.kind {
             if self.moment == Some(CrashMoment::Send) {
-                at.key("kind").require(NameKind::Kind, kind);
+                at.key("kind").require(Requirement::MessageKind(kind));
             } else {
                 let message = "`kind` applies only to a crash after sending a message";
                 at.key("kind").key_error(message, Some("add `\"in\": \"send\"`"));
@@ -115,10 +127,11 @@ fault! {
         "n1" } }"#,
     evidence: "The counter `faults.restart`. The trace shows the boot.",
     fault_class: None,
+    traits: { ended_by: &[], keeps_synchrony: true },
 }
 
 impl FaultSettings for Restart {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.address.check(at);
     }
 
@@ -152,6 +165,12 @@ fault! {
         "1s" } }"#,
     evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
     fault_class: None,
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::Slow), weight: 1 },
+    neutral: |fault| NeutralValue::hosts(&fault.select).or(NeutralValue::when(
+        fault.factor == Speed::FULL && fault.step == Nanos::ZERO,
+        &["factor", "step"],
+        "this fault does not slow the host: set `factor` below 1, or `step` above 0",
+    )),
 }
 
 impl FaultSettings for Slow {}
@@ -167,6 +186,12 @@ fault! {
     example: r#"{ "leave": { "at": "2s", "select": "leader" } }"#,
     evidence: "The counters `faults.leave` and `messages.host_down`. The trace shows the shutdown.",
     fault_class: Some(FaultClass::Crashes),
+    traits: {
+        ended_by: &[FaultKind::Join, FaultKind::Restart],
+        shrinkable_lists: &["select"],
+        stops_host: true,
+    },
+    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for Leave {}
@@ -183,27 +208,10 @@ fault! {
     needs: "\"spare\": 1",
     evidence: "The counter `faults.join`. The trace shows the boot.",
     fault_class: None,
+    traits: { ended_by: &[] },
 }
 
-impl FaultSettings for Join {
-    fn check(&self, at: &Cursor<'_>) {
-        let (at, scenario) = (at.key("select"), at.scenario);
-        let leaves = |(_, fault): &(Path, &Fault)| matches!(fault, Fault::Leave(_));
-        if scenario.spare == 0 && !scenario.all_faults().iter().any(leaves) {
-            let help = "add `spare` hosts, or an earlier `leave`";
-            at.error_with_help("no host is available to join", help);
-        }
-        // Selectors such as `all` match only hosts that have already joined.
-        for (selector, at) in at.each(&self.select.0) {
-            let names_hosts = scenario.with_host_id(selector).names_hosts();
-            if !names_hosts && !matches!(selector, Selector::Bound { .. }) {
-                let message = format!("`{selector}` matches only hosts that have already joined");
-                let example = scenario.spare_hosts().next().unwrap_or(1);
-                at.error_with_help(message, format!("name the hosts, as in `n{example}`"));
-            }
-        }
-    }
-}
+impl FaultSettings for Join {}
 
 fault! {
     /// Restarts hosts one at a time, as in an upgrade. Each host shuts down gracefully, stays down
@@ -229,6 +237,12 @@ fault! {
         "40ms" }, "down": "200ms", "gap": "300ms" } }"#,
     evidence: "The milestone `restarted`. The trace shows each shutdown and boot.",
     fault_class: None,
+    traits: {
+        ended_by: &[FaultKind::Heal, FaultKind::Restart],
+        shrinkable_lists: &["select"],
+        stops_host: true,
+        keeps_synchrony: true,
+    },
 }
 
 fn default_down() -> Nanos {
@@ -240,7 +254,7 @@ fn default_gap() -> Nanos {
 }
 
 impl FaultSettings for RollingRestart {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         self.address.check(at);
     }
 
@@ -263,10 +277,11 @@ fault! {
         } }"#,
     evidence: "`faults.heal` counts the heals that ended a fault.",
     fault_class: None,
+    traits: { ended_by: &[], symptom: Symptom::None, keeps_synchrony: true },
 }
 
 impl FaultSettings for Heal {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         if self.kinds.as_ref().is_some_and(Vec::is_empty) {
             let help = "omit it to heal all kinds";
             at.key("kinds").error_with_help("`kinds` is empty", help);
@@ -285,6 +300,8 @@ fault! {
     example: r#"{ "pause": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows pause and resume; timers of the host fire late.",
     fault_class: None,
+    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::Pause), weight: 4 },
+    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for Pause {}
@@ -343,6 +360,6 @@ impl Heal {
     pub fn ends(&self, kind: FaultKind) -> bool {
         self.kinds
             .as_ref()
-            .is_none_or(|kinds| kinds.iter().any(|known| kind.as_random() == Some(*known)))
+            .is_none_or(|kinds| kinds.iter().any(|known| kind.traits().random == Some(*known)))
     }
 }

@@ -1,6 +1,4 @@
-//! The properties of each kind of fault.
-//!
-//! `ended_by` and `as_random` have no wildcard, so that the compiler asks about each new kind.
+//! The facts that the reader, the generator, the shrinker and explanations need about a kind.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -9,6 +7,75 @@ use seedbed_interface::FaultClass;
 
 use super::{FaultKind, RandomKind};
 
+/// The `traits` in the declaration of a kind. A declaration names only those that differ from
+/// [`KindTraits::DEFAULT`].
+#[derive(Clone, Copy, Debug)]
+pub struct KindTraits {
+    /// The repairs that may end the fault. The shrinker removes a repair only together with the
+    /// faults that it may end.
+    ///
+    /// This describes the effect, and a test compares the two. `unclog` ends every clog of the
+    /// kernel, and `restart` every hold that keeps a host down.
+    pub ended_by: &'static [FaultKind],
+    /// The events that an explanation looks for.
+    pub symptom: Symptom,
+    /// The fields that may be lists, and with fewer items make the fault milder. A repair has none,
+    /// because it would end less.
+    pub shrinkable_lists: &'static [&'static str],
+    /// Its name in `random`, in the `kinds` of a `heal`, and in the contracts of protocols.
+    pub random: Option<RandomKind>,
+    /// Its chances in 12 to be part of a generated storm. A weight above 0 needs `random`.
+    /// Any change of a weight changes the generated scenarios, and so their digests.
+    pub weight: u64,
+    /// For a kind that only `random` has: the kind that states the same fault in a file.
+    pub written_as: Option<FaultKind>,
+    /// Whether `random` must give it no duration. Set this if a random kind has no `for`.
+    pub is_instant: bool,
+    /// Whether it takes a host down. A guarantee that excludes crashes then excludes it too.
+    pub stops_host: bool,
+    /// Whether the generator gives it only to protocols that tolerate crashes. For example, a host
+    /// usually crashes when its disk reports an error.
+    pub may_crash_host: bool,
+    /// Whether all messages between running hosts still arrive in time. A protocol that needs
+    /// synchrony tolerates only these kinds.
+    pub keeps_synchrony: bool,
+    /// Whether it applies only to programs with sockets. Its weight must then be 0, because many
+    /// setups assume fixed addresses.
+    pub needs_sockets: bool,
+}
+
+impl KindTraits {
+    /// A fault that a heal ends, with the general symptom. All else is empty, 0 or false.
+    pub const DEFAULT: KindTraits = KindTraits {
+        ended_by: &[FaultKind::Heal],
+        symptom: Symptom::General,
+        shrinkable_lists: &[],
+        random: None,
+        weight: 0,
+        written_as: None,
+        is_instant: false,
+        stops_host: false,
+        may_crash_host: false,
+        keeps_synchrony: false,
+        needs_sockets: false,
+    };
+}
+
+/// The effect of a fault, as far as explanations treat it specially.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Symptom {
+    /// It only ends other faults, so it is not listed as a cause.
+    None,
+    /// A host loses state. The explanation shows the crash and the restart, however early they are.
+    Crash,
+    /// The fault adds a delay to chosen messages. The explanation shows the last such message, and
+    /// its reply.
+    LateMessages,
+    /// The default for a new kind. The explanation lists the fault if the failure needs it. The
+    /// general rules show its effects, such as lost messages, pauses and disk errors.
+    General,
+}
+
 impl FaultKind {
     /// The kind with this name.
     #[must_use]
@@ -16,142 +83,22 @@ impl FaultKind {
         FaultKind::ALL.iter().copied().find(|kind| kind.key() == key)
     }
 
-    /// The repairs that may end a fault of this kind. The shrinker removes a repair only together
-    /// with the faults that it may end.
-    ///
-    /// This describes the injector, and a test compares the two. `unclog` ends every clog of the
-    /// kernel, and `restart` every hold that keeps a host down.
-    #[must_use]
-    pub fn ended_by(self) -> &'static [FaultKind] {
-        use FaultKind as K;
-        match self {
-            K::Crash | K::NewAddress | K::RollingRestart => &[K::Heal, K::Restart],
-            K::Leave => &[K::Join, K::Restart],
-            K::Clog | K::SwizzleClog => &[K::Heal, K::Unclog],
-            K::Random => &[K::Heal, K::Restart, K::Unclog],
-            K::Reset => &[],
-            // The steps of a sequence have kinds of their own.
-            K::Heal | K::Restart | K::Unclog | K::Join | K::Sequence | K::Timer => &[],
-            K::Partition
-            | K::Pause
-            | K::Slow
-            | K::ClockStep
-            | K::ClockDrift
-            | K::ClockStrobe
-            | K::ClockFreeze
-            | K::LostWrites
-            | K::TornWrites
-            | K::MisdirectedWrites
-            | K::BitRot
-            | K::ReadErrors
-            | K::WriteErrors
-            | K::FailedSync
-            | K::DiskFull
-            | K::DiskSlow
-            | K::DiskStuck
-            | K::Loss
-            | K::Duplicate
-            | K::Reorder
-            | K::Delay
-            | K::Corrupt
-            | K::Misdirect
-            | K::Bandwidth
-            | K::Message
-            | K::PartialPartition
-            | K::PortPartition
-            | K::DnsErrors
-            | K::DnsSlow
-            | K::Priorities => &[K::Heal],
-        }
-    }
-
-    /// The name under which `random` and generated scenarios choose this kind. Return `None` only
-    /// if they cannot choose its settings. Otherwise add a variant to [`RandomKind`].
-    #[must_use]
-    pub fn as_random(self) -> Option<RandomKind> {
-        use FaultKind as K;
-        match self {
-            K::Crash => Some(RandomKind::Crash),
-            K::Pause => Some(RandomKind::Pause),
-            K::Slow => Some(RandomKind::Slow),
-            K::ClockStep => Some(RandomKind::ClockStep),
-            K::ClockDrift => Some(RandomKind::ClockDrift),
-            K::ClockStrobe => Some(RandomKind::ClockStrobe),
-            K::ClockFreeze => Some(RandomKind::ClockFreeze),
-            K::Partition => Some(RandomKind::Partition),
-            K::PartialPartition => Some(RandomKind::PartialPartition),
-            K::Clog => Some(RandomKind::Clog),
-            K::LostWrites => Some(RandomKind::LostWrites),
-            K::TornWrites => Some(RandomKind::TornWrites),
-            K::MisdirectedWrites => Some(RandomKind::MisdirectedWrites),
-            K::BitRot => Some(RandomKind::BitRot),
-            K::ReadErrors => Some(RandomKind::ReadErrors),
-            K::WriteErrors => Some(RandomKind::WriteErrors),
-            K::FailedSync => Some(RandomKind::FailedSync),
-            K::DiskFull => Some(RandomKind::DiskFull),
-            K::DiskSlow => Some(RandomKind::DiskSlow),
-            K::DiskStuck => Some(RandomKind::DiskStuck),
-            K::SwizzleClog => Some(RandomKind::SwizzleClog),
-            K::Loss => Some(RandomKind::Loss),
-            K::Duplicate => Some(RandomKind::Duplicate),
-            K::Reorder => Some(RandomKind::Reorder),
-            K::Delay => Some(RandomKind::Delay),
-            K::Corrupt => Some(RandomKind::Corrupt),
-            K::Misdirect => Some(RandomKind::Misdirect),
-            K::Bandwidth => Some(RandomKind::Bandwidth),
-            K::DnsErrors => Some(RandomKind::DnsErrors),
-            K::DnsSlow => Some(RandomKind::DnsSlow),
-            K::Reset => Some(RandomKind::Reset),
-            K::NewAddress => Some(RandomKind::NewAddress),
-            K::PortPartition => Some(RandomKind::PortPartition),
-            K::Unclog
-            | K::Heal
-            | K::Restart
-            | K::Leave
-            | K::Join
-            | K::RollingRestart
-            | K::Message
-            | K::Sequence
-            | K::Random
-            | K::Timer
-            | K::Priorities => None,
-        }
-    }
-
     /// The kind under which a scenario states this one outside of `random`.
     #[must_use]
     pub fn as_explicit(self) -> FaultKind {
-        match self {
-            FaultKind::PartialPartition | FaultKind::PortPartition => FaultKind::Partition,
-            FaultKind::NewAddress => FaultKind::Crash,
-            other => other,
-        }
-    }
-
-    /// Whether it applies only to programs with sockets.
-    #[must_use]
-    pub fn needs_sockets(self) -> bool {
-        self.as_random().is_some_and(|kind| RandomKind::FOR_SOCKETS.contains(&kind))
+        self.traits().written_as.unwrap_or(self)
     }
 
     /// Whether it ends other faults. Swarm testing never switches off such a kind.
     #[must_use]
     pub fn is_repair(self) -> bool {
-        FaultKind::ALL.iter().any(|other| other.ended_by().contains(&self))
+        FaultKind::ALL.iter().any(|other| other.traits().ended_by.contains(&self))
     }
 
     /// Whether it only injects other faults.
     #[must_use]
     pub fn is_composite(self) -> bool {
         matches!(self, FaultKind::Sequence | FaultKind::Random)
-    }
-
-    /// Whether all messages between running hosts still arrive in time. A protocol that needs
-    /// synchrony tolerates only these kinds.
-    #[must_use]
-    pub fn keeps_synchrony(self) -> bool {
-        use FaultKind as K;
-        matches!(self, K::Crash | K::Restart | K::RollingRestart | K::Heal | K::Duplicate)
     }
 
     /// The class of fault that a protocol must tolerate, with the default settings of this kind.
@@ -163,8 +110,8 @@ impl FaultKind {
 
 impl From<RandomKind> for FaultKind {
     fn from(random: RandomKind) -> FaultKind {
-        let found = FaultKind::ALL.iter().find(|kind| kind.as_random() == Some(random));
-        *found.expect("`FaultKind::as_random` returns every `RandomKind`")
+        let found = FaultKind::ALL.iter().find(|kind| kind.traits().random == Some(random));
+        *found.expect("each `RandomKind` is the `random` in the `traits` of one kind")
     }
 }
 
@@ -185,5 +132,47 @@ impl Ord for FaultKind {
 impl PartialOrd for FaultKind {
     fn partial_cmp(&self, other: &FaultKind) -> Option<Ordering> {
         Some(self.cmp(other))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strum::EnumCount;
+
+    use super::*;
+
+    #[test]
+    fn each_random_kind_belongs_to_the_kind_with_its_name() {
+        let mut count = 0;
+        for kind in FaultKind::ALL {
+            let Some(random) = kind.traits().random else { continue };
+            assert_eq!(random.key(), kind.key());
+            count += 1;
+        }
+        assert_eq!(count, RandomKind::COUNT, "add `random` to the `traits` of the new kind");
+    }
+
+    #[test]
+    fn only_random_kinds_without_sockets_have_a_weight() {
+        for kind in FaultKind::ALL {
+            let KindTraits { random, needs_sockets, weight, .. } = *kind.traits();
+            let most = if random.is_some() && !needs_sockets { 12 } else { 0 };
+            assert!(weight <= most, "the weight of `{kind}` must be at most {most}");
+        }
+    }
+
+    #[test]
+    fn the_traits_fit_the_fields() {
+        let schema = schemars::schema_for!(crate::faults::Fault).to_value();
+        for (kind, variant) in FaultKind::ALL.iter().zip(schema["oneOf"].as_array().unwrap()) {
+            let reference = variant["properties"][kind.key()]["$ref"].as_str().unwrap();
+            let fields = &schema.pointer(&reference[1..]).unwrap()["properties"];
+            let traits = kind.traits();
+            for list in traits.shrinkable_lists {
+                assert!(fields.get(list).is_some(), "`{kind}` has no field `{list}` to shrink");
+            }
+            let is_instant = traits.random.is_some() && fields.get("for").is_none();
+            assert_eq!(traits.is_instant, is_instant, "`is_instant` of `{kind}`");
+        }
     }
 }

@@ -1,16 +1,79 @@
 //! Faults in scenario files. Each is an object whose single key names the kind.
 //!
-//! # Adding a fault kind
+//! # Adding a kind of fault
 //!
-//! 1. Write its struct inside `fault!`, in the file of its area, and implement `FaultSettings`. The
-//!    fields take the attributes of serde and schemars. The macro adds the derives, and the fields
-//!    that all faults have, such as `at`.
-//! 2. Add it to `faults!` below. The compiler then reports each place that must know the kind.
-//!    ARCHITECTURE.md lists them.
+//! One `fault!` declares a kind. The reader, the schema, the catalogue, the generator, the shrinker
+//! and the explanations all work from that declaration. Only the effect is in the runner.
 //!
-//! The doc comments of structs and fields appear in the schema and in the fault catalogue.
+//! ## 1. Declare it
+//!
+//! Write the declaration in the file of its [`Area`], in `scenarios/format/src/faults/`. The
+//! entries have a fixed order.
+//!
+//! ```text
+//! fault! {
+//!     /// Pauses the process on hosts.
+//!     pub struct Pause {
+//!         /// The affected hosts.
+//!         pub select: Targets,
+//!     }
+//!     lasts: "The duration. By default the fault lasts until a heal.",
+//!     models: "A process pause: garbage collection, virtual machine migration, or SIGSTOP.",
+//!     example: r#"{ "pause": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
+//!     evidence: "The trace shows pause and resume; timers of the host fire late.",
+//!     fault_class: None,
+//!     traits: { shrinkable_lists: &["select"], random: Some(RandomKind::Pause), weight: 4 },
+//!     neutral: |fault| NeutralValue::hosts(&fault.select),
+//! }
+//!
+//! impl FaultSettings for Pause {}
+//! ```
+//!
+//! - **The struct** has only the kind's own fields; the macro adds `at`, `when` and the other
+//!   [`CommonFields`]. Fields take the attributes of serde and schemars, and their comments become
+//!   the reference. A number states its `range`, as `places` of [`BitRot`] does.
+//!   Each field's type needs `Default`, which only serves struct literals in Rust.
+//! - **`lasts`** adds the field `for`, with this text. Omit it if the fault has no duration.
+//! - **`models`, `example`, `needs`, `evidence` and `fault_class`** form the [`Manual`]. `needs` is
+//!   optional. Tests run the example with Raft.
+//! - **`traits`** has the [`KindTraits`] that differ from the default: repairs, symptom, shrinkable
+//!   lists, and the generator's weight and conditions. `{}` is valid.
+//! - **`neutral`** is optional. It finds a value that turns the fault off; see `neutral.rs`.
+//! - **`FaultSettings`** may stay empty. Its `check` takes any rule that a range cannot state.
+//!
+//! Then add its variant and its key to `faults!` in `mod.rs`.
+//!
+//! ## 2. Write its effect
+//!
+//! The compiler now asks for an arm of `fire_fault` in `scenarios/src/run/faults/fire.rs`. The arm
+//! builds a `FaultTarget`: faults of the kernel, and a text for traces. The runner counts and ends
+//! it. Healing a host releases all of an `of_hosts`, but only the host's links of an `of_links`.
+//!
+//! If the kernel lacks the effect, add a variant to its `Fault` in `sim`. Add it at the end,
+//! because digests include its number.
+//!
+//! ## 3. Let seeds choose it (optional)
+//!
+//! Add a variant at the end of [`RandomKind`], in `protocols/interface/src/random_kind.rs`, and
+//! name it as `random` in `traits`. The compiler then asks for an arm of `target_random` in
+//! `scenarios/src/run/faults/random_targets.rs`, which chooses the hosts and the settings.
+//!
+//! A `weight` also puts the kind into generated scenarios. That changes their digests, so note it
+//! in CHANGELOG.md. Search `protocols/` for `excluded` and `Waiver::new`: a contract that excludes
+//! a similar kind probably must exclude yours. `cargo xtask step generated` shows false alarms.
+//!
+//! ## 4. Test it
+//!
+//! Use the kind in `scenarios/tests/samples/everything.json`, and add a test that sees its effect
+//! to `scenarios/tests/run/`. Test a kind that needs sockets in
+//! `seedbed/cli/tests/programs/socket_faults.rs` instead. Then run `cargo xtask bless` for the
+//! schema and the reference, and `cargo test -p seedbed-format -p seedbed-scenarios`.
+//!
+//! To offer the kind in a `#[seedbed::test]`, add a constructor to
+//! `runtimes/tokio/src/testing/fault.rs`.
 
 mod chances;
+pub(crate) mod check;
 mod clocks;
 mod composite;
 mod declare;
@@ -18,7 +81,7 @@ mod disks;
 mod hosts;
 mod kind;
 mod network;
-pub(crate) mod neutral;
+mod neutral;
 mod partitions;
 mod sockets;
 mod trigger;
@@ -31,23 +94,33 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::chances::*;
+use self::check::FieldCursor;
 pub use self::clocks::*;
 pub use self::composite::*;
 use self::declare::FaultSettings;
 pub use self::declare::{Area, CommonFields, Manual};
 pub use self::disks::*;
 pub use self::hosts::*;
+pub use self::kind::{KindTraits, Symptom};
 pub use self::network::*;
+use self::neutral::NeutralValue;
 pub use self::partitions::*;
 pub use self::sockets::*;
 pub use self::trigger::*;
-use super::units::Nanos;
-use super::validate::Cursor;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
+use crate::path::Path;
+use crate::units::Nanos;
 
-/// Declares the kinds of faults.
+/// Lists the kinds of faults. The `unwritten` ones have no struct, so their traits are here.
 macro_rules! faults {
-    ($($(#[doc = $doc:literal])+ $variant:ident($type:ident) = $name:literal,)+) => {
+    (
+        $($(#[doc = $doc:literal])+ $variant:ident($type:ident) = $name:literal,)+
+        unwritten:
+        $(
+            $(#[doc = $other_doc:literal])+
+            $other:ident = $other_name:literal { $($trait:ident: $value:expr),* $(,)? },
+        )+
+    ) => {
         /// A fault. One object with one key, which names its kind.
         #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
         pub enum Fault {
@@ -58,27 +131,14 @@ macro_rules! faults {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
         pub enum FaultKind {
             $($(#[doc = $doc])+ $variant,)+
-            /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`Fault`].
-            PartialPartition,
-            /// A partition of one port that `random` has chosen. It is not a [`Fault`].
-            PortPartition,
-            /// A crash with a new address that `random` has chosen. It is not a [`Fault`].
-            NewAddress,
-            /// The delays of `network.priorities`. They are not a [`Fault`].
-            Priorities,
-            /// An action that fires, holds or releases timers. It is not a [`Fault`].
-            Timer,
+            $($(#[doc = $other_doc])+ $other,)+
         }
 
         impl FaultKind {
             /// All kinds, in the order in which the documentation lists them.
             pub const ALL: &'static [FaultKind] = &[
                 $(FaultKind::$variant,)+
-                FaultKind::PartialPartition,
-                FaultKind::PortPartition,
-                FaultKind::NewAddress,
-                FaultKind::Priorities,
-                FaultKind::Timer,
+                $(FaultKind::$other,)+
             ];
 
             /// The name in scenarios, records and traces.
@@ -86,11 +146,7 @@ macro_rules! faults {
             pub const fn key(self) -> &'static str {
                 match self {
                     $(FaultKind::$variant => $name,)+
-                    FaultKind::PartialPartition => "partial_partition",
-                    FaultKind::PortPartition => "port_partition",
-                    FaultKind::NewAddress => "new_address",
-                    FaultKind::Priorities => "priorities",
-                    FaultKind::Timer => "timer",
+                    $(FaultKind::$other => $other_name,)+
                 }
             }
 
@@ -99,8 +155,19 @@ macro_rules! faults {
             pub fn manual(self) -> Option<Manual> {
                 match self {
                     $(FaultKind::$variant => Some($type::MANUAL),)+
-                    FaultKind::PartialPartition | FaultKind::Priorities | FaultKind::Timer => None,
-                    FaultKind::PortPartition | FaultKind::NewAddress => None,
+                    $(FaultKind::$other)|+ => None,
+                }
+            }
+
+            /// The facts that its declaration states.
+            #[must_use]
+            pub fn traits(self) -> &'static KindTraits {
+                match self {
+                    $(FaultKind::$variant => &$type::TRAITS,)+
+                    $(FaultKind::$other => &KindTraits {
+                        $($trait: $value,)*
+                        ..KindTraits::DEFAULT
+                    },)+
                 }
             }
         }
@@ -132,7 +199,18 @@ macro_rules! faults {
             fn settings(&self) -> &dyn FaultSettings {
                 match self { $(Fault::$variant(fault) => fault,)+ }
             }
+
+            fn settings_mut(&mut self) -> &mut dyn FaultSettings {
+                match self { $(Fault::$variant(fault) => fault,)+ }
+            }
         }
+
+        $(impl From<$type> for Fault {
+            #[inline]
+            fn from(fault: $type) -> Fault {
+                Fault::$variant(fault)
+            }
+        })+
     };
 }
 
@@ -215,6 +293,34 @@ faults! {
     Sequence(Sequence) = "sequence",
     /// Injects random faults. Each run chooses their number, kinds, times and targets.
     Random(RandomFaults) = "random",
+
+    unwritten:
+    /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`Fault`].
+    PartialPartition = "partial_partition" {
+        random: Some(RandomKind::PartialPartition),
+        weight: 3,
+        written_as: Some(FaultKind::Partition),
+    },
+    /// A partition of one port that `random` has chosen. It is not a [`Fault`].
+    PortPartition = "port_partition" {
+        random: Some(RandomKind::PortPartition),
+        written_as: Some(FaultKind::Partition),
+        needs_sockets: true,
+    },
+    /// A crash with a new address that `random` has chosen. It is not a [`Fault`].
+    NewAddress = "new_address" {
+        ended_by: &[FaultKind::Heal, FaultKind::Restart],
+        symptom: Symptom::Crash,
+        random: Some(RandomKind::NewAddress),
+        written_as: Some(FaultKind::Crash),
+        stops_host: true,
+        may_crash_host: true,
+        needs_sockets: true,
+    },
+    /// The delays of `network.priorities`. They are not a [`Fault`].
+    Priorities = "priorities" {},
+    /// An action that fires, holds or releases timers. It is not a [`Fault`].
+    Timer = "timer" { ended_by: &[] },
 }
 
 impl Notations for Fault {
@@ -279,14 +385,73 @@ impl Fault {
         })
     }
 
+    /// This fault at `place`, and then the faults inside it with their places.
+    pub fn with_inner(&self, place: Path) -> impl Iterator<Item = (Path, &Fault)> {
+        let steps = place.key(self.key()).key("steps");
+        let inner = self.inner().map(move |(step, inner)| (steps.index(step), inner));
+        std::iter::once((place, self)).chain(inner)
+    }
+
     /// The `params` overrides that this fault applies to hosts.
     #[must_use]
     pub fn params(&self) -> Option<&Value> {
         self.settings().params()
     }
 
+    /// Whether one of its values turns the fault off.
+    #[must_use]
+    pub fn is_neutral(&self) -> bool {
+        self.neutral_value().is_some()
+    }
+
+    pub(crate) fn neutral_value(&self) -> Option<NeutralValue> {
+        let is_empty = self.settings().common().duration == Some(Nanos::ZERO);
+        NeutralValue::when(is_empty, &["for"], "`for` must be greater than 0")
+            .or(self.settings().neutral_value())
+    }
+
     /// Validates the fields specific to its kind.
-    pub(crate) fn check_kind(&self, inside: &Cursor<'_>) {
+    pub(crate) fn check_fields(&self, inside: &FieldCursor<'_>) {
         self.settings().check(inside);
+    }
+
+    /// The fault as a file has it.
+    #[must_use]
+    pub fn to_json(&self) -> Value {
+        serde_json::to_value(self).expect("a fault is JSON")
+    }
+
+    /// Sets `at`, and removes `every`. A `random` has neither, and stays as it is.
+    pub fn set_time(&mut self, time: Nanos) {
+        let common = self.settings_mut().common_mut();
+        if let (Some(at), Some(every)) = (common.at, common.every) {
+            *at = Some(time);
+            *every = None;
+        }
+    }
+
+    /// Sets `for`. Returns false if the kind does not have a single duration.
+    pub fn set_duration(&mut self, duration: Nanos) -> bool {
+        self.settings_mut().set_duration(duration)
+    }
+
+    /// Sets or removes `name`.
+    pub fn set_name(&mut self, name: Option<String>) {
+        *self.settings_mut().common_mut().name = name;
+    }
+
+    /// Sets or removes `optional`.
+    pub fn set_optional(&mut self, reason: Option<&str>) {
+        *self.settings_mut().common_mut().optional = reason.map(str::to_owned);
+    }
+
+    /// The field `address`, if the kind restarts hosts.
+    pub fn address_mut(&mut self) -> Option<&mut RestartAddress> {
+        match self {
+            Fault::Crash(Crash { address, .. })
+            | Fault::Restart(Restart { address, .. })
+            | Fault::RollingRestart(RollingRestart { address, .. }) => Some(address),
+            _ => None,
+        }
     }
 }

@@ -5,13 +5,13 @@ use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::Serialize;
 use serde::de::{self, MapAccess};
 
-use super::FaultKind;
+use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
+use super::{FaultKind, RandomKind};
 use crate::notation::{Notations, deserialize_by_notations, one, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::{Bandwidth, Nanos, Size};
-use crate::validate::{Cursor, NameKind, check_effect_on_streams};
 
 const AREA: Area = Area::Network;
 
@@ -32,10 +32,16 @@ fault! {
     example: r#"{ "clog": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows messages sent as `clogged`; `faults.clog` counts the clogs.",
     fault_class: None,
+    traits: {
+        ended_by: &[FaultKind::Heal, FaultKind::Unclog],
+        shrinkable_lists: &["select", "from", "to"],
+        random: Some(RandomKind::Clog),
+        weight: 5,
+    },
 }
 
 impl FaultSettings for Clog {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
     }
 }
@@ -56,10 +62,11 @@ fault! {
         "n1" } }"#,
     evidence: "`faults.unclog` counts the unclogs that ended a clog.",
     fault_class: None,
+    traits: { ended_by: &[] },
 }
 
 impl FaultSettings for Unclog {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
     }
 }
@@ -81,11 +88,22 @@ fault! {
     example: r#"{ "swizzle_clog": { "at": "2s", "for": "2s" } }"#,
     evidence: "The trace shows each clog and unclog; held messages arrive late.",
     fault_class: None,
+    traits: {
+        ended_by: &[FaultKind::Heal, FaultKind::Unclog],
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::SwizzleClog),
+        weight: 2,
+    },
 }
 
 impl FaultSettings for SwizzleClog {
     fn duration(&self) -> Option<Nanos> {
         Some(self.duration)
+    }
+
+    fn set_duration(&mut self, duration: Nanos) -> bool {
+        self.duration = duration;
+        true
     }
 }
 
@@ -113,11 +131,12 @@ fault! {
         "optional": "n1 may never vote for n2" } }"#,
     evidence: "`faults.message` counts the affected messages.",
     fault_class: None,
+    traits: { shrinkable_lists: &["from", "to"] },
 }
 
 impl FaultSettings for MessageFault {
-    fn check(&self, at: &Cursor<'_>) {
-        at.key("kind").require(NameKind::Kind, &self.kind);
+    fn check(&self, at: &FieldCursor<'_>) {
+        at.key("kind").require(Requirement::MessageKind(&self.kind));
         let at = at.key("do");
         let is_none = self.action == MessageAction::Delay(Nanos::ZERO);
         at.key("delay").error_if(is_none, "`delay` must be greater than 0");
@@ -128,12 +147,12 @@ impl FaultSettings for MessageFault {
             let message = "client messages use a connection and cannot be duplicated";
             at.error_with_help(message, "use `lose` or `delay`");
         } else {
-            check_effect_on_streams(FaultKind::Duplicate, &at);
+            at.require(Requirement::Datagrams);
         }
     }
 }
 
-fn check_link_choice(links: Option<&Targets>, select: Option<&Targets>, at: &Cursor<'_>) {
+fn check_link_choice(links: Option<&Targets>, select: Option<&Targets>, at: &FieldCursor<'_>) {
     if links.is_some() && select.is_some() {
         let help = "use `select` for all links of some hosts, or `from` and `to` for one direction";
         at.error_with_help("`select` cannot be combined with `from` or `to`", help);
@@ -162,15 +181,17 @@ fault! {
     evidence: "The trace shows messages sent as `queued`, with longer delivery times. \
          `messages.queue_dropped` counts drops from a full queue.",
     fault_class: None,
+    traits: { shrinkable_lists: &["from", "to"], random: Some(RandomKind::Bandwidth), weight: 1 },
 }
 
 impl FaultSettings for Throttle {}
 
 /// The action to apply to the message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MessageAction {
     /// The message never arrives.
+    #[default]
     Lose,
     /// The message arrives twice.
     Duplicate,

@@ -4,14 +4,15 @@ use schemars::JsonSchema;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::{Deserialize, Serialize};
 
+use super::RandomKind;
 use super::chances::check_kinds;
+use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
 use super::sockets::{PORT_RANGES, check_ports};
 use crate::notation::is_default;
 use crate::ranges::Ranges;
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
-use crate::validate::{Cursor, check_overlap, check_pairwise, check_range};
 
 const AREA: Area = Area::Partitions;
 
@@ -61,10 +62,15 @@ fault! {
     example: r#"{ "partition": { "at": "2s", "groups": [["leader"], ["rest"]], "for": "2s" } }"#,
     evidence: "`messages.cut` counts the messages that the partition dropped.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["kinds", "ports"],
+        random: Some(RandomKind::Partition),
+        weight: 8,
+    },
 }
 
 impl FaultSettings for Partition {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         let help = "write exactly one of `groups`, `isolate`, `one_way`, `bridge`, \
                     `majorities_ring`, `minority`, `halves` and `clients`";
         match self.shapes().iter().flatten().count() {
@@ -72,7 +78,6 @@ impl FaultSettings for Partition {
             1 => {}
             _ => at.error_with_help("the partition specifies its links in more than one way", help),
         }
-        self.check_hosts(at);
         check_cut_kinds(self, at);
         check_cut_ports(self, at);
         if let Some(flap) = &self.flap {
@@ -87,7 +92,7 @@ impl FaultSettings for Partition {
                 let help = "write two or more, such as [[\"leader\"], [\"rest\"]]";
                 at.error_with_help("`groups` needs at least two groups", help);
             }
-            check_overlap(groups, &at);
+            at.require(Requirement::DisjointGroups(groups));
         }
     }
 }
@@ -154,11 +159,6 @@ pub enum PartitionShape<'a> {
 /// A bridge needs one host on each side.
 pub const BRIDGE_HOSTS_MIN: u64 = 3;
 
-/// With two hosts, the only minority is empty.
-const MINORITY_HOSTS_MIN: u64 = 3;
-
-const HALVES_HOSTS_MIN: u64 = 2;
-
 /// With three hosts, a ring of majorities degenerates into a bridge.
 pub const RING_HOSTS_MIN: u64 = 4;
 
@@ -182,38 +182,10 @@ impl Partition {
             self.clients.as_ref().map(PartitionShape::Clients),
         ]
     }
-
-    fn check_hosts(&self, at: &Cursor<'_>) {
-        let (form, hosts_min) = match self.shape() {
-            PartitionShape::Bridge(_) => ("bridge", BRIDGE_HOSTS_MIN),
-            PartitionShape::MajoritiesRing => ("majorities_ring", RING_HOSTS_MIN),
-            PartitionShape::Minority => ("minority", MINORITY_HOSTS_MIN),
-            PartitionShape::Halves => ("halves", HALVES_HOSTS_MIN),
-            PartitionShape::Groups(_)
-            | PartitionShape::Isolate(_)
-            | PartitionShape::OneWay(_)
-            | PartitionShape::Clients(_) => return,
-        };
-        let (at, hosts) = (at.key(form), at.scenario.nodes.count());
-        if form == "majorities_ring" {
-            check_pairwise(form, "use `bridge` or `halves`, or fewer hosts", &at);
-        }
-        if hosts < hosts_min {
-            let message = format!(
-                "this partition needs at least {hosts_min} hosts, but the scenario has {hosts}"
-            );
-            if form == "majorities_ring" {
-                let help = "with three hosts, use `bridge`";
-                at.error_with_help(message, help);
-            } else {
-                at.error(message);
-            }
-        }
-    }
 }
 
 /// Rejects message kinds that never travel on the links being cut.
-fn check_cut_kinds(partition: &Partition, at: &Cursor<'_>) {
+fn check_cut_kinds(partition: &Partition, at: &FieldCursor<'_>) {
     check_kinds(partition.kinds.as_ref(), at);
     let among_hosts = match partition.shape() {
         // These forms can name both hosts and clients, so they allow any message kind.
@@ -242,7 +214,7 @@ fn check_cut_kinds(partition: &Partition, at: &Cursor<'_>) {
     }
 }
 
-fn check_cut_ports(partition: &Partition, at: &Cursor<'_>) {
+fn check_cut_ports(partition: &Partition, at: &FieldCursor<'_>) {
     check_ports(partition.ports.as_deref(), at);
     let others = [("kinds", partition.kinds.is_some()), ("clients", partition.clients.is_some())];
     for (key, is_set) in others {
@@ -253,14 +225,14 @@ fn check_cut_ports(partition: &Partition, at: &Cursor<'_>) {
     }
 }
 
-fn check_flap(flap: &Flap, at: &Cursor<'_>) {
+fn check_flap(flap: &Flap, at: &FieldCursor<'_>) {
     for (key, (shortest, longest)) in [("on", flap.on), ("off", flap.off)] {
         let at = at.key(key);
-        check_range(shortest, longest, &at);
+        at.require(Requirement::Range(shortest, longest));
     }
 }
 
-fn check_clients(cut: &ClientCut, at: &Cursor<'_>) {
+fn check_clients(cut: &ClientCut, at: &FieldCursor<'_>) {
     let is_client =
         |selector: &Selector| matches!(selector, Selector::Clients | Selector::Client(_));
     for (selector, at) in at.key("select").each(&cut.select.0) {

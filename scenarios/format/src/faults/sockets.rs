@@ -3,11 +3,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::RandomKind;
+use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
 use crate::units::Nanos;
-use crate::validate::{Cursor, require_sockets};
 
 const AREA: Area = Area::Sockets;
 
@@ -27,6 +28,11 @@ fault! {
     evidence: "`faults.dns_errors` counts the hosts with a failed lookup. The trace has a note \
          for each lookup.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::DnsErrors),
+        needs_sockets: true,
+    },
 }
 
 impl FaultSettings for DnsErrors {}
@@ -47,6 +53,11 @@ fault! {
     evidence: "`faults.dns_slow` counts the hosts with a delayed lookup. The trace has a note for \
          each lookup.",
     fault_class: None,
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::DnsSlow),
+        needs_sockets: true,
+    },
 }
 
 impl FaultSettings for DnsSlow {}
@@ -69,10 +80,17 @@ fault! {
     evidence: "`faults.reset` counts the faults that found a connection. The trace shows the \
          error at both ends.",
     fault_class: None,
+    traits: {
+        ended_by: &[],
+        shrinkable_lists: &["from", "to", "ports"],
+        random: Some(RandomKind::Reset),
+        is_instant: true,
+        needs_sockets: true,
+    },
 }
 
 impl FaultSettings for Reset {
-    fn check(&self, at: &Cursor<'_>) {
+    fn check(&self, at: &FieldCursor<'_>) {
         check_ports(self.ports.as_deref(), at);
     }
 }
@@ -90,16 +108,16 @@ pub enum RestartAddress {
 }
 
 impl RestartAddress {
-    pub(super) fn check(self, at: &Cursor<'_>) {
+    pub(super) fn check(self, at: &FieldCursor<'_>) {
         if self == RestartAddress::New {
-            require_sockets("address", &at.key("address"));
+            at.key("address").require(Requirement::Sockets("address"));
         }
     }
 }
 
-pub(super) fn check_ports(ports: Option<&[u16]>, at: &Cursor<'_>) {
+pub(super) fn check_ports(ports: Option<&[u16]>, at: &FieldCursor<'_>) {
     let (Some(ports), at) = (ports, at.key("ports")) else { return };
-    require_sockets("ports", &at);
+    at.require(Requirement::Sockets("ports"));
     if ports.is_empty() {
         at.error_with_help("`ports` is empty", "omit it to match all ports");
     }

@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
+use super::check::FieldCursor;
 use crate::units::{Nanos, Probability, ProbabilitySchema};
-use crate::validate::Cursor;
 
 /// Makes each random fault wait for an event. The less often an event has occurred in the run, the
 /// more likely it triggers a fault.
@@ -55,7 +55,7 @@ pub enum TriggerTarget {
 }
 
 impl RandomTrigger {
-    pub(crate) fn check(&self, at: &Cursor<'_>) {
+    pub(crate) fn check(&self, at: &FieldCursor<'_>) {
         at.key("on").error_if(self.on.is_empty(), "`on` must name at least one type of event");
         at.key("hits").error_if(self.hits.is_empty(), "`hits` must name at least one target");
     }

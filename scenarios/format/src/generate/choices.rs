@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::GeneratorStreams;
 use super::range::{Magnitude, draw_between};
-use crate::Path;
 use crate::names::{nearest, suggest};
+use crate::path::Path;
 
 const ONE_OF: &str = "$one_of";
 const SOME_OF: &str = "$some_of";
@@ -21,7 +21,7 @@ fn as_choice(value: &Value) -> Option<(&str, &Value)> {
 }
 
 /// A misspelled choice counts too, so that [`check_choices`] reports it.
-pub(super) fn has_choices(value: &Value) -> bool {
+pub(crate) fn has_choices(value: &Value) -> bool {
     if as_choice(value).is_some_and(|(key, _)| nearest(key, CHOICES).is_some()) {
         return true;
     }

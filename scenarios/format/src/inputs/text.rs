@@ -13,7 +13,7 @@ const VOWELS: [&str; 6] = ["a", "e", "i", "o", "u", "ea"];
 const LINE_WORDS: u64 = 11;
 
 impl RandomText {
-    pub(super) fn files(&self) -> Vec<InputFile> {
+    pub(crate) fn files(&self) -> Vec<InputFile> {
         let mut rng = Streams::new(self.seed).open_named(Purpose::Script, 0, "random-text");
         let words = vocabulary(self.words.max(1), &mut rng);
         let count = self.files.max(1);

@@ -229,7 +229,7 @@ impl Step {
     #[must_use]
     pub fn keeps_synchrony(&self) -> bool {
         match self {
-            Step::Fault(fault) => fault.kind().keeps_synchrony(),
+            Step::Fault(fault) => fault.kind().traits().keeps_synchrony,
             Step::DropMessage(_) | Step::DelayMessage(_) => false,
             Step::FireTimer(_) | Step::HoldTimers(_) => false,
             _ => true,

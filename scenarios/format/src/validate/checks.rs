@@ -5,7 +5,7 @@ use seedbed_interface::CLIENTS_FINISHED;
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, MeasurePart, Since};
 use crate::known::{KnownBug, property_of};
-use crate::measure_name;
+use crate::measure_names::measure_name;
 use crate::names::suggest;
 use crate::selector::Selector;
 

@@ -55,7 +55,7 @@ pub(super) fn check_tolerated(
 
 /// Requires that no protocol excludes this kind of fault.
 pub(super) fn check_not_excluded(kind: FaultKind, at: &Cursor<'_>) {
-    let Some(random) = kind.as_random() else { return };
+    let Some(random) = kind.traits().random else { return };
     let mut all = tolerances(at).iter();
     if let Some((protocol, _)) = all.find(|(_, tolerance)| tolerance.excluded.contains(&random)) {
         let message = format!("`{protocol}` does not tolerate the fault `{kind}`");
@@ -68,7 +68,7 @@ pub(super) fn check_synchrony(root: &Cursor<'_>) {
     let scenario = root.scenario;
     let limits = tolerances(root).iter().filter_map(|(name, own)| Some((own.delay_max?, name)));
     let Some((delay_max, protocol)) = limits.min() else { return };
-    let fault = scenario.fault_kinds().into_iter().find(|kind| !kind.keeps_synchrony());
+    let fault = scenario.fault_kinds().into_iter().find(|kind| !kind.traits().keeps_synchrony);
     let fault = fault.map(FaultKind::key);
     let is_lossy = scenario.network.loss.is_some_and(|loss| loss.cases() > 0);
     let is_lossy_link = |link: &LinkSettings| link.loss.is_some_and(|loss| loss.cases() > 0);

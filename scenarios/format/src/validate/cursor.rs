@@ -8,6 +8,7 @@ use crate::catalog::{Catalog, OptionsCheck};
 use crate::decode::Problem;
 use crate::document::Document;
 use crate::error::{Error, ErrorKind, Errors};
+use crate::faults::check::FieldCursor;
 use crate::names::suggest;
 use crate::path::Path;
 use crate::selector::Selector;
@@ -71,6 +72,11 @@ impl<'a> Cursor<'a> {
         let from_here = self.selectors.range(&self.path..);
         let inside = from_here.take_while(|(path, _)| self.path.holds(path));
         inside.map(|(path, targets)| (&targets.0[..], self.at(path.clone())))
+    }
+
+    /// This position, for the checks in the declaration of a fault.
+    pub(super) fn in_fault(&self) -> FieldCursor<'_> {
+        FieldCursor { path: self.path.clone(), validator: self }
     }
 
     pub(super) fn note(&self, problem: Problem) {

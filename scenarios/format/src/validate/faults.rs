@@ -6,16 +6,27 @@ use seedbed_sim::VecMap;
 
 use seedbed_interface::FaultClass;
 
-use crate::faults::{CommonFields, CrashLoss, Fault, FaultKind, RandomFaults, RandomKind};
+use crate::decode::Problem;
+use crate::faults::check::{Requirement, Validator};
+use crate::faults::{
+    BRIDGE_HOSTS_MIN, CommonFields, CrashLoss, Fault, FaultKind, Join, Partition, PartitionShape,
+    RING_HOSTS_MIN, RandomFaults, RandomKind,
+};
 use crate::path::Path;
 use crate::placement::{Condition, Every};
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
 
-use super::hosts::{check_range, static_hosts};
+use super::hosts::{check_pairwise, check_range, static_hosts};
+use super::network::{check_correlation, check_effect_on_streams, check_latency, require_sockets};
 use super::top::check_params_over;
 use super::vocabulary::NameKind;
-use super::{Cursor, check_effect_on_streams, contract, require_sockets};
+use super::{Cursor, contract};
+
+/// With two hosts, the only minority is empty.
+const MINORITY_HOSTS_MIN: u64 = 3;
+
+const HALVES_HOSTS_MIN: u64 = 2;
 
 /// The part of the scenario that contains a fault.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,7 +54,7 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     }
     let at = &at.key(fault.key());
     if let Some(neutral) = fault.neutral_value() {
-        at.key(neutral.key).error_if(fault.optional().is_none(), neutral.message);
+        at.key(neutral.keys[0]).error_if(fault.optional().is_none(), neutral.message);
     }
     match (fault.common(), place) {
         (Some(common), FaultContext::Placed) => {
@@ -57,7 +68,14 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
         }
     }
     check_transport(fault.kind(), at);
-    fault.check_kind(at);
+    match fault {
+        Fault::Join(join) => check_join(join, at),
+        Fault::Partition(partition) => check_partition_size(partition, at),
+        Fault::Random(random) => check_random(random, at),
+        // The other kinds state all their rules in their declaration.
+        _ => {}
+    }
+    fault.check_fields(&at.in_fault());
     if let Some(params) = fault.params() {
         check_params_over(params, &at.key("params"));
     }
@@ -72,10 +90,75 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     }
 }
 
+impl Validator for Cursor<'_> {
+    fn report(&self, problem: Problem) {
+        self.note(problem);
+    }
+
+    fn enforce(&self, path: &Path, requirement: Requirement<'_>) {
+        let at = &self.at(path.clone());
+        match requirement {
+            Requirement::MessageKind(kind) => at.require(NameKind::Kind, kind),
+            Requirement::Sockets(field) => require_sockets(field, at),
+            Requirement::Datagrams => check_effect_on_streams(FaultKind::Duplicate, at),
+            Requirement::DisjointGroups(groups) => check_overlap(groups, at),
+            Requirement::Latency(latency) => check_latency(latency, at),
+            Requirement::Correlation(correlation) => check_correlation(correlation, at),
+            Requirement::Range(low, high) => check_range(low, high, at),
+        }
+    }
+}
+
+fn check_join(join: &Join, at: &Cursor<'_>) {
+    let (at, scenario) = (at.key("select"), at.scenario);
+    let leaves = |(_, fault): &(Path, &Fault)| matches!(fault, Fault::Leave(_));
+    if scenario.spare == 0 && !scenario.all_faults().iter().any(leaves) {
+        let help = "add `spare` hosts, or an earlier `leave`";
+        at.error_with_help("no host is available to join", help);
+    }
+    // Selectors such as `all` match only hosts that have already joined.
+    for (selector, at) in at.each(&join.select.0) {
+        let names_hosts = scenario.with_host_id(selector).names_hosts();
+        if !names_hosts && !matches!(selector, Selector::Bound { .. }) {
+            let message = format!("`{selector}` matches only hosts that have already joined");
+            let example = scenario.spare_hosts().next().unwrap_or(1);
+            at.error_with_help(message, format!("name the hosts, as in `n{example}`"));
+        }
+    }
+}
+
+fn check_partition_size(partition: &Partition, at: &Cursor<'_>) {
+    let (form, hosts_min) = match partition.shape() {
+        PartitionShape::Bridge(_) => ("bridge", BRIDGE_HOSTS_MIN),
+        PartitionShape::MajoritiesRing => ("majorities_ring", RING_HOSTS_MIN),
+        PartitionShape::Minority => ("minority", MINORITY_HOSTS_MIN),
+        PartitionShape::Halves => ("halves", HALVES_HOSTS_MIN),
+        PartitionShape::Groups(_)
+        | PartitionShape::Isolate(_)
+        | PartitionShape::OneWay(_)
+        | PartitionShape::Clients(_) => return,
+    };
+    let (at, hosts) = (at.key(form), at.scenario.nodes.count());
+    if form == "majorities_ring" {
+        check_pairwise(form, "use `bridge` or `halves`, or fewer hosts", &at);
+    }
+    if hosts < hosts_min {
+        let message = format!(
+            "this partition needs at least {hosts_min} hosts, but the scenario has {hosts}"
+        );
+        if form == "majorities_ring" {
+            let help = "with three hosts, use `bridge`";
+            at.error_with_help(message, help);
+        } else {
+            at.error(message);
+        }
+    }
+}
+
 /// Rejects a kind that cannot affect the protocol's transport.
 fn check_transport(kind: FaultKind, at: &Cursor<'_>) {
     check_effect_on_streams(kind, at);
-    if kind.needs_sockets() {
+    if kind.traits().needs_sockets {
         require_sockets(kind.key(), at);
     }
 }
@@ -156,7 +239,7 @@ fn check_before(from: Nanos, until: Nanos, at: &Cursor<'_>) {
     }
 }
 
-pub(crate) fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
+fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     check_before(random.from, random.until, at);
     let end = at.scenario.end.as_ref().map(|end| end.faults_end());
     if let Some(end) = end.filter(|end| random.until > *end) {
@@ -202,7 +285,7 @@ fn check_random_crashes(random: &RandomFaults, at: &Cursor<'_>) {
 }
 
 /// Rejects a host or selector that appears in two groups.
-pub(crate) fn check_overlap(groups: &[Targets], at: &Cursor<'_>) {
+fn check_overlap(groups: &[Targets], at: &Cursor<'_>) {
     let mut group_of_host = vec![None; at.vocabulary.hosts.len()];
     let mut group_of_name: BTreeMap<&Selector, usize> = BTreeMap::new();
     for (number, (group, at)) in (1..).zip(at.each(groups)) {

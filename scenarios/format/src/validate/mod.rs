@@ -20,15 +20,8 @@ use super::document::Document;
 use super::error::Errors;
 use super::path::Path;
 use super::spec::Scenario;
-pub(crate) use cursor::Cursor;
-use cursor::Diagnostics;
-pub(crate) use faults::{check_overlap, check_random};
-pub(crate) use hosts::{check_pairwise, check_range};
-pub(crate) use network::{
-    check_correlation, check_effect_on_streams, check_latency, require_sockets,
-};
-pub(crate) use vocabulary::NameKind;
-use vocabulary::Vocabulary;
+use cursor::{Cursor, Diagnostics};
+use vocabulary::{NameKind, Vocabulary};
 
 /// Validates a scenario against the catalog.
 ///

@@ -321,7 +321,7 @@ fn check_if(condition: &If, scope: &Scope, at: &Cursor<'_>) {
 }
 
 fn check_measure(measure: &MeasureSteps, at: &Cursor<'_>) {
-    check_kinds(measure.kinds.as_ref(), at);
+    check_kinds(measure.kinds.as_ref(), &at.in_fault());
     let of_client = |kind: &String| [CLIENT_REQUEST, CLIENT_REPLY].contains(&kind.as_str());
     if measure.kinds.iter().flatten().any(of_client) {
         let help = "omit `kinds`, `from` and `to` to count all traffic, including that of clients";

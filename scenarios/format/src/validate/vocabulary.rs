@@ -6,7 +6,7 @@ use seedbed_interface::Tolerance;
 use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, TransportNeeds};
 
 use crate::catalog::{Catalog, Entry, ProtocolEntry, ServiceEntry};
-use crate::measure_name;
+use crate::measure_names::measure_name;
 use crate::names::suggest;
 use crate::spec::Scenario;
 

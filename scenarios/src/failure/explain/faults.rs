@@ -7,10 +7,9 @@ use serde_json::{Value, json};
 use super::FaultRemoval;
 use super::graph::{EventGraph, Fate, FaultSpan};
 use super::read::OPERATORS;
-use super::symptom::Symptom;
-use crate::failure::edit::{disable_step, entries, remove, top};
+use crate::failure::edit::{Section, disable_step, edited, entries, remove};
 use crate::failure::signature;
-use crate::format::{FaultKind, Path};
+use crate::format::{Fault, FaultKind, Path, Scenario, Symptom};
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord};
 use crate::util::text::{count_of, seconds};
@@ -164,36 +163,39 @@ fn omit(
     graph: &EventGraph,
 ) -> Option<Value> {
     if source.in_actions {
-        return remove(scenario, &top("actions").index(source.entry));
+        return remove(scenario, &Section::Actions.item(source.entry));
     }
+    let parsed = Scenario::from_json(scenario).ok()?;
     if source.in_script {
         let spans = graph.faults.iter().filter(|fault| fault.source == Some(source));
         let kinds: Vec<FaultKind> = spans.map(|fault| fault.kind).collect();
-        let step = top("script").index(source.entry);
+        let step = Section::Script.item(source.entry);
         let original = step.find(scenario)?.clone();
-        disarm(scenario, &step, &kinds);
+        disarm(scenario, &parsed, &step, &kinds);
         return Some(original);
     }
-    let faults = scenario["faults"].as_array_mut().filter(|faults| source.entry < faults.len())?;
-    let Some(draw) = source.draw else { return Some(faults.remove(source.entry)) };
-    let mut drawn = output.decisions.iter().filter(|decision| decision.fault == source.entry);
-    let only = &mut faults[source.entry][FaultKind::Random.key()]["only"];
-    let allowed: Vec<Value> = match only.as_array() {
-        Some(allowed) => allowed.clone(),
-        None => drawn.clone().map(|decision| json!(decision.number)).collect(),
+    // A test's own faults lie beyond those of the scenario.
+    if source.entry >= parsed.faults.len() {
+        return None;
+    }
+    let Some(draw) = source.draw else {
+        return remove(scenario, &Section::Faults.item(source.entry));
     };
-    *only = allowed.into_iter().filter(|number| *number != json!(draw)).collect();
+    let mut drawn = output.decisions.iter().filter(|decision| decision.fault == source.entry);
+    *scenario = edited(scenario, &parsed, &|scenario| {
+        if let Fault::Random(random) = &mut scenario.faults[source.entry] {
+            let injected = || drawn.clone().map(|decision| decision.number).collect();
+            random.only.get_or_insert_with(injected).retain(|number| *number != draw);
+        }
+    });
     let placed = drawn.find(|decision| decision.number == draw)?.placed.first().cloned();
     Some(placed.unwrap_or_else(|| json!({ "random": { "only": [draw] } })))
 }
 
 /// Disables the faults of these kinds in a step of the script, which may contain other steps.
-fn disarm(scenario: &mut Value, step: &Path, kinds: &[FaultKind]) {
-    let original = scenario.clone();
-    for entry in entries(&original) {
-        if entry.is_within(step)
-            && entry.kind.recorded_as().is_some_and(|kind| kinds.contains(&kind))
-        {
+fn disarm(scenario: &mut Value, parsed: &Scenario, step: &Path, kinds: &[FaultKind]) {
+    for entry in entries(parsed) {
+        if entry.is_within(step) && entry.kind.recorded_as().is_some_and(|kind| kinds.contains(&kind)) {
             disable_step(scenario, &entry.place);
         }
     }

@@ -10,7 +10,7 @@ use seedbed_sim::{LogLevel, OutcomeKind};
 use serde::{Deserialize, Serialize};
 
 use super::envelope::UsualValues;
-use crate::format::FaultKind;
+use crate::format::{FaultKind, Symptom};
 use crate::run::{
     Change, CutLinks, FaultSource, HostNames, Omission, ReachedMilestone, Status, TimerSpan,
 };
@@ -44,8 +44,9 @@ pub struct EventGraph {
     pub cuts: Vec<CutLinks>,
     /// The calls and events of TCP sockets, in order.
     pub socket_notes: Vec<SocketNote>,
-    /// Whether the hosts run external programs, and the scenario has added no clients.
-    pub is_application: bool,
+    /// Whether the explanation follows the logs of external programs, because the trace has no
+    /// operation of a client to follow.
+    pub follows_logs: bool,
 }
 
 /// A call or an event of a TCP socket, other than a message.
@@ -326,6 +327,12 @@ pub struct FaultSpan {
     pub is_needed: Option<bool>,
     /// Whether it was removed together with other faults, and the failure disappeared.
     pub is_in_needed_group: bool,
+}
+
+impl FaultSpan {
+    pub(super) fn symptom(&self) -> Symptom {
+        self.kind.traits().symptom
+    }
 }
 
 impl EventGraph {

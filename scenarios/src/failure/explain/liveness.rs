@@ -3,9 +3,9 @@
 use super::graph::{Message, Trigger};
 use super::phrases::join;
 use super::select::{Selection, Weight};
-use super::symptom::Symptom;
 use super::topic::request_identifiers;
 use super::waits::{reply, stuck_operation, waits};
+use crate::format::Symptom;
 use crate::run::RoleKind;
 use crate::util::text::seconds;
 

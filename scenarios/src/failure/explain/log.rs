@@ -7,8 +7,7 @@ use seedbed_sim::LogLevel;
 
 use super::Explanation;
 use super::graph::{EventGraph, Fate, FaultSpan, Trigger};
-use super::symptom::Symptom;
-use crate::format::FaultKind;
+use crate::format::{FaultKind, Symptom};
 use crate::util::text::seconds;
 
 /// The origin of a line in the merged log.
@@ -87,7 +86,7 @@ impl EventGraph {
         for (index, event) in self.events.iter().enumerate() {
             // The notes on a program, such as that on its exit, follow from its output.
             let (after, before): (Vec<_>, Vec<_>) =
-                event.own_notes().cloned().partition(|_| self.is_application);
+                event.own_notes().cloned().partition(|_| self.follows_logs);
             for note in outage_phrase(event.trigger, &event.text).into_iter().chain(before) {
                 add(LineKind::Note, index, None, note.into());
             }
@@ -108,7 +107,7 @@ impl EventGraph {
             let receiver = &self.lanes[message.to].name;
             let route = match message.ports {
                 Some([own, peer]) => format!(":{own} -> {receiver}:{peer}"),
-                None if self.is_application => format!("datagram -> {receiver}"),
+                None if self.follows_logs => format!("datagram -> {receiver}"),
                 None => continue,
             };
             let fate = if message.fate == Fate::Delivered { "" } else { " (never received)" };

@@ -4,7 +4,6 @@
 //! read      trace -> graph of events and messages (`graph`)
 //! cited     violation -> its event and its client operations
 //! faults    which faults the failure needs
-//! symptom   the events to look for after each kind of fault
 //! select    graph and violation -> the few events that matter
 //! rules     the rules that propose those events
 //! topic     the identifiers in question, such as a key or a transaction
@@ -46,7 +45,6 @@ mod rules;
 mod select;
 mod states;
 mod steps;
-mod symptom;
 mod thread;
 mod topic;
 mod trail;

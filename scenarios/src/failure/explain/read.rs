@@ -62,8 +62,8 @@ impl EventGraph {
             graph.milestones.clone_from(&recording.milestones);
             graph.cuts.clone_from(&recording.cuts);
         }
-        graph.is_application = !output.programs.is_empty() && graph.operations.is_empty();
-        if graph.is_application {
+        graph.follows_logs = !output.programs.is_empty() && graph.operations.is_empty();
+        if graph.follows_logs {
             graph.drop_replaced_crashes();
         }
         graph.mark_snapshots(0);

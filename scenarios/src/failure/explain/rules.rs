@@ -2,9 +2,9 @@
 
 use super::graph::{Event, Trigger};
 use super::select::{Selection, Weight};
-use super::symptom::Symptom;
 use super::topic::is_alike;
 use super::waits::reply;
+use crate::format::Symptom;
 use crate::run::RoleKind;
 use crate::util::text::seconds;
 

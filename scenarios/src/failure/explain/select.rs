@@ -114,7 +114,7 @@ pub(super) fn explanation(
     let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else {
         return explanation;
     };
-    if graph.is_application {
+    if graph.follows_logs {
         return super::trail::follow(graph, point, message, explanation);
     }
     let mut names: Vec<String> =

@@ -10,9 +10,9 @@ use super::exchanges::Exchange;
 use super::graph::{Event, EventGraph, FaultSpan};
 use super::log::outage_phrase;
 use super::rules::{RECENT_STALL_NS, STALLS_MAX};
-use super::symptom::Symptom;
 use super::topic::Topic;
 use super::{ExplainedStep, Explanation};
+use crate::format::Symptom;
 use crate::run::ViolationPoint;
 use crate::util::text::{count_of, seconds};
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::faults::is_setup;
 use super::noise::without_noise;
 use super::script::assertions;
-use crate::failure::edit::{disable_step, entries, remove, remove_empty_fields};
+use crate::failure::edit::{Section, disable_step, entries, remove, remove_empty_fields};
 use crate::format::{Band, Check, Path, Scenario};
 
 /// The result of a scenario without its faults.
@@ -27,6 +27,10 @@ pub(super) struct Control {
 }
 
 impl Control {
+    /// Stands for a run that was not made. It rules out no reduction.
+    pub(super) const SKIPPED: Control =
+        Control { hash: 0, violates: false, is_live: true, meets_expectations: true };
+
     /// Whether this result shows a problem that `earlier` does not show. `is_safety` says whether
     /// the failure's property must hold in every scenario.
     pub(super) fn is_worse_than(self, earlier: Control, is_safety: bool) -> bool {
@@ -40,13 +44,13 @@ impl Control {
 }
 
 /// The scenario without faults and noise. Changes of configuration stay.
-pub(super) fn without_faults(scenario: &Value) -> Value {
+pub(super) fn without_faults(scenario: &Value, parsed: &Scenario) -> Value {
     let mut calm = without_noise(scenario);
-    let all = entries(scenario);
+    let all = entries(parsed);
     let has_setup =
-        |place: &Path| all.iter().any(|entry| entry.is_within(place) && is_setup(entry, scenario));
+        |place: &Path| all.iter().any(|entry| entry.is_within(place) && is_setup(entry, parsed));
     for entry in all.iter().rev().filter(|entry| entry.is_fault() && !has_setup(&entry.place)) {
-        if entry.index_in("faults").is_some() {
+        if entry.index_in(Section::Faults).is_some() {
             remove(&mut calm, &entry.place);
         } else {
             disable_step(&mut calm, &entry.place);
@@ -60,8 +64,8 @@ pub(super) fn without_faults(scenario: &Value) -> Value {
 ///
 /// An invariant holds in every scenario. An expectation holds only for the hosts, load and faults
 /// that its author had in mind, so a correct protocol may miss it in a smaller scenario.
-pub(super) fn expectations(json: &Value, scenario: &Scenario) -> Vec<String> {
-    let mut names = assertions(json);
+pub(super) fn expectations(scenario: &Scenario) -> Vec<String> {
+    let mut names = assertions(scenario);
     names.extend(expectations_outside_script(scenario));
     names
 }

@@ -2,34 +2,36 @@
 //!
 //! No fault gets longer or hits more. Each keeps its `for` and its repair, such as a `restart`.
 
-use serde::Deserialize;
+use seedbed_interface::KEPT_FAULTS_PARAM;
 use serde_json::{Value, json};
 
 use super::Case;
-use crate::failure::edit::{
-    Entry, body_of, chunks, entries, items, shorter_lists, top, with, without,
+use crate::failure::edit::{Entry, Section, chunks, entries, items, shorter_lists, with, without};
+use crate::format::{
+    Every, Fault, FaultKind, Heal, Nanos, Path, RestartAddress, Scenario, Selector, StepKind,
 };
-use crate::format::{Every, Fault, FaultKind, Nanos, Path, Selector, StepKind};
-use crate::run::Decision;
 
 /// The maximum number of firings into which a repeated fault is unrolled.
 const FIRINGS_MAX: u64 = 30;
 
 /// Whether a fault configures the cluster: it changes `params`, or adds a spare host.
-pub(super) fn is_setup(entry: &Entry<'_>, scenario: &Value) -> bool {
-    let adds_host = entry.is(FaultKind::Join) && scenario["spare"].as_u64().unwrap_or(0) > 0;
-    adds_host || (entry.is_fault() && entry.body.get("params").is_some())
+pub(super) fn is_setup(entry: &Entry<'_>, scenario: &Scenario) -> bool {
+    let adds_host = entry.is(FaultKind::Join) && scenario.spare > 0;
+    adds_host || has_params(entry)
+}
+
+fn has_params(entry: &Entry<'_>) -> bool {
+    entry.fault.and_then(Fault::params).is_some()
 }
 
 /// Whether a fault takes part in a change of `params`. A later change may be safe only after an
 /// earlier one, so these faults all stay.
 fn changes_params(entry: &Entry<'_>, all: &[Entry<'_>]) -> bool {
-    let has_params = |entry: &Entry<'_>| entry.is_fault() && entry.body.get("params").is_some();
     let is_restart_with_params =
         |other: &Entry<'_>| other.is(FaultKind::Restart) && has_params(other);
-    let stops_host = entry
-        .fault()
-        .is_some_and(|kind| kind.ended_by().contains(&FaultKind::Restart) && !kind.is_composite());
+    let stops_host = entry.fault.map(Fault::kind).is_some_and(|kind| {
+        kind.traits().ended_by.contains(&FaultKind::Restart) && !kind.is_composite()
+    });
     has_params(entry) || (stops_host && all.iter().any(is_restart_with_params))
 }
 
@@ -47,7 +49,7 @@ pub(super) fn can_remove(all: &[Entry<'_>], places: &[Path]) -> bool {
 
 /// Whether `repair` may end `fault` in some run. `kept` has all entries that stay.
 fn may_end(repair: &Entry<'_>, fault: &Entry<'_>, kept: &[&Entry<'_>]) -> bool {
-    let repairs = fault.fault().map_or(&[][..], FaultKind::ended_by);
+    let repairs = fault.fault.map_or(&[][..], |fault| fault.kind().traits().ended_by);
     if repair.is(FaultKind::Join) {
         // A new host makes every fault easier to survive.
         return !repairs.is_empty();
@@ -55,22 +57,36 @@ fn may_end(repair: &Entry<'_>, fault: &Entry<'_>, kept: &[&Entry<'_>]) -> bool {
     if !repairs.iter().any(|kind| repair.is(*kind)) {
         return false;
     }
-    let host = |entry: &Entry<'_>| match Selector::deserialize(&entry.body["select"]) {
-        Ok(Selector::Host(number)) => Some(number),
-        _ => None,
-    };
-    if repair.is(FaultKind::Restart) && host(repair).zip(host(fault)).is_some_and(|(a, b)| a != b) {
+    let hosts = only_host(repair).zip(only_host(fault));
+    if repair.is(FaultKind::Restart) && hosts.is_some_and(|(started, stopped)| started != stopped) {
         return false;
     }
-    if let Some((start, end)) = fault.index_in("script").zip(repair.index_in("script")) {
+    if let Some((start, end)) =
+        fault.index_in(Section::Script).zip(repair.index_in(Section::Script))
+    {
         let heals_between = |entry: &&Entry<'_>| {
-            let is_between = entry.index_in("script").is_some_and(|at| start < at && at < end);
-            is_between && entry.is(FaultKind::Heal) && *entry.body == json!({})
+            let is_between =
+                entry.index_in(Section::Script).is_some_and(|at| start < at && at < end);
+            is_between
+                && matches!(entry.fault, Some(Fault::Heal(Heal { select: None, kinds: None, .. })))
         };
         let is_healed = repairs.contains(&FaultKind::Heal) && kept.iter().any(heals_between);
         return start < end && !is_healed;
     }
-    fault.time("at").zip(repair.time("at")).is_none_or(|(start, end)| start <= end)
+    fault.start().zip(repair.start()).is_none_or(|(start, end)| start <= end)
+}
+
+/// The host of a fault that stops or starts hosts, if it names exactly one.
+fn only_host(entry: &Entry<'_>) -> Option<u32> {
+    let targets = match entry.fault? {
+        Fault::Crash(fault) => &fault.select,
+        Fault::Leave(fault) => &fault.select,
+        Fault::Restart(fault) => &fault.select,
+        Fault::RollingRestart(fault) => &fault.select,
+        Fault::Random(fault) => fault.select.as_ref()?,
+        _ => return None,
+    };
+    if let [Selector::Host(number)] = targets.0[..] { Some(number) } else { None }
 }
 
 /// The faults that shrinking may change.
@@ -89,7 +105,7 @@ fn changeable<'a, 'b>(case: &Case, all: &'b [Entry<'a>]) -> Vec<&'b Entry<'a>> {
 
 /// Removes faults from `faults`, from sequences and from the script.
 pub(super) fn fewer_faults(case: &Case) -> Vec<Value> {
-    let all = entries(&case.scenario);
+    let all = entries(&case.parsed);
     let faults = changeable(case, &all);
     let places: Vec<Path> = faults.iter().map(|entry| entry.place.clone()).collect();
     let removals = chunks(places.len()).map(|range| &places[range]);
@@ -97,17 +113,28 @@ pub(super) fn fewer_faults(case: &Case) -> Vec<Value> {
     removals.map(|places| without(&case.scenario, places)).collect()
 }
 
+/// Like [`fewer_faults`], but `faults` never becomes empty.
+pub(super) fn fewer_but_some(case: &Case) -> Vec<Value> {
+    let mut proposed = fewer_faults(case);
+    proposed.retain(|scenario| !items(scenario, &Section::Faults.place()).is_empty());
+    proposed
+}
+
 /// Restricts a fault to fewer hosts, message kinds or ports, or removes its name or new address.
 pub(super) fn narrower_faults(case: &Case) -> Vec<Value> {
-    let all = entries(&case.scenario);
+    let all = entries(&case.parsed);
     let mut proposed = Vec::new();
     for fault in changeable(case, &all) {
-        for field in ["name", "address"] {
-            if fault.body.get(field).is_some() {
-                proposed.push(without(&case.scenario, &[fault.inside().key(field)]));
+        let unnamed = fault.edited(&case.scenario, &|fault| fault.set_name(None));
+        let same_address = fault.edited(&case.scenario, &|fault| {
+            if let Some(address) = fault.address_mut() {
+                *address = RestartAddress::Kept;
             }
+        });
+        for simpler in [unnamed, same_address].into_iter().flatten() {
+            proposed.push(with(&case.scenario, &fault.place, simpler));
         }
-        for &field in fault.fault().map_or(&[][..], narrowable_lists) {
+        for &field in fault.fault.map_or(&[][..], |fault| fault.kind().traits().shrinkable_lists) {
             // A missing list means "all", so one item stays.
             let list = fault.inside().key(field);
             proposed.extend(shorter_lists(&case.scenario, &list, 1));
@@ -116,48 +143,13 @@ pub(super) fn narrower_faults(case: &Case) -> Vec<Value> {
     proposed
 }
 
-/// The fields of a fault that may be lists, and with fewer items make the fault milder.
-fn narrowable_lists(kind: FaultKind) -> &'static [&'static str] {
-    use FaultKind as K;
-    match kind {
-        // With fewer targets, a repair would end less, and `random` would hit the rest more often.
-        K::Heal | K::Restart | K::Unclog | K::Join | K::Random => &[],
-        K::Sequence | K::PartialPartition | K::Timer | K::Priorities => &[],
-        K::PortPartition | K::NewAddress => &[],
-        K::Partition
-        | K::Clog
-        | K::Loss
-        | K::Duplicate
-        | K::Reorder
-        | K::Delay
-        | K::Corrupt
-        | K::Misdirect
-        | K::Bandwidth
-        | K::Reset
-        | K::Message => &["select", "from", "to", "kinds", "ports"],
-        K::SwizzleClog
-        | K::Crash
-        | K::Pause
-        | K::Slow
-        | K::Leave
-        | K::RollingRestart
-        | K::ClockStep
-        | K::ClockDrift
-        | K::ClockStrobe
-        | K::ClockFreeze
-        | K::LostWrites
-        | K::TornWrites
-        | K::MisdirectedWrites
-        | K::BitRot
-        | K::ReadErrors
-        | K::WriteErrors
-        | K::FailedSync
-        | K::DiskFull
-        | K::DiskSlow
-        | K::DiskStuck
-        | K::DnsErrors
-        | K::DnsSlow => &["select"],
-    }
+/// The scenario in which the `random` at `index` injects only these faults.
+fn with_only(case: &Case, index: usize, numbers: &[u32]) -> Value {
+    case.edited(&|scenario| {
+        if let Fault::Random(random) = &mut scenario.faults[index] {
+            random.only = Some(numbers.to_vec());
+        }
+    })
 }
 
 /// The numbers of the faults that one `random` entry injected.
@@ -169,22 +161,28 @@ fn injected(case: &Case, fault: usize) -> Vec<u32> {
 /// Restricts each `random` entry to subsets of its faults.
 pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
-    for (index, fault) in items(&case.scenario, &top("faults")).iter().enumerate() {
-        let Some(random) = body_of(fault, FaultKind::Random) else { continue };
+    for (index, fault) in case.parsed.faults.iter().enumerate() {
+        let Fault::Random(random) = fault else { continue };
         let injected = injected(case, index);
-        let with_only = |numbers: &[u32]| {
-            let mut scenario = case.scenario.clone();
-            scenario["faults"][index][FaultKind::Random.key()]["only"] = json!(numbers);
-            scenario
-        };
-        if random.get("only").and_then(Value::as_array).map(Vec::len) != Some(injected.len()) {
-            proposed.push(with_only(&injected));
+        if random.only.as_ref().map(Vec::len) != Some(injected.len()) {
+            proposed.push(with_only(case, index, &injected));
         }
         for range in chunks(injected.len()).filter(|range| range.len() < injected.len()) {
             let mut rest = injected.clone();
             rest.drain(range);
-            proposed.push(with_only(&rest));
+            proposed.push(with_only(case, index, &rest));
         }
+    }
+    proposed
+}
+
+/// Restricts the random faults that the protocol's own code injects to subsets of them.
+pub(super) fn fewer_kept(case: &Case) -> Vec<Value> {
+    let numbers: Vec<u32> = case.decisions.iter().map(|decision| decision.number).collect();
+    let mut proposed = Vec::new();
+    for gone in chunks(numbers.len()) {
+        let kept = [&numbers[..gone.start], &numbers[gone.end..]].concat();
+        proposed.push(case.edited(&|scenario| scenario.params[KEPT_FAULTS_PARAM] = json!(kept)));
     }
     proposed
 }
@@ -202,33 +200,29 @@ pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
     if case.parsed.all_faults().iter().any(|(_, fault)| heals_only_random(fault)) {
         return Vec::new();
     }
-    let faults = items(&case.scenario, &top("faults"));
-    let is_random = |decision: &&Decision| {
-        faults.get(decision.fault).is_some_and(|fault| body_of(fault, FaultKind::Random).is_some())
-    };
-    let decisions: Vec<_> = case.decisions.iter().filter(is_random).collect();
+    let faults = items(&case.scenario, &Section::Faults.place());
+    let is_random = |index: usize| matches!(case.parsed.faults.get(index), Some(Fault::Random(_)));
+    let decisions: Vec<_> =
+        case.decisions.iter().filter(|decision| is_random(decision.fault)).collect();
     let mut proposed = Vec::new();
     if !decisions.is_empty() && decisions.iter().all(|decision| !decision.placed.is_empty()) {
-        let mut placed: Vec<Value> = faults
-            .iter()
-            .filter(|fault| body_of(fault, FaultKind::Random).is_none())
-            .cloned()
-            .collect();
+        let explicit = (0..faults.len()).filter(|index| !is_random(*index));
+        let mut placed: Vec<Value> = explicit.map(|index| faults[index].clone()).collect();
         placed.extend(decisions.iter().map(|decision| decision.placed[0].clone()));
-        proposed.push(with(&case.scenario, &top("faults"), json!(placed)));
+        proposed.push(with(&case.scenario, &Section::Faults.place(), json!(placed)));
     }
     for decision in decisions {
         let mut others = injected(case, decision.fault);
         others.retain(|number| *number != decision.number);
+        let rest = with_only(case, decision.fault, &others);
         for placed in &decision.placed {
-            let mut faults = faults.to_vec();
+            let mut faults = items(&rest, &Section::Faults.place()).to_vec();
             if others.is_empty() {
                 faults[decision.fault] = placed.clone();
             } else {
-                faults[decision.fault][FaultKind::Random.key()]["only"] = json!(others);
                 faults.push(placed.clone());
             }
-            proposed.push(with(&case.scenario, &top("faults"), json!(faults)));
+            proposed.push(with(&case.scenario, &Section::Faults.place(), json!(faults)));
         }
     }
     proposed
@@ -236,25 +230,24 @@ pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
 
 /// Unrolls repeated faults up to the violation, so that single firings can be removed.
 pub(super) fn unroll_repeats(case: &Case) -> Vec<Value> {
-    let all = entries(&case.scenario);
+    let all = entries(&case.parsed);
     let mut proposed = Vec::new();
     for fault in changeable(case, &all) {
-        let Some(index) = fault.index_in("faults") else { continue };
-        let Ok(every) = Every::deserialize(&fault.body["every"]) else { continue };
+        let Some(index) = fault.index_in(Section::Faults) else { continue };
+        let Some(every) = fault.fault.and_then(|fault| fault.common()?.every) else { continue };
         // Unrolling drops the later firings, and a repair may be needed then.
         if !can_remove(&all, std::slice::from_ref(&fault.place)) {
             continue;
         }
         let single = |at: Nanos| {
-            let mut body = fault.body.as_object().cloned().unwrap_or_default();
-            body.remove("every");
-            body.remove("name");
-            body.insert("at".to_owned(), json!(at));
-            json!({ fault.key: body })
+            fault.edited(&case.scenario, &|fault| {
+                fault.set_time(at);
+                fault.set_name(None);
+            })
         };
-        let mut faults = items(&case.scenario, &top("faults")).to_vec();
-        faults.splice(index..=index, firings(every, case).map(single));
-        proposed.push(with(&case.scenario, &top("faults"), json!(faults)));
+        let mut faults = items(&case.scenario, &Section::Faults.place()).to_vec();
+        faults.splice(index..=index, firings(every, case).filter_map(single));
+        proposed.push(with(&case.scenario, &Section::Faults.place(), json!(faults)));
     }
     proposed
 }
@@ -273,24 +266,26 @@ fn firings(every: Every, case: &Case) -> impl Iterator<Item = Nanos> {
 /// Rounds the times of one fault, coarsest first. The new period lies within the old one, so faults
 /// that were apart stay apart.
 pub(super) fn rounder_times(case: &Case) -> Vec<Value> {
-    let all = entries(&case.scenario);
+    let all = entries(&case.parsed);
     // A fault that starts later could miss its repair.
     if all.iter().any(Entry::is_repair) {
         return Vec::new();
     }
     let mut proposed = Vec::new();
     for fault in changeable(case, &all).into_iter().filter(|fault| !fault.is(FaultKind::Sequence)) {
-        let Some(Nanos(start)) = fault.time("at") else { continue };
-        let end = fault.time("for").map(|lasts| start.saturating_add(lasts.0));
+        let Some(Nanos(start)) = fault.start() else { continue };
+        let end = fault.fault.and_then(Fault::duration).map(|lasts| start.saturating_add(lasts.0));
+        let length = fault.place.find(&case.scenario).map_or(0, |json| json.to_string().len());
         for unit in (3..=9).rev().map(|digits| 10_u64.pow(digits)) {
             let at = start.div_ceil(unit).saturating_mul(unit);
-            let mut body = fault.body.clone();
-            body["at"] = json!(Nanos(at));
-            if let Some(end) = end {
-                body["for"] = json!(Nanos(end.saturating_sub(at) / unit * unit));
-            }
-            if body.to_string().len() < fault.body.to_string().len() {
-                proposed.push(with(&case.scenario, &fault.inside(), body));
+            let rounded = fault.edited(&case.scenario, &|fault| {
+                fault.set_time(Nanos(at));
+                if let Some(end) = end {
+                    fault.set_duration(Nanos(end.saturating_sub(at) / unit * unit));
+                }
+            });
+            if let Some(shorter) = rounded.filter(|json| json.to_string().len() < length) {
+                proposed.push(with(&case.scenario, &fault.place, shorter));
             }
         }
     }
@@ -303,7 +298,9 @@ mod tests {
 
     fn removable(scenario: &Value, places: &[&str]) -> bool {
         let places: Vec<Path> = places.iter().map(|place| Path::parse(place).unwrap()).collect();
-        can_remove(&entries(scenario), &places)
+        let mut json = scenario.clone();
+        json["protocol"] = json!("raft");
+        can_remove(&entries(&Scenario::from_json(&json).unwrap()), &places)
     }
 
     #[test]

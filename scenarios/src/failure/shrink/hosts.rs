@@ -58,7 +58,7 @@ fn needs_all_hosts(case: &Case) -> bool {
     let is_placed = !scenario.zones.is_empty();
     let is_strained = case.has_lasting_faults() || scenario.contract == ContractMode::Beyond;
     // A protocol that never retransmits relies on other hosts to make up for random loss.
-    let is_lossy = case.record.messages.lost > losses::count(&case.scenario) as u64;
+    let is_lossy = case.record.messages.lost > losses::count(&case.parsed) as u64;
     let needs_other_paths = is_lossy && !case.is_invariant;
     loses_data || changes_members || is_placed || is_strained || needs_other_paths
 }
@@ -73,7 +73,7 @@ fn hosts_needed(case: &Case, group: &[&Host]) -> usize {
     }
     if !case.is_invariant {
         // Each lost message may cost the path through one host.
-        down += losses::count(&case.scenario);
+        down += losses::count(&case.parsed);
     }
     down.saturating_mul(2).saturating_add(1)
 }
@@ -136,7 +136,7 @@ fn without_hosts(case: &Case, hosts: &[Host], removed: &[&Host]) -> Value {
     }
     let names: Vec<Value> = removed.iter().copied().map(name).collect();
     let mut scenario = with(&case.scenario, &top("nodes"), nodes);
-    for fault in entries(&case.scenario).iter().filter(|entry| entry.is_fault()) {
+    for fault in entries(&case.parsed).iter().filter(|entry| entry.is_fault()) {
         remove_names(value_at(&mut scenario, &fault.inside()), &names);
     }
     scenario

@@ -4,13 +4,11 @@
 //! replacement does not affect other messages, and the run stays the same.
 
 use seedbed_sim::{MessageFate, NodeId, VecMap};
-use serde_json::{Value, json};
 
 use super::Case;
-use super::noise::without_settings;
+use super::noise::{LOSS, without_settings};
 use super::trials::Trials;
-use crate::failure::edit::{body_of, items, top};
-use crate::format::FaultKind;
+use crate::format::{Fault, FaultKind, MessageAction, MessageFault, Scenario, Targets};
 use crate::run::{TraceKind, TraceLine};
 
 /// Runs that lose more messages than this are not converted.
@@ -18,9 +16,8 @@ const LOST_MAX: usize = 2000;
 
 /// Converts random loss into explicit faults. Returns `None` unless the result still fails.
 pub(super) fn named(case: &Case, trials: &Trials<'_>) -> Option<Case> {
-    let is_loss = |fault: &Value| body_of(fault, FaultKind::Loss).is_some();
-    let loses = case.scenario["network"].get("loss").is_some()
-        || items(&case.scenario, &top("faults")).iter().any(is_loss);
+    let is_loss = |fault: &Fault| fault.kind() == FaultKind::Loss;
+    let loses = case.parsed.network.loss.is_some() || case.parsed.faults.iter().any(is_loss);
     if !loses || case.has_lasting_faults() || !case.control.meets_expectations {
         return None;
     }
@@ -29,27 +26,21 @@ pub(super) fn named(case: &Case, trials: &Trials<'_>) -> Option<Case> {
     if lost.is_empty() || lost.len() > LOST_MAX {
         return None;
     }
-    let mut scenario = without_settings(&case.scenario, &["loss", "correlation"]);
-    let mut faults: Vec<Value> = items(&case.scenario, &top("faults"))
-        .iter()
-        .filter(|fault| !is_loss(fault))
-        .cloned()
-        .collect();
-    faults.extend(lost);
-    scenario["faults"] = json!(faults);
+    let explicit = case.edited(&|scenario| {
+        scenario.faults.retain(|fault| !is_loss(fault));
+        scenario.faults.extend_from_slice(&lost);
+    });
+    let scenario = without_settings(&explicit, LOSS);
     trials.first(case, &[scenario], &[case.seed])
 }
 
 /// The number of `message` faults.
-pub(super) fn count(scenario: &Value) -> usize {
-    items(scenario, &top("faults"))
-        .iter()
-        .filter(|fault| body_of(fault, FaultKind::Message).is_some())
-        .count()
+pub(super) fn count(scenario: &Scenario) -> usize {
+    scenario.faults.iter().filter(|fault| fault.kind() == FaultKind::Message).count()
 }
 
 /// A fault for each message that was lost.
-fn lost(lines: &[TraceLine]) -> Vec<Value> {
+fn lost(lines: &[TraceLine]) -> Vec<Fault> {
     let mut sent: VecMap<(NodeId, NodeId, &str), u64> = VecMap::new();
     let mut faults = Vec::new();
     for line in lines.iter().filter(|line| line.what == TraceKind::Sent) {
@@ -58,9 +49,13 @@ fn lost(lines: &[TraceLine]) -> Vec<Value> {
         let nth = sent.entry((from, to, kind)).or_default();
         *nth += 1;
         if line.fate == Some(MessageFate::Lost) {
-            let (from, to) = (from.to_string(), to.to_string());
-            faults.push(json!({
-                "message": { "from": from, "to": to, "kind": kind, "nth": *nth, "do": "lose" }
+            faults.push(Fault::Message(MessageFault {
+                from: Targets::of_hosts(&[from]),
+                to: Targets::of_hosts(&[to]),
+                kind: kind.to_owned(),
+                nth: *nth,
+                action: MessageAction::Lose,
+                ..MessageFault::default()
             }));
         }
     }

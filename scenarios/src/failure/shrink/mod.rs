@@ -11,6 +11,7 @@
 //! 3. Without its faults, a candidate does no worse than the current scenario.
 //!
 //! ```text
+//! strategy.rs    lists the passes for each `ShrinkPolicy`, which a protocol states
 //! reductions.rs  lists the reductions, which are in the next six files
 //! faults.rs      removes and narrows faults
 //! noise.rs       removes loss, drift and similar settings
@@ -20,15 +21,11 @@
 //! values.rs      lowers the load, and heals earlier
 //! control.rs     describes the run without faults
 //! trials.rs      runs candidates in parallel
-//! application.rs spends the few runs of a whole application on its faults
-//! commanded.rs   removes the random faults of a `#[seedbed::test]`
 //! ```
 //!
-//! Runs are cheap, so a candidate that passes with the current seed is also tried with other seeds.
+//! If runs are cheap, a candidate that passes with the current seed is also tried with other seeds.
 //! The result is a scenario and the lowest failing seed that was found.
 
-mod application;
-mod commanded;
 mod control;
 mod faults;
 mod hosts;
@@ -36,26 +33,25 @@ mod losses;
 mod noise;
 mod reductions;
 mod script;
+mod strategy;
 mod trials;
 mod values;
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-pub use self::commanded::{ShrunkTest, shrink_test};
 use self::control::Control;
-use self::reductions::{REDUCTIONS, Reduction, UNROLL};
+use self::reductions::{Reduction, UNROLL};
+use self::strategy::{Pass, Strategy, Tidying};
 use self::trials::Trials;
 use crate::failure::Failure;
-use crate::failure::edit::{self, top};
-use crate::format::{Expect, ExpectedViolation, Scenario};
+use crate::failure::edit::{self, Section, top};
+use crate::format::{ContractMode, Expect, ExpectedViolation, Protocols, Scenario};
 use crate::load::ScenarioLoader;
 use crate::load::reference::pretty;
 use crate::run::{CLIENTS_FINISHED, Decision, RunRecord, TOO_SLOW};
 
-/// The number of extra seeds per candidate, in each successive pass.
-const SEEDS: [u64; 3] = [0, 12, 100];
 /// With more lost messages than this, a loss rate is easier to read than explicit faults.
 const NAMED_MAX: usize = 12;
 /// With more firings than this, a schedule is easier to read than single faults.
@@ -148,8 +144,19 @@ impl Case {
         }
     }
 
+    /// The number of random faults that the run has injected.
+    #[must_use]
+    pub fn random_faults(&self) -> usize {
+        self.decisions.len()
+    }
+
+    /// The scenario after a change.
+    fn edited(&self, change: &dyn Fn(&mut Scenario)) -> Value {
+        edit::edited(&self.scenario, &self.parsed, change)
+    }
+
     fn expectations(&self) -> Vec<String> {
-        control::expectations(&self.scenario, &self.parsed)
+        control::expectations(&self.parsed)
     }
 
     /// Whether faults outside a core outlast the heal.
@@ -159,7 +166,7 @@ impl Case {
 
     /// Whether a step of the script has failed.
     fn fails_in_script(&self) -> bool {
-        script::assertions(&self.scenario).iter().any(|property| self.record.violates(property))
+        script::assertions(&self.parsed).iter().any(|property| self.record.violates(property))
     }
 
     /// Whether the violated property must hold in every scenario, as an invariant does.
@@ -193,31 +200,30 @@ pub fn shrink(
     options: ShrinkOptions,
     watch: &mut dyn FnMut(&Case),
 ) -> Option<ShrinkOutcome> {
-    let mut own = single_protocol(&failure.scenario, &failure.protocol);
-    let is_application = application::is_application(failure);
-    if is_application {
-        // As a separate step, this would cost a trial and a control run.
-        own = strip_sweep_fields(&own, &failure.property);
-    }
-    let (trials, before) = Trials::start(loader, failure, &own, options)?;
-    let bare = || {
-        let bare = strip_sweep_fields(&own, &failure.property);
+    let parsed = loader.prepare(&failure.scenario, &failure.protocol)?.scenario;
+    let strategy = Strategy::of(loader.shrink_policy(&failure.protocol), &parsed);
+    let own = single_protocol(failure, &parsed);
+    let bare = strip_sweep_fields(&own, &parsed, &failure.property);
+    let first = if strategy.tidying == Tidying::AtStart { &bare } else { &own };
+    let (trials, before) = Trials::start(loader, failure, first, strategy, options)?;
+    let tidied = || {
+        if strategy.tidying == Tidying::Never {
+            return None;
+        }
         // A bound in `checks` may need one of the `measures`.
         let mut unmeasured = bare.clone();
-        edit::remove(&mut unmeasured, &top("measures"));
+        edit::remove(&mut unmeasured, &Section::Measures.place());
         let candidates = [unmeasured, bare];
         trials.first(&before, &candidates, &[before.seed])
     };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
-    let case = step.or_else(bare).unwrap_or_else(|| before.clone());
+    let case = step.or_else(tidied).unwrap_or_else(|| before.clone());
     let mut shrinker = Shrinker { trials, case, watch };
-    if is_application {
-        shrinker.work_on_application();
-    } else {
-        shrinker.work();
+    for pass in strategy.passes {
+        shrinker.run_pass(*pass);
     }
-    let Shrinker { trials, case, .. } = shrinker;
-    let after = titled(&case);
+    let after = shrinker.result();
+    let trials = shrinker.trials;
     Some(ShrinkOutcome { before, after, runs: trials.runs(), is_done: !trials.is_over() })
 }
 
@@ -228,15 +234,19 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    fn work(&mut self) {
-        // Start without extra seeds: a failure with the same seed most likely has the same cause.
-        for seeds in SEEDS {
-            while self.reduce(seeds) {}
-            self.unroll_repeats();
-            if seeds > 0 {
-                self.make_losses_explicit();
+    fn run_pass(&mut self, pass: Pass) {
+        match pass {
+            Pass::Reduce { more_seeds } => self.reduce(more_seeds),
+            Pass::Once { reductions, more_seeds } => {
+                self.reduce_by(reductions, more_seeds);
             }
+            Pass::UnrollRepeats => self.unroll_repeats(),
+            Pass::MakeLossesExplicit => self.make_losses_explicit(),
+            Pass::LowerSeed => self.lower_seed(),
         }
+    }
+
+    fn lower_seed(&mut self) {
         // A lower seed must not make the run longer.
         self.trials.events_max = self.case.record.events;
         let lower: Vec<u64> = (0..self.case.seed.min(LOWEST_MAX)).collect();
@@ -253,10 +263,10 @@ impl Shrinker<'_> {
         };
         while let Some(case) = unroll(&self.trials, &self.case) {
             let case = self.with_fewest_faults(case);
-            let count = |case: &Case| edit::items(&case.scenario, &top("faults")).len();
+            let count = |case: &Case| case.parsed.faults.len();
             if count(&case) < count(&self.case) + UNROLLED_MAX {
                 self.accept(case);
-                while self.reduce(0) {}
+                self.reduce(0);
             }
         }
     }
@@ -265,9 +275,9 @@ impl Shrinker<'_> {
     fn make_losses_explicit(&mut self) {
         let Some(case) = losses::named(&self.case, &self.trials) else { return };
         let case = self.with_fewest_faults(case);
-        if losses::count(&case.scenario) <= NAMED_MAX {
+        if losses::count(&case.parsed) <= NAMED_MAX {
             self.accept(case);
-            while self.reduce(0) {}
+            self.reduce(0);
         }
     }
 
@@ -279,10 +289,9 @@ impl Shrinker<'_> {
         case
     }
 
-    /// Applies the reductions until none shrinks the scenario further. Returns whether any
-    /// succeeded.
-    fn reduce(&mut self, more_seeds: u64) -> bool {
-        self.reduce_by(REDUCTIONS, more_seeds)
+    /// Applies the reductions until none shrinks the scenario further.
+    fn reduce(&mut self, more_seeds: u64) {
+        while self.reduce_by(self.trials.strategy.reductions, more_seeds) {}
     }
 
     /// The current seed, and then the lowest ones.
@@ -291,6 +300,7 @@ impl Shrinker<'_> {
         std::iter::once(self.case.seed).chain(others).collect()
     }
 
+    /// Returns whether a reduction has succeeded, and the budget allows more.
     fn reduce_by(&mut self, reductions: &[Reduction], more_seeds: u64) -> bool {
         let mut has_helped = false;
         for reduction in reductions {
@@ -307,72 +317,73 @@ impl Shrinker<'_> {
 
     fn accept(&mut self, case: Case) {
         assert!(case.record.is_kept(), "each step of shrinking still fails");
-        (self.watch)(&titled(&case));
         self.case = case;
+        let result = self.result();
+        (self.watch)(&result);
+    }
+
+    /// The current case, as the caller gets it.
+    fn result(&self) -> Case {
+        match self.trials.strategy.tidying {
+            Tidying::InTrial | Tidying::AtStart => titled(&self.case),
+            Tidying::Never => self.case.clone(),
+        }
     }
 }
 
-/// Restricts the scenario to one of its protocols.
-fn single_protocol(scenario: &Value, protocol: &str) -> Value {
-    let mut scenario = scenario.clone();
-    if scenario["protocol"].is_array() {
-        scenario["protocol"] = json!(protocol);
-        if let Some(params) = scenario.get("params").and_then(|params| params.get(protocol)) {
-            scenario["params"] = params.clone();
-        } else if let Some(fields) = scenario.as_object_mut() {
-            fields.remove("params");
-        }
-    }
-    scenario
+/// Restricts the scenario to the protocol that has failed.
+fn single_protocol(failure: &Failure, parsed: &Scenario) -> Value {
+    edit::edited(&failure.scenario, parsed, &|scenario| {
+        scenario.params = parsed.params_of(&failure.protocol).clone();
+        scenario.protocol = Protocols(vec![failure.protocol.clone()]);
+    })
 }
 
-/// Removes the fields that only sweeps and reports use.
-fn strip_sweep_fields(scenario: &Value, property: &str) -> Value {
-    let mut bare = scenario.clone();
-    if let Some(fields) = bare.as_object_mut() {
-        for name in SWEEP_FIELDS {
-            fields.remove(name);
+/// Removes the fields that only sweeps and reports use, and expects the violation.
+fn strip_sweep_fields(written: &Value, parsed: &Scenario, property: &str) -> Value {
+    let mut bare = edit::edited(written, parsed, &|scenario| {
+        if property != TOO_SLOW {
+            scenario.expect = expectation(property, 1, expected_text(parsed));
         }
+    });
+    for name in SWEEP_FIELDS {
+        edit::remove(&mut bare, &top(name));
     }
     edit::remove_empty_fields(&mut bare);
-    if property != TOO_SLOW {
-        bare["expect"] = expectation(property, 1, expected_text(scenario));
-    }
     bare
 }
 
 /// The `message_contains` of a scenario.
-fn expected_text(scenario: &Value) -> Option<&str> {
-    scenario["expect"]["violation"]["message_contains"].as_str()
+fn expected_text(scenario: &Scenario) -> Option<&str> {
+    let Expect::Violation(expected) = &scenario.expect else { return None };
+    expected.message_contains.as_deref()
 }
 
-/// The value of the field `expect`.
-fn expectation(property: &str, within_seeds: u64, text: Option<&str>) -> Value {
-    json!(Expect::Violation(ExpectedViolation {
+fn expectation(property: &str, within_seeds: u64, text: Option<&str>) -> Expect {
+    Expect::Violation(ExpectedViolation {
         property: property.to_owned(),
         within_seeds,
         message_contains: text.map(str::to_owned),
-    }))
+    })
 }
 
 /// Sets `name`, `about`, `default_seed` and `expect` of the shrunk scenario.
 fn titled(case: &Case) -> Case {
-    let mut scenario = case.scenario.clone();
     let message = case.record.message.as_deref().unwrap_or_default();
     let sentence = message.lines().next().unwrap_or_default();
-    let name = scenario["name"].as_str().unwrap_or("failure").to_owned();
-    scenario["name"] = json!(format!("{}-shrunk", name.trim_end_matches("-shrunk")));
-    scenario["about"] = json!(format!("With seed {}: {sentence}.", case.seed));
-    scenario["default_seed"] = json!(case.seed);
-    let within = case.seed.saturating_add(1);
     let property = case.record.property.as_deref().unwrap_or_default();
+    let text = expected_text(&case.parsed).filter(|text| message.contains(text));
+    let within = case.seed.saturating_add(1);
+    let mut scenario = case.edited(&|scenario| {
+        scenario.name = format!("{}-shrunk", scenario.name.trim_end_matches("-shrunk"));
+        scenario.about = format!("With seed {}: {sentence}.", case.seed);
+        scenario.default_seed = Some(case.seed);
+        scenario.expect = expectation(property, within, text);
+    });
     // Beyond the contract, only `expect` turns the check of the property on.
-    let needs_expectation = within <= LOWEST_MAX || scenario["contract"] == "beyond";
-    if needs_expectation && !case.record.is_too_slow() {
-        let text = expected_text(&case.scenario).filter(|text| message.contains(text));
-        scenario["expect"] = expectation(property, within, text);
-    } else if let Some(fields) = scenario.as_object_mut() {
-        fields.remove("expect");
+    let needs_expectation = within <= LOWEST_MAX || case.parsed.contract == ContractMode::Beyond;
+    if !needs_expectation || case.record.is_too_slow() {
+        edit::remove(&mut scenario, &top("expect"));
     }
     Case { scenario, ..case.clone() }
 }

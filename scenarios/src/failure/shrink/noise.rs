@@ -9,10 +9,13 @@ use super::Case;
 use crate::failure::edit::{remove, remove_empty_fields, top};
 use crate::format::Path;
 
+/// The fields that lose messages at random.
+pub(super) const LOSS: &[&str] = &["loss", "correlation"];
+
 /// The fields of `network`, of its `links` and of `hosts` that only hurt. Each group goes at once
 /// and everywhere, because a later entry may undo an earlier one, as `"loss": "0%"` does.
 const NOISE: &[&[&str]] = &[
-    &["loss", "correlation"],
+    LOSS,
     &["duplicate"],
     &["reorder", "reorder_by"],
     &["corrupt"],

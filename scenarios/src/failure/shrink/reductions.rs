@@ -10,8 +10,8 @@
 use serde_json::Value;
 
 use super::{Case, faults, hosts, noise, script, values};
-use crate::failure::edit::{chunks, items, remove, top, without};
-use crate::format::Path;
+use crate::failure::edit::{Section, chunks, without};
+use crate::format::{Check, Path};
 
 /// Proposes simpler scenarios of one kind.
 pub(super) struct Reduction {
@@ -32,7 +32,7 @@ enum Effect {
 
 /// All reductions, ordered from coarse to fine. Checks go first, because an expectation that
 /// remains rules out other reductions.
-pub(super) const REDUCTIONS: &[Reduction] = &[
+pub(super) const ALL: &[Reduction] = &[
     Reduction { effect: Effect::Checks, candidates: fewer_checks },
     Reduction { effect: Effect::Checks, candidates: script::shorter_script },
     Reduction { effect: Effect::Faults, candidates: heal_everything },
@@ -51,13 +51,21 @@ pub(super) const REDUCTIONS: &[Reduction] = &[
     Reduction { effect: Effect::Faults, candidates: faults::rounder_times },
 ];
 
-/// The reductions that leave an application with fewer faults.
-pub(super) const OF_APPLICATIONS: &[Reduction] = &[
+/// The reductions that leave fewer faults.
+pub(super) const FEWER_FAULTS: &[Reduction] = &[
     Reduction { effect: Effect::Faults, candidates: faults::fewer_faults },
     Reduction { effect: Effect::Faults, candidates: faults::fewer_draws },
     Reduction { effect: Effect::Faults, candidates: faults::make_explicit },
     Reduction { effect: Effect::Faults, candidates: noise::less_noise },
 ];
+
+/// Removes faults, but never the last one.
+pub(super) const SOME_FAULTS: &[Reduction] =
+    &[Reduction { effect: Effect::Faults, candidates: faults::fewer_but_some }];
+
+/// Removes random faults that the protocol's own code injects.
+pub(super) const KEPT_FAULTS: &[Reduction] =
+    &[Reduction { effect: Effect::Faults, candidates: faults::fewer_kept }];
 
 /// The reductions that only make the remaining faults easier to read.
 pub(super) const POLISH: &[Reduction] = &[
@@ -84,16 +92,21 @@ impl Reduction {
 
 /// Lets the heal end all faults, and not only those of a core.
 fn heal_everything(case: &Case) -> Vec<Value> {
-    let mut scenario = case.scenario.clone();
-    let removed = remove(&mut scenario, &top("end").key("core_only"));
-    if removed == Some(Value::Bool(true)) { vec![scenario] } else { Vec::new() }
+    if !case.has_lasting_faults() {
+        return Vec::new();
+    }
+    vec![case.edited(&|scenario| {
+        if let Some(end) = &mut scenario.end {
+            end.core_only = false;
+        }
+    })]
 }
 
 /// Removes checks. `without` stays, because it switches invariants off.
 fn fewer_checks(case: &Case) -> Vec<Value> {
-    let checks = items(&case.scenario, &top("checks")).iter().enumerate();
-    let checks = checks.filter(|(_, check)| check.get("without").is_none());
-    let places: Vec<Path> = checks.map(|(index, _)| top("checks").index(index)).collect();
+    let checks = case.parsed.named_checks().iter().enumerate();
+    let checks = checks.filter(|(_, check)| !matches!(check, Check::Without(_)));
+    let places: Vec<Path> = checks.map(|(index, _)| Section::Checks.item(index)).collect();
     chunks(places.len()).map(|range| without(&case.scenario, &places[range])).collect()
 }
 
@@ -101,6 +114,6 @@ fn fewer_checks(case: &Case) -> Vec<Value> {
 fn fewer_actions(case: &Case) -> Vec<Value> {
     let actions = case.parsed.actions.iter().enumerate();
     let harmful = actions.filter(|(_, entry)| !entry.action.is_repair());
-    let places: Vec<Path> = harmful.map(|(index, _)| top("actions").index(index)).collect();
+    let places: Vec<Path> = harmful.map(|(index, _)| Section::Actions.item(index)).collect();
     chunks(places.len()).map(|range| without(&case.scenario, &places[range])).collect()
 }

@@ -8,10 +8,11 @@ use std::time::Instant;
 use seedbed_sim::{NODE_PANICKED, VecMap, VecSet};
 use serde_json::Value;
 
-use super::application::is_application;
 use super::control::{Control, expectations, without_faults};
+use super::strategy::Strategy;
 use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
 use crate::failure::{Failure, signature};
+use crate::format::Scenario;
 use crate::load::Unit;
 use crate::run::{
     CLIENTS_FINISHED, LIMITS, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel,
@@ -26,14 +27,12 @@ const CONTROL_SEEDS: u64 = 8;
 const CONTROL_EVENTS: u64 = 1_000_000;
 /// The event limit also counts the steps of a script, so a trial gets this many events more.
 const SCRIPT_STEPS: u64 = 1_000;
-/// With fewer faults, an application gets more work done. Its trials may have this many times the
-/// events of the original failure.
-const APPLICATION_GROWTH: u64 = 10;
 
 /// Runs candidates and checks whether they fail the same way.
 pub(super) struct Trials<'a> {
     loader: &'a dyn ScenarioLoader,
     failure: &'a Failure,
+    pub(super) strategy: &'static Strategy,
     options: ShrinkOptions,
     begun: Instant,
     runs: AtomicU64,
@@ -56,6 +55,7 @@ impl<'a> Trials<'a> {
         loader: &'a dyn ScenarioLoader,
         failure: &'a Failure,
         scenario: &Value,
+        strategy: &'static Strategy,
         options: ShrinkOptions,
     ) -> Option<(Trials<'a>, Case)> {
         let begun = Instant::now();
@@ -68,14 +68,14 @@ impl<'a> Trials<'a> {
         let trials = Trials {
             loader,
             failure,
+            strategy,
             options,
             begun,
             runs: AtomicU64::new(1),
             known: Mutex::default(),
             controls: Mutex::default(),
             signature: signature_of(record),
-            events_max: record.events
-                * if is_application(failure) { APPLICATION_GROWTH } else { 1 },
+            events_max: record.events.saturating_mul(strategy.growth_max),
         };
         let case = trials.case((scenario, failure.seed), &unit, output);
         trials.mark_tried((canonical::hash_value(scenario), failure.seed));
@@ -157,7 +157,7 @@ impl<'a> Trials<'a> {
     fn run_trial(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
         let unit = self.loader.prepare(scenario, &self.failure.protocol)?;
         // A longer run would be discarded, so stop it early.
-        let limited = with_event_limit(&unit, self.events_max + SCRIPT_STEPS);
+        let limited = with_event_limit(&unit, self.events_max.saturating_add(SCRIPT_STEPS));
         let output = self.run(&limited, seed, &RunOptions::default());
         let record = &output.record;
         let is_same = record.is_kept() && signature_of(record) == self.signature;
@@ -179,20 +179,24 @@ impl<'a> Trials<'a> {
             decisions: output.decisions,
             parsed: Arc::clone(&unit.scenario),
             crashes_tolerated: self.loader.crashes_tolerated(unit),
-            control: self.control(trial, &expectations(scenario, &unit.scenario)),
+            control: self.control(trial, &unit.scenario),
         }
     }
 
     /// The result of a trial without its faults. Candidates that differ only in faults share it.
-    fn control(&self, (scenario, seed): Trial<'_>, expectations: &[String]) -> Control {
-        let calm = without_faults(scenario);
+    fn control(&self, (scenario, seed): Trial<'_>, parsed: &Scenario) -> Control {
+        if !self.strategy.has_control_run {
+            return Control::SKIPPED;
+        }
+        let calm = without_faults(scenario, parsed);
         let hash = canonical::hash_value(&calm);
         let controls = || self.controls.lock().expect("the lock is not poisoned");
         if let Some(control) = controls().get(&(hash, seed)) {
             return *control;
         }
         let unit = self.loader.prepare(&calm, &self.failure.protocol);
-        let unit = unit.map(|unit| with_event_limit(&unit, self.events_max + CONTROL_EVENTS));
+        let unit = unit
+            .map(|unit| with_event_limit(&unit, self.events_max.saturating_add(CONTROL_EVENTS)));
         let options = RunOptions { keep_going: true, ..RunOptions::default() };
         let run = |seed| Some(self.run(unit.as_ref()?, seed, &options).record);
         // A run that is invalid, too slow or reaches a limit shows nothing.
@@ -202,6 +206,7 @@ impl<'a> Trials<'a> {
                 !record.violates(property) && !has_reached_limit && !record.is_too_slow()
             })
         };
+        let expectations = expectations(parsed);
         let meets = |record: &_| expectations.iter().all(|property| holds(record, property));
         let record = run(seed);
         let control = Control {
@@ -210,7 +215,8 @@ impl<'a> Trials<'a> {
             is_live: holds(&record, CLIENTS_FINISHED),
             meets_expectations: meets(&record) || (0..CONTROL_SEEDS).any(|seed| meets(&run(seed))),
         };
-        if is_application(self.failure) && !control.violates {
+        // The removal of all faults would repeat this run.
+        if !control.violates {
             self.mark_tried((hash, seed));
         }
         controls().insert((hash, seed), control);

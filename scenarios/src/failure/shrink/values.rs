@@ -4,9 +4,11 @@ use serde_json::{Value, json};
 
 use super::Case;
 use super::faults::is_setup;
-use crate::failure::edit::{entries, items, shorter_lists, time_of, top, with};
+use crate::failure::edit::{Section, entries, shorter_lists, with};
 use crate::format::{FaultKind, Nanos};
 
+/// The options that set the load of a workload. Only its service has a type for them.
+const LOAD_OPTIONS: [&str; 2] = ["clients", "rate"];
 /// Round counts and rates.
 const COUNTS: [u64; 14] = [1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 50, 100, 200, 500];
 /// Round times, in milliseconds.
@@ -21,20 +23,19 @@ pub(super) fn counts_below(limit: f64) -> impl Iterator<Item = u64> {
 }
 
 pub(super) fn fewer_workloads(case: &Case) -> Vec<Value> {
-    ["silences", "workloads"].map(|field| shorter_lists(&case.scenario, &top(field), 0)).concat()
+    let lists = [Section::Silences, Section::Workloads];
+    lists.map(|list| shorter_lists(&case.scenario, &list.place(), 0)).concat()
 }
 
 /// Lowers `clients` or `rate` of one workload. Any other option may decide a guarantee, as
 /// `"by": "compare-and-set"` does. Fewer `keys` would add contention.
 pub(super) fn less_load(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
-    for (index, workload) in items(&case.scenario, &top("workloads")).iter().enumerate() {
-        for (name, options) in workload.as_object().into_iter().flatten() {
-            for field in ["clients", "rate"] {
-                let place = top("workloads").index(index).key(name).key(field);
-                let values = lower(&options[field]).into_iter();
-                proposed.extend(values.map(|value| with(&case.scenario, &place, value)));
-            }
+    for (index, workload) in case.parsed.workloads.iter().enumerate() {
+        for field in LOAD_OPTIONS {
+            let place = Section::Workloads.item(index).key(&workload.name).key(field);
+            let values = lower(&workload.options[field]).into_iter();
+            proposed.extend(values.map(|value| with(&case.scenario, &place, value)));
         }
     }
     proposed
@@ -54,18 +55,26 @@ fn lower(value: &Value) -> Vec<Value> {
 
 /// Ends the faults and the load earlier. `settle` stays, because it is the time to recover.
 pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
-    let scenario = &case.scenario;
+    let scenario = &case.parsed;
     // An earlier heal could cut off a script, a change of configuration, or the `join` of a host
     // that has left.
     let has_plan = entries(scenario).iter().any(|entry| {
         entry.is_in_script() || entry.is(FaultKind::Leave) || is_setup(entry, scenario)
     });
     let can_move = !has_plan && !case.has_lasting_faults();
-    let Some(heal_at) = time_of(&scenario["end"]["heal_at"]).filter(|_| can_move) else {
+    let Some(heal_at) = scenario.end.as_ref().and_then(|end| end.heal_at).filter(|_| can_move)
+    else {
         return Vec::new();
     };
     let earlier = TIMES.into_iter().map(Nanos::from_millis).filter(|time| *time < heal_at);
-    earlier.map(|time| with(scenario, &top("end").key("heal_at"), json!(time))).collect()
+    let heal = |time| {
+        case.edited(&|scenario| {
+            if let Some(end) = &mut scenario.end {
+                end.heal_at = Some(time);
+            }
+        })
+    };
+    earlier.map(heal).collect()
 }
 
 #[cfg(test)]

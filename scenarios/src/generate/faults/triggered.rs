@@ -2,11 +2,13 @@
 //! event, and a fault at a random time seldom falls there.
 
 use seedbed_sim::Rng;
-use serde_json::{Value, json};
 
-use super::{CRASH_MODELS, FaultDraft, add_crash_options, some_of};
+use super::{CRASH_MODELS, FaultDraft, percent, random_faults, some_of};
 use crate::format::generate::draw_between;
-use crate::format::{Nanos, RandomKind, TriggerEvent, TriggerTarget};
+use crate::format::{
+    Condition, Crash, Fault, Nanos, RandomFaults, RandomKind, RandomTrigger, Selector,
+    SentCondition, Targets, TriggerEvent, TriggerTarget,
+};
 use crate::generate::pace::Pace;
 use crate::generate::{chance, pick};
 
@@ -21,7 +23,7 @@ impl FaultDraft<'_> {
         mut kinds: Vec<RandomKind>,
         hits: &[TriggerTarget],
         longest: u64,
-    ) -> Vec<Value> {
+    ) -> Vec<Fault> {
         kinds.retain(|kind| self.allows(*kind));
         if kinds.is_empty() {
             return Vec::new();
@@ -37,24 +39,15 @@ impl FaultDraft<'_> {
         let most = (2 * heal_at / longest).clamp(4, 20).max(heal_at / longest / 2);
         let most = most.min(if is_early { 10 } else { 120 });
         let times = draw_between(rng, most / 3, most);
-        let mut body = json!({
-            "from": Nanos(from),
-            "until": Nanos(until),
-            "kinds": kinds,
-            "times": [times, times],
-            "for": [Nanos(longest / 10), Nanos(longest)],
-            "trigger": {
-                "on": if chance(rng, 1, 2) { EVENTS.to_vec() } else { some_of(rng, &EVENTS) },
-                "hits": hits,
-                // A round trip or a sync takes a fraction of the shortest period.
-                "after": Nanos(pick(rng, &[shortest / 10, shortest / 2, scale])),
-                "again": pick(rng, &["25%", "50%", "75%"]),
-            },
+        let trigger = Some(RandomTrigger {
+            on: if chance(rng, 1, 2) { EVENTS.to_vec() } else { some_of(rng, &EVENTS) },
+            hits: hits.to_vec(),
+            // A round trip or a sync takes a fraction of the shortest period.
+            after: Some(Nanos(pick(rng, &[shortest / 10, shortest / 2, scale]))),
+            again: Some(percent(pick(rng, &[25, 50, 75]))),
         });
-        if kinds.contains(&RandomKind::Crash) {
-            add_crash_options(&mut body, rng);
-        }
-        vec![json!({ "random": body })]
+        let random = random_faults(kinds, from..until, times, longest, rng);
+        vec![RandomFaults { trigger, ..random }.into()]
     }
 
     /// A duration that lets the protocol's timeouts expire.
@@ -69,14 +62,14 @@ fn host_or_peer(rng: &mut Rng) -> &'static [TriggerTarget] {
 }
 
 /// A host loses its memory in the middle of an exchange, and is back before the exchange ends.
-pub(super) fn restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+pub(super) fn restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     let longest = draw_between(rng, limits.pace.shortest / 20, limits.pace.shortest);
     let hits = host_or_peer(rng);
     limits.triggered(rng, vec![RandomKind::Crash], hits, longest)
 }
 
 /// A host drops out in the middle of an exchange, until the others have taken over.
-pub(super) fn failovers(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+pub(super) fn failovers(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     use RandomKind as K;
     let mut kinds = some_of(rng, &[K::Crash, K::Partition, K::Pause, K::Clog]);
     if chance(rng, 1, 4) {
@@ -87,7 +80,7 @@ pub(super) fn failovers(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
 }
 
 /// A rare message or its answer is lost, or arrives after the protocol has moved on.
-pub(super) fn links(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+pub(super) fn links(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     use RandomKind as K;
     let kinds = some_of(rng, &[K::Partition, K::Clog, K::Loss, K::Delay, K::Reorder]);
     let longest = limits.beyond_timeouts(rng);
@@ -95,7 +88,7 @@ pub(super) fn links(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
 }
 
 /// All hosts crash during an exchange, so that only their disks can complete it.
-pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
+pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     // A `when` could hold during the warm-up.
     if !limits.survives_outage || limits.draft.declared.warm_up.is_some() {
         return Vec::new();
@@ -104,16 +97,19 @@ pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Value> {
     let crash = |_| {
         let count = draw_between(rng, 1, 40);
         let condition = match rng.pick(&limits.draft.generator.words.kinds) {
-            Some(kind) if chance(rng, 3, 4) => json!({ "sent": { "kind": kind, "count": count } }),
-            _ => json!({ "operations": count }),
+            Some(kind) if chance(rng, 3, 4) => {
+                Condition::Sent(SentCondition { kind: kind.clone(), count })
+            }
+            _ => Condition::Operations(count),
         };
-        json!({ "crash": {
-            "when": condition,
-            "after": Nanos(draw_between(rng, 0, shortest / 5)),
-            "select": "all",
-            "lose": pick(rng, &CRASH_MODELS),
-            "for": Nanos(shortest),
-        }})
+        Fault::Crash(Crash {
+            when: Some(condition),
+            after: Some(Nanos(draw_between(rng, 0, shortest / 5))),
+            select: Targets(vec![Selector::All]),
+            lose: pick(rng, &CRASH_MODELS),
+            duration: Some(Nanos(shortest)),
+            ..Crash::default()
+        })
     };
     (0..3).map(crash).collect()
 }

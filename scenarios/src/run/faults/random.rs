@@ -195,7 +195,7 @@ impl FaultInjector {
         let (mut drawn, random) = (self.draws[draw].clone(), self.random_of(draw).clone());
         let fault_id = drawn.fault_id;
         self.faults[fault_id].reached += 1;
-        let is_instant = matches!(drawn.kind, RandomKind::ClockStep | RandomKind::Reset);
+        let is_instant = format::FaultKind::from(drawn.kind).traits().is_instant;
         let firing = Firing {
             fault_id,
             number: self.faults[fault_id].reached,

@@ -94,12 +94,12 @@ impl ActionLog {
         let tolerance = self.tolerance;
         let is_crash = step.kind() == StepKind::Fault(FaultKind::Crash);
         let is_excluded = matches!(step, Step::Fault(fault)
-            if fault.kind().as_random().is_some_and(|kind| tolerance.excluded.contains(&kind)));
+            if fault.kind().traits().random.is_some_and(|kind| tolerance.excluded.contains(&kind)));
         let may_lose_state =
             !self.recovers_from_any_crashes || tolerance.amnesia || tolerance.crashes == 0;
         step.fault_class().is_some_and(|class| !tolerance.tolerates(class))
             || is_excluded
-            || (tolerance.needs_synchrony() && !step.keeps_synchrony())
+            || (tolerance.needs_synchrony() && !step.traits().keeps_synchrony)
             || (is_crash && down > tolerance.crashes && may_lose_state)
     }
 

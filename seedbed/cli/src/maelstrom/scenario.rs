@@ -6,7 +6,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 use clap::{Args, ValueEnum};
 use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_commands::CommandError;
-use seedbed_scenarios::format::{Nanos, RandomKind};
+use seedbed_scenarios::format::{FaultKind, Nanos, RandomKind};
 use serde_json::{Value, json};
 
 const WORKLOADS: [&str; 10] = [
@@ -152,8 +152,7 @@ fn read_nemesis(text: &str) -> Result<RandomKind, String> {
 
 /// A program may exit after an error of its disk, and its host then restarts.
 fn may_restart_node(kind: &RandomKind) -> bool {
-    use RandomKind::{Crash, DiskFull, FailedSync, ReadErrors, WriteErrors};
-    matches!(kind, Crash | DiskFull | FailedSync | ReadErrors | WriteErrors)
+    FaultKind::from(*kind).traits().may_crash_host
 }
 
 impl TestOptions {

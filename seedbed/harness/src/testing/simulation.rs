@@ -8,9 +8,9 @@ use std::{env, fs, thread};
 
 use seedbed_interface::TestDefinition;
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::failure::shrink::{ShrunkTest, shrink_test};
+use seedbed_scenarios::failure::shrink::{ShrinkOptions, shrink};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
-use seedbed_scenarios::load::{Runner, Unit};
+use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::sweep::{SweepOutcome, trace_failure};
 use seedbed_scenarios::util::text::{count_of, seconds};
@@ -26,7 +26,8 @@ use crate::outcome::{describe_mismatches, is_unexpected};
 use crate::text::push_field;
 use crate::{CommandError, Testbed};
 
-const SHRINK_RUNS_MAX: usize = 50;
+/// A limit on time would make the message depend on the machine.
+const SHRINKING: ShrinkOptions = ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1 };
 /// The number of seeds that run twice. Only a defect of the runtime could make them differ.
 const REPEATED: usize = 1;
 /// An unoptimised test that takes this long says how to speed it up.
@@ -136,14 +137,20 @@ fn shrink_and_describe(
     unit: &Unit,
     seed: u64,
 ) -> Result<String, CommandError> {
-    let ShrunkTest { unit: shrunk, before, after, runs } =
-        shrink_test(testbed, unit, seed, SHRINK_RUNS_MAX);
-    let (_, report) = trace_failure(testbed, &shrunk, seed, &testbed.build()?);
+    let build = testbed.build()?;
+    let (_, mut report) = trace_failure(testbed, unit, seed, &build);
+    let mut summary = String::new();
+    if let Some(shrunk) = shrink(testbed, &report.failure, None, SHRINKING, &mut |_| ())
+        && shrunk.after.random_faults() < shrunk.before.random_faults()
+        && let Some(smaller) = testbed.prepare(&shrunk.after.scenario, &unit.protocol)
+    {
+        (_, report) = trace_failure(testbed, &smaller, seed, &build);
+        let before = count_of(shrunk.before.random_faults() as u64, "random fault");
+        let (after, runs) = (shrunk.after.random_faults(), count_of(shrunk.runs, "run"));
+        summary = format!("from {before} to {after}, in {runs}");
+    }
     let path = save_failure(&failure_folder(), &unit.file_stem, &report.failure)?;
-    let (faults, runs) = (count_of(before as u64, "random fault"), count_of(runs as u64, "run"));
-    let summary =
-        if before == after { "" } else { &format!("from {faults} to {after}, in {runs}") };
-    Ok(describe(testbed, library, &path, &report, summary))
+    Ok(describe(testbed, library, &path, &report, &summary))
 }
 
 fn describe(

@@ -5,8 +5,9 @@
 
 use serde_json::Value;
 
+use crate::document::Document;
 use crate::error::{Error, ErrorReport, Errors};
-use crate::{Document, Path, Segment};
+use crate::path::{Path, Segment};
 
 const OPTIONS: &[&str] = &["check_rules"];
 

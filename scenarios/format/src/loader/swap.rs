@@ -5,10 +5,13 @@
 
 use serde_json::Value;
 
-use crate::extends::Files;
-use crate::{
-    Catalog, Document, Error, ErrorKind, Errors, LoadedScenario, Path, Segment, load_document,
-};
+use super::stages::load_document;
+use crate::catalog::Catalog;
+use crate::document::Document;
+use crate::error::{Error, ErrorKind, Errors};
+use crate::files::Files;
+use crate::loaded::LoadedScenario;
+use crate::path::{Path, Segment};
 
 /// Loads a document in which `--set` has replaced the protocol.
 pub(crate) fn load_adapted(

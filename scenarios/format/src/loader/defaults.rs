@@ -8,10 +8,16 @@ use std::time::Duration;
 use seedbed_interface::{ScenarioDefaults, ScenarioOutline};
 use serde_json::{Value, json};
 
-use crate::{
-    Catalog, Document, ErrorReport, Errors, FORMAT_VERSION, Fault, Files, HostSet, LoadedScenario,
-    Nanos, Nodes, Path, Placement, Scenario, SequenceStep, load_document, measure_name,
-};
+use crate::catalog::Catalog;
+use crate::document::Document;
+use crate::error::Errors;
+use crate::faults::{Fault, SequenceStep};
+use crate::hosts::{HostSet, Nodes};
+use crate::measure_names::measure_name;
+use crate::path::Path;
+use crate::placement::Placement;
+use crate::spec::Scenario;
+use crate::units::Nanos;
 
 /// The least time from the last fault until the heal.
 const AFTERMATH_MIN: Duration = Duration::from_secs(10);
@@ -23,19 +29,6 @@ const TIME_AFTER_HEAL: &str = "time_to_converge_after_heal";
 const TRIGGER_TIME: Duration = Duration::from_secs(3);
 /// A periodic fault without an end fires at least this often.
 const REPEATS: u64 = 5;
-
-pub(crate) fn default_nodes() -> Nodes {
-    Nodes::Plain(HostSet::Count(5))
-}
-
-/// Adds `format_version` and `name`, which scenarios and studies share.
-pub(crate) fn add_heading(document: &mut Document) {
-    let stem = document.sources[0].path.file_stem().unwrap_or_default().to_string_lossy();
-    let name = stem.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
-    let fields = document.value.as_object_mut().expect("a document is an object");
-    fields.entry("format_version").or_insert(FORMAT_VERSION.into());
-    fields.entry("name").or_insert(name.into());
-}
 
 /// Replaces each alias of a protocol with its main name.
 pub(crate) fn resolve_aliases(document: &mut Document, catalog: &Catalog) {
@@ -153,27 +146,11 @@ fn workload_names(workloads: &Value) -> Vec<&String> {
 
 /// Whether the scenario asks how long the hosts need after its faults, and these end by themselves.
 /// At a later heal, the hosts would have converged already.
-fn heals_with_last_fault(scenario: &Scenario) -> bool {
+pub(super) fn heals_with_last_fault(scenario: &Scenario) -> bool {
     let period = FaultPeriod::of_scenario(scenario);
     scenario.measures.iter().any(|measure| measure_name(&measure.name) == TIME_AFTER_HEAL)
         && scenario.faults.iter().all(|fault| fault.duration().is_some())
         && period.end > period.last_start
-}
-
-/// Warns of a short file that has lost its default workload, because it has an `end`.
-#[must_use]
-pub fn workload_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
-    let LoadedScenario { document, scenario, .. } = loaded;
-    let has_field = |key: &&str| document.value.get(key).is_some();
-    let has_work = ["workloads", "script", "search"].iter().any(has_field);
-    let is_short = !document.origins.contains_key("format_version");
-    if has_work || !is_short || !document.origins.contains_key("end") || scenario.template.is_some()
-    {
-        return Vec::new();
-    }
-    let message = "a scenario with an `end` gets no default workload, so this one has no clients";
-    let help = "add `workloads`, which may be `[]`, or remove `end`".to_owned();
-    Errors::from(document.error(&Path::root().key("end"), message, Some(help))).reports()
 }
 
 /// Rounds up.
@@ -242,40 +219,4 @@ fn last_firing(fault: &Fault) -> Duration {
             every.until.map_or(last, Nanos::duration)
         }
     }
-}
-
-/// Gives all points of a grid the latest default `end`, and the largest default `inputs`.
-/// Otherwise a plot would show the effect of the defaults, and not that of the varied field.
-///
-/// # Errors
-/// Fails if a point is invalid with these values.
-pub fn share_defaults(
-    files: &dyn Files,
-    points: &mut [LoadedScenario],
-    catalog: &Catalog,
-) -> Result<(), Errors> {
-    let length: fn(&Scenario) -> u64 =
-        |scenario| scenario.end.as_ref().map_or(0, |end| end.faults_end().0);
-    let file_count: fn(&Scenario) -> u64 = |scenario| scenario.given.files.len() as u64;
-    for (key, size_of) in [("end", length), ("inputs", file_count)] {
-        let has_default = |point: &LoadedScenario| {
-            let scenario = &point.scenario;
-            let is_fixed = key == "end" && heals_with_last_fault(scenario);
-            scenario.defaulted.contains(&key) && scenario.template.is_none() && !is_fixed
-        };
-        let candidates = points.iter().filter(|point| has_default(point));
-        let Some(largest) = candidates.max_by_key(|point| size_of(&point.scenario)) else {
-            continue;
-        };
-        let shared = largest.document.value[key].clone();
-        for point in points.iter_mut() {
-            if has_default(point) && point.document.value[key] != shared {
-                point.document.value[key] = shared.clone();
-                let defaulted = std::mem::take(&mut point.scenario.defaulted);
-                let again = load_document(files, point.document.clone(), catalog)?;
-                point.scenario = Scenario { defaulted, ..again.scenario };
-            }
-        }
-    }
-    Ok(())
 }

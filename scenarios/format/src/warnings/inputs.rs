@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::LoadedScenario;
 use crate::error::{ErrorReport, Errors};
+use crate::loaded::LoadedScenario;
 use crate::names::suggest;
 use crate::path::Path;
 

@@ -2,8 +2,9 @@
 //!
 //! Only a name that causes an error is replaced, so a user's protocol may use the same names.
 
+use crate::catalog::Catalog;
+use crate::document::Document;
 use crate::error::{Error, Errors};
-use crate::{Catalog, Document};
 
 /// The fields that name message kinds.
 const KIND_FIELDS: [&str; 3] = ["kind", "kinds", "unreachable"];

@@ -1,7 +1,4 @@
-//! The former names of top-level fields, and in `kinds` those of messages. Files may still use
-//! them, but seedbed never writes them.
-
-pub(crate) mod kinds;
+//! The former names of top-level fields. Files may still use them, but seedbed never writes them.
 
 use crate::path::{Path, Segment};
 

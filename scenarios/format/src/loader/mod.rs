@@ -1,0 +1,122 @@
+//! Loads a scenario file. The documentation of the crate describes the stages.
+
+mod defaults;
+mod inputs;
+mod pins;
+mod removed;
+mod renamed_kinds;
+mod stages;
+mod swap;
+mod template;
+mod valid;
+
+use std::path::Path as FilePath;
+
+pub use self::stages::load_document;
+use crate::catalog::Catalog;
+use crate::document::Document;
+use crate::error::Errors;
+use crate::files::{DiskFiles, Files};
+use crate::loaded::LoadedScenario;
+use crate::path::Path;
+use crate::set::Setting;
+use crate::spec::Scenario;
+
+/// Loads a scenario file from disk, through all stages.
+///
+/// # Errors
+/// Returns the errors of the first stage that fails.
+pub fn load(
+    path: &FilePath,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    load_from(&DiskFiles::default(), path, settings, catalog)
+}
+
+/// Like [`load`], from the given file system.
+///
+/// # Errors
+/// See [`load`].
+pub fn load_from(
+    files: &dyn Files,
+    path: &FilePath,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    let loaded = Document::read(files, path, settings).and_then(|mut read| {
+        defaults::resolve_aliases(&mut read, catalog);
+        if read.replaced_protocol.is_none() {
+            return load_document(files, read, catalog);
+        }
+        let can_judge_file = swap::has_own_protocol(&read, catalog);
+        let adapted = swap::load_adapted(files, read, catalog);
+        // A mistake in the file is an error, and not a reason to skip it.
+        if can_judge_file && adapted.as_ref().is_err_and(Errors::is_skip) {
+            load_from(files, path, &[], catalog)?;
+        }
+        adapted
+    });
+    let errors = match loaded {
+        Err(errors) if !errors.is_skip() => errors,
+        loaded => return loaded,
+    };
+    // A setting can cause an error in another field. Load the file without the settings to find out
+    // whether they are the cause. An error in `vary` has its place already.
+    let is_in_vary = errors.list().iter().all(|error| Path::root().key("vary").holds(error.path()));
+    let is_file_right =
+        !settings.is_empty() && !is_in_vary && load_from(files, path, &[], catalog).is_ok();
+    let flags: Vec<String> = settings.iter().map(|text| Setting::flag_of(text)).collect();
+    Err(if is_file_right { errors.of_settings(&flags) } else { errors })
+}
+
+/// Like [`load`], for text in memory, such as a scenario embedded in a failure file. `path` appears
+/// in errors, and `extends` is relative to it.
+///
+/// # Errors
+/// See [`load`].
+pub fn load_text(
+    path: &FilePath,
+    text: &str,
+    settings: &[String],
+    catalog: &Catalog,
+) -> Result<LoadedScenario, Errors> {
+    let files = DiskFiles::default();
+    load_document(&files, Document::from_bytes(&files, path, text.as_bytes(), settings)?, catalog)
+}
+
+/// Gives all points of a grid the latest default `end`, and the largest default `inputs`.
+/// Otherwise a plot would show the effect of the defaults, and not that of the varied field.
+///
+/// # Errors
+/// Fails if a point is invalid with these values.
+pub fn share_defaults(
+    files: &dyn Files,
+    points: &mut [LoadedScenario],
+    catalog: &Catalog,
+) -> Result<(), Errors> {
+    let length: fn(&Scenario) -> u64 =
+        |scenario| scenario.end.as_ref().map_or(0, |end| end.faults_end().0);
+    let file_count: fn(&Scenario) -> u64 = |scenario| scenario.given.files.len() as u64;
+    for (key, size_of) in [("end", length), ("inputs", file_count)] {
+        let has_default = |point: &LoadedScenario| {
+            let scenario = &point.scenario;
+            let is_fixed = key == "end" && defaults::heals_with_last_fault(scenario);
+            scenario.defaulted.contains(&key) && scenario.template.is_none() && !is_fixed
+        };
+        let candidates = points.iter().filter(|point| has_default(point));
+        let Some(largest) = candidates.max_by_key(|point| size_of(&point.scenario)) else {
+            continue;
+        };
+        let shared = largest.document.value[key].clone();
+        for point in points.iter_mut() {
+            if has_default(point) && point.document.value[key] != shared {
+                point.document.value[key] = shared.clone();
+                let defaulted = std::mem::take(&mut point.scenario.defaulted);
+                let again = load_document(files, point.document.clone(), catalog)?;
+                point.scenario = Scenario { defaulted, ..again.scenario };
+            }
+        }
+    }
+    Ok(())
+}

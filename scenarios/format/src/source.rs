@@ -1,0 +1,144 @@
+//! Parses one file, and keeps the position of each value.
+
+use std::path::{Path as FilePath, PathBuf};
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+
+use crate::comments::without_comments;
+use crate::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
+use crate::files::may_be_quoted;
+use crate::path::Path;
+use crate::position::{Spans, line_and_column, offset_of};
+use crate::renamed::{RENAMED_FIELDS, rename_field};
+
+/// One file that was read.
+#[derive(Clone, Debug)]
+pub(super) struct Source {
+    /// The path as given, or as resolved for a base file.
+    pub(super) path: PathBuf,
+    text: Arc<SourceText>,
+    spans: Spans,
+    /// The entries of [`RENAMED_FIELDS`] whose former name the file uses.
+    renamed: Vec<(&'static str, &'static str)>,
+}
+
+/// A file's JSON object and its source, before `extends` is merged.
+#[derive(Debug)]
+pub(super) struct ParsedFile {
+    pub(super) source: Source,
+    pub(super) fields: Map<String, Value>,
+}
+
+impl Source {
+    pub(super) fn may_be_quoted(&self) -> bool {
+        self.text.may_be_quoted
+    }
+
+    /// The location of a path, or of its nearest existing ancestor.
+    pub(super) fn place(&self, path: &Path, in_key: bool) -> SourceSpan {
+        let mut written = path.clone();
+        for (former, current) in &self.renamed {
+            rename_field(&mut written, current, former);
+        }
+        SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(&written, in_key) }
+    }
+}
+
+impl ParsedFile {
+    /// Gives each renamed field its current name. Fails if the file uses both names.
+    fn with_current_names(mut self) -> Result<ParsedFile, Errors> {
+        for (former, current) in RENAMED_FIELDS {
+            let Some(value) = self.fields.remove(former) else { continue };
+            if self.fields.insert(current.to_owned(), value).is_some() {
+                let path = Path::root().key(former);
+                let place = self.source.place(&path, true);
+                let message = format!("`{former}` is the former name of `{current}`: remove it");
+                return Err(Error::new(ErrorKind::Shape, path, message).at(place).into());
+            }
+            self.source.renamed.push((former, current));
+        }
+        Ok(self)
+    }
+}
+
+/// Parses a JSON object, rejects duplicate keys, and removes comments.
+pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors> {
+    let name = path.display().to_string();
+    // Some editors add an invisible byte order mark, which JSON forbids.
+    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
+    let text = String::from_utf8_lossy(bytes).into_owned();
+    let source = Arc::new(SourceText { name, may_be_quoted: may_be_quoted(&text), text });
+    let text = source.text.as_str();
+    let syntax_error = |offset: usize, message: &str, help: Option<&str>| -> Errors {
+        let letter = text.get(offset..).and_then(|rest| rest.chars().next());
+        let span = offset..offset + letter.map_or(0, char::len_utf8);
+        let place = SourceSpan { source: Arc::clone(&source), span };
+        let error = Error::new(ErrorKind::Syntax, Path::root(), message);
+        error.at(place).help(help.map(str::to_owned)).into()
+    };
+    if let Err(error) = std::str::from_utf8(bytes) {
+        return Err(syntax_error(error.valid_up_to(), "invalid UTF-8", None));
+    }
+    let plain = without_comments(text);
+    let value: Value = serde_json::from_str(&plain).map_err(|error| {
+        let offset = offset_of(text, error.line(), error.column());
+        let message = error.to_string();
+        let position = format!(" at line {} column {}", error.line(), error.column());
+        let message = message.strip_suffix(&position).unwrap_or(&message);
+        let help = if text.trim().is_empty() {
+            Some("the file is empty")
+        } else if plain.get(offset..).is_some_and(|rest| rest.starts_with("/*")) {
+            Some("the comment is not closed: add `*/`")
+        } else {
+            syntax_help(message)
+        };
+        syntax_error(offset, &format!("invalid JSON: {message}"), help)
+    })?;
+    let spans = Spans::scan(&plain)
+        .ok_or_else(|| syntax_error(0, "cannot determine source positions in this file", None))?;
+    let source =
+        Source { path: path.to_owned(), text: Arc::clone(&source), spans, renamed: Vec::new() };
+    let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
+        let (line, column) = line_and_column(text, duplicate.first.start);
+        let place = SourceSpan { source: Arc::clone(&source.text), span: duplicate.second };
+        let path = if source.may_be_quoted() { duplicate.path } else { Path::root() };
+        Error::new(ErrorKind::Syntax, path, "duplicate key")
+            .at(place)
+            .help(Some(format!("the first is at line {line}, column {column}: keep one")))
+    });
+    Errors::check(duplicates.collect())?;
+    match strip_comment_keys(value) {
+        Value::Object(fields) => ParsedFile { source, fields }.with_current_names(),
+        _ => {
+            let place = source.place(&Path::root(), false);
+            let message = "a scenario must be a JSON object";
+            Err(Error::new(ErrorKind::Shape, Path::root(), message).at(place).into())
+        }
+    }
+}
+
+fn syntax_help(message: &str) -> Option<&'static str> {
+    match message {
+        "trailing comma" => Some("remove the comma after the last entry"),
+        "expected `,` or `}`" | "expected `,` or `]`" => Some("a comma may be missing before this"),
+        "key must be a string" => Some("put keys in double quotes; a comment starts with `//`"),
+        _ if message.starts_with("EOF while parsing ") => {
+            Some("the file ends too early: a quote or bracket is not closed")
+        }
+        _ => None,
+    }
+}
+
+/// Drops every `$comment`.
+fn strip_comment_keys(value: Value) -> Value {
+    match value {
+        Value::Object(fields) => fields
+            .into_iter()
+            .filter(|(key, _)| key != "$comment")
+            .map(|(key, value)| (key, strip_comment_keys(value)))
+            .collect(),
+        Value::Array(items) => items.into_iter().map(strip_comment_keys).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value,
+    }
+}
