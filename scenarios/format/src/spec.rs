@@ -382,7 +382,7 @@ impl Scenario {
         });
         // A step that holds up a message or a timer demands as much as a fault that does so.
         let mut steps = self.script_steps();
-        steps.retain(|(_, step)| !matches!(step, Step::Fault(_)) && !step.traits().keeps_synchrony);
+        steps.retain(|(_, step)| !matches!(step, Step::Fault(_)) && !step.keeps_synchrony());
         let kinds = kinds.chain(steps.iter().filter_map(|(_, step)| step.kind().recorded_as()));
         kinds.chain(self.network.priorities.map(|_| FaultKind::Priorities)).collect()
     }

@@ -102,7 +102,11 @@ impl Probability {
         Probability::from_float(percent / 100.0)
     }
 
-    fn from_float(ratio: f64) -> Result<Probability, String> {
+    /// The probability that is nearest to this number.
+    ///
+    /// # Errors
+    /// Fails unless the number is from 0 to 1.
+    pub fn from_float(ratio: f64) -> Result<Probability, String> {
         if (0.0..=1.0).contains(&ratio) {
             return Ok(Probability((ratio * Probability::CASES as f64).round() as u64));
         }

@@ -1,38 +1,40 @@
-//! [`Fault`]: every fault of a scenario, with typed arguments.
+//! [`TestFault`]: every fault of a scenario, with typed arguments.
 
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use seedbed_format::{
-    BRIDGE_HOSTS_MIN, Bandwidth, CrashLoss, CrashMoment, FaultKind, Nanos, RING_HOSTS_MIN,
-    RunnerCommand, SignedNanos, Size, Step,
+    BRIDGE_HOSTS_MIN, Bandwidth, BitRot, ClockDrift, ClockFreeze, ClockStep, ClockStrobe, Clog,
+    Corrupt, Crash, CrashLoss, CrashMoment, Delay, Direction, DiskFull, DiskSlow, DiskStuck, Drift,
+    Duplicate, FailedSync, Fault, FaultKind, Flap, Latency, Loss, LostWrites, MessageAction,
+    MessageFault, Misdirect, MisdirectedWrites, Partition, Pause, Probability, RING_HOSTS_MIN,
+    ReadErrors, Reorder, RestartAddress, RollingRestart, RunnerCommand, SignedNanos, Size, Slow,
+    Step, SwizzleClog, Targets, Throttle, TornWrites, WhichClocks, WriteErrors,
 };
-use seedbed_interface::decode;
 use seedbed_sim::NodeId;
-use serde_json::{Value, json};
 
+use super::arguments::{
+    at_least_one, chance, disjoint, forwards, nanos, positive, selectors, time_range, victims,
+};
 use super::calls;
-use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, name_of, resolve_all};
-use super::state::{BODY_HOST, BODY_HOST_NAME};
+use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, resolve_all};
 
 /// A fault for [`Sim::inject`]. `docs/reference/faults.md` describes the effect of each kind.
 ///
 /// ```
-/// # use {seedbed_tokio::{CrashMoment, Fault, Sim}, std::time::Duration};
+/// # use {seedbed_tokio::{CrashMoment, TestFault, Sim}, std::time::Duration};
 /// # fn body(sim: Sim) {
-/// sim.inject(Fault::loss(0.2).from("alice").lasting(Duration::from_secs(3)));
-/// sim.inject(Fault::crash("server").at(CrashMoment::Write));
+/// sim.inject(TestFault::loss(0.2).from("alice").lasting(Duration::from_secs(3)));
+/// sim.inject(TestFault::crash("server").at(CrashMoment::Write));
 /// # }
 /// ```
 ///
 /// A fault lasts until [`Sim::heal`] or [`InjectedFault::end`]. A fault that takes effect with
-/// none of the seeds fails the test, unless it is [optional](Fault::optional).
+/// none of the seeds fails the test, unless it is [optional](TestFault::optional).
 #[derive(Clone, Debug)]
 #[must_use = "pass the fault to `sim.inject`"]
-pub struct Fault {
-    kind: FaultKind,
-    /// The fields, as a scenario file has them.
-    fields: Value,
+pub struct TestFault {
+    pub(super) spec: Fault,
     /// The hosts that a random partition divides.
     among: Option<Vec<NodeId>>,
 }
@@ -63,483 +65,517 @@ impl InjectedFault {
 }
 
 impl Sim {
-    /// Injects a [`Fault`], or starts [`RandomFaults`](crate::RandomFaults).
+    /// Injects a [`TestFault`], or starts [`RandomFaults`](crate::RandomFaults).
     #[track_caller]
-    pub fn inject(self, fault: impl Into<Fault>) -> InjectedFault {
-        let Fault { kind, mut fields, among } = fault.into();
+    pub fn inject(self, fault: impl Into<TestFault>) -> InjectedFault {
+        let TestFault { mut spec, among } = fault.into();
         assert!(
-            fields.get("address").is_none() || fields.get("in").is_none(),
+            !matches!(
+                spec,
+                Fault::Crash(Crash { address: RestartAddress::New, moment: Some(_), .. })
+            ),
             "`with_new_address` cannot be combined with `at`: use `sim.restart_with_new_address`"
         );
-        if kind == FaultKind::Random
-            && let Some(kept) = calls::with_state(|state| state.kept_faults.clone())
-        {
-            fields["only"] = json!(kept);
+        if let Fault::Random(random) = &mut spec {
+            random.only = calls::with_state(|state| state.kept_faults.clone());
         }
-        let fault = match decode(&json!({ kind.key(): fields })) {
-            Ok(fault) => fault,
-            Err(error) => panic!("invalid fault `{kind}`: {}", error.kind),
-        };
-        let number = calls::perform(Step::Fault(Box::new(fault)), among);
+        let kind = spec.kind();
+        let number = calls::perform(Step::Fault(Box::new(spec)), among);
         InjectedFault { number: number.expect("the runner numbers each fault"), kind }
     }
 }
 
 /// Partitions.
-impl Fault {
+impl TestFault {
     /// Drops all packets between two sets of hosts.
     #[track_caller]
-    pub fn partition(one: impl Hosts, other: impl Hosts) -> Fault {
-        Fault::partition_groups([one.names(), other.names()])
+    pub fn partition(one: impl Hosts, other: impl Hosts) -> TestFault {
+        TestFault::partition_groups([one.names(), other.names()])
     }
 
     /// Drops all packets between different groups. Hosts in no group are not affected.
     #[track_caller]
-    pub fn partition_groups(groups: impl IntoIterator<Item: Hosts>) -> Fault {
+    pub fn partition_groups(groups: impl IntoIterator<Item: Hosts>) -> TestFault {
         let groups: Vec<_> = groups.into_iter().collect();
         let groups = disjoint(&groups.iter().map(Hosts::names).collect::<Vec<_>>());
-        Fault::new(FaultKind::Partition, json!({ "groups": groups }))
+        TestFault::new(Partition { groups: Some(groups), ..Default::default() })
     }
 
     /// Drops the packets in one direction.
     #[track_caller]
-    pub fn partition_oneway(from: impl Hosts, to: impl Hosts) -> Fault {
+    pub fn partition_oneway(from: impl Hosts, to: impl Hosts) -> TestFault {
         let ends = disjoint(&[from.names(), to.names()]);
-        Fault::new(FaultKind::Partition, json!({ "one_way": { "from": ends[0], "to": ends[1] } }))
+        let one_way = Some(Direction { from: ends[0].clone(), to: ends[1].clone() });
+        TestFault::new(Partition { one_way, ..Default::default() })
     }
 
     /// Cuts each of these hosts off from all others, including hosts that start later.
     #[track_caller]
-    pub fn isolate(hosts: impl Hosts) -> Fault {
-        Fault::new(FaultKind::Partition, json!({ "isolate": selectors(&hosts) }))
+    pub fn isolate(hosts: impl Hosts) -> TestFault {
+        TestFault::new(Partition { isolate: Some(selectors(&hosts)), ..Default::default() })
     }
 
     /// Splits these hosts into two random halves.
     #[track_caller]
-    pub fn partition_halves(hosts: impl Hosts) -> Fault {
-        Fault::dividing(&hosts, 2, json!({ "halves": true }))
+    pub fn partition_halves(hosts: impl Hosts) -> TestFault {
+        TestFault::dividing(&hosts, 2, Partition { halves: true, ..Default::default() })
     }
 
     /// Cuts a random minority of these hosts off from the rest of them.
     #[track_caller]
-    pub fn partition_minority(hosts: impl Hosts) -> Fault {
-        Fault::dividing(&hosts, 3, json!({ "minority": true }))
+    pub fn partition_minority(hosts: impl Hosts) -> TestFault {
+        TestFault::dividing(&hosts, 3, Partition { minority: true, ..Default::default() })
     }
 
     /// Lets each of these hosts reach a different majority of them.
     #[track_caller]
-    pub fn partition_ring(hosts: impl Hosts) -> Fault {
-        Fault::dividing(&hosts, RING_HOSTS_MIN, json!({ "majorities_ring": true }))
+    pub fn partition_ring(hosts: impl Hosts) -> TestFault {
+        TestFault::dividing(
+            &hosts,
+            RING_HOSTS_MIN,
+            Partition { majorities_ring: true, ..Default::default() },
+        )
     }
 
     /// Splits `hosts` into two random halves, which both still reach `bridge`.
     #[track_caller]
-    pub fn partition_bridge(bridge: impl Hosts, hosts: impl Hosts) -> Fault {
-        let fields = json!({ "bridge": selectors(&bridge) });
-        Fault::dividing(&[bridge.names(), hosts.names()], BRIDGE_HOSTS_MIN, fields)
+    pub fn partition_bridge(bridge: impl Hosts, hosts: impl Hosts) -> TestFault {
+        let partition = Partition { bridge: Some(selectors(&bridge)), ..Default::default() };
+        TestFault::dividing(&[bridge.names(), hosts.names()], BRIDGE_HOSTS_MIN, partition)
     }
 
     /// Turns a partition on and off repeatedly.
     #[track_caller]
-    pub fn flapping(self, on: Duration, off: Duration) -> Fault {
+    pub fn flapping(mut self, on: Duration, off: Duration) -> TestFault {
         let (on, off) = (positive(on), positive(off));
-        self.with("flap", json!({ "on": [on, on], "off": [off, off] }))
+        let Fault::Partition(fault) = &mut self.spec else { self.reject("flapping") };
+        fault.flap = Some(Flap { on: (on, on), off: (off, off) });
+        self
     }
 }
 
-/// Faults of links. Without [`Fault::from`] and [`Fault::to`], they affect all links. TCP hides
+/// Faults of links. Without [`TestFault::from`] and [`TestFault::to`], they affect all links. TCP hides
 /// loss, duplicates and reordering from the program, which sees only delays.
-impl Fault {
+impl TestFault {
     /// Loses each packet with this probability.
     #[track_caller]
-    pub fn loss(probability: f64) -> Fault {
-        Fault::by_chance(FaultKind::Loss, probability)
+    pub fn loss(probability: f64) -> TestFault {
+        TestFault::new(Loss { chance: chance(probability), ..Default::default() })
     }
 
     /// Delivers each datagram twice with this probability.
     #[track_caller]
-    pub fn duplicate(probability: f64) -> Fault {
-        Fault::by_chance(FaultKind::Duplicate, probability)
+    pub fn duplicate(probability: f64) -> TestFault {
+        TestFault::new(Duplicate { chance: chance(probability), ..Default::default() })
     }
 
     /// Delays each packet with this probability, so that later ones overtake it.
     #[track_caller]
-    pub fn reorder(probability: f64, by: Duration) -> Fault {
-        Fault::by_chance(FaultKind::Reorder, probability).with("by", positive(by))
+    pub fn reorder(probability: f64, by: Duration) -> TestFault {
+        let by = Some(Latency::Constant(positive(by)));
+        TestFault::new(Reorder { chance: chance(probability), by, ..Default::default() })
     }
 
     /// Flips bits of each packet with this probability.
     #[track_caller]
-    pub fn corrupt(probability: f64) -> Fault {
-        Fault::by_chance(FaultKind::Corrupt, probability)
+    pub fn corrupt(probability: f64) -> TestFault {
+        TestFault::new(Corrupt { chance: chance(probability), ..Default::default() })
     }
 
     /// Sends each packet to a wrong host with this probability.
     #[track_caller]
-    pub fn misdirect(probability: f64) -> Fault {
-        Fault::by_chance(FaultKind::Misdirect, probability)
+    pub fn misdirect(probability: f64) -> TestFault {
+        TestFault::new(Misdirect { chance: chance(probability), ..Default::default() })
     }
 
     /// Adds this time to the latency.
     #[track_caller]
-    pub fn delay(by: Duration) -> Fault {
-        Fault::new(FaultKind::Delay, json!({ "by": positive(by) }))
+    pub fn delay(by: Duration) -> TestFault {
+        TestFault::new(Delay { by: Latency::Constant(positive(by)), ..Default::default() })
     }
 
     /// Adds a random time to the latency of each packet.
     #[track_caller]
-    pub fn delay_between(range: RangeInclusive<Duration>) -> Fault {
-        Fault::new(FaultKind::Delay, json!({ "by": { "uniform": time_range(range) } }))
+    pub fn delay_between(range: RangeInclusive<Duration>) -> TestFault {
+        let (shortest, longest) = time_range(range);
+        TestFault::new(Delay { by: Latency::Uniform(shortest, longest), ..Default::default() })
     }
 
     /// Limits the rate of each link.
     #[track_caller]
-    pub fn bandwidth(bits_per_second: u64) -> Fault {
+    pub fn bandwidth(bits_per_second: u64) -> TestFault {
         let rate = Bandwidth(at_least_one(bits_per_second));
-        Fault::new(FaultKind::Bandwidth, json!({ "rate": rate }))
+        TestFault::new(Throttle { rate, ..Default::default() })
     }
 
     /// Holds packets back, and delivers them when the fault ends.
-    pub fn clog() -> Fault {
-        Fault::new(FaultKind::Clog, json!({}))
+    pub fn clog() -> TestFault {
+        TestFault::new(Clog::default())
     }
 
     /// Clogs these hosts one by one, and unclogs them in another order.
     #[track_caller]
-    pub fn swizzle_clog(hosts: impl Hosts, duration: Duration) -> Fault {
-        Fault::on(FaultKind::SwizzleClog, &hosts).lasting(duration)
+    pub fn swizzle_clog(hosts: impl Hosts, duration: Duration) -> TestFault {
+        let (select, duration) = (Some(victims(&hosts)), positive(duration));
+        TestFault::new(SwizzleClog { select, duration, ..Default::default() })
     }
 
     /// Loses one packet with data: the `nth` from now, counted from 1.
     #[track_caller]
-    pub fn lose_message(from: impl Hosts, to: impl Hosts, nth: u64) -> Fault {
-        Fault::of_message(nth, json!("lose")).from(from).to(to)
+    pub fn lose_message(from: impl Hosts, to: impl Hosts, nth: u64) -> TestFault {
+        TestFault::of_message(&from, &to, nth, MessageAction::Lose)
     }
 
     /// Delivers one datagram twice: the `nth` from now, counted from 1.
     #[track_caller]
-    pub fn duplicate_message(from: impl Hosts, to: impl Hosts, nth: u64) -> Fault {
-        Fault::of_message(nth, json!("duplicate")).from(from).to(to)
+    pub fn duplicate_message(from: impl Hosts, to: impl Hosts, nth: u64) -> TestFault {
+        TestFault::of_message(&from, &to, nth, MessageAction::Duplicate)
     }
 
     /// Delays one packet with data: the `nth` from now, counted from 1.
     #[track_caller]
-    pub fn delay_message(from: impl Hosts, to: impl Hosts, nth: u64, by: Duration) -> Fault {
-        Fault::of_message(nth, json!({ "delay": positive(by) })).from(from).to(to)
+    pub fn delay_message(from: impl Hosts, to: impl Hosts, nth: u64, by: Duration) -> TestFault {
+        TestFault::of_message(&from, &to, nth, MessageAction::Delay(positive(by)))
     }
 
     /// Restricts a fault of links to these senders.
     #[track_caller]
-    pub fn from(self, hosts: impl Hosts) -> Fault {
-        self.with("from", selectors(&hosts))
+    pub fn from(mut self, hosts: impl Hosts) -> TestFault {
+        *self.ends("from").0 = Some(selectors(&hosts));
+        self
     }
 
     /// Restricts a fault of links to these receivers.
     #[track_caller]
-    pub fn to(self, hosts: impl Hosts) -> Fault {
-        self.with("to", selectors(&hosts))
+    pub fn to(mut self, hosts: impl Hosts) -> TestFault {
+        *self.ends("to").1 = Some(selectors(&hosts));
+        self
     }
 
-    /// Makes a [loss](Fault::loss) come in bursts. A higher value gives longer bursts.
+    /// Makes a [loss](TestFault::loss) come in bursts. A higher value gives longer bursts.
     #[track_caller]
-    pub fn correlation(self, correlation: f64) -> Fault {
+    pub fn correlation(mut self, correlation: f64) -> TestFault {
         let is_valid = (0.0..1.0).contains(&correlation);
         assert!(is_valid, "the correlation is {correlation}, but must be at least 0 and below 1");
-        self.with("correlation", json!(correlation))
+        let Fault::Loss(fault) = &mut self.spec else { self.reject("correlation") };
+        fault.correlation = Probability::from_float(correlation).ok();
+        self
     }
 
-    /// Sets the queue of each link under [`Fault::bandwidth`]. The default is 64 KiB.
-    pub fn queue(self, bytes: u64) -> Fault {
-        self.with("queue", json!(Size(bytes)))
+    /// Sets the queue of each link under [`TestFault::bandwidth`]. The default is 64 KiB.
+    #[track_caller]
+    pub fn queue(mut self, bytes: u64) -> TestFault {
+        let Fault::Bandwidth(fault) = &mut self.spec else { self.reject("queue") };
+        fault.queue = Some(Size(bytes));
+        self
     }
 }
 
 /// Faults of hosts and their clocks.
-impl Fault {
+impl TestFault {
     /// Cuts the power. Memory and some unsynced writes are lost, and peers see only silence.
     #[track_caller]
-    pub fn crash(hosts: impl Hosts) -> Fault {
-        Fault::on(FaultKind::Crash, &hosts)
+    pub fn crash(hosts: impl Hosts) -> TestFault {
+        TestFault::new(Crash { select: victims(&hosts), ..Default::default() })
     }
 
     /// Chooses the data that a crash loses.
-    pub fn losing(self, loss: CrashLoss) -> Fault {
-        self.with("lose", json!(loss))
+    #[track_caller]
+    pub fn losing(mut self, loss: CrashLoss) -> TestFault {
+        let Fault::Crash(fault) = &mut self.spec else { self.reject("losing") };
+        fault.lose = loss;
+        self
     }
 
     /// Makes a crash lose exactly these unsynced operations. The latest has the number 0.
     #[track_caller]
-    pub fn losing_only(self, operations: &[u32]) -> Fault {
+    pub fn losing_only(mut self, operations: &[u32]) -> TestFault {
         let ends = operations.iter().min().zip(operations.iter().max());
         let is_valid = ends.is_none_or(|(lowest, highest)| highest - lowest < u16::BITS);
         assert!(is_valid, "the numbers {operations:?} may differ by at most 15");
-        self.losing(CrashLoss::Reorder).with("only", json!(operations))
+        let Fault::Crash(fault) = &mut self.spec else { self.reject("losing_only") };
+        fault.only = Some(operations.to_vec());
+        fault.lose = CrashLoss::Reorder;
+        self
     }
 
     /// Makes a crash wait up to 5 s for this point in the host's work.
-    pub fn at(self, moment: CrashMoment) -> Fault {
-        self.with("in", json!(moment))
+    #[track_caller]
+    pub fn at(mut self, moment: CrashMoment) -> TestFault {
+        let Fault::Crash(fault) = &mut self.spec else { self.reject("at") };
+        fault.moment = Some(moment);
+        self
     }
 
     /// Suspends the process, as SIGSTOP does.
     #[track_caller]
-    pub fn pause(hosts: impl Hosts) -> Fault {
-        Fault::on(FaultKind::Pause, &hosts)
+    pub fn pause(hosts: impl Hosts) -> TestFault {
+        TestFault::new(Pause { select: victims(&hosts), ..Default::default() })
     }
 
     /// Makes the hosts take this long for each packet, timer or other event. Computing takes no
     /// simulated time, so a scenario's `factor` would only scale this value.
     #[track_caller]
-    pub fn slow(hosts: impl Hosts, per_step: Duration) -> Fault {
-        Fault::on(FaultKind::Slow, &hosts).with("step", positive(per_step))
+    pub fn slow(hosts: impl Hosts, per_step: Duration) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(Slow { select, step: positive(per_step), ..Default::default() })
     }
 
     /// Stops one host after the other with SIGTERM, in the order in which the test has added them.
     /// Each boots again after `down`, and the next stops `gap` later.
     #[track_caller]
-    pub fn rolling_restart(hosts: impl Hosts, down: Duration, gap: Duration) -> Fault {
-        let fault = Fault::on(FaultKind::RollingRestart, &hosts);
-        fault.with("down", positive(down)).with("gap", json!(nanos(gap)))
+    pub fn rolling_restart(hosts: impl Hosts, down: Duration, gap: Duration) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(RollingRestart {
+            select,
+            down: positive(down),
+            gap: nanos(gap),
+            ..Default::default()
+        })
     }
 
     /// Steps the wall clock forwards, permanently.
     #[track_caller]
-    pub fn clock_forward(hosts: impl Hosts, by: Duration) -> Fault {
-        Fault::on(FaultKind::ClockStep, &hosts).with("by", positive(by))
+    pub fn clock_forward(hosts: impl Hosts, by: Duration) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(ClockStep { select, by: forwards(by), ..Default::default() })
     }
 
     /// Steps the wall clock backwards, permanently.
     #[track_caller]
-    pub fn clock_back(hosts: impl Hosts, by: Duration) -> Fault {
-        Fault::clock_forward(hosts, by).with("by", json!(SignedNanos(-(nanos(by).0 as i64))))
+    pub fn clock_back(hosts: impl Hosts, by: Duration) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(ClockStep { select, by: SignedNanos(-forwards(by).0), ..Default::default() })
     }
 
     /// Makes clocks and timers faster by these parts per million, or slower if negative.
     #[track_caller]
-    pub fn clock_drift(hosts: impl Hosts, ppm: i64) -> Fault {
+    pub fn clock_drift(hosts: impl Hosts, ppm: i64) -> TestFault {
         assert!(ppm != 0, "the drift must not be 0");
-        Fault::on(FaultKind::ClockDrift, &hosts).with("drift", json!(format!("{ppm}ppm")))
+        let is_valid = ppm.unsigned_abs() < 1_000_000;
+        assert!(is_valid, "the drift is {ppm} ppm, but must be from -999999 to 999999");
+        let select = victims(&hosts);
+        TestFault::new(ClockDrift { select, drift: Drift { ppm }, ..Default::default() })
     }
 
     /// Makes the wall clock jump forwards and back again, once in each `period`.
     #[track_caller]
-    pub fn clock_strobe(hosts: impl Hosts, by: Duration, period: Duration) -> Fault {
-        let fault = Fault::on(FaultKind::ClockStrobe, &hosts);
-        fault.with("by", positive(by)).with("period", positive(period))
+    pub fn clock_strobe(hosts: impl Hosts, by: Duration, period: Duration) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(ClockStrobe {
+            select,
+            by: forwards(by),
+            period: positive(period),
+            ..Default::default()
+        })
     }
 
     /// Stops both clocks, so that no timer fires.
     #[track_caller]
-    pub fn clock_freeze(hosts: impl Hosts) -> Fault {
-        Fault::on(FaultKind::ClockFreeze, &hosts)
+    pub fn clock_freeze(hosts: impl Hosts) -> TestFault {
+        TestFault::new(ClockFreeze { select: victims(&hosts), ..Default::default() })
     }
 
     /// Stops only the wall clock.
     #[track_caller]
-    pub fn wall_clock_freeze(hosts: impl Hosts) -> Fault {
-        Fault::clock_freeze(hosts).with("clock", json!("wall"))
+    pub fn wall_clock_freeze(hosts: impl Hosts) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(ClockFreeze { select, clock: WhichClocks::Wall, ..Default::default() })
     }
 }
 
 /// Faults of disks. A probability applies to each operation.
-impl Fault {
+impl TestFault {
     /// Loses writes that a sync has acknowledged. The loss shows after a crash.
     #[track_caller]
-    pub fn lost_writes(hosts: impl Hosts, probability: f64) -> Fault {
-        Fault::of_disks(FaultKind::LostWrites, &hosts, probability)
+    pub fn lost_writes(hosts: impl Hosts, probability: f64) -> TestFault {
+        let (chance, select) = (chance(probability), victims(&hosts));
+        TestFault::new(LostWrites { select, chance, ..Default::default() })
     }
 
     /// Stores only some sectors of a write, although the sync succeeds.
     #[track_caller]
-    pub fn torn_writes(hosts: impl Hosts, probability: f64) -> Fault {
-        Fault::of_disks(FaultKind::TornWrites, &hosts, probability)
+    pub fn torn_writes(hosts: impl Hosts, probability: f64) -> TestFault {
+        let (chance, select) = (chance(probability), victims(&hosts));
+        TestFault::new(TornWrites { select, chance, ..Default::default() })
     }
 
     /// Stores a write at a wrong place, although the sync succeeds.
     #[track_caller]
-    pub fn misdirected_writes(hosts: impl Hosts, probability: f64) -> Fault {
-        Fault::of_disks(FaultKind::MisdirectedWrites, &hosts, probability)
+    pub fn misdirected_writes(hosts: impl Hosts, probability: f64) -> TestFault {
+        let (chance, select) = (chance(probability), victims(&hosts));
+        TestFault::new(MisdirectedWrites { select, chance, ..Default::default() })
     }
 
     /// Fails reads with `EIO`.
     #[track_caller]
-    pub fn read_errors(hosts: impl Hosts, probability: f64) -> Fault {
-        Fault::of_disks(FaultKind::ReadErrors, &hosts, probability)
+    pub fn read_errors(hosts: impl Hosts, probability: f64) -> TestFault {
+        let (chance, select) = (chance(probability), victims(&hosts));
+        TestFault::new(ReadErrors { select, chance, ..Default::default() })
     }
 
     /// Fails writes and changes of names with `EIO`.
     #[track_caller]
-    pub fn write_errors(hosts: impl Hosts, probability: f64) -> Fault {
-        Fault::of_disks(FaultKind::WriteErrors, &hosts, probability)
+    pub fn write_errors(hosts: impl Hosts, probability: f64) -> TestFault {
+        let (chance, select) = (chance(probability), victims(&hosts));
+        TestFault::new(WriteErrors { select, chance, ..Default::default() })
     }
 
     /// Fails syncs with `EIO`. The data is marked clean, but is not stored.
     #[track_caller]
-    pub fn failed_sync(hosts: impl Hosts, probability: f64) -> Fault {
-        Fault::of_disks(FaultKind::FailedSync, &hosts, probability)
+    pub fn failed_sync(hosts: impl Hosts, probability: f64) -> TestFault {
+        let (chance, select) = (chance(probability), victims(&hosts));
+        TestFault::new(FailedSync { select, chance, ..Default::default() })
     }
 
     /// Flips this number of stored bits. [`Sim::heal`] does not repair them.
     #[track_caller]
-    pub fn bit_rot(hosts: impl Hosts, bits: u16) -> Fault {
-        Fault::on(FaultKind::BitRot, &hosts).with("places", json!(at_least_one(bits.into())))
+    pub fn bit_rot(hosts: impl Hosts, bits: u16) -> TestFault {
+        let places = at_least_one(bits.into()) as u32;
+        TestFault::new(BitRot { select: victims(&hosts), places, ..Default::default() })
     }
 
-    /// Restricts [bit rot](Fault::bit_rot) to these offsets in a file.
+    /// Restricts [bit rot](TestFault::bit_rot) to these offsets in a file.
     #[track_caller]
-    pub fn bytes(self, offsets: Range<u64>) -> Fault {
+    pub fn bytes(mut self, offsets: Range<u64>) -> TestFault {
         assert!(!offsets.is_empty(), "the range {offsets:?} is empty");
-        self.with("bytes", json!([offsets.start, offsets.end]))
+        let Fault::BitRot(fault) = &mut self.spec else { self.reject("bytes") };
+        fault.bytes = Some((offsets.start, offsets.end));
+        self
     }
 
     /// Leaves only this much free space.
     #[track_caller]
-    pub fn disk_full(hosts: impl Hosts, free_bytes: u64) -> Fault {
-        Fault::on(FaultKind::DiskFull, &hosts).with("free", json!(Size(free_bytes)))
+    pub fn disk_full(hosts: impl Hosts, free_bytes: u64) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(DiskFull { select, free: Some(Size(free_bytes)), ..Default::default() })
     }
 
     /// Adds this time to each sync, and to each read from the device.
     #[track_caller]
-    pub fn disk_slow(hosts: impl Hosts, by: Duration) -> Fault {
-        Fault::on(FaultKind::DiskSlow, &hosts).with("by", positive(by))
+    pub fn disk_slow(hosts: impl Hosts, by: Duration) -> TestFault {
+        let select = victims(&hosts);
+        TestFault::new(DiskSlow { select, by: Some(positive(by)), ..Default::default() })
     }
 
     /// Multiplies the latency of the disk.
     #[track_caller]
-    pub fn disk_slow_by_factor(hosts: impl Hosts, factor: f64) -> Fault {
+    pub fn disk_slow_by_factor(hosts: impl Hosts, factor: f64) -> TestFault {
         let is_valid = (1.01..=1e6).contains(&factor);
         assert!(is_valid, "the factor is {factor}, but must be from 1.01 to 1000000");
-        Fault::on(FaultKind::DiskSlow, &hosts).with("factor", json!(factor))
+        let select = victims(&hosts);
+        TestFault::new(DiskSlow { select, factor: Some(factor), ..Default::default() })
     }
 
     /// The disk stops responding.
     #[track_caller]
-    pub fn disk_stuck(hosts: impl Hosts) -> Fault {
-        Fault::on(FaultKind::DiskStuck, &hosts)
+    pub fn disk_stuck(hosts: impl Hosts) -> TestFault {
+        TestFault::new(DiskStuck { select: victims(&hosts), ..Default::default() })
     }
 
     /// Restricts a fault of a disk to the files whose absolute path has this prefix.
-    pub fn files(self, prefix: &str) -> Fault {
-        self.with("files", json!(prefix.trim_start_matches('/')))
+    #[track_caller]
+    pub fn files(mut self, prefix: &str) -> TestFault {
+        let field = match &mut self.spec {
+            Fault::LostWrites(fault) => &mut fault.files,
+            Fault::TornWrites(fault) => &mut fault.files,
+            Fault::MisdirectedWrites(fault) => &mut fault.files,
+            Fault::ReadErrors(fault) => &mut fault.files,
+            Fault::WriteErrors(fault) => &mut fault.files,
+            Fault::FailedSync(fault) => &mut fault.files,
+            Fault::BitRot(fault) => &mut fault.files,
+            _ => self.reject("files"),
+        };
+        *field = Some(prefix.trim_start_matches('/').to_owned());
+        self
     }
 
     /// Restricts a fault of a disk to this number of operations.
     #[track_caller]
-    pub fn times(self, count: u32) -> Fault {
-        self.with("times", json!(at_least_one(count.into())))
+    pub fn times(mut self, count: u32) -> TestFault {
+        let field = match &mut self.spec {
+            Fault::LostWrites(fault) => &mut fault.times,
+            Fault::TornWrites(fault) => &mut fault.times,
+            Fault::MisdirectedWrites(fault) => &mut fault.times,
+            Fault::ReadErrors(fault) => &mut fault.times,
+            Fault::WriteErrors(fault) => &mut fault.times,
+            Fault::FailedSync(fault) => &mut fault.times,
+            _ => self.reject("times"),
+        };
+        *field = Some(at_least_one(count.into()) as u32);
+        self
     }
 
-    /// Keeps a sector with a [read error](Fault::read_errors) unreadable until it is rewritten.
-    pub fn sticky(self) -> Fault {
-        self.with("sticky", json!(true))
+    /// Keeps a sector with a [read error](TestFault::read_errors) unreadable until it is rewritten.
+    #[track_caller]
+    pub fn sticky(mut self) -> TestFault {
+        let Fault::ReadErrors(fault) = &mut self.spec else { self.reject("sticky") };
+        fault.sticky = true;
+        self
     }
 }
 
 /// Settings of all faults.
-impl Fault {
+impl TestFault {
     /// Ends the fault after this time. A crashed host then restarts.
     #[track_caller]
-    pub fn lasting(self, duration: Duration) -> Fault {
-        self.with("for", positive(duration))
-    }
-
-    /// Lets the test pass even if the fault never takes effect.
-    pub fn optional(self) -> Fault {
-        self.with("optional", json!("the test does not depend on it"))
-    }
-
-    pub(super) fn new(kind: FaultKind, fields: Value) -> Fault {
-        Fault { kind, fields, among: None }
-    }
-
-    pub(super) fn with(mut self, field: &str, value: Value) -> Fault {
-        self.fields[field] = value;
+    pub fn lasting(mut self, duration: Duration) -> TestFault {
+        if !self.spec.set_duration(positive(duration)) {
+            self.reject("lasting");
+        }
         self
     }
 
-    #[track_caller]
-    pub(super) fn on(kind: FaultKind, hosts: &dyn Hosts) -> Fault {
-        Fault::new(kind, json!({ "select": victims(hosts) }))
+    /// Lets the test pass even if the fault never takes effect.
+    pub fn optional(mut self) -> TestFault {
+        self.spec.set_optional(Some("the test does not depend on it"));
+        self
+    }
+
+    pub(super) fn new(spec: impl Into<Fault>) -> TestFault {
+        TestFault { spec: spec.into(), among: None }
     }
 
     #[track_caller]
-    fn by_chance(kind: FaultKind, probability: f64) -> Fault {
-        let is_valid = 0.0 < probability && probability <= 1.0;
-        assert!(is_valid, "the probability is {probability}, but must be above 0 and at most 1");
-        Fault::new(kind, json!({ "chance": probability }))
+    pub(super) fn reject(&self, setting: &str) -> ! {
+        panic!("invalid fault `{}`: unknown setting `{setting}`; remove that call", self.spec.key())
+    }
+
+    /// The senders and the receivers of a fault of links.
+    #[track_caller]
+    fn ends(&mut self, setting: &str) -> (&mut Option<Targets>, &mut Option<Targets>) {
+        match self.spec {
+            Fault::Loss(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Duplicate(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Reorder(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Delay(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Corrupt(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Misdirect(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Reset(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Bandwidth(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Clog(ref mut fault) => (&mut fault.from, &mut fault.to),
+            Fault::Unclog(ref mut fault) => (&mut fault.from, &mut fault.to),
+            _ => self.reject(setting),
+        }
     }
 
     #[track_caller]
-    fn of_disks(kind: FaultKind, hosts: &dyn Hosts, probability: f64) -> Fault {
-        Fault::by_chance(kind, probability).with("select", victims(hosts))
+    fn of_message(from: &dyn Hosts, to: &dyn Hosts, nth: u64, action: MessageAction) -> TestFault {
+        TestFault::new(MessageFault {
+            from: selectors(from),
+            to: selectors(to),
+            kind: "data".to_owned(),
+            nth: at_least_one(nth),
+            action,
+            ..Default::default()
+        })
     }
 
     #[track_caller]
-    fn of_message(nth: u64, action: Value) -> Fault {
-        let fields = json!({ "kind": "data", "nth": at_least_one(nth), "do": action });
-        Fault::new(FaultKind::Message, fields)
-    }
-
-    #[track_caller]
-    fn dividing(hosts: &dyn Hosts, hosts_min: u64, fields: Value) -> Fault {
+    fn dividing(hosts: &dyn Hosts, hosts_min: u64, partition: Partition) -> TestFault {
         let hosts = resolve_all(hosts);
         let count = hosts.len() as u64;
         assert!(count >= hosts_min, "this partition needs at least {hosts_min} hosts, not {count}");
-        Fault { kind: FaultKind::Partition, fields, among: Some(hosts) }
+        TestFault { spec: partition.into(), among: Some(hosts) }
     }
-}
-
-#[track_caller]
-pub(super) fn selectors(hosts: &dyn Hosts) -> Value {
-    resolve_all(hosts).iter().map(NodeId::to_string).collect()
-}
-
-/// The selectors of a fault that the body of the test could not survive.
-#[track_caller]
-pub(super) fn victims(hosts: &dyn Hosts) -> Value {
-    assert!(
-        !resolve_all(hosts).contains(&BODY_HOST),
-        "the host `{BODY_HOST_NAME}` allows only faults of links: move the code into a client"
-    );
-    selectors(hosts)
-}
-
-/// The selectors of each side of a partition.
-#[track_caller]
-fn disjoint(groups: &[Vec<&str>]) -> Vec<Value> {
-    assert!(groups.len() >= 2, "a partition needs at least two groups");
-    let (mut seen, mut sides) = (Vec::new(), Vec::new());
-    for group in groups {
-        for host in resolve_all(group) {
-            assert!(!seen.contains(&host), "`{}` is on two sides of the partition", name_of(host));
-            seen.push(host);
-        }
-        sides.push(selectors(group));
-    }
-    sides
-}
-
-#[track_caller]
-fn at_least_one(number: u64) -> u64 {
-    assert!(number > 0, "the number must be at least 1");
-    number
-}
-
-#[track_caller]
-fn nanos(duration: Duration) -> Nanos {
-    const TEN_YEARS: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
-    assert!(duration <= TEN_YEARS, "the duration is {duration:?}, but must be at most ten years");
-    Nanos(duration.as_nanos() as u64)
-}
-
-#[track_caller]
-pub(super) fn positive(duration: Duration) -> Value {
-    assert!(!duration.is_zero(), "the duration must be greater than 0");
-    json!(nanos(duration))
-}
-
-#[track_caller]
-pub(super) fn time_range(range: RangeInclusive<Duration>) -> Value {
-    assert!(!range.is_empty(), "the range {range:?} is empty: write the shorter time first");
-    json!([nanos(*range.start()), positive(*range.end())])
 }

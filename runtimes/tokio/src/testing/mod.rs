@@ -12,6 +12,7 @@
 //! | `calls` | the ways in which hosted code waits for that state, and for the runner |
 //! | `protocol` | the program |
 
+mod arguments;
 pub(crate) mod assertions;
 mod calls;
 pub(crate) mod client;

@@ -2,45 +2,64 @@
 
 use std::time::Duration;
 
-use seedbed_format::{FaultKind, RestartAddress};
-use serde_json::json;
+use seedbed_format::{DnsErrors, DnsSlow, Fault, Reset, RestartAddress};
 
-use super::fault::{Fault, positive, selectors};
+use super::arguments::{positive, selectors};
+use super::fault::TestFault;
 use super::sim::Hosts;
 
 /// Faults of lookups, connections, addresses and ports.
-impl Fault {
+impl TestFault {
     /// Fails the lookups that these hosts make, with `EAI_AGAIN`.
     #[track_caller]
-    pub fn dns_errors(hosts: impl Hosts) -> Fault {
-        Fault::new(FaultKind::DnsErrors, json!({ "select": selectors(&hosts) }))
+    pub fn dns_errors(hosts: impl Hosts) -> TestFault {
+        TestFault::new(DnsErrors { select: selectors(&hosts), ..Default::default() })
     }
 
     /// Delays the lookups that these hosts make. A lookup fails after 10 s.
     #[track_caller]
-    pub fn dns_slow(hosts: impl Hosts, by: Duration) -> Fault {
-        Fault::new(FaultKind::DnsSlow, json!({ "select": selectors(&hosts), "by": positive(by) }))
+    pub fn dns_slow(hosts: impl Hosts, by: Duration) -> TestFault {
+        TestFault::new(DnsSlow {
+            select: selectors(&hosts),
+            by: positive(by),
+            ..Default::default()
+        })
     }
 
     /// Resets the established connections between two sets of hosts, at both ends.
     #[track_caller]
-    pub fn reset(one: impl Hosts, other: impl Hosts) -> Fault {
-        Fault::new(FaultKind::Reset, json!({})).from(one).to(other)
+    pub fn reset(one: impl Hosts, other: impl Hosts) -> TestFault {
+        TestFault::new(Reset::default()).from(one).to(other)
     }
 
     /// Restricts a partition, a reset, a delay or a fault with a probability per packet to these
     /// ports. A connection matches by the port of its listener, and a datagram by either port.
     #[track_caller]
-    pub fn ports(self, ports: impl IntoIterator<Item = u16>) -> Fault {
+    pub fn ports(mut self, ports: impl IntoIterator<Item = u16>) -> TestFault {
         let ports = Vec::from_iter(ports);
         let is_valid = !ports.is_empty() && !ports.contains(&0);
         assert!(is_valid, "invalid ports {ports:?}: name at least one, from 1 to 65535");
-        self.with("ports", json!(ports))
+        let field = match &mut self.spec {
+            Fault::Partition(fault) => &mut fault.ports,
+            Fault::Loss(fault) => &mut fault.ports,
+            Fault::Duplicate(fault) => &mut fault.ports,
+            Fault::Reorder(fault) => &mut fault.ports,
+            Fault::Delay(fault) => &mut fault.ports,
+            Fault::Corrupt(fault) => &mut fault.ports,
+            Fault::Misdirect(fault) => &mut fault.ports,
+            Fault::Reset(fault) => &mut fault.ports,
+            _ => self.reject("ports"),
+        };
+        *field = Some(ports);
+        self
     }
 
-    /// Lets the hosts of a [crash](Fault::crash) or a [rolling restart](Fault::rolling_restart)
-    /// return with a new address. The crash must not wait for a [moment](Fault::at).
-    pub fn with_new_address(self) -> Fault {
-        self.with("address", json!(RestartAddress::New))
+    /// Lets the hosts of a [crash](TestFault::crash) or a [rolling restart](TestFault::rolling_restart)
+    /// return with a new address. The crash must not wait for a [moment](TestFault::at).
+    #[track_caller]
+    pub fn with_new_address(mut self) -> TestFault {
+        let Some(address) = self.spec.address_mut() else { self.reject("with_new_address") };
+        *address = RestartAddress::New;
+        self
     }
 }

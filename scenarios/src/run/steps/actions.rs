@@ -99,7 +99,7 @@ impl ActionLog {
             !self.recovers_from_any_crashes || tolerance.amnesia || tolerance.crashes == 0;
         step.fault_class().is_some_and(|class| !tolerance.tolerates(class))
             || is_excluded
-            || (tolerance.needs_synchrony() && !step.traits().keeps_synchrony)
+            || (tolerance.needs_synchrony() && !step.keeps_synchrony())
             || (is_crash && down > tolerance.crashes && may_lose_state)
     }
 
