@@ -1,5 +1,6 @@
 //! Checks that the folders of the kernel and of the runner form layers.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -159,4 +160,47 @@ fn upward_and_hidden_imports_are_detected() {
     assert!(breaks_layers("None => crate::Limit::Time.raise(),", &allowed));
     assert!(breaks_layers("use crate::{kernel, util};", &allowed));
     assert!(breaks_layers("use super::super::kernel::Kernel;", &allowed));
+}
+
+/// The modules at the root of a package, each with the other root items that its code names.
+fn root_imports(source: &Path) -> BTreeMap<String, BTreeSet<String>> {
+    let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
+    for path in entries(source) {
+        let module = path.file_stem().expect("a name").to_string_lossy().into_owned();
+        let names = imports.entry(module.clone()).or_default();
+        for file in files_below(path.clone()) {
+            let text = fs::read_to_string(&file).expect("a source file");
+            let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+            let is_child_of_root = file == path || file == path.join("mod.rs");
+            let to_root = if is_child_of_root { "super::" } else { "super::super::" };
+            for line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
+                for rest in line.replace(to_root, "crate::").split("crate::").skip(1) {
+                    let end = rest.find([':', ';', ')']).unwrap_or(rest.len());
+                    names.insert(rest[..end].to_owned());
+                }
+            }
+        }
+        names.remove(&module);
+    }
+    imports
+}
+
+#[test]
+fn the_modules_of_the_format_have_no_import_cycle() {
+    const SHARED: [&str; 4] = ["path", "ranges", "units", "GLOSSARY"];
+    let mut imports = root_imports(&in_repository("scenarios/format/src"));
+    assert!(imports["loader"].contains("validate"), "the test must see the imports");
+    for (module, names) in &imports {
+        for name in names {
+            // A re-export of `lib.rs` could hide any module.
+            let is_known = imports.contains_key(name) || SHARED.contains(&name.as_str());
+            assert!(is_known, "`{module}` must import `{name}` from its module");
+        }
+    }
+    // Remove the lowest layer, until only cycles and the modules above them are left.
+    while !imports.is_empty() {
+        let left: BTreeSet<String> = imports.keys().cloned().collect();
+        imports.retain(|_, names| !names.is_disjoint(&left));
+        assert!(imports.len() < left.len(), "some of these import each other: {imports:?}");
+    }
 }

@@ -33,7 +33,7 @@ pub(super) enum Pass {
 }
 
 /// When the scenario becomes a file of its own: with a new name, and without the fields of sweeps.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tidying {
     /// In a trial, which shows that the failure stays.
     InTrial,
@@ -97,3 +97,21 @@ const RANDOM_FAULTS: Strategy = Strategy {
     has_control_run: false,
     tidying: Tidying::Never,
 };
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_policy_decides_unless_the_scenario_adds_load() {
+        let tidying =
+            |policy, json| Strategy::of(policy, &Scenario::from_json(json).unwrap()).tidying;
+        let bare = json!({ "protocol": "any" });
+        let loaded = json!({ "protocol": "any", "workloads": [{ "kv": {} }] });
+        assert_eq!(tidying(ShrinkPolicy::Everything, &bare), EVERYTHING.tidying);
+        assert_eq!(tidying(ShrinkPolicy::Faults, &bare), FAULTS.tidying);
+        assert_eq!(tidying(ShrinkPolicy::Faults, &loaded), EVERYTHING.tidying);
+    }
+}
