@@ -154,8 +154,8 @@ impl TestFault {
     }
 }
 
-/// Faults of links. Without [`TestFault::from`] and [`TestFault::to`], they affect all links. TCP hides
-/// loss, duplicates and reordering from the program, which sees only delays.
+/// Faults of links. Without [`TestFault::from`] and [`TestFault::to`], they affect all links. TCP
+/// hides loss, duplicates and reordering from the program, which sees only delays.
 impl TestFault {
     /// Loses each packet with this probability.
     #[track_caller]

@@ -54,8 +54,9 @@ impl TestFault {
         self
     }
 
-    /// Lets the hosts of a [crash](TestFault::crash) or a [rolling restart](TestFault::rolling_restart)
-    /// return with a new address. The crash must not wait for a [moment](TestFault::at).
+    /// Lets the hosts of a [crash](TestFault::crash) or a [rolling
+    /// restart](TestFault::rolling_restart) return with a new address. The crash must not wait for
+    /// a [moment](TestFault::at).
     #[track_caller]
     pub fn with_new_address(mut self) -> TestFault {
         let Some(address) = self.spec.address_mut() else { self.reject("with_new_address") };
