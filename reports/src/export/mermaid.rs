@@ -122,7 +122,7 @@ fn truncate(rows: &mut Vec<SequenceRow>, noun: &str) {
 fn arrow(graph: &EventGraph, message: &Message) -> SequenceRow {
     let late = format!("sent at {}", seconds(graph.events[message.sent].time_ns));
     let remarks = [
-        (true, if graph.is_application { message.text.as_str() } else { &message.kind }),
+        (true, if graph.follows_logs { message.text.as_str() } else { &message.kind }),
         (message.is_copy, "duplicate"),
         (message.is_damaged, "damaged"),
         (message.is_late, &late),

@@ -73,7 +73,7 @@ fn pack_log(columns: &mut ColumnWriter, Scene { graph, .. }: &Scene<'_>) {
 }
 
 fn pack_merged_log(columns: &mut ColumnWriter, Scene { graph, explanation, .. }: &Scene<'_>) {
-    let has_log = graph.is_application || graph.events.iter().any(|event| !event.log.is_empty());
+    let has_log = graph.follows_logs || graph.events.iter().any(|event| !event.log.is_empty());
     let lines = if has_log { graph.merged_log(Some(explanation)) } else { Vec::new() };
     let is_told = |message| explanation.messages.contains(&message);
     columns.table("lines", lines.len());

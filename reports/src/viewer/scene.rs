@@ -158,7 +158,7 @@ impl<'a> Scene<'a> {
         let reply = if is_reply(message) { " reply" } else { "" };
         let late = if quality == "late" { " late" } else { "" };
         let mut labels = Vec::new();
-        if is_told && self.graph.is_application {
+        if is_told && self.graph.follows_logs {
             labels.extend(TEXT_LABEL_CHARS.map(|room| abridge(&message.text, room)));
         } else if is_told {
             let name = match quality {
@@ -267,7 +267,7 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
 
 /// The common name of a request and its reply, without the suffix `-request` or `-reply`.
 pub(crate) fn family<'a>(graph: &'a EventGraph, message: &'a Message) -> &'a str {
-    if graph.is_application {
+    if graph.follows_logs {
         return "traffic";
     }
     let mut name = message.short_kind();

@@ -59,7 +59,7 @@ impl RunSummary<'_> {
             title: &explanation.title,
             how: &explanation.how,
             clue: explanation.clue.as_deref(),
-            is_application: explained.graph.is_application,
+            is_application: explained.graph.follows_logs,
             faults: &explanation.faults,
             sections: sections(explained),
         }
