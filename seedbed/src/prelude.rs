@@ -28,10 +28,10 @@ pub use seedbed_common::parts::journal;
 pub use seedbed_common::units::{self, Nanos};
 pub use seedbed_common::{
     BeyondTolerance, BugInfo, Call, CheckKind, Circumstance, ClientState, ClockTolerance, Contract,
-    Guarantee, Measure, OperationMix, OptionsError, Picture, Properties, PropertySet, Protocol,
-    ProtocolInfo, RoleKind, Schema, Selector, ShapeKind, Status, TestableService, Tile, Tolerance,
-    Waiver, WorkloadKind, WorkloadPlan, bugs, default_contract, options, planted, service,
-    workload_options,
+    Guarantee, Measure, NamedSelector, OperationMix, OptionsError, Picture, Properties,
+    PropertySet, Protocol, ProtocolInfo, RoleKind, Schema, ShapeKind, Status, TestableService,
+    Tile, Tolerance, Waiver, WorkloadKind, WorkloadPlan, bugs, default_contract, options, planted,
+    service, workload_options,
 };
 #[doc(no_inline)]
 pub use serde::{Deserialize, Serialize};

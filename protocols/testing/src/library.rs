@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use libtest_mimic::{Arguments, Failed, Trial};
 use seedbed_interface::AnyProtocol;
 use seedbed_scenarios::format::{
-    DiskFiles, Document, Expect, ExpectedViolation, Fault, FileKind, RandomKind, Scenario, load,
+    DiskFiles, Document, Expect, ExpectedViolation, FaultSpec, FileKind, RandomKind, Scenario, load,
 };
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
@@ -83,7 +83,7 @@ pub fn assert_seeds_pass_with_power_failures(
     let registry: Registry = protocols.into_iter().collect();
     let mut settings = Vec::new();
     for (index, fault) in scenario(&registry, name, &[]).faults.iter().enumerate() {
-        if matches!(fault, Fault::Random(random) if random.kinds.contains(&RandomKind::Crash)) {
+        if matches!(fault, FaultSpec::Random(random) if random.kinds.contains(&RandomKind::Crash)) {
             settings.push(format!(r#"faults[{index}].random.lose=["torn"]"#));
             settings.push(format!(r#"faults[{index}].random.in=["write"]"#));
         }

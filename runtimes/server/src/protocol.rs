@@ -7,8 +7,8 @@ use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::leader;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    ClockTolerance, Contract, Guarantee, OptionsError, Properties, Protocol, ProtocolInfo,
-    RoleKind, Selector, ShrinkPolicy, Status, Tolerance, default_contract,
+    ClockTolerance, Contract, Guarantee, NamedSelector, OptionsError, Properties, Protocol,
+    ProtocolInfo, RoleKind, ShrinkPolicy, Status, Tolerance, default_contract,
 };
 use seedbed_maelstrom::service::{self, EACH_TYPE_TESTED, KEEPS_RUNNING, WELL_FORMED, reported};
 use seedbed_process::exits::EXIT_INVARIANT;
@@ -111,14 +111,14 @@ fn milestones() -> Vec<Milestone<ServerHost>> {
     [ready, elected].into_iter().chain(logged).collect()
 }
 
-fn selectors() -> Vec<Selector<ServerHost>> {
+fn selectors() -> Vec<NamedSelector<ServerHost>> {
     let followers = |world: &View<'_, ServerHost>| {
         let others = world.nodes().filter(|(_, node)| node.leadership.is_none());
         others.map(|(host, _)| host).collect()
     };
     vec![
-        Selector::new("leader", "hosts whose log says that they lead, latest first", leaders),
-        Selector::new("follower", "the other running hosts", followers),
+        NamedSelector::new("leader", "hosts whose log says that they lead, latest first", leaders),
+        NamedSelector::new("follower", "the other running hosts", followers),
     ]
 }
 

@@ -5,7 +5,7 @@ use seedbed_interface::{Circumstance, FaultClass};
 use seedbed_sim::VecSet;
 use serde_json::Value;
 
-use crate::faults::{Fault, FaultKind, RandomKind};
+use crate::faults::{FaultKind, FaultSpec, RandomKind};
 use crate::hosts::ClockSettings;
 use crate::spec::Scenario;
 
@@ -17,7 +17,7 @@ impl Scenario {
         let mut fault_classes = self.network.fault_classes();
         for (_, fault) in self.all_faults() {
             fault_classes.extend(self.classes_of(fault));
-            if let Fault::Random(random) = fault {
+            if let FaultSpec::Random(random) = fault {
                 let kinds = random.kinds.iter().map(|kind| FaultKind::from(*kind));
                 fault_classes.extend(kinds.filter_map(FaultKind::fault_class));
             }
@@ -33,9 +33,9 @@ impl Scenario {
     }
 
     /// The classes of one fault. A drift adds to the base drift of any host.
-    pub(crate) fn classes_of(&self, fault: &Fault) -> Vec<FaultClass> {
+    pub(crate) fn classes_of(&self, fault: &FaultSpec) -> Vec<FaultClass> {
         let mut fault_classes = Vec::from_iter(fault.fault_class());
-        if let Fault::ClockDrift(fault) = fault {
+        if let FaultSpec::ClockDrift(fault) = fault {
             for mut clock in self.clocks() {
                 clock.drift.ppm += fault.drift.ppm;
                 fault_classes.extend(clock.fault_classes().into_iter().map(|(_, class)| class));

@@ -16,7 +16,7 @@ use crate::buggify::BuggifySettings;
 use crate::end::{End, Limits};
 use crate::error::Errors;
 use crate::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, PROMISED, read_measures};
-use crate::faults::{Fault, FaultKind, RandomKind};
+use crate::faults::{FaultKind, FaultSpec, RandomKind};
 use crate::generate::GeneratedFields;
 use crate::host_names::NamedHost;
 use crate::hosts::{HOSTS_MAX, HostSet, HostSettings, Nodes};
@@ -114,7 +114,7 @@ pub struct Scenario {
     pub optional_workloads: Option<String>,
     /// The faults to inject.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub faults: Vec<Fault>,
+    pub faults: Vec<FaultSpec>,
     /// A milestone before which no entry of `faults` fires. Their times and `end.heal_at` then
     /// count from that milestone, and not from the start of the run.
     pub faults_after: Option<String>,
@@ -359,10 +359,10 @@ impl Scenario {
     /// All faults in `faults` and `script`, each with its path. A sequence is followed by its
     /// nested faults.
     #[must_use]
-    pub fn all_faults(&self) -> Vec<(Path, &Fault)> {
+    pub fn all_faults(&self) -> Vec<(Path, &FaultSpec)> {
         let faults = Path::root().key("faults");
         let placed = self.faults.iter().enumerate();
-        let mut found: Vec<(Path, &Fault)> =
+        let mut found: Vec<(Path, &FaultSpec)> =
             placed.map(|(index, fault)| (faults.index(index), fault)).collect();
         for (place, step) in self.script_steps() {
             if let Step::Fault(fault) = step {
@@ -376,8 +376,10 @@ impl Scenario {
     #[must_use]
     pub fn fault_kinds(&self) -> VecSet<FaultKind> {
         let kinds = self.all_faults().into_iter().flat_map(|(_, fault)| match fault {
-            Fault::Random(random) => random.kinds.iter().copied().map(FaultKind::from).collect(),
-            Fault::Sequence(_) => Vec::new(),
+            FaultSpec::Random(random) => {
+                random.kinds.iter().copied().map(FaultKind::from).collect()
+            }
+            FaultSpec::Sequence(_) => Vec::new(),
             other => vec![other.kind()],
         });
         // A step that holds up a message or a timer demands as much as a fault that does so.
@@ -410,7 +412,8 @@ impl Scenario {
     #[must_use]
     pub fn fault_params(&self) -> Vec<(String, &Value)> {
         let faults = self.all_faults().into_iter();
-        let path = |place: Path, fault: &Fault| place.key(fault.key()).key("params").to_string();
+        let path =
+            |place: Path, fault: &FaultSpec| place.key(fault.key()).key("params").to_string();
         faults.filter_map(|(place, fault)| Some((path(place, fault), fault.params()?))).collect()
     }
 

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 
-use crate::format::{Fault, FaultKind, Nanos, Path, Scenario, Segment, Step, StepKind};
+use crate::format::{FaultKind, FaultSpec, Nanos, Path, Scenario, Segment, Step, StepKind};
 
 /// A top-level list of a scenario.
 #[derive(Clone, Copy, Debug, strum::IntoStaticStr)]
@@ -40,7 +40,7 @@ pub(super) struct Entry<'a> {
     /// The entry's only key, such as `crash` or `wait`.
     pub(super) key: &'a str,
     /// Set if the entry is a fault.
-    pub(super) fault: Option<&'a Fault>,
+    pub(super) fault: Option<&'a FaultSpec>,
     /// Set for every other step.
     pub(super) step: Option<&'a Step>,
 }
@@ -87,7 +87,11 @@ impl Entry<'_> {
     }
 
     /// The JSON of this fault after a change. `None` if the change has no effect.
-    pub(super) fn edited(&self, scenario: &Value, change: &dyn Fn(&mut Fault)) -> Option<Value> {
+    pub(super) fn edited(
+        &self,
+        scenario: &Value,
+        change: &dyn Fn(&mut FaultSpec),
+    ) -> Option<Value> {
         let (before, written) = (self.fault?, self.place.find(scenario)?);
         let mut after = before.clone();
         change(&mut after);
@@ -144,7 +148,7 @@ pub(super) fn entries(scenario: &Scenario) -> Vec<Entry<'_>> {
     found
 }
 
-fn collect_fault<'a>(outer: &'a Fault, place: &Path, found: &mut Vec<Entry<'a>>) {
+fn collect_fault<'a>(outer: &'a FaultSpec, place: &Path, found: &mut Vec<Entry<'a>>) {
     for (place, fault) in outer.with_inner(place.clone()) {
         let (kind, key) = (StepKind::Fault(fault.kind()), fault.key());
         found.push(Entry { place, kind, key, fault: Some(fault), step: None });

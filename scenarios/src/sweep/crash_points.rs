@@ -11,7 +11,7 @@ use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::{NodeId, PassedPoint};
 
 use crate::failure::edit::edited;
-use crate::format::{Crash, CrashLoss, Fault, Nanos, Targets};
+use crate::format::{Crash, CrashLoss, FaultSpec, Nanos, Targets};
 use crate::generate;
 use crate::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use crate::run::{RunOptions, RunOutput, RunRecord, Verdict};
@@ -187,7 +187,7 @@ impl<'a> CrashPoints<'a> {
     #[must_use]
     pub fn unit_of(&self, case: &[PointCrash]) -> Unit {
         let fault = |crash: &PointCrash| {
-            Fault::Crash(Crash {
+            FaultSpec::Crash(Crash {
                 at: Some(Nanos::ZERO),
                 select: Targets::of_hosts(&[crash.host]),
                 point: Some(crash.point),

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::failure::edit::edited;
-use crate::format::{Fault, Path, Scenario, VariedField};
+use crate::format::{FaultSpec, Path, Scenario, VariedField};
 use crate::load::Unit;
 use crate::util::text::abridge;
 
@@ -71,7 +71,7 @@ impl Description {
 
 fn is_calm_at_heal(scenario: &Scenario) -> bool {
     let heal_at = scenario.end.as_ref().and_then(|end| end.heal_at).unwrap_or_default();
-    let ends_early = |fault: &Fault| match fault.common().and_then(|common| common.at) {
+    let ends_early = |fault: &FaultSpec| match fault.common().and_then(|common| common.at) {
         Some(at) => fault.duration().is_some_and(|lasts| at.0.saturating_add(lasts.0) < heal_at.0),
         None => false,
     };

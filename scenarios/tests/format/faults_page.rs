@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use seedbed_scenarios::format::{Area, Fault, schema};
+use seedbed_scenarios::format::{Area, FaultSpec, schema};
 use seedbed_scenarios::load::reference::words::{self, Field, SchemaDescriber, definition_words};
 use seedbed_scenarios::load::reference::{COMMON_KEYS, FaultEntry, fault_entries, pretty};
 use serde_json::Value;
@@ -31,7 +31,7 @@ pub fn heading_of(definition: &str) -> String {
         (None, Some(section)) => section.title.to_owned(),
         // Anchors must be unique. If a fault kind has the same name, prefix this heading with "a".
         (None, None) => match definition_words(definition) {
-            words if Fault::NAMES.contains(&words.as_str()) => format!("a {words}"),
+            words if FaultSpec::NAMES.contains(&words.as_str()) => format!("a {words}"),
             words => words,
         },
     }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::{
-    Area, Fault, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Probability, Scenario,
+    Area, FaultSpec, Latency, LoadedScenario, MemoryFiles, Nanos, Placement, Probability, Scenario,
     Selector, Step, load, load_from, load_text, schema,
 };
 use seedbed_sim::{VecMap, VecSet};
@@ -53,8 +53,8 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
     possible.retain(|key| !absent.contains(&key.as_str()));
     assert_eq!(written, possible);
     let scenario = load_sample(&[]).scenario;
-    let kinds: VecSet<&str> = scenario.faults.iter().map(Fault::key).collect();
-    let for_raft = Fault::MANUALS.iter().filter(|(_, manual)| manual.area != Area::Sockets);
+    let kinds: VecSet<&str> = scenario.faults.iter().map(FaultSpec::key).collect();
+    let for_raft = FaultSpec::MANUALS.iter().filter(|(_, manual)| manual.area != Area::Sockets);
     assert_eq!(kinds, for_raft.map(|(name, _)| *name).collect());
     fn verbs<'a>(steps: &'a [Step], found: &mut VecSet<&'a str>) {
         for step in steps {
@@ -76,7 +76,7 @@ fn the_sample_parses_to_the_expected_values() {
     assert_eq!(scenario.network.latency, Some(uniform));
     assert_eq!(scenario.network.loss, Probability::parse("1%").ok());
     let leader = |offset| Selector::Named { name: "leader".to_owned(), offset };
-    let Fault::Partition(partition) = &scenario.faults[1] else { panic!("not a partition") };
+    let FaultSpec::Partition(partition) = &scenario.faults[1] else { panic!("not a partition") };
     assert_eq!(partition.isolate.as_ref().map(|targets| &targets.0), Some(&vec![leader(1)]));
     let common = scenario.faults[1].common().expect("the fault has timing fields");
     assert_eq!(common.placement(), Placement::At(Nanos::from_secs(6)));
@@ -188,7 +188,7 @@ fn hosts_are_numbered_role_by_role() {
         .collect();
     let expected = [(1, "coordinator"), (2, "worker"), (3, "worker")];
     assert_eq!(roles, expected.map(|(number, role)| (number, role.to_owned())));
-    let Fault::Crash(crash) = &scenario.faults[0] else { panic!("not a crash") };
+    let FaultSpec::Crash(crash) = &scenario.faults[0] else { panic!("not a crash") };
     assert_eq!(
         crash.select.0,
         [Selector::Named { name: "worker".to_owned(), offset: 0 }, Selector::Host(4)]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Area, Fault, load_text};
+use seedbed_scenarios::format::{Area, FaultSpec, load_text};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 
 use crate::placement::PLACEMENTS;
@@ -35,7 +35,9 @@ fn run_fields(fields: &str, seed: u64) -> RunRecord {
 fn every_kind_of_fault_has_an_example_that_takes_effect() {
     let mut wrong = Vec::new();
     // The tests of programs run the other examples.
-    for (name, manual) in Fault::MANUALS.iter().filter(|(_, manual)| manual.area != Area::Sockets) {
+    for (name, manual) in
+        FaultSpec::MANUALS.iter().filter(|(_, manual)| manual.area != Area::Sockets)
+    {
         let records: Vec<RunRecord> =
             (0..3).map(|seed| run(manual.example, manual.needs, seed)).collect();
         // Composite faults are counted under the kinds that they inject.

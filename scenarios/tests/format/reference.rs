@@ -1,7 +1,7 @@
 //! Checks that the generated reference pages are up to date and complete.
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Area, Fault, Step};
+use seedbed_scenarios::format::{Area, FaultSpec, Step};
 use seedbed_scenarios::load::reference::faults;
 
 use crate::assert_golden;
@@ -33,7 +33,7 @@ fn every_script_verb_has_an_example() {
 fn every_fault_kind_is_documented() {
     let entries = faults();
     let names: Vec<&str> = entries.iter().map(|entry| entry.name.as_str()).collect();
-    assert_eq!(names, Fault::NAMES);
+    assert_eq!(names, FaultSpec::NAMES);
     for entry in &entries {
         assert!(Area::ALL.iter().any(|area| area.name() == entry.area));
         for text in [&entry.about, entry.models, entry.example, entry.evidence] {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::format::{Catalog, Entry, Fault};
+use seedbed_scenarios::format::{Catalog, Entry, FaultSpec};
 use serde_json::Value;
 
 /// The names that are valid in scenarios of one protocol.
@@ -68,7 +68,7 @@ impl Names {
         }
         // The writer chooses each option on its own, so a heartbeat must suit the default timeout.
         found.params.insert("heartbeat".to_owned(), ["20ms", "100ms"].map(Value::from).to_vec());
-        for (name, manual) in Fault::MANUALS {
+        for (name, manual) in FaultSpec::MANUALS {
             let faults: Vec<Value> =
                 serde_json::from_str(&format!("[{}]", manual.example)).expect("an example");
             found.examples.insert((*name).to_owned(), faults);

@@ -1,6 +1,6 @@
 //! Generates the top level of a scenario.
 
-use seedbed_scenarios::format::Fault;
+use seedbed_scenarios::format::FaultSpec;
 use serde_json::{Map, Value, json};
 
 use crate::coverage::Forms;
@@ -174,7 +174,7 @@ impl<'s> Writer<'s> {
     /// Returns the example faults from the manual and adds the fields that they need. Returns no
     /// faults if the example does not suit the scenario.
     fn example(&mut self, fields: &mut Map<String, Value>, kind: &str) -> Vec<Value> {
-        let manual = Fault::MANUALS.iter().find(|(name, _)| *name == kind);
+        let manual = FaultSpec::MANUALS.iter().find(|(name, _)| *name == kind);
         let (_, manual) = manual.expect("every kind has a manual");
         let needs: Value = serde_json::from_str(&format!("{{{}}}", manual.needs)).expect("fields");
         let needs = needs.as_object().expect("an object");

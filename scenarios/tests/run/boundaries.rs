@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Catalog, Fault, load_text, schema};
+use seedbed_scenarios::format::{Catalog, FaultSpec, load_text, schema};
 use seedbed_scenarios::run::RunOptions;
 use serde_json::{Value, json};
 
@@ -165,8 +165,9 @@ fn options_of_faults_networks_and_hosts() {
                     .collect(),
             );
         };
-        for ((kind, manual), form) in
-            Fault::MANUALS.iter().zip(root["$defs"]["Fault"]["oneOf"].as_array().expect("a list"))
+        for ((kind, manual), form) in FaultSpec::MANUALS
+            .iter()
+            .zip(root["$defs"]["Fault"]["oneOf"].as_array().expect("a list"))
         {
             let mut faults: Vec<Value> =
                 serde_json::from_str(&format!("[{}]", manual.example)).expect("JSON");

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    Backlog, BeyondTolerance, CLIENTS_FINISHED, CheckKind, Contract, HistoryRecord, OptionsError,
-    Properties, PropertySet, Protocol, ProtocolInfo, Selector, TestableService, Tolerance,
+    Backlog, BeyondTolerance, CLIENTS_FINISHED, CheckKind, Contract, HistoryRecord, NamedSelector,
+    OptionsError, Properties, PropertySet, Protocol, ProtocolInfo, TestableService, Tolerance,
     WorkloadKind, WorkloadPlan, checker_history, default_contract, parse_options,
 };
 use seedbed_services::ordered::{Position, applied_in_order};
@@ -310,14 +310,14 @@ fn milestones() -> Vec<Milestone<Tick>> {
     ]
 }
 
-fn selectors() -> Vec<Selector<Tick>> {
+fn selectors() -> Vec<NamedSelector<Tick>> {
     vec![
-        Selector::new("leader", "the first host that is up", |world: &View<'_, Tick>| {
+        NamedSelector::new("leader", "the first host that is up", |world: &View<'_, Tick>| {
             let rival = world.nodes().any(|(_, node)| node.params.rival);
             let up = world.nodes().map(|(host, _)| host);
             up.take(if rival { 2 } else { 1 }).collect()
         }),
-        Selector::new("seasoned", "hosts that have heard enough", |world: &View<'_, Tick>| {
+        NamedSelector::new("seasoned", "hosts that have heard enough", |world: &View<'_, Tick>| {
             let seasoned = |node: &Tick| node.params.seasoned.is_some_and(|n| node.heard >= n);
             world.nodes().filter(|(_, node)| seasoned(node)).map(|(host, _)| host).collect()
         }),

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use include_dir::{Dir, include_dir};
 use seedbed_interface::{FaultClass, decode};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Fault, Nanos, Selector, Step, TimedAction};
+use seedbed_scenarios::format::{FaultSpec, Nanos, Selector, Step, TimedAction};
 use seedbed_scenarios::run::{RunOutput, ShapeChange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -166,7 +166,7 @@ fn exceeds_a_click(action: &Step) -> bool {
     let Step::Fault(fault) = action else { return false };
     let is_one_host = |selectors: &[Selector]| matches!(selectors, [Selector::Host(_)]);
     action.fault_class() == Some(FaultClass::Amnesia)
-        || matches!(&**fault, Fault::Crash(crash) if !is_one_host(&crash.select.0))
+        || matches!(&**fault, FaultSpec::Crash(crash) if !is_one_host(&crash.select.0))
 }
 
 impl Goal {

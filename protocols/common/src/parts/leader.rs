@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use seedbed_sim::{NodeId, Observation, SimTime, View, Watch};
 
-use crate::{Measure, Protocol, RoleKind, RunTotals, Selector};
+use crate::{Measure, NamedSelector, Protocol, RoleKind, RunTotals};
 
 /// The term of a node that considers itself leader.
 pub fn leading_term<P: Protocol>(node: &P) -> Option<u64> {
@@ -14,16 +14,17 @@ pub fn leading_term<P: Protocol>(node: &P) -> Option<u64> {
 }
 
 /// The selectors `leader` and `follower`.
-pub fn selectors<P: Protocol>() -> Vec<Selector<P>> {
+pub fn selectors<P: Protocol>() -> Vec<NamedSelector<P>> {
     let about = "hosts that consider themselves leader, highest term first";
-    let leader = Selector::<P>::new("leader", about, |world| {
+    let leader = NamedSelector::<P>::new("leader", about, |world| {
         let terms = world.nodes().filter_map(|(host, node)| Some((leading_term(node)?, host)));
         by_falling_term(terms.collect())
     });
-    let follower = Selector::<P>::new("follower", "running hosts that are not leaders", |world| {
-        let others = world.nodes().filter(|(_, node)| leading_term(*node).is_none());
-        others.map(|(host, _)| host).collect()
-    });
+    let follower =
+        NamedSelector::<P>::new("follower", "running hosts that are not leaders", |world| {
+            let others = world.nodes().filter(|(_, node)| leading_term(*node).is_none());
+            others.map(|(host, _)| host).collect()
+        });
     vec![leader, follower]
 }
 

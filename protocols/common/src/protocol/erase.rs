@@ -25,7 +25,7 @@ use crate::protocol::history::{has_observation, subject_of};
 use crate::protocol::operation_kinds::{operation_kinds, tally_operations};
 use crate::protocol::properties::ANY_HOSTS;
 use crate::{
-    Flow, HistoryRecord, Measure, Properties, Protocol, RunTotals, Selector, TestableService,
+    Flow, HistoryRecord, Measure, NamedSelector, Properties, Protocol, RunTotals, TestableService,
 };
 
 /// The registry entry of a protocol.
@@ -238,7 +238,7 @@ impl<P: Protocol> Invariant<P> for MeasureObserver<P> {
 struct TypedRun<P: Protocol> {
     sim: Sim<P>,
     premises: Vec<(&'static str, Premise)>,
-    selectors: Vec<Selector<P>>,
+    selectors: Vec<NamedSelector<P>>,
     measures: Vec<SharedMeasure<P>>,
     flows: Vec<Flow<P>>,
 }

@@ -48,7 +48,7 @@ use crate::{Properties, TestableService};
 ///         let bounded = state_invariant::<Self>("bounded", "at most 8 jobs", |host, node, _| {
 ///             ensure(node.jobs <= 8, || format!("{host} has {} jobs", node.jobs))
 ///         });
-///         let busy = Selector::<Self>::new("busy", "hosts with a job", |world| {
+///         let busy = NamedSelector::<Self>::new("busy", "hosts with a job", |world| {
 ///             world.nodes().filter(|(_, node)| node.jobs > 0).map(|(host, _)| host).collect()
 ///         });
 ///         Properties { invariants: vec![bounded], selectors: vec![busy], ..Properties::default() }
@@ -201,7 +201,7 @@ pub fn default_contract<P: Protocol>(hosts: usize) -> Contract {
 }
 
 /// A named rule that picks hosts by their state. See [`Protocol`] for an example.
-pub struct Selector<N: Node> {
+pub struct NamedSelector<N: Node> {
     /// Its name in scenario files: `leader`.
     pub name: &'static str,
     /// A one-line description.
@@ -211,20 +211,20 @@ pub struct Selector<N: Node> {
 
 type Resolve<N> = Box<dyn Fn(&View<'_, N>) -> Vec<NodeId>>;
 
-impl<N: Node> fmt::Debug for Selector<N> {
+impl<N: Node> fmt::Debug for NamedSelector<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Selector").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("NamedSelector").field("name", &self.name).finish_non_exhaustive()
     }
 }
 
-impl<N: Node> Selector<N> {
+impl<N: Node> NamedSelector<N> {
     /// Creates a selector. `resolve` returns the matching hosts, best match first.
     pub fn new(
         name: &'static str,
         about: &'static str,
         resolve: impl Fn(&View<'_, N>) -> Vec<NodeId> + 'static,
     ) -> Self {
-        Selector { name, about, resolve: Box::new(resolve) }
+        NamedSelector { name, about, resolve: Box::new(resolve) }
     }
 
     /// Returns the hosts that match now, best match first.
@@ -234,9 +234,13 @@ impl<N: Node> Selector<N> {
 
     /// Adapts an embedded protocol's selector to the enclosing protocol. The arguments are those of
     /// [`seedbed_sim::lift`].
-    pub fn lift<H: Embeds<N>>(self, directory: &'static str, project: fn(&H) -> &N) -> Selector<H> {
+    pub fn lift<H: Embeds<N>>(
+        self,
+        directory: &'static str,
+        project: fn(&H) -> &N,
+    ) -> NamedSelector<H> {
         let resolve = self.resolve;
-        Selector::new(self.name, self.about, move |world| {
+        NamedSelector::new(self.name, self.about, move |world| {
             world.project(directory, project, |inner| resolve(inner))
         })
     }

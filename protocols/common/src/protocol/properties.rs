@@ -4,7 +4,7 @@ use std::fmt;
 
 use seedbed_sim::{Embeds, Invariant, Milestone, Node, Watch, invariant, lift};
 
-use crate::{Flow, Measure, Protocol, Selector, TestableService};
+use crate::{Flow, Measure, NamedSelector, Protocol, TestableService};
 
 /// The guarantees and the waivers of a contract are the same for any number of hosts.
 pub(super) const ANY_HOSTS: usize = 3;
@@ -26,7 +26,7 @@ pub struct Properties<N: Node> {
     /// The states that a run may reach.
     pub milestones: Vec<Milestone<N>>,
     /// The selectors that pick hosts by their state, such as `leader`.
-    pub selectors: Vec<Selector<N>>,
+    pub selectors: Vec<NamedSelector<N>>,
     /// The numbers that a run can report.
     pub measures: Vec<Box<dyn Measure<N>>>,
     /// The byte counters that are plotted over time.

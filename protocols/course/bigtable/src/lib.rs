@@ -97,8 +97,8 @@ use seedbed_common::parts::roles::{NODE, require_hosts};
 use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Backlog, Content, Contract, Exemption, Guarantee, HostInfo, InitialFile,
-    InputFile, OPERATIONS_RESUME, OptionsError, Properties, Protocol, ProtocolInfo, RoleKind,
-    Selector, Status, entry, options,
+    InputFile, NamedSelector, OPERATIONS_RESUME, OptionsError, Properties, Protocol, ProtocolInfo,
+    RoleKind, Status, entry, options,
 };
 use seedbed_gfs::{Gfs, GfsParams};
 use seedbed_services::files::FileSystem;
@@ -332,9 +332,9 @@ fn milestones() -> Vec<Milestone<Bigtable>> {
     own.map(|(name, about)| Milestone::reported(name, about)).into()
 }
 
-fn selectors() -> Vec<Selector<Bigtable>> {
+fn selectors() -> Vec<NamedSelector<Bigtable>> {
     let hosts = |name, about, has: fn(&Bigtable) -> bool| {
-        Selector::<Bigtable>::new(name, about, move |world| {
+        NamedSelector::<Bigtable>::new(name, about, move |world| {
             world.nodes().filter(|(_, node)| has(node)).map(|(host, _)| host).collect()
         })
     };

@@ -70,8 +70,8 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
-    AnyProtocol, Backlog, Contract, Exemption, Guarantee, OPERATIONS_RESUME, OptionsError,
-    Properties, Protocol, ProtocolInfo, Selector, Status, Tolerance, default_contract, entry,
+    AnyProtocol, Backlog, Contract, Exemption, Guarantee, NamedSelector, OPERATIONS_RESUME,
+    OptionsError, Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, entry,
     options,
 };
 use seedbed_multi_raft::{self as multi_raft, GroupId, raft_safety};
@@ -264,11 +264,12 @@ fn milestones() -> Vec<Milestone<Chubby>> {
     own.into_iter().chain(reported_milestones()).collect()
 }
 
-fn selectors() -> Vec<Selector<Chubby>> {
-    let holders = Selector::<Chubby>::new("holder", "hosts whose session holds a lock", |world| {
-        let cell = world.nodes().find_map(|(_, node)| node.groups.led(CELL));
-        cell.map(cell::Cell::holders).unwrap_or_default()
-    });
+fn selectors() -> Vec<NamedSelector<Chubby>> {
+    let holders =
+        NamedSelector::<Chubby>::new("holder", "hosts whose session holds a lock", |world| {
+            let cell = world.nodes().find_map(|(_, node)| node.groups.led(CELL));
+            cell.map(cell::Cell::holders).unwrap_or_default()
+        });
     multi_raft::selectors().into_iter().chain([holders]).collect()
 }
 

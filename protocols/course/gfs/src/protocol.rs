@@ -9,8 +9,8 @@ use seedbed_common::parts::journal;
 use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::{
     Content, Contract, Exemption, FileRange, Guarantee, HostInfo, InitialFile, InputFile,
-    OPERATIONS_RESUME, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    ScenarioDefaults, Selector, Status, TestableService, Tolerance, default_contract,
+    NamedSelector, OPERATIONS_RESUME, OptionsError, Picture, Properties, Protocol, ProtocolInfo,
+    RoleKind, ScenarioDefaults, Status, TestableService, Tolerance, default_contract,
 };
 use seedbed_directory::extents::{self, Extents, Integrity};
 use seedbed_services::files::{self, FileSystem, Files, INPUT, StorageCosts, StoredPiece};
@@ -201,8 +201,8 @@ fn milestones() -> Vec<Milestone<Gfs>> {
     ]
 }
 
-fn selectors() -> Vec<Selector<Gfs>> {
-    vec![Selector::new("primary", "a chunkserver that holds a lease", |world| {
+fn selectors() -> Vec<NamedSelector<Gfs>> {
+    vec![NamedSelector::new("primary", "a chunkserver that holds a lease", |world| {
         let is_primary = |(host, node): &(NodeId, &Gfs)| {
             let now = world.monotonic_clock(*host);
             node.chunkserver().is_some_and(|chunkserver| chunkserver.is_any_primary(now))

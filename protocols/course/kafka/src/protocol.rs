@@ -6,8 +6,8 @@ use seedbed_common::generate::{Declaration, json};
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
     Backlog, BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
-    Guarantee, OPERATIONS_RESUME, OptionsError, Picture, Properties, PropertySet, Protocol,
-    ProtocolInfo, RoleKind, ScenarioDefaults, Selector, Status, Tolerance, Waiver,
+    Guarantee, NamedSelector, OPERATIONS_RESUME, OptionsError, Picture, Properties, PropertySet,
+    Protocol, ProtocolInfo, RoleKind, ScenarioDefaults, Status, Tolerance, Waiver,
 };
 use seedbed_multi_raft as multi_raft;
 use seedbed_raft::{Raft, reported_milestones};
@@ -173,9 +173,9 @@ fn milestones() -> Vec<Milestone<Kafka>> {
     all
 }
 
-fn selectors() -> Vec<Selector<Kafka>> {
+fn selectors() -> Vec<NamedSelector<Kafka>> {
     let leader = |name, about, partition| {
-        Selector::<Kafka>::new(name, about, move |world| {
+        NamedSelector::<Kafka>::new(name, about, move |world| {
             running_replicas(world, partition, RoleKind::Leader)
         })
     };
@@ -191,10 +191,10 @@ fn selectors() -> Vec<Selector<Kafka>> {
             "the leader of `__transaction_state`",
             Partition::TransactionState,
         ),
-        Selector::<Kafka>::new("follower", "the other replicas of partition 0", |world| {
+        NamedSelector::<Kafka>::new("follower", "the other replicas of partition 0", |world| {
             running_replicas(world, FIRST_PARTITION, RoleKind::Follower)
         }),
-        Selector::<Kafka>::new("active-controller", "the leader of the quorum", |world| {
+        NamedSelector::<Kafka>::new("active-controller", "the leader of the quorum", |world| {
             let active = world.nodes().filter(|(_, node)| node.groups.led(QUORUM).is_some());
             active.map(|(host, _)| host).collect()
         }),

@@ -21,7 +21,7 @@ mod requests;
 
 use std::fmt;
 
-use seedbed_common::{Backlog, RoleKind, Selector, Status};
+use seedbed_common::{Backlog, NamedSelector, RoleKind, Status};
 use seedbed_sim::{Embeds, VecSet, View};
 use serde::Serialize;
 
@@ -107,9 +107,9 @@ impl fmt::Display for GroupTimer {
 }
 
 /// The selector `leader`.
-pub fn selectors<N: GroupHost>() -> Vec<Selector<N>> {
+pub fn selectors<N: GroupHost>() -> Vec<NamedSelector<N>> {
     let about = "hosts that lead a group, in the order of the groups";
-    vec![Selector::<N>::new("leader", about, |world| {
+    vec![NamedSelector::<N>::new("leader", about, |world| {
         let mut by_first_group = VecSet::new();
         for (host, node) in world.nodes() {
             if let Some(&group) = node.groups().led_groups().first() {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_common::{
-    ClockTolerance, Contract, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    Selector, ShrinkPolicy, Status, Tile, Tolerance, default_contract,
+    ClockTolerance, Contract, NamedSelector, OptionsError, Picture, Properties, Protocol,
+    ProtocolInfo, RoleKind, ShrinkPolicy, Status, Tile, Tolerance, default_contract,
 };
 use seedbed_process::exits::{CHILD_INVARIANT, KEEPS_RUNNING};
 use seedbed_sim::{ASSERTIONS_INVARIANT, Milestone, RECOVERS, TEST_COMPLETE};
@@ -133,9 +133,9 @@ fn milestones() -> Vec<Milestone<ServiceHost>> {
     ]
 }
 
-fn selectors() -> Vec<Selector<ServiceHost>> {
+fn selectors() -> Vec<NamedSelector<ServiceHost>> {
     let about = "the services whose program runs, except those that only test the others";
-    vec![Selector::<ServiceHost>::new("running", about, |world| {
+    vec![NamedSelector::<ServiceHost>::new("running", about, |world| {
         world.nodes().filter(|(_, node)| node.is_under_test()).map(|(host, _)| host).collect()
     })]
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use seedbed_format::{
     BRIDGE_HOSTS_MIN, Bandwidth, BitRot, ClockDrift, ClockFreeze, ClockStep, ClockStrobe, Clog,
     Corrupt, Crash, CrashLoss, CrashMoment, Delay, Direction, DiskFull, DiskSlow, DiskStuck, Drift,
-    Duplicate, FailedSync, Fault, FaultKind, Flap, Latency, Loss, LostWrites, MessageAction,
+    Duplicate, FailedSync, FaultKind, FaultSpec, Flap, Latency, Loss, LostWrites, MessageAction,
     MessageFault, Misdirect, MisdirectedWrites, Partition, Pause, Probability, RING_HOSTS_MIN,
     ReadErrors, Reorder, RestartAddress, RollingRestart, RunnerCommand, SignedNanos, Size, Slow,
     Step, SwizzleClog, Targets, Throttle, TornWrites, WhichClocks, WriteErrors,
@@ -34,7 +34,7 @@ use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, resolve_all};
 #[derive(Clone, Debug)]
 #[must_use = "pass the fault to `sim.inject`"]
 pub struct TestFault {
-    pub(super) spec: Fault,
+    pub(super) spec: FaultSpec,
     /// The hosts that a random partition divides.
     among: Option<Vec<NodeId>>,
 }
@@ -72,11 +72,11 @@ impl Sim {
         assert!(
             !matches!(
                 spec,
-                Fault::Crash(Crash { address: RestartAddress::New, moment: Some(_), .. })
+                FaultSpec::Crash(Crash { address: RestartAddress::New, moment: Some(_), .. })
             ),
             "`with_new_address` cannot be combined with `at`: use `sim.restart_with_new_address`"
         );
-        if let Fault::Random(random) = &mut spec {
+        if let FaultSpec::Random(random) = &mut spec {
             random.only = calls::with_state(|state| state.kept_faults.clone());
         }
         let kind = spec.kind();
@@ -148,7 +148,7 @@ impl TestFault {
     #[track_caller]
     pub fn flapping(mut self, on: Duration, off: Duration) -> TestFault {
         let (on, off) = (positive(on), positive(off));
-        let Fault::Partition(fault) = &mut self.spec else { self.reject("flapping") };
+        let FaultSpec::Partition(fault) = &mut self.spec else { self.reject("flapping") };
         fault.flap = Some(Flap { on: (on, on), off: (off, off) });
         self
     }
@@ -257,7 +257,7 @@ impl TestFault {
     pub fn correlation(mut self, correlation: f64) -> TestFault {
         let is_valid = (0.0..1.0).contains(&correlation);
         assert!(is_valid, "the correlation is {correlation}, but must be at least 0 and below 1");
-        let Fault::Loss(fault) = &mut self.spec else { self.reject("correlation") };
+        let FaultSpec::Loss(fault) = &mut self.spec else { self.reject("correlation") };
         fault.correlation = Probability::from_float(correlation).ok();
         self
     }
@@ -265,7 +265,7 @@ impl TestFault {
     /// Sets the queue of each link under [`TestFault::bandwidth`]. The default is 64 KiB.
     #[track_caller]
     pub fn queue(mut self, bytes: u64) -> TestFault {
-        let Fault::Bandwidth(fault) = &mut self.spec else { self.reject("queue") };
+        let FaultSpec::Bandwidth(fault) = &mut self.spec else { self.reject("queue") };
         fault.queue = Some(Size(bytes));
         self
     }
@@ -282,7 +282,7 @@ impl TestFault {
     /// Chooses the data that a crash loses.
     #[track_caller]
     pub fn losing(mut self, loss: CrashLoss) -> TestFault {
-        let Fault::Crash(fault) = &mut self.spec else { self.reject("losing") };
+        let FaultSpec::Crash(fault) = &mut self.spec else { self.reject("losing") };
         fault.lose = loss;
         self
     }
@@ -293,7 +293,7 @@ impl TestFault {
         let ends = operations.iter().min().zip(operations.iter().max());
         let is_valid = ends.is_none_or(|(lowest, highest)| highest - lowest < u16::BITS);
         assert!(is_valid, "the numbers {operations:?} may differ by at most 15");
-        let Fault::Crash(fault) = &mut self.spec else { self.reject("losing_only") };
+        let FaultSpec::Crash(fault) = &mut self.spec else { self.reject("losing_only") };
         fault.only = Some(operations.to_vec());
         fault.lose = CrashLoss::Reorder;
         self
@@ -302,7 +302,7 @@ impl TestFault {
     /// Makes a crash wait up to 5 s for this point in the host's work.
     #[track_caller]
     pub fn at(mut self, moment: CrashMoment) -> TestFault {
-        let Fault::Crash(fault) = &mut self.spec else { self.reject("at") };
+        let FaultSpec::Crash(fault) = &mut self.spec else { self.reject("at") };
         fault.moment = Some(moment);
         self
     }
@@ -439,7 +439,7 @@ impl TestFault {
     #[track_caller]
     pub fn bytes(mut self, offsets: Range<u64>) -> TestFault {
         assert!(!offsets.is_empty(), "the range {offsets:?} is empty");
-        let Fault::BitRot(fault) = &mut self.spec else { self.reject("bytes") };
+        let FaultSpec::BitRot(fault) = &mut self.spec else { self.reject("bytes") };
         fault.bytes = Some((offsets.start, offsets.end));
         self
     }
@@ -477,13 +477,13 @@ impl TestFault {
     #[track_caller]
     pub fn files(mut self, prefix: &str) -> TestFault {
         let field = match &mut self.spec {
-            Fault::LostWrites(fault) => &mut fault.files,
-            Fault::TornWrites(fault) => &mut fault.files,
-            Fault::MisdirectedWrites(fault) => &mut fault.files,
-            Fault::ReadErrors(fault) => &mut fault.files,
-            Fault::WriteErrors(fault) => &mut fault.files,
-            Fault::FailedSync(fault) => &mut fault.files,
-            Fault::BitRot(fault) => &mut fault.files,
+            FaultSpec::LostWrites(fault) => &mut fault.files,
+            FaultSpec::TornWrites(fault) => &mut fault.files,
+            FaultSpec::MisdirectedWrites(fault) => &mut fault.files,
+            FaultSpec::ReadErrors(fault) => &mut fault.files,
+            FaultSpec::WriteErrors(fault) => &mut fault.files,
+            FaultSpec::FailedSync(fault) => &mut fault.files,
+            FaultSpec::BitRot(fault) => &mut fault.files,
             _ => self.reject("files"),
         };
         *field = Some(prefix.trim_start_matches('/').to_owned());
@@ -494,12 +494,12 @@ impl TestFault {
     #[track_caller]
     pub fn times(mut self, count: u32) -> TestFault {
         let field = match &mut self.spec {
-            Fault::LostWrites(fault) => &mut fault.times,
-            Fault::TornWrites(fault) => &mut fault.times,
-            Fault::MisdirectedWrites(fault) => &mut fault.times,
-            Fault::ReadErrors(fault) => &mut fault.times,
-            Fault::WriteErrors(fault) => &mut fault.times,
-            Fault::FailedSync(fault) => &mut fault.times,
+            FaultSpec::LostWrites(fault) => &mut fault.times,
+            FaultSpec::TornWrites(fault) => &mut fault.times,
+            FaultSpec::MisdirectedWrites(fault) => &mut fault.times,
+            FaultSpec::ReadErrors(fault) => &mut fault.times,
+            FaultSpec::WriteErrors(fault) => &mut fault.times,
+            FaultSpec::FailedSync(fault) => &mut fault.times,
             _ => self.reject("times"),
         };
         *field = Some(at_least_one(count.into()) as u32);
@@ -509,7 +509,7 @@ impl TestFault {
     /// Keeps a sector with a [read error](TestFault::read_errors) unreadable until it is rewritten.
     #[track_caller]
     pub fn sticky(mut self) -> TestFault {
-        let Fault::ReadErrors(fault) = &mut self.spec else { self.reject("sticky") };
+        let FaultSpec::ReadErrors(fault) = &mut self.spec else { self.reject("sticky") };
         fault.sticky = true;
         self
     }
@@ -532,7 +532,7 @@ impl TestFault {
         self
     }
 
-    pub(super) fn new(spec: impl Into<Fault>) -> TestFault {
+    pub(super) fn new(spec: impl Into<FaultSpec>) -> TestFault {
         TestFault { spec: spec.into(), among: None }
     }
 
@@ -545,16 +545,16 @@ impl TestFault {
     #[track_caller]
     fn ends(&mut self, setting: &str) -> (&mut Option<Targets>, &mut Option<Targets>) {
         match self.spec {
-            Fault::Loss(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Duplicate(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Reorder(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Delay(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Corrupt(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Misdirect(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Reset(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Bandwidth(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Clog(ref mut fault) => (&mut fault.from, &mut fault.to),
-            Fault::Unclog(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Loss(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Duplicate(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Reorder(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Delay(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Corrupt(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Misdirect(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Reset(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Bandwidth(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Clog(ref mut fault) => (&mut fault.from, &mut fault.to),
+            FaultSpec::Unclog(ref mut fault) => (&mut fault.from, &mut fault.to),
             _ => self.reject(setting),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_format::{DnsErrors, DnsSlow, Fault, Reset, RestartAddress};
+use seedbed_format::{DnsErrors, DnsSlow, FaultSpec, Reset, RestartAddress};
 
 use super::arguments::{positive, selectors};
 use super::fault::TestFault;
@@ -40,14 +40,14 @@ impl TestFault {
         let is_valid = !ports.is_empty() && !ports.contains(&0);
         assert!(is_valid, "invalid ports {ports:?}: name at least one, from 1 to 65535");
         let field = match &mut self.spec {
-            Fault::Partition(fault) => &mut fault.ports,
-            Fault::Loss(fault) => &mut fault.ports,
-            Fault::Duplicate(fault) => &mut fault.ports,
-            Fault::Reorder(fault) => &mut fault.ports,
-            Fault::Delay(fault) => &mut fault.ports,
-            Fault::Corrupt(fault) => &mut fault.ports,
-            Fault::Misdirect(fault) => &mut fault.ports,
-            Fault::Reset(fault) => &mut fault.ports,
+            FaultSpec::Partition(fault) => &mut fault.ports,
+            FaultSpec::Loss(fault) => &mut fault.ports,
+            FaultSpec::Duplicate(fault) => &mut fault.ports,
+            FaultSpec::Reorder(fault) => &mut fault.ports,
+            FaultSpec::Delay(fault) => &mut fault.ports,
+            FaultSpec::Corrupt(fault) => &mut fault.ports,
+            FaultSpec::Misdirect(fault) => &mut fault.ports,
+            FaultSpec::Reset(fault) => &mut fault.ports,
             _ => self.reject("ports"),
         };
         *field = Some(ports);

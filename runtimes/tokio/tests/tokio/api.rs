@@ -72,7 +72,7 @@ impl Protocol for FileStore {
 
     fn properties(_: &Self::Params) -> Properties<Self> {
         Properties {
-            selectors: vec![Selector::<FileStore>::new(
+            selectors: vec![NamedSelector::<FileStore>::new(
                 "loaded",
                 "hosts that have read their file",
                 |world| {

@@ -13,7 +13,7 @@ use super::declare::{
     Area, CommonFields, CommonFieldsMut, FaultDeclaration, FaultSettings, Manual, fault, manual,
 };
 use super::neutral::NeutralValue;
-use super::{CrashLoss, CrashMoment, Fault, FaultKind, KindTraits, RandomKind, RandomTrigger};
+use super::{CrashLoss, CrashMoment, FaultKind, FaultSpec, KindTraits, RandomKind, RandomTrigger};
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::ranges::Ranges;
 use crate::selector::Targets;
@@ -49,7 +49,7 @@ pub enum SequenceStep {
     Wait(Nanos),
     /// Fires a fault immediately.
     #[serde(untagged)]
-    Fault(Box<Fault>),
+    Fault(Box<FaultSpec>),
 }
 
 /// Injects random faults. Each run chooses their number, kinds, times and targets. A fault only
@@ -113,7 +113,7 @@ impl Notations for SequenceStep {
         match only_key(&mut object, "a step")?.as_str() {
             "wait" => object.next_value().map(SequenceStep::Wait),
             kind if STEP_NAMES.contains(&kind) => {
-                Ok(SequenceStep::Fault(Box::new(Fault::read_kind(kind, object)?)))
+                Ok(SequenceStep::Fault(Box::new(FaultSpec::read_kind(kind, object)?)))
             }
             other => Err(de::Error::unknown_variant(other, &STEP_NAMES)),
         }

@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn the_traits_fit_the_fields() {
-        let schema = schemars::schema_for!(crate::faults::Fault).to_value();
+        let schema = schemars::schema_for!(crate::faults::FaultSpec).to_value();
         for (kind, variant) in FaultKind::ALL.iter().zip(schema["oneOf"].as_array().unwrap()) {
             let reference = variant["properties"][kind.key()]["$ref"].as_str().unwrap();
             let fields = &schema.pointer(&reference[1..]).unwrap()["properties"];

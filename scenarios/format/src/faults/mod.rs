@@ -123,7 +123,8 @@ macro_rules! faults {
     ) => {
         /// A fault. One object with one key, which names its kind.
         #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-        pub enum Fault {
+        #[schemars(rename = "Fault")]
+        pub enum FaultSpec {
             $($(#[doc = $doc])+ #[serde(rename = $name)] $variant($type),)+
         }
 
@@ -150,7 +151,7 @@ macro_rules! faults {
                 }
             }
 
-            /// The entry in the catalogue. `None` for a kind that is not a [`Fault`].
+            /// The entry in the catalogue. `None` for a kind that is not a [`FaultSpec`].
             #[must_use]
             pub fn manual(self) -> Option<Manual> {
                 match self {
@@ -172,7 +173,7 @@ macro_rules! faults {
             }
         }
 
-        impl Fault {
+        impl FaultSpec {
             /// The keys, in the order in which the documentation lists them.
             pub const NAMES: &'static [&'static str] = &[$($name),+];
 
@@ -182,33 +183,33 @@ macro_rules! faults {
             /// The kind of this fault.
             #[must_use]
             pub fn kind(&self) -> FaultKind {
-                match self { $(Fault::$variant(_) => FaultKind::$variant,)+ }
+                match self { $(FaultSpec::$variant(_) => FaultKind::$variant,)+ }
             }
 
             /// Reads a fault from an object whose key, `kind`, has already been read.
             pub(crate) fn read_kind<'de, A: MapAccess<'de>>(
                 kind: &str,
                 mut object: A,
-            ) -> Result<Fault, A::Error> {
+            ) -> Result<FaultSpec, A::Error> {
                 match kind {
-                    $($name => object.next_value().map(Fault::$variant),)+
-                    _ => Err(de::Error::unknown_variant(kind, Fault::NAMES)),
+                    $($name => object.next_value().map(FaultSpec::$variant),)+
+                    _ => Err(de::Error::unknown_variant(kind, FaultSpec::NAMES)),
                 }
             }
 
             fn settings(&self) -> &dyn FaultSettings {
-                match self { $(Fault::$variant(fault) => fault,)+ }
+                match self { $(FaultSpec::$variant(fault) => fault,)+ }
             }
 
             fn settings_mut(&mut self) -> &mut dyn FaultSettings {
-                match self { $(Fault::$variant(fault) => fault,)+ }
+                match self { $(FaultSpec::$variant(fault) => fault,)+ }
             }
         }
 
-        $(impl From<$type> for Fault {
+        $(impl From<$type> for FaultSpec {
             #[inline]
-            fn from(fault: $type) -> Fault {
-                Fault::$variant(fault)
+            fn from(fault: $type) -> FaultSpec {
+                FaultSpec::$variant(fault)
             }
         })+
     };
@@ -295,19 +296,19 @@ faults! {
     Random(RandomFaults) = "random",
 
     unwritten:
-    /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`Fault`].
+    /// A bridge, ring or one-way partition that `random` has chosen. It is not a [`FaultSpec`].
     PartialPartition = "partial_partition" {
         random: Some(RandomKind::PartialPartition),
         weight: 3,
         written_as: Some(FaultKind::Partition),
     },
-    /// A partition of one port that `random` has chosen. It is not a [`Fault`].
+    /// A partition of one port that `random` has chosen. It is not a [`FaultSpec`].
     PortPartition = "port_partition" {
         random: Some(RandomKind::PortPartition),
         written_as: Some(FaultKind::Partition),
         needs_sockets: true,
     },
-    /// A crash with a new address that `random` has chosen. It is not a [`Fault`].
+    /// A crash with a new address that `random` has chosen. It is not a [`FaultSpec`].
     NewAddress = "new_address" {
         ended_by: &[FaultKind::Heal, FaultKind::Restart],
         symptom: Symptom::Crash,
@@ -317,24 +318,24 @@ faults! {
         may_crash_host: true,
         needs_sockets: true,
     },
-    /// The delays of `network.priorities`. They are not a [`Fault`].
+    /// The delays of `network.priorities`. They are not a [`FaultSpec`].
     Priorities = "priorities" {},
-    /// An action that fires, holds or releases timers. It is not a [`Fault`].
+    /// An action that fires, holds or releases timers. It is not a [`FaultSpec`].
     Timer = "timer" { ended_by: &[] },
 }
 
-impl Notations for Fault {
+impl Notations for FaultSpec {
     const EXPECTED: &str = "a fault, an object with one key";
 
     fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
         let kind = only_key(&mut object, "a fault")?;
-        Fault::read_kind(&kind, object)
+        FaultSpec::read_kind(&kind, object)
     }
 }
 
-deserialize_by_notations!(Fault);
+deserialize_by_notations!(FaultSpec);
 
-impl Fault {
+impl FaultSpec {
     /// The JSON key of this fault.
     #[must_use]
     pub fn key(&self) -> &'static str {
@@ -350,7 +351,7 @@ impl Fault {
     #[must_use]
     pub fn common(&self) -> Option<CommonFields<'_>> {
         match self {
-            Fault::Random(_) => None,
+            FaultSpec::Random(_) => None,
             other => Some(other.settings().common()),
         }
     }
@@ -374,9 +375,9 @@ impl Fault {
     }
 
     /// The faults in a sequence, with their step indexes. Empty for other kinds.
-    pub fn inner(&self) -> impl Iterator<Item = (usize, &Fault)> {
+    pub fn inner(&self) -> impl Iterator<Item = (usize, &FaultSpec)> {
         let steps = match self {
-            Fault::Sequence(sequence) => &sequence.steps[..],
+            FaultSpec::Sequence(sequence) => &sequence.steps[..],
             _ => &[],
         };
         steps.iter().enumerate().filter_map(|(index, step)| match step {
@@ -386,7 +387,7 @@ impl Fault {
     }
 
     /// This fault at `place`, and then the faults inside it with their places.
-    pub fn with_inner(&self, place: Path) -> impl Iterator<Item = (Path, &Fault)> {
+    pub fn with_inner(&self, place: Path) -> impl Iterator<Item = (Path, &FaultSpec)> {
         let steps = place.key(self.key()).key("steps");
         let inner = self.inner().map(move |(step, inner)| (steps.index(step), inner));
         std::iter::once((place, self)).chain(inner)
@@ -448,9 +449,9 @@ impl Fault {
     /// The field `address`, if the kind restarts hosts.
     pub fn address_mut(&mut self) -> Option<&mut RestartAddress> {
         match self {
-            Fault::Crash(Crash { address, .. })
-            | Fault::Restart(Restart { address, .. })
-            | Fault::RollingRestart(RollingRestart { address, .. }) => Some(address),
+            FaultSpec::Crash(Crash { address, .. })
+            | FaultSpec::Restart(Restart { address, .. })
+            | FaultSpec::RollingRestart(RollingRestart { address, .. }) => Some(address),
             _ => None,
         }
     }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
-use crate::faults::{Fault, SequenceStep};
+use crate::faults::{FaultSpec, SequenceStep};
 use crate::hosts::{HostSet, Nodes};
 use crate::measure_names::measure_name;
 use crate::path::Path;
@@ -185,16 +185,16 @@ impl FaultPeriod {
         self.end = self.end.max(start.saturating_add(length));
     }
 
-    fn add_fault(&mut self, fault: &Fault, mut start: Duration, hosts: u64) {
+    fn add_fault(&mut self, fault: &FaultSpec, mut start: Duration, hosts: u64) {
         match fault {
-            Fault::Random(random) => {
+            FaultSpec::Random(random) => {
                 self.add(random.until.duration(), random.duration.1.duration())
             }
-            Fault::RollingRestart(rolling) => {
+            FaultSpec::RollingRestart(rolling) => {
                 let turn = rolling.down.0.saturating_add(rolling.gap.0);
                 self.add(start, Duration::from_nanos(turn.saturating_mul(hosts)));
             }
-            Fault::Sequence(sequence) => {
+            FaultSpec::Sequence(sequence) => {
                 for step in &sequence.steps {
                     match step {
                         SequenceStep::Wait(time) => start = start.saturating_add(time.duration()),
@@ -207,7 +207,7 @@ impl FaultPeriod {
     }
 }
 
-fn last_firing(fault: &Fault) -> Duration {
+fn last_firing(fault: &FaultSpec) -> Duration {
     match fault.common().unwrap_or_default().placement() {
         Placement::Inline => Duration::ZERO,
         Placement::At(at) => at.duration(),

@@ -23,7 +23,7 @@ pub use self::instant::*;
 pub use self::operations::*;
 pub use self::origins::*;
 pub use self::random::{RandomValue, with_random};
-use super::faults::{Fault, FaultKind};
+use super::faults::{FaultKind, FaultSpec};
 use super::selector::Selector;
 use crate::named::Named;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
@@ -37,7 +37,7 @@ macro_rules! steps {
             $($(#[$attribute])+ #[serde(rename = $name)] $variant($type),)+
             /// Fires a fault immediately.
             #[serde(untagged)]
-            Fault(Box<Fault>),
+            Fault(Box<FaultSpec>),
             /// A verb of the protocol's service.
             #[serde(untagged)]
             #[schemars(schema_with = "service_verb_schema")]
@@ -97,8 +97,8 @@ macro_rules! steps {
                 let name = only_key(&mut object, "a step")?;
                 match name.as_str() {
                     $($name => object.next_value().map(Step::$variant),)+
-                    kind if Fault::NAMES.contains(&kind) => {
-                        Ok(Step::Fault(Box::new(Fault::read_kind(kind, object)?)))
+                    kind if FaultSpec::NAMES.contains(&kind) => {
+                        Ok(Step::Fault(Box::new(FaultSpec::read_kind(kind, object)?)))
                     }
                     _ => Ok(Step::Service(Named { name, options: object.next_value()? })),
                 }
@@ -110,7 +110,7 @@ macro_rules! steps {
 deserialize_by_notations!(Step);
 
 fn service_verb_schema(_: &mut SchemaGenerator) -> Schema {
-    let built_in = [Step::NAMES, Fault::NAMES].concat();
+    let built_in = [Step::NAMES, FaultSpec::NAMES].concat();
     json_schema!({
         "type": "object",
         "minProperties": 1,

@@ -4,7 +4,7 @@
 use seedbed_interface::{ClockTolerance, FaultClass, Tolerance};
 
 use crate::expect::ContractMode;
-use crate::faults::{Fault, FaultKind};
+use crate::faults::{FaultKind, FaultSpec};
 use crate::latency::Latency;
 use crate::network::LinkSettings;
 use crate::selector::Targets;
@@ -175,8 +175,8 @@ fn named_members(targets: &Targets, at: &Cursor<'_>) -> Vec<usize> {
 
 /// Whether the first fault can fire after the second. False only if both have fixed times and the
 /// first is earlier.
-fn joins_later(join: &Fault, left: &Fault) -> bool {
-    let at = |fault: &Fault| fault.common().and_then(|common| common.at);
+fn joins_later(join: &FaultSpec, left: &FaultSpec) -> bool {
+    let at = |fault: &FaultSpec| fault.common().and_then(|common| common.at);
     !matches!((at(join), at(left)), (Some(joined), Some(left)) if joined < left)
 }
 
@@ -195,14 +195,14 @@ pub(super) fn check_crashes(at: &Cursor<'_>) {
     let mut faults = scenario.all_faults();
     faults.retain(|(place, _)| at.path.holds(place));
     let crashes_end = faults.iter().any(|(_, fault)| match fault {
-        Fault::Restart(_) => true,
-        Fault::Heal(heal) => heal.ends(FaultKind::Crash),
+        FaultSpec::Restart(_) => true,
+        FaultSpec::Heal(heal) => heal.ends(FaultKind::Crash),
         _ => false,
     });
-    let joining_after = |left: &Fault| {
+    let joining_after = |left: &FaultSpec| {
         let mut joins = vec![false; at.vocabulary.hosts.len()];
         for (_, fault) in faults.iter().filter(|(_, fault)| joins_later(fault, left)) {
-            let Fault::Join(join) = fault else { continue };
+            let FaultSpec::Join(join) = fault else { continue };
             for selector in &join.select.0 {
                 match static_hosts(selector, at) {
                     Some(named) => named.into_iter().for_each(|host| joins[host] = true),
@@ -216,11 +216,11 @@ pub(super) fn check_crashes(at: &Cursor<'_>) {
     let (mut is_down, mut down) = (vec![false; at.vocabulary.hosts.len()], 0);
     for (place, fault) in &faults {
         let (named, are, help) = match fault {
-            Fault::Crash(crash) if crash.duration.is_none() && !crashes_end => {
+            FaultSpec::Crash(crash) if crash.duration.is_none() && !crashes_end => {
                 let help = "add `for` to restart them, or write `\"contract\": \"beyond\"`";
                 (named_members(&crash.select, at), "are down until the heal", help)
             }
-            Fault::Leave(leave) => {
+            FaultSpec::Leave(leave) => {
                 let mut named = named_members(&leave.select, at);
                 let joins = joining_after(fault);
                 named.retain(|host| !joins[*host]);

@@ -9,8 +9,8 @@ use seedbed_interface::FaultClass;
 use crate::decode::Problem;
 use crate::faults::check::{Requirement, Validator};
 use crate::faults::{
-    BRIDGE_HOSTS_MIN, CommonFields, CrashLoss, Fault, FaultKind, Join, Partition, PartitionShape,
-    RING_HOSTS_MIN, RandomFaults, RandomKind,
+    BRIDGE_HOSTS_MIN, CommonFields, CrashLoss, FaultKind, FaultSpec, Join, Partition,
+    PartitionShape, RING_HOSTS_MIN, RandomFaults, RandomKind,
 };
 use crate::path::Path;
 use crate::placement::{Condition, Every};
@@ -48,7 +48,7 @@ pub(super) fn check(at: &Cursor<'_>) {
 }
 
 /// Validates one fault. The cursor points at the outer object, such as `{"crash": ..}`.
-pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
+pub(super) fn check_fault(fault: &FaultSpec, at: &Cursor<'_>, place: FaultContext) {
     for (selectors, at) in at.selectors() {
         at.error_if(selectors.is_empty() && !fault.is_neutral(), "the list of hosts is empty");
     }
@@ -58,7 +58,7 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     }
     match (fault.common(), place) {
         (Some(common), FaultContext::Placed) => {
-            check_placement(&common, matches!(fault, Fault::Message(_)), at);
+            check_placement(&common, matches!(fault, FaultSpec::Message(_)), at);
         }
         (Some(common), FaultContext::Inline | FaultContext::Manual) => check_inline(&common, at),
         (None, FaultContext::Placed) => {}
@@ -69,9 +69,9 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
     }
     check_transport(fault.kind(), at);
     match fault {
-        Fault::Join(join) => check_join(join, at),
-        Fault::Partition(partition) => check_partition_size(partition, at),
-        Fault::Random(random) => check_random(random, at),
+        FaultSpec::Join(join) => check_join(join, at),
+        FaultSpec::Partition(partition) => check_partition_size(partition, at),
+        FaultSpec::Random(random) => check_random(random, at),
         // The other kinds state all their rules in their declaration.
         _ => {}
     }
@@ -80,7 +80,7 @@ pub(super) fn check_fault(fault: &Fault, at: &Cursor<'_>, place: FaultContext) {
         check_params_over(params, &at.key("params"));
     }
     // A graceful restart loses no data, but the protocol must be able to recover.
-    let restarts = matches!(fault, Fault::RollingRestart(_)).then_some(FaultClass::Crashes);
+    let restarts = matches!(fault, FaultSpec::RollingRestart(_)).then_some(FaultClass::Crashes);
     if place != FaultContext::Manual {
         contract::check_tolerated(at.scenario.classes_of(fault).into_iter().chain(restarts), at);
         contract::check_not_excluded(fault.kind(), at);
@@ -111,7 +111,7 @@ impl Validator for Cursor<'_> {
 
 fn check_join(join: &Join, at: &Cursor<'_>) {
     let (at, scenario) = (at.key("select"), at.scenario);
-    let leaves = |(_, fault): &(Path, &Fault)| matches!(fault, Fault::Leave(_));
+    let leaves = |(_, fault): &(Path, &FaultSpec)| matches!(fault, FaultSpec::Leave(_));
     if scenario.spare == 0 && !scenario.all_faults().iter().any(leaves) {
         let help = "add `spare` hosts, or an earlier `leave`";
         at.error_with_help("no host is available to join", help);

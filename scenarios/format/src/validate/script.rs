@@ -4,7 +4,7 @@ use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, VecSet};
 use serde_json::Value;
 
 use crate::catalog::Entry;
-use crate::faults::{Fault, check_kinds};
+use crate::faults::{FaultSpec, check_kinds};
 use crate::named::Named;
 use crate::names::suggest;
 use crate::script::{
@@ -391,7 +391,7 @@ pub(super) fn check_verb(verb: &Named, at: &Cursor<'_>) {
         at.options(known.options.as_ref(), &verb.options);
     } else if at.vocabulary.is_complete {
         let own = verbs.iter().map(|known| known.name.as_str());
-        let valid = Step::NAMES.iter().chain(Fault::NAMES).copied().chain(own);
+        let valid = Step::NAMES.iter().chain(FaultSpec::NAMES).copied().chain(own);
         at.unknown_key(format!("unknown step `{}`", verb.name), &verb.name, valid);
     }
 }

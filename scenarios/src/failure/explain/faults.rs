@@ -9,7 +9,7 @@ use super::graph::{EventGraph, Fate, FaultSpan};
 use super::read::OPERATORS;
 use crate::failure::edit::{Section, disable_step, edited, entries, remove};
 use crate::failure::signature;
-use crate::format::{Fault, FaultKind, Path, Scenario, Symptom};
+use crate::format::{FaultKind, FaultSpec, Path, Scenario, Symptom};
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord};
 use crate::util::text::{count_of, seconds};
@@ -183,7 +183,7 @@ fn omit(
     };
     let mut drawn = output.decisions.iter().filter(|decision| decision.fault == source.entry);
     *scenario = edited(scenario, &parsed, &|scenario| {
-        if let Fault::Random(random) = &mut scenario.faults[source.entry] {
+        if let FaultSpec::Random(random) = &mut scenario.faults[source.entry] {
             let injected = || drawn.clone().map(|decision| decision.number).collect();
             random.only.get_or_insert_with(injected).retain(|number| *number != draw);
         }
@@ -195,7 +195,9 @@ fn omit(
 /// Disables the faults of these kinds in a step of the script, which may contain other steps.
 fn disarm(scenario: &mut Value, parsed: &Scenario, step: &Path, kinds: &[FaultKind]) {
     for entry in entries(parsed) {
-        if entry.is_within(step) && entry.kind.recorded_as().is_some_and(|kind| kinds.contains(&kind)) {
+        if entry.is_within(step)
+            && entry.kind.recorded_as().is_some_and(|kind| kinds.contains(&kind))
+        {
             disable_step(scenario, &entry.place);
         }
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::Case;
 use crate::failure::edit::{Entry, Section, chunks, entries, items, shorter_lists, with, without};
 use crate::format::{
-    Every, Fault, FaultKind, Heal, Nanos, Path, RestartAddress, Scenario, Selector, StepKind,
+    Every, FaultKind, FaultSpec, Heal, Nanos, Path, RestartAddress, Scenario, Selector, StepKind,
 };
 
 /// The maximum number of firings into which a repeated fault is unrolled.
@@ -21,7 +21,7 @@ pub(super) fn is_setup(entry: &Entry<'_>, scenario: &Scenario) -> bool {
 }
 
 fn has_params(entry: &Entry<'_>) -> bool {
-    entry.fault.and_then(Fault::params).is_some()
+    entry.fault.and_then(FaultSpec::params).is_some()
 }
 
 /// Whether a fault takes part in a change of `params`. A later change may be safe only after an
@@ -29,7 +29,7 @@ fn has_params(entry: &Entry<'_>) -> bool {
 fn changes_params(entry: &Entry<'_>, all: &[Entry<'_>]) -> bool {
     let is_restart_with_params =
         |other: &Entry<'_>| other.is(FaultKind::Restart) && has_params(other);
-    let stops_host = entry.fault.map(Fault::kind).is_some_and(|kind| {
+    let stops_host = entry.fault.map(FaultSpec::kind).is_some_and(|kind| {
         kind.traits().ended_by.contains(&FaultKind::Restart) && !kind.is_composite()
     });
     has_params(entry) || (stops_host && all.iter().any(is_restart_with_params))
@@ -68,7 +68,10 @@ fn may_end(repair: &Entry<'_>, fault: &Entry<'_>, kept: &[&Entry<'_>]) -> bool {
             let is_between =
                 entry.index_in(Section::Script).is_some_and(|at| start < at && at < end);
             is_between
-                && matches!(entry.fault, Some(Fault::Heal(Heal { select: None, kinds: None, .. })))
+                && matches!(
+                    entry.fault,
+                    Some(FaultSpec::Heal(Heal { select: None, kinds: None, .. }))
+                )
         };
         let is_healed = repairs.contains(&FaultKind::Heal) && kept.iter().any(heals_between);
         return start < end && !is_healed;
@@ -79,11 +82,11 @@ fn may_end(repair: &Entry<'_>, fault: &Entry<'_>, kept: &[&Entry<'_>]) -> bool {
 /// The host of a fault that stops or starts hosts, if it names exactly one.
 fn only_host(entry: &Entry<'_>) -> Option<u32> {
     let targets = match entry.fault? {
-        Fault::Crash(fault) => &fault.select,
-        Fault::Leave(fault) => &fault.select,
-        Fault::Restart(fault) => &fault.select,
-        Fault::RollingRestart(fault) => &fault.select,
-        Fault::Random(fault) => fault.select.as_ref()?,
+        FaultSpec::Crash(fault) => &fault.select,
+        FaultSpec::Leave(fault) => &fault.select,
+        FaultSpec::Restart(fault) => &fault.select,
+        FaultSpec::RollingRestart(fault) => &fault.select,
+        FaultSpec::Random(fault) => fault.select.as_ref()?,
         _ => return None,
     };
     if let [Selector::Host(number)] = targets.0[..] { Some(number) } else { None }
@@ -146,7 +149,7 @@ pub(super) fn narrower_faults(case: &Case) -> Vec<Value> {
 /// The scenario in which the `random` at `index` injects only these faults.
 fn with_only(case: &Case, index: usize, numbers: &[u32]) -> Value {
     case.edited(&|scenario| {
-        if let Fault::Random(random) = &mut scenario.faults[index] {
+        if let FaultSpec::Random(random) = &mut scenario.faults[index] {
             random.only = Some(numbers.to_vec());
         }
     })
@@ -162,7 +165,7 @@ fn injected(case: &Case, fault: usize) -> Vec<u32> {
 pub(super) fn fewer_draws(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
     for (index, fault) in case.parsed.faults.iter().enumerate() {
-        let Fault::Random(random) = fault else { continue };
+        let FaultSpec::Random(random) = fault else { continue };
         let injected = injected(case, index);
         if random.only.as_ref().map(Vec::len) != Some(injected.len()) {
             proposed.push(with_only(case, index, &injected));
@@ -191,8 +194,8 @@ pub(super) fn fewer_kept(case: &Case) -> Vec<Value> {
 pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
     // Some faults change their kind, such as `partial_partition` to `partition`. A heal of only the
     // first kind would no longer end them.
-    let heals_only_random = |fault: &Fault| match fault {
-        Fault::Heal(heal) => {
+    let heals_only_random = |fault: &FaultSpec| match fault {
+        FaultSpec::Heal(heal) => {
             FaultKind::ALL.iter().any(|kind| heal.ends(*kind) && !heal.ends(kind.as_explicit()))
         }
         _ => false,
@@ -201,7 +204,8 @@ pub(super) fn make_explicit(case: &Case) -> Vec<Value> {
         return Vec::new();
     }
     let faults = items(&case.scenario, &Section::Faults.place());
-    let is_random = |index: usize| matches!(case.parsed.faults.get(index), Some(Fault::Random(_)));
+    let is_random =
+        |index: usize| matches!(case.parsed.faults.get(index), Some(FaultSpec::Random(_)));
     let decisions: Vec<_> =
         case.decisions.iter().filter(|decision| is_random(decision.fault)).collect();
     let mut proposed = Vec::new();
@@ -274,7 +278,8 @@ pub(super) fn rounder_times(case: &Case) -> Vec<Value> {
     let mut proposed = Vec::new();
     for fault in changeable(case, &all).into_iter().filter(|fault| !fault.is(FaultKind::Sequence)) {
         let Some(Nanos(start)) = fault.start() else { continue };
-        let end = fault.fault.and_then(Fault::duration).map(|lasts| start.saturating_add(lasts.0));
+        let end =
+            fault.fault.and_then(FaultSpec::duration).map(|lasts| start.saturating_add(lasts.0));
         let length = fault.place.find(&case.scenario).map_or(0, |json| json.to_string().len());
         for unit in (3..=9).rev().map(|digits| 10_u64.pow(digits)) {
             let at = start.div_ceil(unit).saturating_mul(unit);

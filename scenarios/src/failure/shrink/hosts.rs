@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::values::counts_below;
 use super::{Case, losses};
 use crate::failure::edit::{chunks, entries, top, value_at, with};
-use crate::format::{ContractMode, Fault, FaultKind, Host, SampleSize, Selector};
+use crate::format::{ContractMode, FaultKind, FaultSpec, Host, SampleSize, Selector};
 
 /// Larger clusters shrink only by count, because a list of their names would be too long.
 const NAMED_MAX: usize = 50;
@@ -84,7 +84,7 @@ pub(super) fn crashed(case: &Case, group: &[&Host]) -> usize {
     let mut named = BTreeSet::new();
     let mut widest = 0;
     for (_, fault) in case.parsed.all_faults() {
-        let Fault::Crash(crash) = fault else { continue };
+        let FaultSpec::Crash(crash) = fault else { continue };
         let mut chosen = 0;
         for selector in &crash.select.0 {
             match selector {

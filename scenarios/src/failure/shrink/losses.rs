@@ -8,7 +8,7 @@ use seedbed_sim::{MessageFate, NodeId, VecMap};
 use super::Case;
 use super::noise::{LOSS, without_settings};
 use super::trials::Trials;
-use crate::format::{Fault, FaultKind, MessageAction, MessageFault, Scenario, Targets};
+use crate::format::{FaultKind, FaultSpec, MessageAction, MessageFault, Scenario, Targets};
 use crate::run::{TraceKind, TraceLine};
 
 /// Runs that lose more messages than this are not converted.
@@ -16,7 +16,7 @@ const LOST_MAX: usize = 2000;
 
 /// Converts random loss into explicit faults. Returns `None` unless the result still fails.
 pub(super) fn named(case: &Case, trials: &Trials<'_>) -> Option<Case> {
-    let is_loss = |fault: &Fault| fault.kind() == FaultKind::Loss;
+    let is_loss = |fault: &FaultSpec| fault.kind() == FaultKind::Loss;
     let loses = case.parsed.network.loss.is_some() || case.parsed.faults.iter().any(is_loss);
     if !loses || case.has_lasting_faults() || !case.control.meets_expectations {
         return None;
@@ -40,7 +40,7 @@ pub(super) fn count(scenario: &Scenario) -> usize {
 }
 
 /// A fault for each message that was lost.
-fn lost(lines: &[TraceLine]) -> Vec<Fault> {
+fn lost(lines: &[TraceLine]) -> Vec<FaultSpec> {
     let mut sent: VecMap<(NodeId, NodeId, &str), u64> = VecMap::new();
     let mut faults = Vec::new();
     for line in lines.iter().filter(|line| line.what == TraceKind::Sent) {
@@ -49,7 +49,7 @@ fn lost(lines: &[TraceLine]) -> Vec<Fault> {
         let nth = sent.entry((from, to, kind)).or_default();
         *nth += 1;
         if line.fate == Some(MessageFate::Lost) {
-            faults.push(Fault::Message(MessageFault {
+            faults.push(FaultSpec::Message(MessageFault {
                 from: Targets::of_hosts(&[from]),
                 to: Targets::of_hosts(&[to]),
                 kind: kind.to_owned(),

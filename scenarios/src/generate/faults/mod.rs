@@ -16,9 +16,9 @@ use super::pace::Pace;
 use super::{Draft, chance, pick};
 use crate::format::generate::draw_between;
 use crate::format::{
-    Clog, Crash, CrashLoss, CrashMoment, Delay, Direction, DiskSlow, DiskStuck, Duplicate, Fault,
-    FaultKind, Join, Latency, Loss, Nanos, Partition, Pause, Probability, RandomFaults, RandomKind,
-    Reorder, RollingRestart, Selector, Targets,
+    Clog, Crash, CrashLoss, CrashMoment, Delay, Direction, DiskSlow, DiskStuck, Duplicate,
+    FaultKind, FaultSpec, Join, Latency, Loss, Nanos, Partition, Pause, Probability, RandomFaults,
+    RandomKind, Reorder, RollingRestart, Selector, Targets,
 };
 
 /// The value of `optional`. A sweep counts the faults that took effect, over all seeds.
@@ -29,7 +29,7 @@ const CRASH_MODELS: [CrashLoss; 4] =
     [CrashLoss::Torn, CrashLoss::Nothing, CrashLoss::Reorder, CrashLoss::Strict];
 
 /// A pattern of faults: its name, its chances in 12, and the function that generates it.
-type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<Fault>);
+type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
 
 const PATTERNS: [FaultPattern; 19] = [
     ("storm", 11, storm),
@@ -124,23 +124,23 @@ impl Draft<'_> {
             Join { at, select: targets(&host), ..Join::default() }.into()
         };
         faults.extend(named("join", (1..=spare).map(join).collect()));
-        faults.iter().map(Fault::to_json).collect()
+        faults.iter().map(FaultSpec::to_json).collect()
     }
 
     /// Lets only `count` hosts lose power during the whole run. The others have process crashes.
     ///
     /// A protocol that acknowledges unsynced data keeps it in the page caches of several hosts.
     /// Power failures in quick succession lose all copies, although only one host is down at once.
-    fn limit_power_failures(&self, faults: &mut [Fault], count: usize) {
+    fn limit_power_failures(&self, faults: &mut [FaultSpec], count: usize) {
         let mut rng = self.streams.open("power failures");
         let mut victims = self.hosts.clone();
         rng.shuffle(&mut victims);
         victims.truncate(count);
         for fault in faults {
-            if let Fault::Crash(crash) = fault {
+            if let FaultSpec::Crash(crash) = fault {
                 crash.lose = CrashLoss::Nothing;
             }
-            let Fault::Random(random) = fault else { continue };
+            let FaultSpec::Random(random) = fault else { continue };
             let has = |kind| random.kinds.contains(&kind);
             // A host reboots after a failed sync.
             let (has_crash, has_reboot) = (has(RandomKind::Crash), has(RandomKind::FailedSync));
@@ -159,14 +159,14 @@ impl Draft<'_> {
         let pace = self.pace;
         let length = draw_between(&mut rng, pace.scale / 2, 6 * pace.scale).min(pace.heal_at / 2);
         let select = targets("follower");
-        let mut fault: Fault = match rng.below(3) {
+        let mut fault: FaultSpec = match rng.below(3) {
             0 => Partition { isolate: Some(select), ..Partition::default() }.into(),
             1 => Pause { select, ..Pause::default() }.into(),
             _ => Clog { select: Some(select), ..Clog::default() }.into(),
         };
         fault.set_time(Nanos(pace.heal_at / 2));
         fault.set_duration(Nanos(length));
-        named("follower", vec![fault]).iter().map(Fault::to_json).collect()
+        named("follower", vec![fault]).iter().map(FaultSpec::to_json).collect()
     }
 }
 
@@ -190,7 +190,7 @@ fn is_tolerated(kind: RandomKind, tolerance: Tolerance) -> bool {
 }
 
 /// Gives each fault a name, which also selects its random stream, and makes it optional.
-fn named(name: &str, mut faults: Vec<Fault>) -> Vec<Fault> {
+fn named(name: &str, mut faults: Vec<FaultSpec>) -> Vec<FaultSpec> {
     for (number, fault) in (1..).zip(&mut faults) {
         let name = if number == 1 { name.to_owned() } else { format!("{name} {number}") };
         fault.set_name(Some(name));
@@ -229,7 +229,7 @@ impl FaultDraft<'_> {
     }
 
     /// Lets a fault last for all or a part of the time until the heal.
-    fn for_a_period(&self, mut fault: Fault, rng: &mut Rng) -> Fault {
+    fn for_a_period(&self, mut fault: FaultSpec, rng: &mut Rng) -> FaultSpec {
         if chance(rng, 1, 2) {
             fault.set_time(Nanos(self.pace.faults_from));
         } else {
@@ -302,19 +302,19 @@ fn some_of<T: Copy + PartialEq>(rng: &mut Rng, items: &[T]) -> Vec<T> {
     items.iter().copied().filter(|item| chance(rng, 1, 2) || *item == certain).collect()
 }
 
-fn storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let thinning = pick(rng, &[1, 1, 2]);
-    limits.random(rng, thinning).map(Fault::Random).into_iter().collect()
+    limits.random(rng, thinning).map(FaultSpec::Random).into_iter().collect()
 }
 
 /// Faults of few kinds that hit the same host, or the same selector, again and again.
-fn aimed_storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn aimed_storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let select = Some(limits.any_target(rng));
     limits.random(rng, 4).map(|storm| RandomFaults { select, ..storm }.into()).into_iter().collect()
 }
 
 /// Restarts that are faster than any timeout. In a burst, a crash follows right after a restart.
-fn quick_restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn quick_restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::Crash) {
         return Vec::new();
     }
@@ -332,12 +332,12 @@ fn quick_restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// Crashes of most or all hosts at once.
-fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.survives_outage {
         return Vec::new();
     }
     let crash = |_| {
-        Fault::Crash(Crash {
+        FaultSpec::Crash(Crash {
             at: Some(limits.any_time(rng)),
             select: Targets(vec![pick(rng, &[Selector::All, Selector::Majority])]),
             lose: pick(rng, &CRASH_MODELS),
@@ -349,11 +349,11 @@ fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// A host comes back with an empty disk.
-fn blank_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn blank_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.tolerance.amnesia || !limits.allows(RandomKind::Crash) {
         return Vec::new();
     }
-    vec![Fault::Crash(Crash {
+    vec![FaultSpec::Crash(Crash {
         at: Some(limits.any_time(rng)),
         select: Targets(vec![Selector::Random]),
         lose: CrashLoss::Everything,
@@ -363,7 +363,7 @@ fn blank_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// A host restarts right after bit rot, because many protocols read their files only at boot.
-fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::BitRot) || !limits.allows(RandomKind::Crash) {
         return Vec::new();
     }
@@ -371,7 +371,7 @@ fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     let down = limits.pace.shortest;
     // Unlike an explicit crash, a random one stays within the tolerance.
     let fault = |kind: RandomKind, lasts: u64| {
-        Fault::Random(RandomFaults {
+        FaultSpec::Random(RandomFaults {
             from: at,
             until: Nanos(at.0 + 1),
             select: Some(targets(&host)),
@@ -386,7 +386,7 @@ fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// Graceful restarts of all hosts in turn. Most hosts have their turn before the heal.
-fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.has_rolling_restart {
         return Vec::new();
     }
@@ -394,7 +394,7 @@ fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     let mut hosts = limits.draft.hosts.clone();
     rng.shuffle(&mut hosts);
     let turn = ((limits.pace.heal_at - at.0) / hosts.len() as u64).max(1);
-    vec![Fault::RollingRestart(RollingRestart {
+    vec![FaultSpec::RollingRestart(RollingRestart {
         at: Some(at),
         select: host_list(&hosts),
         down: Nanos(limits.near_scale(rng).min(turn)),
@@ -404,7 +404,7 @@ fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// Latencies that come close to the protocol's timeouts, or exceed them.
-fn slow_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn slow_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::Delay) {
         return Vec::new();
     }
@@ -413,7 +413,7 @@ fn slow_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     vec![limits.for_a_period(delay.into(), rng)]
 }
 
-fn lossy_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn lossy_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::Loss) {
         return Vec::new();
     }
@@ -423,7 +423,7 @@ fn lossy_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 
 /// Single messages arrive after a restart or an election. Some are copies of messages that came in
 /// time, because `reorder` holds back only one of the two.
-fn late_copies(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn late_copies(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::Reorder) {
         return Vec::new();
     }
@@ -431,7 +431,7 @@ fn late_copies(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
     // All of them arrive before the heal. A later write could fall between two final reads.
     let span = limits.pace.heal_at - at.0;
     let longest = draw_between(rng, limits.pace.scale.min(span / 2), span / 2);
-    let mut faults = vec![Fault::Reorder(Reorder {
+    let mut faults = vec![FaultSpec::Reorder(Reorder {
         at: Some(at),
         duration: Some(Nanos((span - longest).max(1))),
         chance: percent(draw_between(rng, 3, 30)),
@@ -446,7 +446,7 @@ fn late_copies(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// Delays or loses the messages of one kind, or those in one direction.
-fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let fault = if chance(rng, 2, 3) && limits.allows(RandomKind::Delay) {
         Delay { by: up_to(limits.near_scale(rng)), ..Delay::default() }.into()
     } else if limits.allows(RandomKind::Loss) {
@@ -455,8 +455,8 @@ fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
         return Vec::new();
     };
     let mut fault = limits.for_a_period(fault, rng);
-    if let Fault::Delay(Delay { kinds, from, to, .. }) | Fault::Loss(Loss { kinds, from, to, .. }) =
-        &mut fault
+    if let FaultSpec::Delay(Delay { kinds, from, to, .. })
+    | FaultSpec::Loss(Loss { kinds, from, to, .. }) = &mut fault
     {
         let kind = rng.pick(&limits.draft.generator.words.kinds).filter(|_| chance(rng, 2, 3));
         *kinds = kind.map(|kind| vec![kind.clone()]);
@@ -469,7 +469,7 @@ fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// Syncs that take longer than a round trip, so that crashes and messages overtake them.
-fn slow_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn slow_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::DiskSlow) {
         return Vec::new();
     }
@@ -481,7 +481,7 @@ fn slow_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 
 /// The leader's disk hangs for a large part of the run. A leader waits several timeouts for its
 /// disk, and the faults of a storm seldom last that long.
-fn hung_disk(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn hung_disk(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::DiskStuck) || !limits.draft.has_selector("leader") {
         return Vec::new();
     }
@@ -494,7 +494,7 @@ fn hung_disk(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 
 /// A host sleeps while the others move on, and is still cut off when it wakes up. It then acts on
 /// old leases and caches.
-fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     if !limits.allows(RandomKind::Pause) || !limits.allows(RandomKind::Partition) {
         return Vec::new();
     }
@@ -504,13 +504,13 @@ fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
         let (at, host) = (limits.any_time(rng), pick(rng, &limits.draft.hosts));
         let asleep = draw_between(rng, scale, 8 * scale).min(heal_at / 3).max(1);
         let cut_off = asleep + limits.near_scale(rng);
-        faults.push(Fault::Pause(Pause {
+        faults.push(FaultSpec::Pause(Pause {
             at: Some(at),
             select: targets(&host),
             duration: Some(Nanos(asleep)),
             ..Pause::default()
         }));
-        faults.push(Fault::Partition(Partition {
+        faults.push(FaultSpec::Partition(Partition {
             at: Some(at),
             isolate: Some(targets(&host)),
             duration: Some(Nanos(cut_off)),
@@ -521,14 +521,14 @@ fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// Faults shortly before a heal that reaches only a core. Outside of it, they last for ever.
-fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let mut faults = Vec::new();
     let count = if limits.is_core_only { rng.range(1..3) } else { 0 };
     for number in 0..count {
         let target = limits.any_target(rng);
         let others = Targets(vec![pick(rng, &[Selector::Rest, Selector::Rest, Selector::Random])]);
         let at = Some(Nanos(limits.pace.heal_at - limits.near_scale(rng)));
-        let mut choices: Vec<Fault> = Vec::new();
+        let mut choices: Vec<FaultSpec> = Vec::new();
         // A second crash could exceed the tolerance.
         if limits.allows(RandomKind::Crash) && number == 0 {
             choices.push(Crash { at, select: target.clone(), ..Crash::default() }.into());

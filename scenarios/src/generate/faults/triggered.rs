@@ -6,7 +6,7 @@ use seedbed_sim::Rng;
 use super::{CRASH_MODELS, FaultDraft, percent, random_faults, some_of};
 use crate::format::generate::draw_between;
 use crate::format::{
-    Condition, Crash, Fault, Nanos, RandomFaults, RandomKind, RandomTrigger, Selector,
+    Condition, Crash, FaultSpec, Nanos, RandomFaults, RandomKind, RandomTrigger, Selector,
     SentCondition, Targets, TriggerEvent, TriggerTarget,
 };
 use crate::generate::pace::Pace;
@@ -23,7 +23,7 @@ impl FaultDraft<'_> {
         mut kinds: Vec<RandomKind>,
         hits: &[TriggerTarget],
         longest: u64,
-    ) -> Vec<Fault> {
+    ) -> Vec<FaultSpec> {
         kinds.retain(|kind| self.allows(*kind));
         if kinds.is_empty() {
             return Vec::new();
@@ -62,14 +62,14 @@ fn host_or_peer(rng: &mut Rng) -> &'static [TriggerTarget] {
 }
 
 /// A host loses its memory in the middle of an exchange, and is back before the exchange ends.
-pub(super) fn restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+pub(super) fn restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let longest = draw_between(rng, limits.pace.shortest / 20, limits.pace.shortest);
     let hits = host_or_peer(rng);
     limits.triggered(rng, vec![RandomKind::Crash], hits, longest)
 }
 
 /// A host drops out in the middle of an exchange, until the others have taken over.
-pub(super) fn failovers(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+pub(super) fn failovers(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     use RandomKind as K;
     let mut kinds = some_of(rng, &[K::Crash, K::Partition, K::Pause, K::Clog]);
     if chance(rng, 1, 4) {
@@ -80,7 +80,7 @@ pub(super) fn failovers(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// A rare message or its answer is lost, or arrives after the protocol has moved on.
-pub(super) fn links(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+pub(super) fn links(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     use RandomKind as K;
     let kinds = some_of(rng, &[K::Partition, K::Clog, K::Loss, K::Delay, K::Reorder]);
     let longest = limits.beyond_timeouts(rng);
@@ -88,7 +88,7 @@ pub(super) fn links(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
 }
 
 /// All hosts crash during an exchange, so that only their disks can complete it.
-pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
+pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     // A `when` could hold during the warm-up.
     if !limits.survives_outage || limits.draft.declared.warm_up.is_some() {
         return Vec::new();
@@ -102,7 +102,7 @@ pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fault> {
             }
             _ => Condition::Operations(count),
         };
-        Fault::Crash(Crash {
+        FaultSpec::Crash(Crash {
             when: Some(condition),
             after: Some(Nanos(draw_between(rng, 0, shortest / 5))),
             select: Targets(vec![Selector::All]),

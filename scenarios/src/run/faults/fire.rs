@@ -13,7 +13,7 @@ use super::plan::FaultState;
 use super::select::Resolver;
 use super::sockets::{target_dns_errors, target_dns_slow};
 use super::{FaultInjector, FireResult, Firing};
-use crate::format::{Fault, FaultKind, Heal, Partition};
+use crate::format::{FaultKind, FaultSpec, Heal, Partition};
 use crate::run::world::World;
 
 impl FaultInjector {
@@ -39,7 +39,7 @@ impl FaultInjector {
         {
             self.faults[fault_id].optional = true;
         }
-        if let Fault::Partition(Partition { flap: Some(flap), .. }) = own.fault
+        if let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = own.fault
             && self.activated > activated
         {
             self.begin_flapping(flap, &firing, world);
@@ -64,61 +64,61 @@ impl FaultInjector {
         let FaultState { fault, rng, .. } = own;
         let mut resolver = self.resolver(world, rng);
         let target = match &*fault {
-            Fault::Partition(f) => resolver.target_partition(f)?,
-            Fault::Crash(f) => return self.fire_crash(f, firing, rng, world),
-            Fault::Restart(f) => return self.fire_restart(f, rng, world),
-            Fault::RollingRestart(f) => {
+            FaultSpec::Partition(f) => resolver.target_partition(f)?,
+            FaultSpec::Crash(f) => return self.fire_crash(f, firing, rng, world),
+            FaultSpec::Restart(f) => return self.fire_restart(f, rng, world),
+            FaultSpec::RollingRestart(f) => {
                 return Some(self.roll(*firing, resolver.hosts(&f.select)?.into(), world));
             }
-            Fault::Leave(f) => {
+            FaultSpec::Leave(f) => {
                 let hosts = resolver.hosts(&f.select)?;
                 return Some(once(firing.kind, "leave", &hosts, seedbed_sim::Fault::Leave, world));
             }
-            Fault::Join(f) => {
+            FaultSpec::Join(f) => {
                 let hosts = resolver.hosts(&f.select)?;
                 return Some(once(firing.kind, "join", &hosts, seedbed_sim::Fault::Join, world));
             }
-            Fault::Heal(f) => return self.fire_heal(f, rng, world),
-            Fault::SwizzleClog(f) => {
+            FaultSpec::Heal(f) => return self.fire_heal(f, rng, world),
+            FaultSpec::SwizzleClog(f) => {
                 let hosts = resolver.swizzled(f.select.as_ref())?;
                 return Some(self.swizzle(&hosts, f.duration, rng, world));
             }
-            Fault::Unclog(f) => {
+            FaultSpec::Unclog(f) => {
                 let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
                 return Some(self.fire_unclog(links, &text, world));
             }
-            Fault::Clog(f) => resolver.target_clog(f)?,
-            Fault::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
-            Fault::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
-            Fault::ClockStep(f) => {
+            FaultSpec::Clog(f) => resolver.target_clog(f)?,
+            FaultSpec::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
+            FaultSpec::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
+            FaultSpec::ClockStep(f) => {
                 return Some(step_clocks(f.by.0, &resolver.hosts(&f.select)?, world));
             }
-            Fault::ClockDrift(f) => target_drift(&resolver.hosts(&f.select)?, f),
-            Fault::ClockStrobe(f) => target_strobe(&resolver.hosts(&f.select)?, f),
-            Fault::ClockFreeze(f) => target_freeze(&resolver.hosts(&f.select)?, f),
-            Fault::LostWrites(f) => resolver.target_disks(f.into())?,
-            Fault::TornWrites(f) => resolver.target_disks(f.into())?,
-            Fault::MisdirectedWrites(f) => resolver.target_disks(f.into())?,
-            Fault::BitRot(f) => resolver.target_disks(f.into())?,
-            Fault::ReadErrors(f) => resolver.target_disks(f.into())?,
-            Fault::WriteErrors(f) => resolver.target_disks(f.into())?,
-            Fault::FailedSync(f) => resolver.target_disks(f.into())?,
-            Fault::DiskFull(f) => resolver.target_disks(f.into())?,
-            Fault::DiskSlow(f) => resolver.target_disks(f.into())?,
-            Fault::DiskStuck(f) => resolver.target_disks(f.into())?,
-            Fault::Loss(f) => resolver.target_shaping(f.into())?,
-            Fault::Duplicate(f) => resolver.target_shaping(f.into())?,
-            Fault::Reorder(f) => resolver.target_shaping(f.into())?,
-            Fault::Delay(f) => resolver.target_shaping(f.into())?,
-            Fault::Corrupt(f) => resolver.target_shaping(f.into())?,
-            Fault::Misdirect(f) => resolver.target_shaping(f.into())?,
-            Fault::Bandwidth(f) => resolver.target_bandwidth(f)?,
-            Fault::Message(f) => resolver.target_rule(f)?,
-            Fault::DnsErrors(f) => target_dns_errors(&resolver.hosts(&f.select)?),
-            Fault::DnsSlow(f) => target_dns_slow(&resolver.hosts(&f.select)?, f.by),
-            Fault::Reset(f) => return Some(resolver.target_reset(f)?.fire(world)),
+            FaultSpec::ClockDrift(f) => target_drift(&resolver.hosts(&f.select)?, f),
+            FaultSpec::ClockStrobe(f) => target_strobe(&resolver.hosts(&f.select)?, f),
+            FaultSpec::ClockFreeze(f) => target_freeze(&resolver.hosts(&f.select)?, f),
+            FaultSpec::LostWrites(f) => resolver.target_disks(f.into())?,
+            FaultSpec::TornWrites(f) => resolver.target_disks(f.into())?,
+            FaultSpec::MisdirectedWrites(f) => resolver.target_disks(f.into())?,
+            FaultSpec::BitRot(f) => resolver.target_disks(f.into())?,
+            FaultSpec::ReadErrors(f) => resolver.target_disks(f.into())?,
+            FaultSpec::WriteErrors(f) => resolver.target_disks(f.into())?,
+            FaultSpec::FailedSync(f) => resolver.target_disks(f.into())?,
+            FaultSpec::DiskFull(f) => resolver.target_disks(f.into())?,
+            FaultSpec::DiskSlow(f) => resolver.target_disks(f.into())?,
+            FaultSpec::DiskStuck(f) => resolver.target_disks(f.into())?,
+            FaultSpec::Loss(f) => resolver.target_shaping(f.into())?,
+            FaultSpec::Duplicate(f) => resolver.target_shaping(f.into())?,
+            FaultSpec::Reorder(f) => resolver.target_shaping(f.into())?,
+            FaultSpec::Delay(f) => resolver.target_shaping(f.into())?,
+            FaultSpec::Corrupt(f) => resolver.target_shaping(f.into())?,
+            FaultSpec::Misdirect(f) => resolver.target_shaping(f.into())?,
+            FaultSpec::Bandwidth(f) => resolver.target_bandwidth(f)?,
+            FaultSpec::Message(f) => resolver.target_rule(f)?,
+            FaultSpec::DnsErrors(f) => target_dns_errors(&resolver.hosts(&f.select)?),
+            FaultSpec::DnsSlow(f) => target_dns_slow(&resolver.hosts(&f.select)?, f.by),
+            FaultSpec::Reset(f) => return Some(resolver.target_reset(f)?.fire(world)),
             // The faults inside these two kinds fire individually.
-            Fault::Sequence(_) | Fault::Random(_) => return Some(FireResult::Idle),
+            FaultSpec::Sequence(_) | FaultSpec::Random(_) => return Some(FireResult::Idle),
         };
         Some(self.take(firing, target, world))
     }

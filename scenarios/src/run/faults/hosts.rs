@@ -115,7 +115,7 @@ impl FaultInjector {
         mut hosts: VecDeque<NodeId>,
         world: &mut World,
     ) -> FireResult {
-        let format::Fault::RollingRestart(restart) = &self.faults[firing.fault_id].fault else {
+        let format::FaultSpec::RollingRestart(restart) = &self.faults[firing.fault_id].fault else {
             unreachable!("only a rolling restart rolls")
         };
         let (down, gap, params) = (restart.down, restart.gap, restart.params.clone());

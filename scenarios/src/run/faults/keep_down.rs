@@ -8,7 +8,7 @@ use seedbed_sim::NodeId;
 use super::holds::{Hold, list};
 use super::hosts::{crash_model, target_crash};
 use super::{Action, FaultInjector, Firing};
-use crate::format::{Crash, CrashLoss, Fault, FaultKind, RestartAddress};
+use crate::format::{Crash, CrashLoss, FaultKind, FaultSpec, RestartAddress};
 use crate::run::world::World;
 
 #[derive(Default)]
@@ -32,14 +32,14 @@ impl FaultInjector {
         let (kind, lasts) = (own.fault.kind(), own.fault.duration());
         let firing = Firing { fault_id, number: own.reached, kind, lasts, is_random: false };
         match &own.fault {
-            Fault::Crash(crash) if crash.point.is_none() && crash.moment.is_none() => {
+            FaultSpec::Crash(crash) if crash.point.is_none() && crash.moment.is_none() => {
                 for host in resolver.hosts(&crash.select).unwrap_or_default() {
                     if !world.has_left(host) && !self.stays_down(host, earlier) {
                         self.hold_down(host, crash, &firing, world);
                     }
                 }
             }
-            Fault::Leave(leave) => {
+            FaultSpec::Leave(leave) => {
                 let hosts = resolver.hosts(&leave.select).unwrap_or_default();
                 self.keep_stopped(hosts, world);
             }

@@ -46,7 +46,7 @@ use self::rare_events::EventWatch;
 use self::triggered::{EVENT_TAG, Strike};
 use self::waiting::{PendingFault, WRITE_TIMEOUT};
 use crate::format::{
-    self, ContractMode, Every, Fault, FaultKind, Nanos, Placement, Scenario, SequenceStep,
+    self, ContractMode, Every, FaultKind, FaultSpec, Nanos, Placement, Scenario, SequenceStep,
 };
 use crate::run::setup::build::{RunSetup, duration};
 use crate::run::setup::topology::Topology;
@@ -230,8 +230,8 @@ impl FaultInjector {
         Nanos(time.nanos() - self.origin.nanos())
     }
 
-    fn place(&mut self, fault_id: usize, fault: &Fault, world: &mut World) {
-        if let Fault::Random(random) = fault {
+    fn place(&mut self, fault_id: usize, fault: &FaultSpec, world: &mut World) {
+        if let FaultSpec::Random(random) = fault {
             return self.draw_random(fault_id, random, world);
         }
         let placement = fault.common().map_or(Placement::Inline, |common| common.placement());
@@ -254,7 +254,7 @@ impl FaultInjector {
 
     fn fire_at(&mut self, fault_id: usize, at: SimTime, world: &mut World) {
         let action = match &self.faults[fault_id].fault {
-            Fault::Sequence(_) => Action::Step { fault_id, step: 0, deadline: None },
+            FaultSpec::Sequence(_) => Action::Step { fault_id, step: 0, deadline: None },
             _ => Action::Fire { fault_id, deadline: at + SELECTOR_TIMEOUT },
         };
         self.schedule(world, at, action);
@@ -323,7 +323,7 @@ impl FaultInjector {
             return;
         }
         match &self.faults[fault_id].fault {
-            Fault::Sequence(_) => self.step(fault_id, 0, None, world),
+            FaultSpec::Sequence(_) => self.step(fault_id, 0, None, world),
             _ => self.fire_or_wait(fault_id, now + SELECTOR_TIMEOUT, world),
         }
         let action = Action::Repeat { fault_id, every, fired: fired + 1 };
@@ -338,7 +338,7 @@ impl FaultInjector {
         mut deadline: Option<SimTime>,
         world: &mut World,
     ) {
-        let Fault::Sequence(sequence) = self.faults[fault_id].fault.clone() else {
+        let FaultSpec::Sequence(sequence) = self.faults[fault_id].fault.clone() else {
             unreachable!("only a sequence has steps")
         };
         self.faults[fault_id].reached += 1;

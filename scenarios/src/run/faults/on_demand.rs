@@ -3,7 +3,7 @@
 use seedbed_sim::{Links, NodeId, NodeSet};
 
 use super::{Action, FaultInjector};
-use crate::format::{Fault, FaultKind, Heal};
+use crate::format::{FaultKind, FaultSpec, Heal};
 use crate::run::trace::recording::FaultSource;
 use crate::run::world::World;
 
@@ -12,7 +12,7 @@ impl FaultInjector {
     /// and of each fault inside it.
     pub(crate) fn add_step_fault(
         &mut self,
-        fault: &Fault,
+        fault: &FaultSpec,
         path: String,
         source: FaultSource,
     ) -> Vec<(String, usize)> {
@@ -30,7 +30,7 @@ impl FaultInjector {
     /// that count as the cluster.
     pub(crate) fn inject_unplanned(
         &mut self,
-        fault: &Fault,
+        fault: &FaultSpec,
         path: &str,
         among: Option<&[NodeId]>,
         world: &mut World,
@@ -39,11 +39,11 @@ impl FaultInjector {
         let source = FaultSource { entry: self.faults.len(), ..FaultSource::default() };
         // It may come at a random moment, so one run without an effect is normal.
         let fault_id = self.add_fault(fault, path.to_owned(), source, true);
-        if let Fault::Random(random) = fault {
+        if let FaultSpec::Random(random) = fault {
             self.draw_from_now(fault_id, random, world);
             return fault_id;
         }
-        if let Fault::Heal(Heal { select: None, kinds: None, .. }) = fault {
+        if let FaultSpec::Heal(Heal { select: None, kinds: None, .. }) = fault {
             self.cancel_future(&|_| true);
         }
         let cluster = NodeSet::new(among.unwrap_or(&self.topology.hosts));

@@ -4,14 +4,14 @@ use seedbed_sim::rng::{Purpose, Rng, Streams};
 use seedbed_sim::{SimTime, VecSet};
 
 use super::{FaultInjector, Span};
-use crate::format::{Fault, FaultKind};
+use crate::format::{FaultKind, FaultSpec};
 use crate::run::outcome::Reason;
 use crate::run::trace::recording::FaultSource;
 
 /// The state of one fault of the scenario, across all its firings.
 #[derive(Clone, Debug)]
 pub(super) struct FaultState {
-    pub(super) fault: Fault,
+    pub(super) fault: FaultSpec,
     /// The path in the scenario, such as `faults[0].partition`.
     pub(super) path: String,
     /// The entry of `faults` or `script` that contains it.
@@ -42,11 +42,11 @@ impl FaultState {
         }
         match self.fault {
             // The steps of a sequence are checked separately.
-            Fault::Sequence(_) => None,
-            Fault::Random(ref random) if self.took == 0 && random.trigger.is_some() => Some(
+            FaultSpec::Sequence(_) => None,
+            FaultSpec::Random(ref random) if self.took == 0 && random.trigger.is_some() => Some(
                 "generated no fault that took effect: add a workload, or events to `trigger.on`",
             ),
-            Fault::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
+            FaultSpec::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
             _ if self.reached > 0 && self.took == 0 => Some("never took effect"),
             _ => None,
         }
@@ -57,7 +57,7 @@ impl FaultInjector {
     /// Registers a fault and returns its id. The steps of a sequence get the following ids.
     pub(super) fn add_fault(
         &mut self,
-        fault: &Fault,
+        fault: &FaultSpec,
         path: String,
         source: FaultSource,
         optional: bool,
@@ -88,11 +88,11 @@ impl FaultInjector {
     pub(crate) fn intervals(&self, end: SimTime) -> Vec<(u64, u64, String)> {
         let interval = |span: &Span| {
             let fault = span.exposure.fault_id.map(|id| &self.faults[id].fault);
-            let label = match fault.filter(|fault| fault.kind() == span.kind).and_then(Fault::name)
-            {
-                Some(name) => format!("{}: {name}", span.kind),
-                None => span.kind.to_string(),
-            };
+            let label =
+                match fault.filter(|fault| fault.kind() == span.kind).and_then(FaultSpec::name) {
+                    Some(name) => format!("{}: {name}", span.kind),
+                    None => span.kind.to_string(),
+                };
             (span.from.nanos(), span.until(end).nanos(), label)
         };
         self.spans.iter().map(interval).collect()
@@ -121,14 +121,16 @@ impl FaultInjector {
 }
 
 /// Collects the kinds that swarm testing may disable. Repairs are never disabled.
-fn kinds_of(fault: &Fault, kinds: &mut VecSet<FaultKind>) {
+fn kinds_of(fault: &FaultSpec, kinds: &mut VecSet<FaultKind>) {
     match fault {
-        Fault::Sequence(_) => {
+        FaultSpec::Sequence(_) => {
             for (_, inner) in fault.inner() {
                 kinds_of(inner, kinds);
             }
         }
-        Fault::Random(random) => kinds.extend(random.kinds.iter().copied().map(FaultKind::from)),
+        FaultSpec::Random(random) => {
+            kinds.extend(random.kinds.iter().copied().map(FaultKind::from))
+        }
         other if other.kind().is_repair() => {}
         other => {
             kinds.insert(other.kind());
@@ -137,14 +139,14 @@ fn kinds_of(fault: &Fault, kinds: &mut VecSet<FaultKind>) {
 }
 
 /// Whether swarm testing disabled the fault's kind, or the kinds of all its nested faults.
-fn is_off(fault: &Fault, off: &VecSet<FaultKind>) -> bool {
+fn is_off(fault: &FaultSpec, off: &VecSet<FaultKind>) -> bool {
     let mut kinds = VecSet::new();
     kinds_of(fault, &mut kinds);
     !kinds.is_empty() && kinds.iter().all(|kind| off.contains(kind))
 }
 
 /// Chooses the kinds to disable: each with probability 1/2, except one that always stays enabled.
-pub(super) fn draw_swarm(streams: &Streams, faults: &[Fault]) -> VecSet<FaultKind> {
+pub(super) fn draw_swarm(streams: &Streams, faults: &[FaultSpec]) -> VecSet<FaultKind> {
     let mut kinds = VecSet::new();
     for fault in faults.iter() {
         kinds_of(fault, &mut kinds);

@@ -105,7 +105,7 @@ impl FaultInjector {
     /// The entry that has generated a fault.
     pub(super) fn random_of(&self, draw: usize) -> &RandomFaults {
         match &self.faults[self.draws[draw].fault_id].fault {
-            format::Fault::Random(random) => random,
+            format::FaultSpec::Random(random) => random,
             _ => unreachable!("only `random` draws faults"),
         }
     }

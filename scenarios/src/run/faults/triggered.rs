@@ -17,7 +17,8 @@ use super::select::Resolver;
 use super::{Action, FaultInjector, FireResult};
 use crate::format::generate::draw_between;
 use crate::format::{
-    CrashMoment, Fault, FaultKind, Nanos, RandomFaults, RandomKind, RandomTrigger, TriggerTarget,
+    CrashMoment, FaultKind, FaultSpec, Nanos, RandomFaults, RandomKind, RandomTrigger,
+    TriggerTarget,
 };
 use crate::run::world::World;
 
@@ -208,11 +209,11 @@ impl Resolver<'_> {
                 body["to"] = json!("clients");
             }
         }
-        let target = match &Fault::deserialize(json!({ FaultKind::from(kind).key(): body })) {
-            Ok(Fault::Clog(clog)) => self.target_clog(clog),
-            Ok(Fault::Loss(loss)) => self.target_shaping(loss.into()),
-            Ok(Fault::Delay(delay)) => self.target_shaping(delay.into()),
-            Ok(Fault::Reorder(reorder)) => self.target_shaping(reorder.into()),
+        let target = match &FaultSpec::deserialize(json!({ FaultKind::from(kind).key(): body })) {
+            Ok(FaultSpec::Clog(clog)) => self.target_clog(clog),
+            Ok(FaultSpec::Loss(loss)) => self.target_shaping(loss.into()),
+            Ok(FaultSpec::Delay(delay)) => self.target_shaping(delay.into()),
+            Ok(FaultSpec::Reorder(reorder)) => self.target_shaping(reorder.into()),
             other => unreachable!("{other:?} is not a fault of a link"),
         };
         Some(ChosenFault::new(target?, vec![body]))

@@ -5,7 +5,7 @@ use seedbed_sim::SimTime;
 
 use super::SharedState;
 use super::program::{Program, StepResult};
-use crate::format::{Fault, SequenceStep, Step};
+use crate::format::{FaultSpec, SequenceStep, Step};
 use crate::run::drive::Driver;
 use crate::run::faults::{POLL, SELECTOR_TIMEOUT};
 use crate::run::outcome::{Reason, RunEnd};
@@ -13,9 +13,9 @@ use crate::run::steps::{NoEffect, StepOrigin};
 
 impl Program<'_, '_, '_> {
     /// Fires a fault, or each fault of a sequence.
-    pub(super) async fn fault(&mut self, fault: &Fault, path: &str) -> StepResult {
+    pub(super) async fn fault(&mut self, fault: &FaultSpec, path: &str) -> StepResult {
         self.shared().register(fault, path);
-        let Fault::Sequence(sequence) = fault else {
+        let FaultSpec::Sequence(sequence) = fault else {
             self.fire(fault, path).await;
             return Ok(());
         };
@@ -31,7 +31,7 @@ impl Program<'_, '_, '_> {
     }
 
     /// Fires a fault as soon as its selectors match. The injector reports one that never fires.
-    async fn fire(&mut self, fault: &Fault, path: &str) {
+    async fn fire(&mut self, fault: &FaultSpec, path: &str) {
         let step = Step::Fault(Box::new(fault.clone()));
         self.poll(self.now() + SELECTOR_TIMEOUT, POLL, |script| {
             let mut shared = script.shared();
@@ -60,7 +60,7 @@ impl Program<'_, '_, '_> {
 }
 
 impl SharedState<'_, '_> {
-    fn register(&mut self, fault: &Fault, path: &str) {
+    fn register(&mut self, fault: &FaultSpec, path: &str) {
         let Driver { steps, injector, .. } = &mut *self.driver;
         steps.performer.register(fault, path, StepOrigin::Script(path), injector);
     }

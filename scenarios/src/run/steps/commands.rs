@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use seedbed_sim::{Assertion, NodeSet, VecMap};
 
 use super::{Performed, Performer, StepOrigin};
-use crate::format::{Fault, RunnerCommand, Selector, Step, StepCommand, Targets};
+use crate::format::{FaultSpec, RunnerCommand, Selector, Step, StepCommand, Targets};
 use crate::run::faults::FaultInjector;
 use crate::run::world::World;
 
@@ -77,7 +77,7 @@ impl CommandLog {
 /// Limits random faults to the servers, unless the test has chosen other hosts.
 fn with_default_hosts(mut step: Step) -> Step {
     if let Step::Fault(fault) = &mut step
-        && let Fault::Random(random) = &mut **fault
+        && let FaultSpec::Random(random) = &mut **fault
     {
         let servers = Selector::Bound { name: SERVERS.to_owned(), offset: 0 };
         random.select.get_or_insert(Targets(vec![servers]));

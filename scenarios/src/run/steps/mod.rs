@@ -20,7 +20,7 @@ use seedbed_sim::{NodeId, VecMap, VecSet};
 use self::actions::ActionLog;
 use self::commands::CommandLog;
 use self::effects::{Effects, Sessions};
-use crate::format::{Fault, Path, Scenario, Segment, Step};
+use crate::format::{FaultSpec, Path, Scenario, Segment, Step};
 use crate::run::faults::FaultInjector;
 use crate::run::outcome::Reason;
 use crate::run::trace::recording::FaultSource;
@@ -152,7 +152,7 @@ impl Performer {
 
     fn inject(
         &mut self,
-        fault: &Fault,
+        fault: &FaultSpec,
         path: &str,
         origin: StepOrigin<'_>,
         injector: &mut FaultInjector,
@@ -181,7 +181,7 @@ impl Performer {
     /// The id of a fault of the scenario. The first call also registers the steps of a sequence.
     pub(crate) fn register(
         &mut self,
-        fault: &Fault,
+        fault: &FaultSpec,
         path: &str,
         origin: StepOrigin<'_>,
         injector: &mut FaultInjector,

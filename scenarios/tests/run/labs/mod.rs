@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Fault, Step, load};
+use seedbed_scenarios::format::{FaultSpec, Step, load};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::Value;
 
@@ -296,7 +296,8 @@ fn lab_pages_use_only_known_names() {
     let checkers = catalog.services.values().flat_map(|service| &service.checks);
     let properties = invariants.chain(checkers).chain(&catalog.properties);
     let mut known: BTreeSet<&str> = properties.map(|entry| entry.name.as_str()).collect();
-    known.extend(Step::NAMES.iter().chain(Fault::NAMES).chain(&["isolate", "params", "halves"]));
+    known
+        .extend(Step::NAMES.iter().chain(FaultSpec::NAMES).chain(&["isolate", "params", "halves"]));
     known.extend(CHECKS.iter().map(|(name, _)| *name));
     for (_, here) in LABS.iter().flat_map(|lab| lab.tester) {
         let named = here.split('`').skip(1).step_by(2);

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use seedbed_scenarios::format::{Area, Fault};
+use seedbed_scenarios::format::{Area, FaultSpec};
 use serde_json::{Value, json};
 
 use crate::command::{CommandOutput, TestDir};
@@ -77,7 +77,8 @@ print("BAD: all is found", flush=True)"#;
 fn each_example_of_the_reference_takes_effect_or_is_vacuous() {
     assert_says(&run(FRAGILE, json!([])), 0, &[]);
     let mut symptoms = ["Temporary failure", "a slow lookup", "ConnectionResetError"].into_iter();
-    for (_, manual) in Fault::MANUALS.iter().filter(|(_, manual)| manual.area == Area::Sockets) {
+    for (_, manual) in FaultSpec::MANUALS.iter().filter(|(_, manual)| manual.area == Area::Sockets)
+    {
         let fault: Value = serde_json::from_str(manual.example).unwrap();
         assert_says(&run(FRAGILE, json!([fault])), 100, &[symptoms.next().unwrap()]);
         assert_says(&run("", json!([fault])), 5, &["never took effect"]);

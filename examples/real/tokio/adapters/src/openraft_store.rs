@@ -214,7 +214,7 @@ impl Protocol for OpenraftStore {
 
     fn properties(_: &Self::Params) -> Properties<Self> {
         Properties {
-            selectors: vec![Selector::<Self>::new(
+            selectors: vec![NamedSelector::<Self>::new(
                 "leader",
                 "the leader with the highest term",
                 |world| {

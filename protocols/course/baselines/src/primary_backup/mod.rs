@@ -25,8 +25,8 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
-    OptionsError, Picture, Properties, PropertySet, Protocol, ProtocolInfo, RoleKind, Selector,
-    Status, Tolerance, Waiver, default_contract, options,
+    NamedSelector, OptionsError, Picture, Properties, PropertySet, Protocol, ProtocolInfo,
+    RoleKind, Status, Tolerance, Waiver, default_contract, options,
 };
 use seedbed_services::kv::{generated_load, with_all_operations};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -208,11 +208,11 @@ fn milestones() -> Vec<Milestone<PrimaryBackup>> {
     vec![taken_over, split_brain, replicated]
 }
 
-fn selectors() -> Vec<Selector<PrimaryBackup>> {
+fn selectors() -> Vec<NamedSelector<PrimaryBackup>> {
     let primaries = |world: &View<'_, PrimaryBackup>| {
         let mut primaries: Vec<_> = world.nodes().filter(|(_, node)| node.is_primary()).collect();
         primaries.sort_by_key(|(_, node)| Reverse(node.epoch));
         primaries.into_iter().map(|(host, _)| host).collect()
     };
-    vec![Selector::new("leader", "the primary with the latest epoch", primaries)]
+    vec![NamedSelector::new("leader", "the primary with the latest epoch", primaries)]
 }
