@@ -1,6 +1,7 @@
 //! Tracks the latest useful work of a run, so that measures can leave out its idle end.
 
-use crate::kernel::{Core, Kernel};
+use crate::kernel::Kernel;
+use crate::kernel::core::Core;
 use crate::util::time::SimTime;
 
 /// The time and the message counts of the latest activity. Each of these is an activity:

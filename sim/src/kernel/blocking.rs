@@ -7,9 +7,8 @@
 
 use crate::disk::{DiskError, DiskResult, SyncId, SyncRequest};
 use crate::kernel::Kernel;
-use crate::kernel::core::InternalEvent;
 use crate::kernel::erased_nodes::Event;
-use crate::kernel::step::tag;
+use crate::kernel::events::{InternalEvent, tag};
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::{RawEffect, StartedSync};
 use crate::node::files::SyncToken;
@@ -80,16 +79,6 @@ impl Kernel {
         self.on_step_end(id);
     }
 
-    /// The first disk operation that the running step has not reached, because a blocking sync
-    /// precedes it.
-    pub(super) fn first_blocked_operation(&self, id: NodeId) -> Option<u64> {
-        let step = self.core.hosts[id.index()].cold.as_ref()?.step.as_ref()?;
-        step.iter().find_map(|effect| match effect {
-            RawEffect::Block { operation, .. } => Some(*operation),
-            _ => None,
-        })
-    }
-
     /// Starts a sync of which the node wants to be notified.
     #[cold]
     pub(super) fn start_notified_sync(&mut self, id: NodeId, started: StartedSync) {
@@ -143,6 +132,6 @@ impl Kernel {
                 self.core.trace(Some(id), TraceEvent::Synced, &"");
             }
         }
-        self.handle(id, |nodes, core| nodes.disk_notice(id, notice, core));
+        self.step(id, |nodes, core| nodes.disk_notice(id, notice, core));
     }
 }

@@ -8,182 +8,32 @@ use std::time::Duration;
 use crate::check::invariant::{InvariantError, NamedViolation, Watch};
 use crate::check::observer::{Observer, ObserverEvent};
 use crate::check::view::{NodeTable, View};
-use crate::disk::{CrashModel, SyncId};
+use crate::disk::CrashModel;
 use crate::kernel::activity::LatestActivity;
 use crate::kernel::config::{Config, Limits};
 use crate::kernel::counters::MessageCounts;
+use crate::kernel::events::{InternalEvent, Slot};
 use crate::kernel::host::Host;
+use crate::kernel::manual::ManualState;
 use crate::kernel::messages::{ClientMessage, InFlight};
+use crate::kernel::milestone_log::{MilestoneLog, Reached};
 use crate::kernel::receipts::Receipts;
 use crate::kernel::trace::{TraceEntry, TraceEvent, Tracer, format_truncated};
+use crate::kernel::watches::{Condition, Watches};
 use crate::kernel::{Stop, Violation, limits};
-use crate::network::{
-    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Connections, EndId, Links, Network, Shaping,
-    TransportNeeds,
-};
+use crate::network::{CLIENT_REQUEST_KIND, Links, Network, Shaping, TransportNeeds};
 use crate::node::Node;
 use crate::node::effects::RawEffect;
 use crate::node::logs::LogLine;
 use crate::node::shared::Shared;
 use crate::util::digest::Digest;
-use crate::util::id::{HoldId, NodeId};
-use crate::util::limit::Limit;
+use crate::util::id::NodeId;
 use crate::util::queue::{Key, Queue};
 use crate::util::rng::{Probability, Purpose};
 use crate::util::slots::Slots;
 use crate::util::time::SimTime;
 
-/// A queued event other than a message.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum InternalEvent {
-    Timer {
-        host: NodeId,
-        entry: u32,
-        incarnation: u32,
-    },
-    /// The host can process its inbox again.
-    Wake {
-        host: NodeId,
-        incarnation: u32,
-    },
-    /// A step that took time is over.
-    StepEnd {
-        host: NodeId,
-        incarnation: u32,
-    },
-    SyncDone {
-        host: NodeId,
-        incarnation: u32,
-        sync: SyncId,
-    },
-    /// Another host has called [`crate::Context::wake`].
-    WokenByPeer {
-        host: NodeId,
-        incarnation: u32,
-    },
-    /// The node is notified of a disk error, or of the end of a sync.
-    DiskNotice {
-        host: NodeId,
-        incarnation: u32,
-    },
-    /// The host boots, unless its incarnation is already greater than `after`.
-    Boot {
-        host: NodeId,
-        after: u32,
-    },
-    /// The host crashes while a write is in flight.
-    MidWriteCrash {
-        host: NodeId,
-        incarnation: u32,
-        hold: HoldId,
-    },
-    /// A client starts its next action, unless a newer wake-up replaced this one.
-    ClientWake {
-        client: u32,
-        wake: u32,
-    },
-    /// The open loop schedules an operation.
-    ClientArrival {
-        client: u32,
-    },
-    /// A client retries its operation.
-    ClientRetry {
-        client: u32,
-        op: u64,
-        attempt: u32,
-    },
-    /// An operation times out.
-    ClientTimeout {
-        client: u32,
-        op: u64,
-    },
-    /// A limited link finishes a transmission. Ignored if `turn` is stale.
-    Transmitted {
-        from: NodeId,
-        to: NodeId,
-        turn: u32,
-    },
-    /// The oldest segment that `end` has in flight arrives. Ignored if `turn` is stale.
-    SegmentArrival {
-        end: EndId,
-        turn: u32,
-    },
-    /// A connection retransmits a segment.
-    Retransmit {
-        end: EndId,
-        turn: u32,
-    },
-    /// An end has had no answer for the `dead_link` timeout.
-    DeadLink {
-        end: EndId,
-        turn: u32,
-    },
-    /// An end learns that its peer has read `bytes`.
-    WindowUpdate {
-        end: EndId,
-        bytes: u64,
-    },
-    /// The node handles the next entry in the receive queue of `end`.
-    Readable {
-        end: EndId,
-    },
-    /// A wake-up that the caller of `run` requested.
-    FaultInjector {
-        tag: u64,
-    },
-}
-
-/// The slot of a queued event. In the packed form, the top bit selects the variant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Slot {
-    Message(u32),
-    InternalEvent(u32),
-}
-
-const SLAB_BITS: u32 = 23;
-const SLAB_MASK: u32 = (1 << SLAB_BITS) - 1;
-
-impl Slot {
-    #[inline]
-    pub(crate) fn pack(self) -> u32 {
-        let (tag, slot) = match self {
-            Slot::Message(slot) => (0, slot),
-            Slot::InternalEvent(slot) => (1, slot),
-        };
-        if slot > SLAB_MASK {
-            Limit::Queue.raise();
-        }
-        tag << SLAB_BITS | slot
-    }
-
-    #[inline]
-    pub(crate) fn unpack(raw: u32) -> Self {
-        match raw >> SLAB_BITS {
-            0 => Slot::Message(raw),
-            _ => Slot::InternalEvent(raw & SLAB_MASK),
-        }
-    }
-}
-
-/// A condition for [`crate::Kernel::watch`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
-    /// The milestone with this index is reached.
-    Milestone(usize),
-    /// This many operations have ended `ok`.
-    Operations(u64),
-    /// At least `count` messages have been sent. If `kind` is `None`, all kinds count.
-    Sent {
-        /// Index into the protocol's kinds, [`crate::CLIENT_REQUEST_KIND`] or
-        /// [`crate::CLIENT_REPLY_KIND`].
-        kind: Option<u16>,
-        /// The number of messages.
-        count: u64,
-    },
-}
-
-/// The simulation state that handlers, invariants and the kernel share. It excludes nodes, clients
-/// and holds.
+/// The simulation state that handlers, invariants and all parts of the kernel share.
 pub(crate) struct Core {
     pub(crate) now: SimTime,
     pub(crate) queue: Queue,
@@ -204,7 +54,6 @@ pub(crate) struct Core {
     /// The default effect of a power failure on unsynced writes.
     pub(crate) crash_model: CrashModel,
     pub(crate) network: Network,
-    pub(crate) connections: Connections,
     /// The names of the protocol's message kinds.
     pub(crate) kinds: Vec<Cow<'static, str>>,
     /// All messages that have been sent and not handled.
@@ -217,22 +66,19 @@ pub(crate) struct Core {
     pub(crate) receipts: Receipts,
     /// Messages held on clogged links, in order.
     pub(crate) clogged: ClogsByLink,
-    pub(crate) watches: Vec<(u64, Condition)>,
-    pub(crate) watches_made: u64,
+    pub(crate) watches: Watches,
     pub(crate) step_watch: Option<Box<super::step_events::StepWatch>>,
     /// The reasons for which `run` must return before it handles another event.
     pub(crate) pending_stops: Vec<Stop>,
-    /// One entry for each pending [`Stop::Command`].
-    pub(crate) commands: std::collections::VecDeque<std::rc::Rc<dyn std::any::Any>>,
-    pub(crate) host_watcher: Option<NodeId>,
-    pub(crate) assertions: super::assertions::AssertionTable,
     /// The host whose handler is running. A panic is attributed to this host.
     pub(crate) running: Option<NodeId>,
     /// When each milestone was reached.
-    pub(crate) milestones: Vec<Reached>,
-    /// When each host reached each per-host milestone. Empty unless requested.
-    pub(crate) host_times: Vec<HostTimes>,
+    pub(crate) milestones: MilestoneLog,
     pub(crate) healed_at: Option<SimTime>,
+    /// When a fast world replaced the base settings.
+    pub(crate) fast_since: Option<SimTime>,
+    /// Present if the caller may move single messages and timers.
+    pub(crate) manual: Option<Box<ManualState>>,
     pub(crate) latest_activity: Option<LatestActivity>,
     pub(crate) has_begun_final_operations: bool,
     /// The observation kinds that invariants watch.
@@ -243,30 +89,6 @@ pub(crate) struct Core {
     pub(crate) keep_going: bool,
     pub(crate) tracer: Option<Box<dyn Tracer>>,
     pub(crate) observers: Vec<Box<dyn Observer>>,
-}
-
-/// When a milestone was reached.
-#[derive(Clone, Debug)]
-pub(crate) struct Reached {
-    pub(crate) name: &'static str,
-    pub(crate) about: &'static str,
-    pub(crate) first: Option<SimTime>,
-    pub(crate) after_heal: Option<SimTime>,
-}
-
-/// When each host first satisfied a milestone, by index.
-#[derive(Clone, Debug)]
-pub(crate) struct HostTimes {
-    pub(crate) name: &'static str,
-    pub(crate) first: Vec<Option<SimTime>>,
-    /// Invariant: equals the number of `None` entries in `first`.
-    pub(crate) missing: usize,
-}
-
-impl HostTimes {
-    pub(crate) fn is_complete(&self) -> bool {
-        self.missing == 0
-    }
 }
 
 /// A message that waits until its link is released.
@@ -308,7 +130,6 @@ impl Core {
             shared,
             crash_model: config.crash_model,
             network: Network::new(config.network.clone(), hosts.len(), config.clients as usize),
-            connections: Connections::default(),
             hosts,
             counts: MessageCounts { by_kind: vec![0; kinds.len()], ..MessageCounts::default() },
             receipts: Receipts::new(kinds.len()),
@@ -317,17 +138,14 @@ impl Core {
             client_messages: Slots::default(),
             effects: Vec::new(),
             clogged: BTreeMap::new(),
-            watches: Vec::new(),
-            watches_made: 0,
+            watches: Watches::default(),
             step_watch: None,
             pending_stops: Vec::new(),
-            commands: Default::default(),
-            host_watcher: None,
-            assertions: Default::default(),
             running: None,
-            milestones: Vec::new(),
-            host_times: Vec::new(),
+            milestones: MilestoneLog::default(),
             healed_at: None,
+            fast_since: None,
+            manual: None,
             latest_activity: None,
             has_begun_final_operations: false,
             observed: Watch::empty(),
@@ -419,7 +237,7 @@ impl Core {
     /// Marks a milestone as reached. Records the first time overall and the first after the heal.
     pub(crate) fn reach(&mut self, index: usize) {
         let is_healed = self.healed_at.is_some();
-        let Reached { name, about, first, after_heal } = &mut self.milestones[index];
+        let Reached { name, about, first, after_heal } = &mut self.milestones.reached[index];
         if first.is_some() && (!is_healed || after_heal.is_some()) {
             return;
         }
@@ -429,11 +247,11 @@ impl Core {
         }
         let (name, about) = (*name, *about);
         self.trace(None, TraceEvent::Milestone { name }, &about);
-        self.condition_holds(Condition::Milestone(index));
+        self.watches.on_condition(Condition::Milestone(index), &mut self.pending_stops);
     }
 
     pub(crate) fn reach_by_name(&mut self, name: &str) {
-        match self.milestones.iter().position(|milestone| milestone.name == name) {
+        match self.milestones.reached.iter().position(|milestone| milestone.name == name) {
             Some(index) => {
                 self.trace_occurrence(index);
                 self.reach(index);
@@ -489,6 +307,15 @@ impl Core {
         slot
     }
 
+    /// Moves the clock, unless `time` has already come.
+    #[inline(always)]
+    pub(crate) fn advance_to(&mut self, time: SimTime) {
+        if time > self.now {
+            self.now = time;
+            self.instant_since = self.events;
+        }
+    }
+
     /// Counts an event and folds it into the digest.
     #[inline]
     pub(crate) fn event(&mut self, what: u64, payload: u64) {
@@ -508,60 +335,8 @@ impl Core {
             None => self.counts.client_replies += 1,
         }
         if !self.watches.is_empty() {
-            self.check_watches();
+            self.watches.on_sent(&self.counts, &mut self.pending_stops);
         }
-    }
-
-    /// Fires the watches on message counts. Other watches fire when the kernel records a milestone
-    /// or the end of an operation.
-    #[cold]
-    pub(crate) fn check_watches(&mut self) {
-        let Core { watches, counts, pending_stops, .. } = self;
-        watches.retain(|(id, condition)| {
-            let met = match *condition {
-                Condition::Sent { kind, count } => match kind {
-                    None => counts.sent >= count,
-                    Some(CLIENT_REQUEST_KIND) => counts.client_requests >= count,
-                    Some(CLIENT_REPLY_KIND) => counts.client_replies >= count,
-                    Some(kind) => counts.by_kind[usize::from(kind)] >= count,
-                },
-                Condition::Milestone(_) | Condition::Operations(_) => false,
-            };
-            if met {
-                pending_stops.push(Stop::Condition(*id));
-            }
-            !met
-        });
-    }
-
-    /// Fires all watches on this condition.
-    pub(crate) fn condition_holds(&mut self, held: Condition) {
-        self.fire_watches(&|condition| *condition == held);
-    }
-
-    /// Fires the watches on operation counts. `ok` is the number of successful operations so far.
-    pub(crate) fn operations_ended(&mut self, ok: u64) {
-        if !self.watches.is_empty() {
-            self.fire_watches(
-                &|condition| matches!(condition, Condition::Operations(count) if *count <= ok),
-            );
-        }
-    }
-
-    fn fire_watches(&mut self, met: &dyn Fn(&Condition) -> bool) {
-        let Core { watches, pending_stops, .. } = self;
-        watches.retain(|(id, condition)| {
-            let fires = met(condition);
-            if fires {
-                pending_stops.push(Stop::Condition(*id));
-            }
-            !fires
-        });
-    }
-
-    pub(crate) fn unwatch(&mut self, id: u64) {
-        self.watches.retain(|(known, _)| *known != id);
-        self.pending_stops.retain(|stop| *stop != Stop::Condition(id));
     }
 
     /// Folds a fault change into the digest. The time is included, because faults can change

@@ -1,15 +1,14 @@
 //! Host crashes and the cleanup of their pending work.
 
-use super::trace::MessageFate;
 use crate::disk::{CrashLoss, CrashModel};
 use crate::kernel::Kernel;
-use crate::kernel::core::{InternalEvent, Slot};
+use crate::kernel::effect_list::drop_effects;
 use crate::kernel::erased_nodes::Event;
+use crate::kernel::events::{InternalEvent, Slot};
 use crate::kernel::faults::{Fault, tag};
 use crate::kernel::host::ColdState;
 use crate::kernel::sim::{UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
-use crate::kernel::trace::TraceEvent;
-use crate::node::effects::RawEffect;
+use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::util::id::NodeId;
 
 impl Kernel {
@@ -67,7 +66,10 @@ impl Kernel {
         if !(was_up || (is_power_failure && machine_runs)) {
             return false;
         }
-        let operation = operation.into_iter().chain(self.first_blocked_operation(id)).min();
+        let operation = operation
+            .into_iter()
+            .chain(self.core.hosts[id.index()].first_blocked_operation())
+            .min();
         let host = &mut self.core.hosts[id.index()];
         let loss = host.machine.crash_disk(model, operation);
         if is_power_failure {
@@ -77,7 +79,7 @@ impl Kernel {
         if was_up {
             self.take_down(id);
         }
-        self.end_connections_of(id);
+        self.router().end_connections_of(id);
         if blank {
             self.blank_disk(id);
         }
@@ -108,7 +110,7 @@ impl Kernel {
     /// Discards the node, its timers, its inbox and its outbox. The caller ends its
     /// connections.
     pub(super) fn take_down(&mut self, id: NodeId) {
-        self.report_down(id);
+        self.hosted.report_down(&mut self.core, id);
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
         // A pause ends with the process and does not apply to the next incarnation.
         for hold in self.holds.find(id, Fault::is_pause) {
@@ -137,28 +139,11 @@ impl Kernel {
             ColdState { disk, disk_notices, fault_state, device_free_at, ..ColdState::default() };
         host.update_ready();
         for (_, output) in outbox {
-            self.drop_output(output);
+            self.router().drop_output(output);
         }
-        self.drop_effects(step.unwrap_or_default());
+        drop_effects(&mut self.core, &mut *self.nodes, step.unwrap_or_default());
         for raw in inbox {
-            self.drop_arrival(Slot::unpack(raw), MessageFate::HostDown);
-        }
-    }
-
-    /// Frees the messages and items of effects that will not be applied.
-    pub(super) fn drop_effects(&mut self, effects: Vec<RawEffect>) {
-        for effect in effects {
-            match effect {
-                RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
-                    self.nodes.discard(message.payload);
-                }
-                RawEffect::Network(call) => self.drop_network_call(*call),
-                RawEffect::Deliver { item } => self.nodes.discard_item(item),
-                // The handler has already changed the shared memory.
-                RawEffect::Hosted(event) => self.schedule_peer_wake(&event),
-                RawEffect::Reply { answer } => drop(self.core.client_messages.remove(answer)),
-                _ => {}
-            }
+            self.router().drop_arrival(Slot::unpack(raw), MessageFate::HostDown);
         }
     }
 }

@@ -3,8 +3,13 @@
 use serde::Serialize;
 
 use crate::disk::CrashModel;
-use crate::kernel::core::InternalEvent;
+use crate::kernel::core::Core;
+use crate::kernel::effect_list::{drop_effects, expand_broadcasts};
+use crate::kernel::erased_nodes::Nodes;
+use crate::kernel::events::InternalEvent;
 use crate::kernel::faults::Fault;
+use crate::kernel::point_log::{PassedPoint, PointLog};
+use crate::kernel::step::StepProgress;
 use crate::kernel::{Kernel, Stop};
 use crate::node::effects::RawEffect;
 use crate::util::id::{HoldId, NodeId};
@@ -54,7 +59,7 @@ mod lane {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingCrash {
     pub(crate) hold: HoldId,
-    point: CrashPoint,
+    pub(crate) point: CrashPoint,
     /// Whether the kernel has already chosen the exact moment within a write or a step.
     pub(crate) is_scheduled: bool,
 }
@@ -67,22 +72,78 @@ pub(super) struct StepCut {
     pub(super) kept: u64,
 }
 
-/// How a step ends for its host.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum StepEnd {
-    Completes,
-    /// The handler called `ctx.crash()` or `ctx.reboot()`.
-    Crashes,
-    /// The handler called `ctx.ready_to_stop()`.
-    Stops,
-    /// A fault crashes the host before disk operation `operation`.
-    Interrupted {
-        hold: HoldId,
-        operation: u64,
-    },
+/// Finds the point at which a pending crash happens. The kernel then crashes the host.
+#[derive(Default)]
+pub(super) struct CrashPoints {
+    /// A crash that the latest send triggered. The kernel has not applied it yet.
+    pub(super) triggered: Option<(NodeId, HoldId)>,
+    /// Present once a crash has waited for a numbered point.
+    point_log: Option<Box<PointLog>>,
+}
+
+impl CrashPoints {
+    /// Truncates the step that just ran if a mid-step crash is pending.
+    pub(super) fn cut_step_if_due(&mut self, core: &mut Core, nodes: &mut dyn Nodes, id: NodeId) {
+        if core.shared.marks_disk {
+            let operation = core.hosts[id.index()].machine.disk.operation_next();
+            core.effects.push(RawEffect::DiskAt(operation));
+        }
+        let changes_disk = disk_operations(&core.effects) > 0;
+        let is_due = |at| at == CrashTiming::Step || (at == CrashTiming::Disk && changes_disk);
+        let mut cut = None;
+        if let Some(armed) = core.hosts[id.index()].armed(is_due) {
+            let all = expand_step(core, nodes, id);
+            let kept = scale(mix(armed.point.salt, lane::KEPT), all + 1);
+            cut = (all > 0).then_some(StepCut { hold: armed.hold, kept });
+        }
+        if let Some(log) = &mut self.point_log {
+            let actions = expand_step(core, nodes, id);
+            cut = log.record_step(core, id, actions, cut);
+        }
+        if let Some(cut) = cut {
+            cut_step(core, nodes, id, cut);
+        }
+    }
+
+    /// Triggers a crash that waits for this send, if there is one.
+    #[cold]
+    pub(super) fn note_sent(&mut self, core: &Core, from: NodeId, kind: u16) {
+        if from.is_client() || self.triggered.is_some() {
+            return;
+        }
+        let is_wanted =
+            |at| matches!(at, CrashTiming::Send(only) if only.is_none_or(|only| only == kind));
+        self.triggered = core.hosts[from.index()].armed(is_wanted).map(|armed| (from, armed.hold));
+    }
+}
+
+/// Gives each send of the step an effect of its own. Returns the number of its outputs,
+/// blocking syncs and disk operations.
+fn expand_step(core: &mut Core, nodes: &mut dyn Nodes, id: NodeId) -> u64 {
+    let list = std::mem::take(&mut core.effects);
+    core.effects = expand_broadcasts(core, nodes, id, list);
+    let list = &core.effects;
+    list.iter().filter(|effect| is_action(effect)).count() as u64 + disk_operations(list)
+}
+
+/// Replaces the effects after the cut with a crash.
+fn cut_step(core: &mut Core, nodes: &mut dyn Nodes, id: NodeId, StepCut { hold, kept }: StepCut) {
+    let mut list = std::mem::take(&mut core.effects);
+    let (index, operation) = truncation_point(&list, kept);
+    let dropped = list.split_off(index);
+    drop_effects(core, nodes, dropped);
+    list.push(RawEffect::Cut { hold, operation });
+    core.effects = list;
+    core.hosts[id.index()].fault_state().mark_scheduled(hold);
 }
 
 impl Kernel {
+    /// The points that all hosts have passed, in order. The list is empty unless a crash with
+    /// [`CrashTiming::Point`] was injected.
+    pub fn passed_points(&self) -> &[PassedPoint] {
+        self.crash_points.point_log.as_ref().map_or(&[], |log| &log.points)
+    }
+
     pub(super) fn arm(&mut self, id: NodeId, hold: HoldId, point: CrashPoint) {
         self.core.hosts[id.index()].fault_state().armed.push(PendingCrash {
             hold,
@@ -90,7 +151,7 @@ impl Kernel {
             is_scheduled: false,
         });
         if matches!(point.at, CrashTiming::Point(_)) {
-            self.point_log.get_or_insert_default();
+            self.crash_points.point_log.get_or_insert_default();
         }
         self.watch_for_faults();
     }
@@ -105,7 +166,7 @@ impl Kernel {
     /// Decides whether every step must take the slow path, even without disk access or busy time.
     pub(super) fn choose_step_path(&mut self) {
         let has_step_faults = self.holds.watching_steps > 0
-            || self.point_log.is_some()
+            || self.crash_points.point_log.is_some()
             || self.core.step_watch.is_some();
         self.always_slow =
             self.has_slow_hosts || has_step_faults || self.core.network.has_streams();
@@ -115,128 +176,39 @@ impl Kernel {
     /// Tells the kernel whether active faults need to see steps, disk operations or sends.
     pub(super) fn watch_for_faults(&mut self) {
         let sends =
-            self.holds.watching_sends > 0 || self.schedule.is_some() || self.manual.is_some();
-        self.core.shared.marks_disk = self.holds.watching_disks > 0 || self.point_log.is_some();
+            self.holds.watching_sends > 0 || self.schedule.is_some() || self.core.manual.is_some();
+        self.core.shared.marks_disk =
+            self.holds.watching_disks > 0 || self.crash_points.point_log.is_some();
         self.watches_sends = sends || self.core.tracer.is_some() || !self.core.observers.is_empty();
         self.choose_step_path();
-    }
-
-    /// Returns the host's first pending crash that matches `is_wanted`. Skips already scheduled
-    /// crashes.
-    pub(super) fn armed(
-        &self,
-        id: NodeId,
-        is_wanted: impl Fn(CrashTiming) -> bool,
-    ) -> Option<PendingCrash> {
-        let fault_state = self.core.hosts[id.index()].cold.as_ref()?.fault_state.as_ref()?;
-        fault_state
-            .armed
-            .iter()
-            .find(|armed| !armed.is_scheduled && is_wanted(armed.point.at))
-            .copied()
-    }
-
-    /// Truncates the step that just ran if a mid-step crash is pending.
-    pub(super) fn arm_step(&mut self, id: NodeId) {
-        if self.core.shared.marks_disk {
-            let operation = self.core.hosts[id.index()].machine.disk.operation_next();
-            self.core.effects.push(RawEffect::DiskAt(operation));
-        }
-        let changes_disk = disk_operations(&self.core.effects) > 0;
-        let is_due = |at| at == CrashTiming::Step || (at == CrashTiming::Disk && changes_disk);
-        let mut cut = None;
-        if let Some(armed) = self.armed(id, is_due) {
-            let all = self.expand_step(id);
-            let kept = scale(mix(armed.point.salt, lane::KEPT), all + 1);
-            cut = (all > 0).then_some(StepCut { hold: armed.hold, kept });
-        }
-        if self.point_log.is_some() {
-            cut = self.pass_points(id, cut);
-        }
-        if let Some(cut) = cut {
-            self.cut_step(id, cut);
-        }
-    }
-
-    /// Gives each send of the step an effect of its own. Returns the number of its outputs,
-    /// blocking syncs and disk operations.
-    pub(super) fn expand_step(&mut self, id: NodeId) -> u64 {
-        let list = std::mem::take(&mut self.core.effects);
-        self.core.effects = self.expand_broadcasts(id, list);
-        let list = &self.core.effects;
-        list.iter().filter(|effect| is_action(effect)).count() as u64 + disk_operations(list)
-    }
-
-    /// Replaces the effects after the cut with a crash.
-    fn cut_step(&mut self, id: NodeId, StepCut { hold, kept }: StepCut) {
-        let mut list = std::mem::take(&mut self.core.effects);
-        let (index, operation) = truncation_point(&list, kept);
-        let dropped = list.split_off(index);
-        self.drop_effects(dropped);
-        list.push(RawEffect::Cut { hold, operation });
-        self.core.effects = list;
-        self.core.hosts[id.index()].fault_state().mark_scheduled(hold);
-    }
-
-    /// Replaces each broadcast with one send per peer.
-    fn expand_broadcasts(&mut self, id: NodeId, list: Vec<RawEffect>) -> Vec<RawEffect> {
-        let mut expanded = Vec::with_capacity(list.len());
-        for effect in list {
-            let RawEffect::Broadcast { mut message } = effect else {
-                expanded.push(effect);
-                continue;
-            };
-            // Add one reference per peer, then drop the original one. This also works without
-            // peers.
-            let peers = || self.core.shared.members.iter().filter(|host| **host != id);
-            message.payload = self.nodes.share(message.payload, peers().count() as u32);
-            expanded.extend(peers().map(|&to| RawEffect::Send { to, message }));
-            self.nodes.discard(message.payload);
-        }
-        expanded
-    }
-
-    /// Whether a crash waits for the next message of the host.
-    pub(super) fn awaits_send(&self, id: NodeId) -> bool {
-        self.armed(id, |at| matches!(at, CrashTiming::Send(_))).is_some()
-    }
-
-    /// Triggers a crash that waits for this send, if there is one.
-    #[cold]
-    pub(super) fn note_sent(&mut self, from: NodeId, kind: u16) {
-        if from.is_client() || self.triggered.is_some() {
-            return;
-        }
-        let is_wanted =
-            |at| matches!(at, CrashTiming::Send(only) if only.is_none_or(|only| only == kind));
-        self.triggered = self.armed(from, is_wanted).map(|armed| (from, armed.hold));
     }
 
     /// Applies the effects of a step with one send for each receiver. A message stays behind the
     /// earlier ones of its stream, and the step stops early if a send triggers a crash.
     pub(super) fn apply_each_send(&mut self, id: NodeId) {
         let list = std::mem::take(&mut self.core.effects);
-        let mut list = self.expand_broadcasts(id, list).into_iter();
-        let (mut gate, mut end) = (None, StepEnd::Completes);
+        let mut list = expand_broadcasts(&mut self.core, &mut *self.nodes, id, list).into_iter();
+        let mut step = StepProgress::default();
         while let Some(effect) = list.next() {
             if let RawEffect::Send { to, message } = effect {
-                self.send(id, to, message, gate.max(self.stream_gate(id, to)));
+                let gate = step.gate.max(self.router().stream_gate(id, to));
+                self.send(id, to, message, gate);
             } else {
-                self.apply_one(id, effect, &mut gate, &mut end);
+                self.apply_one(id, effect, &mut step);
             }
-            if self.triggered.is_some() {
+            if self.crash_points.triggered.is_some() {
                 let rest: Vec<_> = list.collect();
                 let operation = marks(&rest).next();
-                self.drop_effects(rest);
+                drop_effects(&mut self.core, &mut *self.nodes, rest);
                 return self.crash_sender(operation);
             }
         }
-        self.conclude_step(id, gate, end);
+        self.conclude_step(id, step);
     }
 
     /// Applies the crash that a send triggered.
     pub(super) fn crash_sender(&mut self, operation: Option<u64>) {
-        if let Some((host, hold)) = self.triggered.take() {
+        if let Some((host, hold)) = self.crash_points.triggered.take() {
             self.trigger_crash(host, hold, operation);
         }
     }
@@ -244,7 +216,7 @@ impl Kernel {
     /// Schedules a pending mid-write crash between now and `done`.
     #[cold]
     pub(super) fn write_begins(&mut self, id: NodeId, done: SimTime) {
-        let Some(armed) = self.armed(id, |at| at == CrashTiming::Write) else {
+        let Some(armed) = self.core.hosts[id.index()].armed(|at| at == CrashTiming::Write) else {
             return;
         };
         self.core.hosts[id.index()].fault_state().mark_scheduled(armed.hold);
@@ -269,15 +241,6 @@ impl Kernel {
         self.holds.insert(hold, Fault::Crash(id, point.model));
         self.disarm(id, hold);
         self.core.pending_stops.push(Stop::TookEffect(hold));
-    }
-
-    /// If this fault truncated the running step, returns the first discarded disk operation.
-    pub(super) fn pending_cut(&self, id: NodeId, hold: HoldId) -> Option<u64> {
-        let step = self.core.hosts[id.index()].cold.as_ref()?.step.as_ref()?;
-        step.iter().find_map(|effect| match effect {
-            RawEffect::Cut { hold: by, operation } if *by == hold => Some(*operation),
-            _ => None,
-        })
     }
 }
 

@@ -1,69 +1,15 @@
 //! Disk timing: the latency of syncs and reads, and sync failures.
 
-use std::time::Duration;
-
 use crate::disk::{Disk, DiskError, DiskFault, SyncId, SyncRequest};
 use crate::kernel::Kernel;
 use crate::kernel::blocking::DiskNotice;
-use crate::kernel::core::{InternalEvent, Slot};
 use crate::kernel::erased_nodes::Event;
+use crate::kernel::events::{InternalEvent, Slot};
 use crate::kernel::host::{Host, PlannedStep, PlannedSync};
 use crate::kernel::trace::TraceEvent;
 use crate::util::id::{HoldId, NodeId};
 
 impl Kernel {
-    /// Defers the effects of a step until its busy time and its reads are over.
-    /// With `must_wait`, even a step that takes no time ends in an event of its own.
-    #[inline(never)]
-    pub(super) fn prolong_step(&mut self, id: NodeId, must_wait: bool) {
-        let machine = &mut self.core.hosts[id.index()].machine;
-        let stuck = machine.reads.count > 0 && machine.disk.blocks_operation();
-        let (busy, reads) = (std::mem::take(&mut machine.busy), machine.reads.count);
-        let (usual_ns, reading) = self.reading_time(id);
-        let takes = busy.saturating_add(reading);
-        if takes == Duration::ZERO && !stuck && !must_wait {
-            return self.apply_until_blocked(id);
-        }
-        let now = self.core.now;
-        let host = &mut self.core.hosts[id.index()];
-        let incarnation = host.machine.incarnation;
-        let cold = host.cold();
-        cold.step = Some(std::mem::take(&mut self.core.effects));
-        let end = InternalEvent::StepEnd { host: id, incarnation };
-        if stuck {
-            // The read blocks until the device recovers.
-            cold.stalled.push(end);
-        } else {
-            let done = now.saturating_add(takes);
-            let slot = self.core.push_internal(done, end);
-            self.core.hosts[id.index()].cold().planned_step =
-                Some(PlannedStep { slot, done, busy, reads, usual_ns });
-        }
-        self.core.hosts[id.index()].update_ready();
-    }
-
-    /// Returns how long this step's reads take: first on a healthy disk (in nanoseconds), then
-    /// under the active faults.
-    fn reading_time(&mut self, id: NodeId) -> (u64, Duration) {
-        let host = &mut self.core.hosts[id.index()];
-        let reads = std::mem::take(&mut host.machine.reads);
-        if reads.count == 0 {
-            return (0, Duration::ZERO);
-        }
-        let mut usual_ns = 0_u64;
-        if let Some(cold) = &host.cold {
-            if cold.disk.read.max_ns() != Some(0) {
-                for _ in 0..reads.count {
-                    let word = host.machine.streams.device.next();
-                    usual_ns = usual_ns.saturating_add(cold.disk.read.sample(word));
-                }
-            }
-            usual_ns = usual_ns.saturating_add(cold.disk.transfer_ns(reads.bytes));
-        }
-        let takes_ns = host.machine.disk.device_time_ns(usual_ns, reads.count);
-        (usual_ns, Duration::from_nanos(takes_ns))
-    }
-
     /// Schedules a sync if needed. Returns the sync that later outputs must wait for, if any.
     #[inline(never)]
     pub(super) fn gate(&mut self, id: NodeId, request: SyncRequest) -> Option<SyncId> {
@@ -192,7 +138,7 @@ impl Kernel {
         let (gated, kept) = std::mem::take(outbox).into_iter().partition(|(gate, _)| *gate >= sync);
         *outbox = kept;
         for (_, output) in gated {
-            self.drop_output(output);
+            self.router().drop_output(output);
         }
     }
 
@@ -208,21 +154,10 @@ impl Kernel {
             }
             cold.outbox.pop_front();
             self.release_output(output);
-            if self.triggered.is_some() {
+            if self.crash_points.triggered.is_some() {
                 return self.crash_sender(None);
             }
         }
-    }
-
-    /// Defers `event` and returns true if the device is stuck.
-    #[inline]
-    pub(super) fn stall(&mut self, id: NodeId, event: InternalEvent) -> bool {
-        let host = &mut self.core.hosts[id.index()];
-        let stuck = host.machine.disk.blocks_operation();
-        if stuck {
-            host.cold().stalled.push(event);
-        }
-        stuck
     }
 
     /// Applies a disk fault. Returns false if it has no effect.
@@ -293,13 +228,6 @@ impl Kernel {
         for (at, sync) in earlier {
             self.core.push_internal(at, InternalEvent::SyncDone { host: id, incarnation, sync });
         }
-    }
-
-    /// Whether the sync has already completed, which happens if it was rescheduled.
-    #[inline]
-    pub(super) fn is_synced(&self, id: NodeId, sync: SyncId) -> bool {
-        let cold = &self.core.hosts[id.index()].cold;
-        cold.as_ref().is_some_and(|cold| cold.synced.is_some_and(|synced| sync <= synced))
     }
 
     /// The number of times a disk fault of `host` has taken effect.

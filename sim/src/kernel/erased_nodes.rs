@@ -5,10 +5,9 @@
 
 use std::any::Any;
 
-use crate::kernel::Core;
 use crate::kernel::blocking::DiskNotice;
-use crate::network::ConnectionId;
-use crate::network::PacketPorts;
+use crate::kernel::core::Core;
+use crate::network::{ConnectionId, PacketPorts};
 use crate::node::Answer;
 use crate::node::connections::ConnectionEvent;
 use crate::node::effects::{InnerOutput, MessageInfo, RawEffect};

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use crate::kernel::Kernel;
 use crate::kernel::config::{Cpu, DiskConfig};
-use crate::kernel::core::{InternalEvent, Slot};
-use crate::network::LinkConfig;
+use crate::kernel::events::{InternalEvent, Slot};
 use crate::util::distribution::Distribution;
 use crate::util::id::NodeId;
 use crate::util::time::{SimTime, duration_nanos};
@@ -40,8 +39,8 @@ impl FastWorld {
     pub fn apply(self, kernel: &mut Kernel) {
         let latency_ns = duration_nanos(self.latency);
         kernel.core.fold_fault(FAST_WORLD, latency_ns);
-        kernel.fast_since = Some(kernel.core.now);
-        kernel.speed_up_network(latency_ns);
+        kernel.core.fast_since = Some(kernel.core.now);
+        kernel.router().speed_up_network(latency_ns);
         for index in 0..kernel.core.hosts.len() {
             kernel.speed_up_host(NodeId::host(index as u32), latency_ns / SYNCS_PER_LATENCY);
         }
@@ -99,17 +98,6 @@ impl Outstanding {
 }
 
 impl Kernel {
-    fn speed_up_network(&mut self, latency_ns: u64) {
-        let latency = Distribution::Uniform { min: latency_ns / 2, max: latency_ns * 3 / 2 };
-        let network = &mut self.core.network;
-        let links = network.contacts.all();
-        let capacities = network.transmitter_capacities(links.clone());
-        network.replace_base_settings(LinkConfig { latency, ..LinkConfig::default() });
-        self.reschedule(capacities);
-        self.retransmit_now(&links);
-        self.end_socket_backoffs();
-    }
-
     fn speed_up_host(&mut self, id: NodeId, sync_ns: u64) {
         let config = &mut self.config.hosts[id.index()];
         config.cpu = Cpu::PLAIN;

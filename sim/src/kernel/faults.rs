@@ -9,8 +9,9 @@ use crate::disk::{CrashModel, DiskFault};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::ClockFault;
 use crate::kernel::config::Cpu;
-use crate::kernel::core::{Core, InternalEvent, Slot};
+use crate::kernel::core::Core;
 use crate::kernel::crash_points::{CrashPoint, CrashTiming};
+use crate::kernel::events::InternalEvent;
 use crate::kernel::trace::TraceEvent;
 use crate::network::{
     Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, PortFilter, Shaping,
@@ -219,7 +220,7 @@ impl Kernel {
             | Fault::Shape(..)
             | Fault::CutKinds(..)
             | Fault::CutPorts(..)
-            | Fault::Throttle(..) => self.hold_links(hold, &fault),
+            | Fault::Throttle(..) => self.router().hold_links(hold, &fault),
             Fault::Message(rule) => self.core.network.add_rule(hold.0, rule),
             Fault::Slow(host, cpu) => self.begin_slow(host, hold, cpu),
             Fault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
@@ -242,7 +243,7 @@ impl Kernel {
     pub fn release(&mut self, hold: HoldId) {
         // If the running step was already truncated, the crash must still happen.
         if let Some(&Fault::CrashAt(host, _)) = self.holds.fault(hold)
-            && let Some(operation) = self.pending_cut(host, hold)
+            && let Some(operation) = self.core.hosts[host.index()].pending_cut(hold)
         {
             self.trigger_crash(host, hold, Some(operation));
         }
@@ -256,12 +257,12 @@ impl Kernel {
             | Fault::Shape(..)
             | Fault::CutKinds(..)
             | Fault::CutPorts(..)
-            | Fault::Throttle(..) => self.free_links(hold, &fault, None),
+            | Fault::Throttle(..) => self.router().free_links(hold, &fault, None),
             Fault::Message(_) => self.core.network.release(hold.0),
             Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => {
                 if !self.is_held_down(host)
                     && !self.has_left(host)
-                    && !self.restart_when_stopped(host)
+                    && !self.core.hosts[host.index()].restart_when_stopped()
                 {
                     self.start(host);
                 }
@@ -296,17 +297,6 @@ impl Kernel {
         self.holds.of_host(host).any(|(_, fault)| fault.keeps_down())
     }
 
-    /// Whether a [`Fault::Message`] has matched its target message.
-    pub fn rule_met(&self, hold: HoldId) -> bool {
-        self.core.network.rule_met(hold.0)
-    }
-
-    /// Whether a link fault has applied to a message or a connection. For [`Fault::CutPorts`], use
-    /// [`Kernel::has_matched_ports`].
-    pub fn has_met_traffic(&self, hold: HoldId) -> bool {
-        self.core.network.has_met_traffic(hold.0)
-    }
-
     /// Releases the `chosen` links from a hold that cuts, clogs or throttles. Returns true if any
     /// link was released.
     pub fn free_links_of(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
@@ -326,7 +316,7 @@ impl Kernel {
         for word in freed.words() {
             self.core.fold_fault(tag::RELEASE, word);
         }
-        self.free_links(hold, &before, Some((&freed, kept)));
+        self.router().free_links(hold, &before, Some((&freed, kept)));
         self.holds.insert(hold, after);
         true
     }
@@ -340,7 +330,7 @@ impl Kernel {
             }
         }
         let mut has_restarts = false;
-        for host in self.current_members() {
+        for host in self.membership.current(&self.core.shared.members) {
             has_restarts |= self.start(host);
         }
         self.begin_healed_phase(has_restarts);
@@ -378,7 +368,7 @@ impl Kernel {
                 has_restarts |= self.start(*host);
             }
         }
-        self.asked_by_clients = Some(core.to_vec());
+        self.clients.set_targets(core);
         self.begin_healed_phase(has_restarts);
     }
 
@@ -393,8 +383,8 @@ impl Kernel {
         for hold in self.holds.find(host, Fault::keeps_down) {
             self.holds.remove(hold);
         }
-        self.away.remove(&host);
-        self.restart_when_stopped(host) || self.start(host) || paused
+        self.membership.rejoin(host);
+        self.core.hosts[host.index()].restart_when_stopped() || self.start(host) || paused
     }
 
     /// Whether `host` is up, paused or not.
@@ -407,11 +397,6 @@ impl Kernel {
         self.core.hosts.get(host.index()).is_some_and(|host| host.is_paused())
     }
 
-    /// Whether a fault cuts the link.
-    pub fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
-        self.core.network.is_cut(from, to)
-    }
-
     /// Tells the tracer that a fault began, changed or ended.
     pub fn trace_fault(&mut self, kind: &str, text: &str) {
         self.core.trace(None, TraceEvent::Fault { kind }, &text);
@@ -420,66 +405,6 @@ impl Kernel {
     /// Traces a violation that was found outside the kernel.
     pub fn trace_violation(&mut self, property: &str, message: &str) {
         self.core.trace(None, TraceEvent::Violation { property }, &message);
-    }
-
-    /// Starts the effect of a fault on its links.
-    fn hold_links(&mut self, hold: HoldId, fault: &Fault) {
-        let FaultTarget::Links(links, effect) = fault.target() else { return };
-        let network = &mut self.core.network;
-        let (mut cut, mut capacities) = (Vec::new(), Vec::new());
-        match effect {
-            LinkEffect::Cut | LinkEffect::CutPorts(_) => cut = network.contacts.within(links),
-            LinkEffect::Throttle(_) => {
-                capacities = network.transmitter_capacities(network.contacts.within(links));
-            }
-            LinkEffect::Clog | LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => {}
-        }
-        network.set_links(hold.0, effect, &Links::default(), links);
-        for (from, to) in cut {
-            self.on_cut(from, to);
-        }
-        self.reschedule(capacities);
-    }
-
-    /// Ends the effect of a fault on its links. For a partial release, `parts` is `(freed, kept)`.
-    fn free_links(&mut self, hold: HoldId, fault: &Fault, parts: Option<(&Links, &Links)>) {
-        let FaultTarget::Links(links, effect) = fault.target() else { return };
-        let (network, none) = (&mut self.core.network, Links::default());
-        let (freed, kept) = parts.unwrap_or((links, &none));
-        let mut freed = network.contacts.within(freed);
-        let capacities = network.transmitter_capacities(freed.clone());
-        network.set_links(hold.0, effect, links, kept);
-        match effect {
-            LinkEffect::Cut | LinkEffect::CutPorts(_) => {
-                freed.retain(|&(from, to)| !network.is_cut(from, to));
-                for (from, to) in freed {
-                    self.on_link_released(from, to);
-                }
-            }
-            LinkEffect::Clog => {
-                freed.retain(|&(from, to)| !network.is_clogged(from, to));
-                for (from, to) in freed {
-                    self.deliver_held(from, to);
-                }
-            }
-            LinkEffect::Shape(_) | LinkEffect::CutKinds(_) => self.retransmit_now(&freed),
-            LinkEffect::Throttle(_) => self.reschedule(capacities),
-        }
-    }
-
-    /// Delivers the messages that waited on a clogged link, in order.
-    fn deliver_held(&mut self, from: NodeId, to: NodeId) {
-        let messages = self.core.clogged.remove(&(from, to)).unwrap_or_default();
-        let limited = self.core.network.is_limited(from, to);
-        for message in messages {
-            if limited {
-                self.enter_link(message.slot, (from, to), message.delay_ns);
-            } else {
-                let at = self.core.now.saturating_add_nanos(message.delay_ns);
-                self.core.push(at, Slot::Message(message.slot));
-            }
-        }
-        self.on_link_released(from, to);
     }
 
     /// Schedules a restart if the host is down. Returns whether it did.

@@ -10,8 +10,8 @@ use crate::kernel::Stop;
 use crate::kernel::blocking::DiskNotice;
 use crate::kernel::config::{Cpu, DiskConfig, HostConfig};
 use crate::kernel::connections::HeldOutput;
-use crate::kernel::core::InternalEvent;
-use crate::kernel::crash_points::PendingCrash;
+use crate::kernel::crash_points::{CrashTiming, PendingCrash};
+use crate::kernel::events::InternalEvent;
 use crate::node::effects::{RawEffect, StartedSync};
 use crate::node::machine::Machine;
 use crate::util::id::{HoldId, NodeId};
@@ -233,6 +233,102 @@ impl Host {
 
     pub(crate) fn is_paused(&self) -> bool {
         self.cold.as_ref().is_some_and(|cold| cold.pauses > 0)
+    }
+
+    /// Returns how long this step's reads take: first on a healthy disk (in nanoseconds), then
+    /// under the active faults.
+    pub(crate) fn reading_time(&mut self) -> (u64, Duration) {
+        let reads = std::mem::take(&mut self.machine.reads);
+        if reads.count == 0 {
+            return (0, Duration::ZERO);
+        }
+        let mut usual_ns = 0_u64;
+        if let Some(cold) = &self.cold {
+            if cold.disk.read.max_ns() != Some(0) {
+                for _ in 0..reads.count {
+                    let word = self.machine.streams.device.next();
+                    usual_ns = usual_ns.saturating_add(cold.disk.read.sample(word));
+                }
+            }
+            usual_ns = usual_ns.saturating_add(cold.disk.transfer_ns(reads.bytes));
+        }
+        let takes_ns = self.machine.disk.device_time_ns(usual_ns, reads.count);
+        (usual_ns, Duration::from_nanos(takes_ns))
+    }
+
+    /// Defers `event` and returns true if the device is stuck.
+    #[inline]
+    pub(crate) fn stall(&mut self, event: InternalEvent) -> bool {
+        let stuck = self.machine.disk.blocks_operation();
+        if stuck {
+            self.cold().stalled.push(event);
+        }
+        stuck
+    }
+
+    /// Whether the sync has already completed, which happens if it was rescheduled.
+    #[inline]
+    pub(crate) fn is_synced(&self, sync: SyncId) -> bool {
+        let cold = &self.cold;
+        cold.as_ref().is_some_and(|cold| cold.synced.is_some_and(|synced| sync <= synced))
+    }
+
+    /// Returns the host's first pending crash that matches `is_wanted`. Skips already scheduled
+    /// crashes.
+    pub(crate) fn armed(&self, is_wanted: impl Fn(CrashTiming) -> bool) -> Option<PendingCrash> {
+        let fault_state = self.cold.as_ref()?.fault_state.as_ref()?;
+        fault_state
+            .armed
+            .iter()
+            .find(|armed| !armed.is_scheduled && is_wanted(armed.point.at))
+            .copied()
+    }
+
+    /// Whether a crash waits for the next message of the host.
+    pub(crate) fn awaits_send(&self) -> bool {
+        self.armed(|at| matches!(at, CrashTiming::Send(_))).is_some()
+    }
+
+    /// If this fault truncated the running step, returns the first discarded disk operation.
+    pub(crate) fn pending_cut(&self, hold: HoldId) -> Option<u64> {
+        let step = self.cold.as_ref()?.step.as_ref()?;
+        step.iter().find_map(|effect| match effect {
+            RawEffect::Cut { hold: by, operation } if *by == hold => Some(*operation),
+            _ => None,
+        })
+    }
+
+    /// The first disk operation that the running step has not reached, because a blocking sync
+    /// precedes it.
+    pub(crate) fn first_blocked_operation(&self) -> Option<u64> {
+        let step = self.cold.as_ref()?.step.as_ref()?;
+        step.iter().find_map(|effect| match effect {
+            RawEffect::Block { operation, .. } => Some(*operation),
+            _ => None,
+        })
+    }
+
+    /// Requests a restart after the graceful stop. Returns false if the host is not stopping.
+    pub(crate) fn restart_when_stopped(&mut self) -> bool {
+        let fault_state = self.existing_fault_state();
+        let Some(restarts) = fault_state.and_then(|fault_state| fault_state.stopping.as_mut())
+        else {
+            return false;
+        };
+        *restarts = true;
+        true
+    }
+
+    /// Whether the host is up and still in this incarnation.
+    #[inline]
+    pub(crate) fn is_in(&self, incarnation: u32) -> bool {
+        self.is_up && self.machine.incarnation == incarnation
+    }
+
+    /// Whether an event that is due now may run. It must not overtake the events in the inbox.
+    #[inline(always)]
+    pub(crate) fn is_ready(&self, now: SimTime) -> bool {
+        self.ready_at <= now && !self.has_inbox()
     }
 
     /// Recomputes `ready_at`. A busy host becomes ready only when the kernel handles its `StepEnd`

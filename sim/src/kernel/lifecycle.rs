@@ -5,47 +5,31 @@ use std::time::Duration;
 use crate::disk::{SyncRequest, SyncScope};
 use crate::kernel::Kernel;
 use crate::kernel::config::Cpu;
-use crate::kernel::core::InternalEvent;
 use crate::kernel::erased_nodes::Event;
+use crate::kernel::events::InternalEvent;
 use crate::kernel::fast_world::WORK_SPEEDUP;
 use crate::kernel::faults::{Fault, tag};
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::RawEffect;
-use crate::node::footprint::Footprint;
 use crate::util::id::{HoldId, NodeId};
 
 impl Kernel {
     /// Whether `host` is in the cluster now, even if it is down. Initial members and joined spares
     /// count until they leave.
     pub fn takes_part(&self, host: NodeId) -> bool {
-        let known =
-            self.core.shared.members.binary_search(&host).is_ok() || self.joined.contains(&host);
+        let known = self.core.shared.members.binary_search(&host).is_ok()
+            || self.membership.has_joined(host);
         known && !self.has_left(host)
     }
 
     /// Whether `host` has left, and not joined again.
     pub fn has_left(&self, host: NodeId) -> bool {
-        self.away.contains(&host)
+        self.membership.has_left(host)
     }
 
     /// The number of times that `host` has booted.
     pub fn incarnation(&self, host: NodeId) -> u32 {
         self.core.hosts[host.index()].machine.incarnation
-    }
-
-    /// The combined footprint of all hosts.
-    pub fn footprint(&self) -> Footprint {
-        let mut all = Footprint::default();
-        for footprint in self.core.hosts.iter().filter_map(|host| host.machine.footprint()) {
-            all.merge(footprint.clone());
-        }
-        all
-    }
-
-    /// The hosts for which [`Kernel::takes_part`] is true, in order.
-    pub(super) fn current_members(&self) -> Vec<NodeId> {
-        let known = self.core.shared.members.iter().chain(&self.joined);
-        known.filter(|host| !self.has_left(**host)).copied().collect()
     }
 
     /// Folds `text`, which describes the new params of `host`, into the digest.
@@ -108,7 +92,7 @@ impl Kernel {
     /// Sets the timer that fires when background work is done.
     #[inline(never)]
     pub(super) fn start_work(&mut self, id: NodeId, timer: u32, digest: u64, time: Duration) {
-        let time = if self.fast_since.is_some() { time / WORK_SPEEDUP } else { time };
+        let time = if self.core.fast_since.is_some() { time / WORK_SPEEDUP } else { time };
         let takes = self.time_for_work(id, time);
         self.set_timer(id, timer, digest, takes);
         self.core.hosts[id.index()].timers[timer as usize].is_work = true;
@@ -124,19 +108,6 @@ impl Kernel {
             }
             None => time,
         }
-    }
-
-    /// Applies slowdowns and pending crashes to the step that just ran.
-    #[cold]
-    pub(super) fn apply_step_faults(&mut self, id: NodeId) {
-        let host = &mut self.core.hosts[id.index()];
-        let said = host.machine.busy;
-        if let Some(fault_state) = host.cold.as_mut().and_then(|cold| cold.fault_state.as_mut()) {
-            host.machine.busy = fault_state.cpu.takes(said);
-            let busy = !said.is_zero() || !fault_state.cpu.step.is_zero();
-            fault_state.report_slowdowns(&mut self.core.pending_stops, busy, true);
-        }
-        self.arm_step(id);
     }
 }
 
@@ -229,39 +200,28 @@ impl Kernel {
         self.core.fold_fault(tag::STOPPED, u64::from(id.number()));
         self.core.trace(Some(id), TraceEvent::Stopped, &"");
         self.take_down(id);
-        self.close_connections_of(id);
+        self.router().close_connections_of(id);
         self.nodes.observe(Event::Crashed { host: id }, &mut self.core);
         if restarts {
             self.start(id);
         }
     }
 
-    /// Requests a restart after the graceful stop. Returns false if the host is not stopping.
-    pub(super) fn restart_when_stopped(&mut self, id: NodeId) -> bool {
-        let fault_state = self.core.hosts[id.index()].existing_fault_state();
-        let Some(restarts) = fault_state.and_then(|fault_state| fault_state.stopping.as_mut())
-        else {
-            return false;
-        };
-        *restarts = true;
-        true
-    }
-
     pub(super) fn leave_cluster(&mut self, id: NodeId) -> bool {
         let leaves = !self.has_left(id) && self.stop(id);
         if leaves {
-            self.away.insert(id);
+            self.membership.leave(id);
         }
         leaves
     }
 
     /// A spare host boots for the first time, or one that has left comes back.
     pub(super) fn join(&mut self, id: NodeId) -> bool {
-        if self.away.remove(&id) {
-            return self.restart_when_stopped(id) || self.start(id);
+        if self.membership.rejoin(id) {
+            return self.core.hosts[id.index()].restart_when_stopped() || self.start(id);
         }
         let is_spare = self.core.hosts.get(id.index()).is_some_and(|host| host.is_spare);
-        let joins = is_spare && self.joined.insert(id);
+        let joins = is_spare && self.membership.join(id);
         if joins {
             self.core.push_internal(self.core.now, InternalEvent::Boot { host: id, after: 0 });
         }

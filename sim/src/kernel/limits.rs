@@ -5,11 +5,15 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use crate::kernel::clients::ClientPool;
 use crate::kernel::config::Limits;
+use crate::kernel::core::Core;
 use crate::kernel::counters::MessageCounts;
+use crate::kernel::erased_nodes::Nodes;
+use crate::kernel::history::History;
 use crate::kernel::{Kernel, Stop};
+use crate::network::Connections;
 use crate::node::client::HistoryEvent;
-use crate::node::isolation::Obstacle;
 use crate::util::limit::Limit;
 use crate::util::time::SimTime;
 
@@ -35,7 +39,7 @@ impl Limits {
 
 /// The part of the estimate that is kept from one check to the next.
 #[derive(Debug, Default)]
-pub(super) struct MemoryCount {
+struct MemoryCount {
     /// The event count at which the next estimate is due.
     next_estimate: u64,
     /// The event count at the last estimate, and the estimated bytes.
@@ -62,57 +66,54 @@ pub struct TrafficSample {
 
 /// The last two samples. The kernel takes one whenever the number of events has doubled.
 #[derive(Debug, Default)]
-pub(super) struct TrafficSamples {
+struct TrafficSamples {
     older: TrafficSample,
     newer: TrafficSample,
 }
 
-impl Kernel {
-    /// Ends the run with [`Limit::Interrupt`] soon after `is_interrupted` returns true. The
-    /// function has no other effect on the run.
-    pub fn set_interrupt(&mut self, is_interrupted: Box<dyn Fn() -> bool>) {
-        self.interrupt = Some(is_interrupted);
-    }
+/// Ends a run that exceeds its limits, or that the caller interrupts.
+#[derive(Default)]
+pub(crate) struct Watchdog {
+    memory: MemoryCount,
+    traffic: TrafficSamples,
+    /// Returns true once the caller wants the run to end.
+    interrupt: Option<Box<dyn Fn() -> bool>>,
+}
 
-    /// Why the run has ended with [`Limit::Obstacle`].
-    pub fn obstacle(&self) -> Option<&Obstacle> {
-        self.core.hosts.iter().find_map(|host| host.machine.obstacle())
-    }
+/// The parts outside [`Core`] whose memory grows during a run.
+struct MemoryUsers<'a> {
+    nodes: &'a dyn Nodes,
+    clients: &'a ClientPool,
+    history: &'a History,
+    connections: &'a Connections,
+}
 
-    /// The counters after a quarter to a half of the events so far. A comparison with the present
-    /// counters shows which traffic grows.
-    pub fn earlier_traffic(&self) -> &TrafficSample {
-        &self.traffic.older
-    }
-
+impl Watchdog {
     /// Checks the event limit, the interrupt and the memory limit, and schedules the next check.
-    #[cold]
-    #[inline(never)]
-    pub(super) fn check_limits(&mut self) {
-        let (events, limits) = (self.core.events, self.core.limits);
+    fn check(&mut self, core: &mut Core, users: &MemoryUsers<'_>) {
+        let (events, limits) = (core.events, core.limits);
         if events >= limits.events {
-            return self.core.pending_stops.push(Stop::Limit(Limit::Events));
+            return core.pending_stops.push(Stop::Limit(Limit::Events));
         }
         if self.interrupt.as_ref().is_some_and(|is_interrupted| is_interrupted()) {
-            return self.core.pending_stops.push(Stop::Limit(Limit::Interrupt));
+            return core.pending_stops.push(Stop::Limit(Limit::Interrupt));
         }
         if events >= 2 * self.traffic.newer.events {
-            let sample =
-                TrafficSample { events, time: self.core.now, counts: self.core.counts.clone() };
+            let sample = TrafficSample { events, time: core.now, counts: core.counts.clone() };
             self.traffic.older = std::mem::replace(&mut self.traffic.newer, sample);
         }
         if events >= self.memory.next_estimate {
-            self.check_memory();
+            self.check_memory(core, users);
         }
         let next = self.memory.next_estimate.min(events + CHECK_INTERVAL);
-        self.core.next_check = next.min(limits.events);
+        core.next_check = next.min(limits.events);
     }
 
-    fn check_memory(&mut self) {
-        let (events, limits) = (self.core.events, self.core.limits);
-        let used = self.estimate_memory();
+    fn check_memory(&mut self, core: &mut Core, users: &MemoryUsers<'_>) {
+        let (events, limits) = (core.events, core.limits);
+        let used = self.estimate_memory(core, users);
         let Some(free) = limits.memory.checked_sub(used) else {
-            return self.core.pending_stops.push(Stop::Limit(Limit::Memory));
+            return core.pending_stops.push(Stop::Limit(Limit::Memory));
         };
         // An estimate visits all nodes, so it must be rare. Assume that memory keeps growing at its
         // recent rate, and check again after a quarter of the free memory is gone.
@@ -120,7 +121,7 @@ impl Kernel {
             .memory
             .last
             .replace((events, used))
-            .unwrap_or((0, Limits::initial_memory(self.core.hosts.len() as u64, 0)));
+            .unwrap_or((0, Limits::initial_memory(core.hosts.len() as u64, 0)));
         let per_event = used.saturating_sub(used_before) / (events - events_before) + 1;
         let step = (free / 4 / per_event).max(events / 16).min(events * 4);
         let step = step.clamp(1, (used / 2048).max(1 << 16));
@@ -128,41 +129,37 @@ impl Kernel {
     }
 
     /// Counts an operation that stays in memory until the run ends.
-    pub(super) fn count_operation(&mut self, encoded_bytes: u64) {
+    pub(super) fn count_operation(&mut self, encoded_bytes: u64, limits: Limits) {
         self.memory.operation_bytes += RECORD_BYTES + encoded_bytes * EXPANSION;
-        if self.memory.operation_bytes > self.core.limits.memory {
+        if self.memory.operation_bytes > limits.memory {
             Limit::Memory.raise();
         }
     }
 
     /// The memory of hosts, nodes, disks, clients, connections, events and the history, in bytes.
-    fn estimate_memory(&mut self) -> u64 {
-        while let Some(record) = self.history.get(self.memory.records) {
+    fn estimate_memory(&mut self, core: &Core, users: &MemoryUsers<'_>) -> u64 {
+        while let Some(record) = users.history.records.get(self.memory.records) {
             self.memory.records += 1;
-            self.count_operation(match &record.event {
+            let encoded_bytes = match &record.event {
                 HistoryEvent::Invoke { op: value, .. } | HistoryEvent::Ok(value) => {
                     value.measure().1
                 }
                 HistoryEvent::Fail | HistoryEvent::Info => 0,
-            });
+            };
+            self.count_operation(encoded_bytes, core.limits);
         }
         let mut encoded = 0;
         if !self.memory.skips_nodes {
-            match catch_unwind(AssertUnwindSafe(|| self.nodes.encoded_bytes())) {
+            match catch_unwind(AssertUnwindSafe(|| users.nodes.encoded_bytes())) {
                 Ok(bytes) => encoded = bytes,
                 Err(_) => self.memory.skips_nodes = true,
             }
         }
-        let core = &self.core;
         let disks: u64 = core.hosts.iter().map(|host| host.machine.disk.stored_bytes()).sum();
         core.hosts.len() as u64 * HOST_BYTES
-            + self
-                .clients
-                .iter()
-                .map(|client| CLIENT_BYTES + client.due.len() as u64 * 16)
-                .sum::<u64>()
+            + users.clients.backlogs().map(|backlog| CLIENT_BYTES + backlog * 16).sum::<u64>()
             + (core.messages.peak() + core.internals.peak()) * PENDING_BYTES
-            + core.connections.peak as u64 * CONNECTION_BYTES
+            + users.connections.peak as u64 * CONNECTION_BYTES
             + encoded * EXPANSION
             + disks
             + self.memory.operation_bytes
@@ -173,4 +170,25 @@ impl Kernel {
 /// because each booting node may allocate a table of all hosts.
 pub(super) fn first_check(hosts: usize, limits: Limits) -> u64 {
     ((1 << 22) / hosts.max(1) as u64).clamp(1, 1 << 10).min(limits.events)
+}
+
+impl Kernel {
+    /// Ends the run with [`Limit::Interrupt`] soon after `is_interrupted` returns true. The
+    /// function has no other effect on the run.
+    pub fn set_interrupt(&mut self, is_interrupted: Box<dyn Fn() -> bool>) {
+        self.watchdog.interrupt = Some(is_interrupted);
+    }
+
+    /// The counters after a quarter to a half of the events so far. A comparison with the present
+    /// counters shows which traffic grows.
+    pub fn earlier_traffic(&self) -> &TrafficSample {
+        &self.watchdog.traffic.older
+    }
+
+    #[cold]
+    #[inline(never)]
+    pub(super) fn check_limits(&mut self) {
+        let Kernel { watchdog, core, nodes, clients, history, connections, .. } = self;
+        watchdog.check(core, &MemoryUsers { nodes: &**nodes, clients, history, connections });
+    }
 }

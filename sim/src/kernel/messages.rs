@@ -1,28 +1,27 @@
-//! Messages in flight, from the send until they are handled or dropped.
+//! Messages in flight, as they leave a host and as they reach one. The router carries them.
 //!
 //! Node and client messages take the same path, but their payloads are stored separately. A client
 //! uses a new connection for each attempt, so client messages are never duplicated, corrupted or
 //! misdirected.
 
 use std::borrow::Cow;
-use std::fmt;
 
-use super::trace::MessageFate;
 use crate::check::invariant::Watch;
 use crate::check::observer::ObserverEvent;
 use crate::disk::SyncId;
 use crate::kernel::Kernel;
 use crate::kernel::connections::HeldOutput;
-use crate::kernel::core::{Clogged, Core, Slot};
+use crate::kernel::core::Core;
 use crate::kernel::erased_nodes::{Event, Nodes};
-use crate::kernel::trace::TraceEvent;
+use crate::kernel::events::{Slot, tag};
+use crate::kernel::router::fate_of;
+use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::network::{
-    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, EndId, Route,
+    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Delivery, Route,
 };
 use crate::node::Answer;
 use crate::node::effects::MessageInfo;
 use crate::util::id::{NodeId, OpId};
-use crate::util::time::SimTime;
 use crate::util::value::Value;
 
 /// The metadata of a message in flight.
@@ -75,7 +74,7 @@ impl ClientMessage {
         ClientMessage { id, body: Body::Reply(answer), digest, size }
     }
 
-    fn accepts(&self) -> Option<bool> {
+    pub(super) fn accepts(&self) -> Option<bool> {
         match self.body {
             Body::Reply(Answer::Done(_) | Answer::DoneWithoutDedup(_)) => Some(true),
             Body::Reply(Answer::TryElsewhere { .. } | Answer::Rejected) => Some(false),
@@ -83,25 +82,13 @@ impl ClientMessage {
         }
     }
 
-    fn text(&self, nodes: &dyn Nodes) -> String {
+    pub(super) fn text(&self, nodes: &dyn Nodes) -> String {
         match &self.body {
             Body::Request(op) => format!("{} {}", self.id, nodes.op_text(op)),
             Body::Reply(answer) => {
                 format!("{} {}", self.id, answer.clone().map(|ret| nodes.ret_text(&ret)))
             }
         }
-    }
-}
-
-/// Formats a node's message on demand. A tracer may omit the entry, or already have its text.
-struct PayloadText<'a> {
-    nodes: &'a dyn Nodes,
-    payload: u32,
-}
-
-impl fmt::Display for PayloadText<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.nodes.text(self.payload))
     }
 }
 
@@ -195,7 +182,7 @@ impl Kernel {
     pub(super) fn send_reply(&mut self, host: NodeId, payload: u32, gate: Option<SyncId>) {
         let id = self.core.client_messages.get(payload).id;
         let client = id.client;
-        let is_known = client.is_client() && client.index() < self.clients.len();
+        let is_known = client.is_client() && client.index() < self.core.shared.clients;
         assert!(
             is_known || client.is_operator(),
             "{host} replies to {id}, which no client has invoked"
@@ -209,6 +196,48 @@ impl Kernel {
             None => self.client_message_leaves(slot),
             Some(sync) => self.hold_back(host, slot, sync),
         }
+    }
+
+    /// Counts a message that is about to be handled, and frees its slot.
+    #[inline(always)]
+    pub(super) fn record_delivery(&mut self, slot: u32, message: &InFlight) {
+        let InFlight { from, to, digest, payload, .. } = *message;
+        if self.core.tracer.is_some() {
+            self.router().trace_handled(slot);
+        }
+        if self.core.observed.contains(Watch::RECEIVED) {
+            self.nodes.observe_received(from, to, payload, &mut self.core);
+        }
+        self.core.messages.remove(slot);
+        let link = u64::from(from.number()) << 32 | u64::from(to.number());
+        self.core.event(link, digest);
+        if from != to {
+            self.core.counts.delivered += 1;
+        }
+    }
+
+    /// Passes a client request to its host, which must be ready.
+    #[inline(never)]
+    pub(super) fn deliver_request(&mut self, slot: u32) {
+        if self.core.tracer.is_some() {
+            self.router().trace_handled(slot);
+        }
+        let InFlight { to, digest, payload, on_network, .. } = self.core.messages.remove(slot);
+        let ClientMessage { id, body, .. } = self.core.client_messages.remove(payload);
+        let Body::Request(op) = body else {
+            unreachable!("hosts get requests only");
+        };
+        self.core.event(tag::REQUEST | u64::from(to.number()), digest);
+        self.core.counts.delivered += u64::from(on_network);
+        self.step(to, |nodes, core| nodes.request(to, id, &op, core));
+    }
+
+    /// Passes a reply to its client.
+    pub(super) fn deliver_reply(&mut self, slot: u32) {
+        if self.core.tracer.is_some() {
+            self.router().trace_handled(slot);
+        }
+        self.clients_mut().on_reply(slot);
     }
 
     /// Sends a message to every peer.
@@ -297,7 +326,10 @@ impl Kernel {
             self.observe_replied(from, payload);
         }
         if to.is_operator() {
-            return self.answer_operator(slot);
+            if let Some(schedule) = &mut self.schedule {
+                schedule.note_reply(self.core.client_messages.get(payload));
+            }
+            return self.operators_mut().on_reply(slot);
         }
         self.core.count_sent(kind, size);
         self.enter_network(slot, &message);
@@ -320,188 +352,32 @@ impl Kernel {
         {
             return self.core.push(at, Slot::Message(slot));
         }
-        if self.schedule.is_some() {
-            return self.hold_for_schedule(slot);
+        if let Some(schedule) = &mut self.schedule {
+            schedule.hold(slot, now);
+            return self.router().trace_sent(slot, MessageFate::Arrives, None);
         }
         let route = self.core.network.route(from, to, kind, word, now);
         if self.watches_sends {
             self.watch_sent(slot, route);
         }
-        self.take_route(slot, (from, to), route);
-    }
-
-    /// Applies `route` to the message and to its duplicate, if any.
-    #[inline(always)]
-    pub(super) fn take_route(&mut self, slot: u32, link: (NodeId, NodeId), route: Route) {
-        if route.copy.is_some() || route.is_tampered() {
-            self.take_unusual_route(slot, link, route);
-        } else if let Delivery::Arrives(at) = route.fate {
-            self.core.push(at, Slot::Message(slot));
-        } else {
-            self.depart(slot, link, route.fate);
+        match route.fate {
+            Delivery::Arrives(at) if route.copy.is_none() && !route.is_tampered() => {
+                self.core.push(at, Slot::Message(slot));
+            }
+            _ => self.router().take_route(slot, (from, to), route),
         }
-    }
-
-    #[inline(never)]
-    fn take_unusual_route(&mut self, slot: u32, link: (NodeId, NodeId), route: Route) {
-        if !self.core.messages.get(slot).is_of_client() {
-            if route.is_tampered() {
-                return self.send_tampered(slot, route);
-            }
-            if let Some(at) = route.copy {
-                let copy = self.make_copy(slot);
-                self.depart(copy, link, copy_delivery(route.fate, at, self.core.now));
-            }
-        }
-        self.depart(slot, link, route.fate);
-    }
-
-    /// Schedules, queues or drops a message according to `fate`.
-    #[inline(never)]
-    pub(super) fn depart(&mut self, slot: u32, (from, to): (NodeId, NodeId), fate: Delivery) {
-        match fate {
-            Delivery::Arrives(at) => self.core.push(at, Slot::Message(slot)),
-            Delivery::Clogged(delay_ns) => {
-                self.core.clog(from, to, Clogged { slot, delay_ns });
-            }
-            Delivery::Lost => {
-                self.core.counts.lost += 1;
-                self.drop_message(slot);
-            }
-            Delivery::Cut => {
-                self.core.counts.cut += 1;
-                self.drop_message(slot);
-            }
-            Delivery::Queued(delay_ns) => self.enter_link(slot, (from, to), delay_ns),
-            Delivery::SlowPath => self.send_slow_path(slot),
-        }
-    }
-
-    /// Duplicates a message and returns the slot of the copy.
-    #[inline(never)]
-    pub(super) fn make_copy(&mut self, slot: u32) -> u32 {
-        let message = self.core.messages.get_mut(slot);
-        message.payload = self.nodes.share(message.payload, 1);
-        let message = *message;
-        let copy = self.core.messages.insert(message);
-        self.core.counts.duplicated += 1;
-        self.number_message(copy);
-        self.core.trace(Some(message.from), TraceEvent::Copied { message_id: slot, copy }, &"");
-        copy
     }
 
     /// Reports a sent message to pending crashes, observers and the tracer.
     #[cold]
     fn watch_sent(&mut self, slot: u32, route: Route) {
         let InFlight { from, to, kind, size, .. } = *self.core.messages.get(slot);
-        self.note_sent(from, kind);
+        self.crash_points.note_sent(&self.core, from, kind);
         if kind < CLIENT_REPLY_KIND {
             self.core.show(&ObserverEvent::Sent { from, to, kind, size });
         }
         if route.fate != Delivery::SlowPath {
-            self.trace_sent(slot, fate_of(route.fate), None);
+            self.router().trace_sent(slot, fate_of(route.fate), None);
         }
-    }
-
-    pub(super) fn trace_sent(&mut self, slot: u32, fate: MessageFate, end: Option<EndId>) {
-        self.number_message(slot);
-        if self.core.tracer.is_some() {
-            let message @ InFlight { from, to, kind, payload, .. } = *self.core.messages.get(slot);
-            let accepts = if message.is_of_client() {
-                self.core.client_messages.get(payload).accepts()
-            } else {
-                self.nodes.accepts(payload)
-            };
-            let what = TraceEvent::Sent {
-                accepts,
-                to,
-                kind: &self.core.kind_name(kind),
-                message_id: self.core.message_id(slot),
-                fate,
-                ports: end.and_then(|end| self.core.socket_ports(end)),
-                operation: self.core.operation_of(slot),
-            };
-            self.trace_message(from, what, slot);
-        }
-    }
-
-    /// Traces an entry whose text is the content of a message.
-    #[cold]
-    pub(super) fn trace_message(&mut self, host: NodeId, what: TraceEvent<'_>, slot: u32) {
-        let message = *self.core.messages.get(slot);
-        let (nodes, payload) = (&*self.nodes, message.payload);
-        if !self.core.shared.tracing {
-            self.core.trace(Some(host), what, &"");
-        } else if message.is_of_client() {
-            let text = self.core.client_messages.get(payload).text(nodes);
-            self.core.trace(Some(host), what, &text);
-        } else {
-            self.core.trace(Some(host), what, &PayloadText { nodes, payload });
-        }
-    }
-
-    /// Drops an event that cannot be delivered. Network messages are counted under `why`.
-    #[cold]
-    pub(super) fn drop_arrival(&mut self, slot: Slot, why: MessageFate) {
-        let slot = match slot {
-            Slot::Message(slot) => slot,
-            Slot::InternalEvent(slot) => {
-                self.core.internals.remove(slot);
-                return;
-            }
-        };
-        let counts = &mut self.core.counts;
-        let count = match why {
-            MessageFate::HostDown => &mut counts.host_down,
-            MessageFate::Lost => &mut counts.lost,
-            MessageFate::Cut => &mut counts.cut,
-            MessageFate::Undecodable => &mut counts.undecodable,
-            MessageFate::QueueDropped => &mut counts.queue_dropped,
-            MessageFate::Arrives
-            | MessageFate::Clogged
-            | MessageFate::Queued
-            | MessageFate::Streams => unreachable!("{why:?} is not a reason to drop a message"),
-        };
-        let InFlight { from, to, kind, on_network, .. } = *self.core.messages.get(slot);
-        *count += u64::from(on_network);
-        let message_id = self.core.message_id(slot);
-        self.drop_message(slot);
-        if on_network {
-            let kind = self.core.kind_name(kind);
-            let what = TraceEvent::Dropped { from, kind: &kind, message_id, why };
-            self.core.trace(Some(to), what, &"");
-        }
-    }
-
-    pub(super) fn drop_message(&mut self, slot: u32) {
-        let message = self.core.messages.remove(slot);
-        if message.is_of_client() {
-            self.core.client_messages.remove(message.payload);
-        } else {
-            self.nodes.discard(message.payload);
-        }
-    }
-}
-
-/// Returns the outcome for a duplicate due at `at`. If the original waits on the link, so does the
-/// duplicate.
-pub(super) fn copy_delivery(fate: Delivery, at: SimTime, now: SimTime) -> Delivery {
-    match fate {
-        Delivery::Clogged(_) => Delivery::Clogged((at - now).as_nanos() as u64),
-        Delivery::Queued(_) => Delivery::Queued((at - now).as_nanos() as u64),
-        Delivery::Arrives(_) | Delivery::Lost | Delivery::Cut | Delivery::SlowPath => {
-            Delivery::Arrives(at)
-        }
-    }
-}
-
-pub(super) fn fate_of(fate: Delivery) -> MessageFate {
-    match fate {
-        Delivery::Arrives(_) => MessageFate::Arrives,
-        Delivery::Clogged(_) => MessageFate::Clogged,
-        Delivery::Lost => MessageFate::Lost,
-        Delivery::Cut => MessageFate::Cut,
-        Delivery::Queued(_) => MessageFate::Queued,
-        Delivery::SlowPath => unreachable!("the slow path decides the fate before it is traced"),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::milestone::{HostValue, Milestone, Rule};
 use crate::check::view::{NodeTable, View};
-use crate::kernel::Core;
+use crate::kernel::core::Core;
 use crate::node::Node;
 use crate::util::id::NodeId;
 
@@ -17,7 +17,7 @@ pub(crate) struct MilestoneTracker<N: Node> {
     entries: Vec<MilestoneState<N>>,
     /// The indices to evaluate after each step.
     pending: Vec<usize>,
-    /// The milestones that record a time per host, in the order of [`Core::host_times`].
+    /// The milestones that record a time per host, in the order of their host times.
     by_host: Vec<usize>,
     /// The positions in `by_host` that some host has yet to reach.
     pending_by_host: Vec<usize>,
@@ -227,7 +227,7 @@ impl<N: Node> MilestoneTracker<N> {
         // A milestone that already holds at the heal took no further work.
         if milestone.is_convergence() && core.healed_at != Some(core.now) {
             core.record_activity();
-            core.milestones[index].after_heal = core.healed_at.and(Some(core.now));
+            core.milestones.reached[index].after_heal = core.healed_at.and(Some(core.now));
         }
     }
 
@@ -250,12 +250,12 @@ impl<N: Node> MilestoneTracker<N> {
         let (Rule::Everywhere(holds) | Rule::EachHost(holds)) = rule else {
             return false;
         };
-        if core.host_times[index].first[host.index()].is_some() {
+        if core.milestones.host_times[index].first[host.index()].is_some() {
             return false;
         }
         let world = core.view(nodes);
         let is_reached = world.node(host).is_some_and(|node| holds(&world, host, node));
-        let times = &mut core.host_times[index];
+        let times = &mut core.milestones.host_times[index];
         if is_reached {
             times.first[host.index()] = Some(core.now);
             times.missing -= 1;
@@ -308,7 +308,7 @@ impl Core {
     /// Tells the tracer that the milestone with this index has just occurred.
     pub(super) fn trace_occurrence(&mut self, index: usize) {
         if let Some(tracer) = self.tracer.as_mut().filter(|_| self.shared.tracing) {
-            let milestone = &self.milestones[index];
+            let milestone = &self.milestones.reached[index];
             tracer.milestone_occurs(milestone.name, milestone.about, self.now);
         }
     }

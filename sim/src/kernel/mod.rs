@@ -3,14 +3,27 @@
 //! The kernel is not generic, so it is compiled once. It calls the protocol through [`Nodes`], once
 //! per step. The scenario runner or a test calls [`Kernel::run`], which returns at wake-ups,
 //! watched conditions and violations.
+//!
+//! Read `step.rs` first. [`Kernel`] itself runs steps, and starts and stops hosts. It delegates all
+//! else to parts, which get only their own state and the shared [`Core`]:
+//!
+//! | part | subject |
+//! |---|---|
+//! | `router/`, `connections/` | messages between their departure and their arrival |
+//! | `clients/`, `operator.rs`, `history.rs` | operations, their retries and their record |
+//! | `host.rs` | the timers, inbox and outbox of one host |
+//! | `holds.rs`, `membership.rs` | the active faults, and the hosts that have joined or left |
+//! | `crash_points.rs`, `point_log.rs` | the place in a step at which a host crashes |
+//! | `watches.rs`, `milestone_log.rs`, `limits.rs` | the progress of a run, and reasons to stop |
+//! | `hosted.rs` | the reports of runtimes |
+//!
+//! `manual.rs` and `schedule.rs` direct the kernel from above.
 
 pub(crate) mod activity;
-mod assertions;
 mod blocking;
-mod client_phases;
+mod boot;
 mod clients;
 mod clocks;
-mod commands;
 pub(crate) mod config;
 mod connections;
 mod core;
@@ -18,46 +31,62 @@ pub(crate) mod counters;
 mod crash;
 mod crash_points;
 mod device;
+mod effect_list;
 mod erased_nodes;
+mod events;
 mod fast_world;
 mod faults;
-mod final_operations;
-mod first_boot;
+mod history;
 mod holds;
 mod host;
 mod hosted;
+mod inbox;
 mod lifecycle;
 mod limits;
-mod links;
 mod manual;
+mod membership;
 mod messages;
+mod milestone_log;
 mod milestone_tracker;
 mod operator;
 mod point_log;
 mod receipts;
+mod router;
 mod schedule;
 pub(crate) mod sim;
+mod slow_steps;
 mod step;
 mod step_events;
-mod tampering;
+mod timers;
 pub(crate) mod trace;
 mod typed_nodes;
+mod watches;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::check::invariant::{InvariantError, Subject};
-use crate::check::milestone::MilestoneTimes;
 use crate::check::observer::Observer;
+use crate::kernel::clients::ClientPool;
 use crate::kernel::config::{Config, Cpu};
+use crate::kernel::core::Core;
 use crate::kernel::counters::MessageCounts;
+use crate::kernel::crash_points::CrashPoints;
 use crate::kernel::erased_nodes::Nodes;
+use crate::kernel::events::InternalEvent;
+use crate::kernel::history::History;
+use crate::kernel::holds::Holds;
+use crate::kernel::hosted::HostedState;
+use crate::kernel::limits::Watchdog;
+use crate::kernel::membership::Membership;
+use crate::kernel::operator::OperatorTable;
+use crate::kernel::router::Router;
 use crate::kernel::trace::Tracer;
+use crate::network::Connections;
 use crate::node::Retry;
-use crate::node::client::{AnyWorkload, ClientConfig, ClientRecord, OperationCounts};
+use crate::node::client::{ClientRecord, OperationCounts};
 use crate::node::effects::RawEffect;
 use crate::node::shared::Buggify;
 use crate::util::id::{HoldId, NodeId};
@@ -66,56 +95,37 @@ use crate::util::rng::Streams;
 use crate::util::time::SimTime;
 use crate::util::value::Value;
 
-use self::clients::Client;
+pub use self::clients::driver::ClientDriver;
+pub use self::clients::progress::{ClientProgress, UnfinishedClient, UnsentOperation};
 pub use self::clocks::ClockFault;
-pub use self::core::Condition;
-pub(crate) use self::core::Core;
-use self::core::{HostTimes, InternalEvent, Reached, Slot};
 pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::fast_world::{FastWorld, Outstanding};
 pub use self::faults::Fault;
-use self::final_operations::FinalStep;
-pub use self::final_operations::{UnfinishedClient, UnsentOperation};
+pub use self::hosted::ProgramReports;
 pub use self::limits::TrafficSample;
-pub use self::manual::PendingMessage;
-pub(crate) use self::messages::ClientMessage;
-use self::operator::OperatorRequest;
-pub use self::operator::Submission;
+pub use self::manual::{ManualDriver, ManualView, PendingMessage};
+pub use self::milestone_log::MilestoneLog;
+pub use self::operator::{OperatorDriver, OperatorView, Submission};
 pub use self::point_log::PassedPoint;
-pub use self::schedule::{Input, InputEvent, Taken};
+pub use self::router::view::NetworkView;
+pub use self::schedule::{Input, InputEvent, ScheduleDriver, ScheduleView, Taken};
 pub use self::step_events::{StepEvent, StepWatcher};
+pub use self::watches::Condition;
 
 /// A running simulation of any protocol. [`crate::Sim`] adds typed access.
 pub struct Kernel {
     pub(crate) core: Core,
     pub(crate) nodes: Box<dyn Nodes>,
     config: Config,
-    clients: Vec<Client>,
-    /// The periods in which no workload starts an operation.
-    silences: Vec<Range<SimTime>>,
-    /// The final operations of every client, after the heal.
-    finals: Vec<FinalStep>,
-    /// The hosts that have answered a final operation with a result.
-    final_repliers: BTreeSet<NodeId>,
-    /// When the clients stopped their workloads.
-    workloads_ended: Option<SimTime>,
-    /// When a [`FastWorld`] replaced the base settings.
-    fast_since: Option<SimTime>,
-    retry: Retry,
-    /// The hosts that clients choose from. `None` means all members.
-    asked_by_clients: Option<Vec<NodeId>>,
-    operator: Vec<OperatorRequest>,
-    history: Vec<ClientRecord<Value, Value>>,
-    operations: OperationCounts,
-    holds: holds::Holds,
-    memory: limits::MemoryCount,
-    traffic: limits::TrafficSamples,
-    /// Returns true once the caller wants the run to end.
-    interrupt: Option<Box<dyn Fn() -> bool>>,
-    /// Hosts that have left, including spares.
-    away: BTreeSet<NodeId>,
-    /// Spare hosts that have joined at some time.
-    joined: BTreeSet<NodeId>,
+    connections: Connections,
+    clients: ClientPool,
+    operators: OperatorTable,
+    history: History,
+    holds: Holds,
+    crash_points: CrashPoints,
+    membership: Membership,
+    hosted: HostedState,
+    watchdog: Watchdog,
     /// The hosts that a fault has taken down before their first boot, and that have not booted.
     delayed_boots: BTreeSet<NodeId>,
     /// Whether the configuration changes the processor of any host.
@@ -125,14 +135,8 @@ pub struct Kernel {
     always_slow: bool,
     /// Whether a tracer, an observer, a fault or a schedule needs to see each message that leaves.
     watches_sends: bool,
-    /// A crash that the latest send triggered. The kernel has not applied it yet.
-    triggered: Option<(NodeId, HoldId)>,
-    /// Present once a crash has waited for a numbered point.
-    point_log: Option<Box<point_log::PointLog>>,
     /// Present while the caller chooses each input.
     schedule: Option<Box<schedule::Schedule>>,
-    /// Present if the caller may move single messages and timers.
-    manual: Option<Box<manual::ManualControl>>,
 }
 
 /// The reason why [`Kernel::run`] returned.
@@ -202,65 +206,24 @@ impl Kernel {
             core: Core::new(&config, kinds),
             nodes,
             has_slow_hosts: config.hosts.iter().any(|host| host.cpu != Cpu::PLAIN),
+            clients: ClientPool::new(config.clients, retry),
             config,
-            clients: Vec::new(),
-            silences: Vec::new(),
-            finals: Vec::new(),
-            final_repliers: BTreeSet::new(),
-            workloads_ended: None,
-            fast_since: None,
-            retry,
-            asked_by_clients: None,
-            operator: Vec::new(),
-            history: Vec::new(),
-            operations: OperationCounts::default(),
-            holds: holds::Holds::default(),
-            memory: limits::MemoryCount::default(),
-            traffic: limits::TrafficSamples::default(),
-            interrupt: None,
-            away: BTreeSet::new(),
-            joined: BTreeSet::new(),
+            connections: Connections::default(),
+            operators: OperatorTable::default(),
+            history: History::default(),
+            holds: Holds::default(),
+            membership: Membership::default(),
+            hosted: HostedState::default(),
+            watchdog: Watchdog::default(),
             delayed_boots: BTreeSet::new(),
             always_slow: false,
             watches_sends: false,
-            triggered: None,
-            point_log: None,
+            crash_points: CrashPoints::default(),
             schedule: None,
-            manual: None,
         };
         kernel.choose_step_path();
         kernel.core.schedule_boots(&kernel.config);
         kernel
-    }
-
-    /// Declares the milestones. The order must match the indices that [`Nodes`] uses.
-    pub(crate) fn declare_milestones(
-        &mut self,
-        names_and_descriptions: Vec<(&'static str, &'static str)>,
-    ) {
-        let awaited = |(name, about)| Reached { name, about, first: None, after_heal: None };
-        self.core.milestones = names_and_descriptions.into_iter().map(awaited).collect();
-    }
-
-    /// Starts recording when each host reaches these milestones.
-    pub(crate) fn keep_host_times(&mut self, names: Vec<&'static str>) {
-        let hosts = self.core.hosts.len();
-        let times = |name| HostTimes { name, first: vec![None; hosts], missing: hosts };
-        self.core.host_times = names.into_iter().map(times).collect();
-    }
-
-    /// Adds a client that runs `program`, beginning at `start`.
-    pub fn add_client(
-        &mut self,
-        program: Box<dyn AnyWorkload>,
-        config: ClientConfig,
-        start: SimTime,
-    ) {
-        let number = self.clients.len() as u32;
-        assert!(number < self.config.clients, "too many clients: increase `Config::clients`");
-        self.clients.push(Client::new(program, config));
-        self.core.shared.clients = self.clients.len();
-        self.start_client(number, start);
     }
 
     /// Sends everything that happens to `tracer`.
@@ -299,37 +262,36 @@ impl Kernel {
         for (index, host) in self.core.hosts.iter_mut().enumerate() {
             host.machine.reseed(&streams, NodeId::host(index as u32));
         }
-        self.clients.iter_mut().for_each(Client::reseed);
+        self.clients.reseed();
     }
 
     /// Makes [`Kernel::run`] return [`Stop::Wake`] with this tag at time `at`.
     pub fn wake_at(&mut self, at: SimTime, tag: u64) {
-        self.core.push_internal(at.max(self.core.now), InternalEvent::FaultInjector { tag });
+        self.core.push_internal(at.max(self.core.now), InternalEvent::CallerWake { tag });
     }
 
     /// Makes [`Kernel::run`] return as soon as `condition` holds, which may be immediately. Returns
     /// the id that [`Stop::Condition`] will carry.
     pub fn watch(&mut self, condition: Condition) -> u64 {
-        self.core.watches_made += 1;
-        let id = self.core.watches_made;
-        self.core.watches.push((id, condition));
+        let id = self.core.watches.add(condition);
         let met = match condition {
-            Condition::Milestone(index) => self.core.milestones[index].first.is_some(),
-            Condition::Operations(count) => self.operations.ok >= count,
+            Condition::Milestone(index) => self.core.milestones.reached[index].first.is_some(),
+            Condition::Operations(count) => self.history.counts.ok >= count,
             Condition::Sent { .. } => {
-                self.core.check_watches();
+                self.core.watches.on_sent(&self.core.counts, &mut self.core.pending_stops);
                 false
             }
         };
         if met {
-            self.core.condition_holds(condition);
+            self.core.watches.on_condition(condition, &mut self.core.pending_stops);
         }
         id
     }
 
     /// Cancels a watch.
     pub fn unwatch(&mut self, id: u64) {
-        self.core.unwatch(id);
+        self.core.watches.remove(id);
+        self.core.pending_stops.retain(|stop| *stop != Stop::Condition(id));
     }
 
     /// Handles events up to and including `until`, or until another [`Stop`] reason occurs.
@@ -354,69 +316,6 @@ impl Kernel {
         }
     }
 
-    #[inline(never)]
-    fn run_loop(&mut self, until: SimTime) -> Stop {
-        loop {
-            if !self.core.pending_stops.is_empty() {
-                return self.core.pending_stops.remove(0);
-            }
-            let Some(key) = self.core.queue.peek() else {
-                return Stop::Idle;
-            };
-            if key.time() > until {
-                if until > self.core.now {
-                    self.core.now = until;
-                    self.core.instant_since = self.core.events;
-                }
-                return Stop::Until;
-            }
-            self.core.queue.remove_next(key);
-            if self.core.queue.take_refilled() {
-                self.prefetch();
-            }
-            if key.time() > self.core.now {
-                self.core.now = key.time();
-                self.core.instant_since = self.core.events;
-            }
-            let before = self.core.events;
-            self.dispatch(key.slot());
-            if self.core.events != before {
-                self.event_over();
-            }
-        }
-    }
-
-    /// Prefetches the data of upcoming events. The reads are independent, so their cache misses
-    /// overlap. This runs only when thousands of events are pending.
-    #[cold]
-    fn prefetch(&self) {
-        let mut seen = 0;
-        for key in self.core.queue.near_keys() {
-            if let Slot::Message(slot) = Slot::unpack(key.slot()) {
-                let to = self.core.messages.get(slot).to;
-                let host = self.core.hosts.get(to.number() as usize);
-                seen ^= host.map_or(0, |host| host.ready_at.nanos());
-            }
-        }
-        std::hint::black_box(seen);
-    }
-
-    /// Checks the limits and notifies the tracer after an event.
-    #[inline]
-    fn event_over(&mut self) {
-        if self.core.events >= self.core.next_check {
-            self.check_limits();
-        }
-        let core = &mut self.core;
-        if core.events - core.instant_since >= core.limits.events_per_instant {
-            core.pending_stops.push(Stop::Limit(Limit::EventsPerInstant));
-        }
-        if let Some(tracer) = &mut core.tracer {
-            tracer.event_over(core.events, core.digest.value());
-            tracer.inspect(&|host| self.nodes.node(host));
-        }
-    }
-
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
         // The lines before a panic often explain it.
         let mut effects = self.nodes.take_effects();
@@ -435,14 +334,6 @@ impl Kernel {
         self.core.pending_stops.clear();
         // The step is incomplete, so the run must not continue.
         self.core.queue.clear();
-    }
-
-    #[inline]
-    fn dispatch(&mut self, raw: u32) {
-        match Slot::unpack(raw) {
-            Slot::Message(slot) => self.on_message(slot),
-            Slot::InternalEvent(slot) => self.on_internal(slot),
-        }
     }
 
     /// The base settings. A [`FastWorld`] replaces those of the hosts.
@@ -477,12 +368,12 @@ impl Kernel {
 
     /// The type-erased history of client operations.
     pub fn records(&self) -> &[ClientRecord<Value, Value>] {
-        &self.history
+        &self.history.records
     }
 
     /// Operation counts by outcome.
     pub fn operations(&self) -> OperationCounts {
-        self.operations
+        self.history.counts
     }
 
     /// The initial members, in order.
@@ -495,50 +386,21 @@ impl Kernel {
         &self.core.kinds
     }
 
-    /// When the run reached each milestone.
-    pub fn milestones(&self) -> impl Iterator<Item = MilestoneTimes> + '_ {
-        self.core.milestones.iter().map(|milestone| MilestoneTimes {
-            name: milestone.name,
-            first: milestone.first,
-            after_heal: milestone.after_heal,
-        })
-    }
-
-    /// The index of a milestone, for [`Condition::Milestone`].
-    pub fn milestone_index(&self, name: &str) -> Option<usize> {
-        self.core.milestones.iter().position(|milestone| milestone.name == name)
-    }
-
-    /// For each milestone, the time at which each host reached it, in host order. Requires
-    /// [`crate::Sim::keep_host_times`].
-    pub fn host_times(&self) -> Vec<(&'static str, Vec<(NodeId, SimTime)>)> {
-        let reached = |HostTimes { name, first, .. }: &HostTimes| {
-            let hosts = (0_u32..).map(NodeId::host).zip(first);
-            (*name, hosts.filter_map(|(host, first)| Some((host, (*first)?))).collect())
-        };
-        self.core.host_times.iter().map(reached).collect()
-    }
-
     /// Starts the phase after the heal. Milestones that already hold are reached immediately.
     fn begin_healed_phase(&mut self, has_restarts: bool) {
         // Buggify injects faults, so it ends with them. Otherwise it could prevent all progress.
         self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
         self.announce_heal();
-        self.end_socket_backoffs();
-        self.release_timers();
+        self.router().end_socket_backoffs();
+        self.manual_mut().release_timers();
         let now_up = self.core.up;
         // Count restarting hosts as up, so that cluster-wide milestones wait for them. Hosts that
         // have left do not count.
         let members = self.core.shared.members.iter();
-        self.core.up = members.filter(|host| !self.away.contains(host)).count();
+        self.core.up = members.filter(|host| !self.membership.has_left(**host)).count();
         self.nodes.heal(has_restarts, &mut self.core);
         self.core.up = now_up;
-    }
-
-    /// How many messages have been handed to a handler.
-    pub fn delivered(&self) -> u64 {
-        self.core.counts.delivered
     }
 
     /// The counters so far. Omits `in_flight_at_end`, because computing it scans all messages.
@@ -552,5 +414,90 @@ impl Kernel {
         let in_flight = self.core.messages.iter().filter(|message| message.on_network);
         counts.in_flight_at_end = in_flight.count() as u64;
         counts
+    }
+}
+
+/// The parts.
+impl Kernel {
+    /// How far the clients have come.
+    #[inline]
+    pub fn clients(&self) -> ClientProgress<'_> {
+        ClientProgress { pool: &self.clients, core: &self.core, nodes: &*self.nodes }
+    }
+
+    /// Adds, silences and finishes clients.
+    #[inline]
+    pub fn clients_mut(&mut self) -> ClientDriver<'_> {
+        ClientDriver {
+            pool: &mut self.clients,
+            history: &mut self.history,
+            core: &mut self.core,
+            nodes: &*self.nodes,
+            membership: &self.membership,
+        }
+    }
+
+    /// The status of the operators' operations.
+    #[inline]
+    pub fn operators(&self) -> OperatorView<'_> {
+        OperatorView { table: &self.operators, history: &self.history, nodes: &*self.nodes }
+    }
+
+    /// Passes operations directly to hosts.
+    #[inline]
+    pub fn operators_mut(&mut self) -> OperatorDriver<'_> {
+        OperatorDriver {
+            table: &mut self.operators,
+            history: &mut self.history,
+            watchdog: &mut self.watchdog,
+            core: &mut self.core,
+            nodes: &*self.nodes,
+        }
+    }
+
+    /// The state of links and connections.
+    #[inline]
+    pub fn network(&self) -> NetworkView<'_> {
+        NetworkView { core: &self.core, connections: &self.connections }
+    }
+
+    #[inline(always)]
+    fn router(&mut self) -> Router<'_> {
+        Router { connections: &mut self.connections, core: &mut self.core, nodes: &mut *self.nodes }
+    }
+
+    /// The reports about hosted programs.
+    #[inline]
+    pub fn programs(&self) -> ProgramReports<'_> {
+        ProgramReports { hosted: &self.hosted, core: &self.core }
+    }
+
+    /// The pending messages and timers.
+    #[inline]
+    pub fn manual(&self) -> ManualView<'_> {
+        ManualView { core: &self.core, nodes: &*self.nodes }
+    }
+
+    /// Moves single messages and timers.
+    #[inline]
+    pub fn manual_mut(&mut self) -> ManualDriver<'_> {
+        ManualDriver { kernel: self }
+    }
+
+    /// The possible inputs of a scheduled run.
+    #[inline]
+    pub fn schedule(&self) -> ScheduleView<'_> {
+        ScheduleView { kernel: self }
+    }
+
+    /// Begins, advances and ends a scheduled run.
+    #[inline]
+    pub fn schedule_mut(&mut self) -> ScheduleDriver<'_> {
+        ScheduleDriver { kernel: self }
+    }
+
+    /// When the run reached its milestones.
+    pub fn milestones(&self) -> &MilestoneLog {
+        &self.core.milestones
     }
 }

@@ -1,13 +1,16 @@
 //! Operators pass operations directly to hosts, bypassing the network.
 //!
-//! [`Kernel::submit`] passes an operation to one host and does not record it in the history.
-//! [`Kernel::ask`] does record the operation, and the caller can retry until a host replies.
+//! [`OperatorDriver::submit`] passes an operation to one host and does not record it in the history.
+//! [`OperatorDriver::ask`] does record the operation, and the caller can retry until a host replies.
 //!
 //! Each `submit` uses a new operator id, because submissions may complete in any order. With `ask`,
 //! an operator has one pending operation at a time and can be reused afterwards.
 
-use crate::kernel::Kernel;
-use crate::kernel::core::Slot;
+use crate::kernel::core::Core;
+use crate::kernel::erased_nodes::Nodes;
+use crate::kernel::events::Slot;
+use crate::kernel::history::{History, RecordKey};
+use crate::kernel::limits::Watchdog;
 use crate::kernel::messages::{Body, InFlight};
 use crate::node::Answer;
 use crate::node::client::{HistoryEvent, Outcome};
@@ -24,9 +27,9 @@ pub struct Submission<R> {
     pub answer: Option<Answer<R>>,
 }
 
-pub(crate) struct OperatorRequest {
+struct OperatorRequest {
     id: OpId,
-    pub(super) op: Value,
+    op: Value,
     so_far: Submission<Value>,
     /// Whether the operation is still pending in the history.
     is_open: bool,
@@ -36,8 +39,76 @@ pub(crate) struct OperatorRequest {
     is_single: bool,
 }
 
-impl Kernel {
-    /// Passes an operation directly to `host`. Returns its number for [`Kernel::submission`], or
+impl OperatorRequest {
+    fn key(&self) -> RecordKey {
+        RecordKey { op: self.id, generation: 0, last: false }
+    }
+}
+
+/// The operations of all operators, by number.
+#[derive(Default)]
+pub(crate) struct OperatorTable {
+    requests: Vec<OperatorRequest>,
+}
+
+impl OperatorTable {
+    /// Looks up a submission. An id from a corrupted message may not exist.
+    fn submitted(&mut self, id: OpId) -> Option<&mut OperatorRequest> {
+        let index = usize::try_from(id.number).ok()?.checked_sub(1)?;
+        self.requests.get_mut(index).filter(|submitted| submitted.id == id)
+    }
+
+    pub(super) fn note_accepted(&mut self, id: OpId, position: u64) {
+        if let Some(submitted) = self.submitted(id).filter(|_| id.client.is_operator()) {
+            submitted.so_far.accepted = Some(position);
+        }
+    }
+}
+
+/// A read-only view of the operators' operations.
+#[derive(Clone, Copy)]
+pub struct OperatorView<'a> {
+    pub(crate) table: &'a OperatorTable,
+    pub(crate) history: &'a History,
+    pub(crate) nodes: &'a dyn Nodes,
+}
+
+impl<'a> OperatorView<'a> {
+    /// The status of an operation.
+    pub fn submission(self, number: u64) -> &'a Submission<Value> {
+        &self.table.requests[number as usize].so_far
+    }
+
+    /// Whether an operation from [`OperatorDriver::ask`] is still pending in the history.
+    pub fn is_open(self, number: u64) -> bool {
+        self.table.requests[number as usize].is_open
+    }
+
+    /// An operator's operation, as a trace describes it.
+    pub fn describe_request(self, number: u64) -> String {
+        self.nodes.op_text(&self.table.requests[number as usize].op)
+    }
+
+    /// The time and the text of the reply to [`OperatorDriver::ask_once`].
+    pub fn describe_reply(self, number: u64) -> Option<(SimTime, String)> {
+        let request = &self.table.requests[number as usize];
+        let answer = request.so_far.answer.clone()?.map(|ret| self.nodes.ret_text(&ret));
+        let end = self.history.records.iter().rfind(|record| record.op == request.id)?;
+        Some((end.time, answer.to_string()))
+    }
+}
+
+/// Passes operations directly to hosts, bypassing the network.
+pub struct OperatorDriver<'a> {
+    pub(crate) table: &'a mut OperatorTable,
+    pub(crate) history: &'a mut History,
+    pub(crate) watchdog: &'a mut Watchdog,
+    pub(crate) core: &'a mut Core,
+    pub(crate) nodes: &'a dyn Nodes,
+}
+
+impl OperatorDriver<'_> {
+    /// Passes an operation directly to `host`. Returns its number for [`OperatorView::submission`], or
     /// `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Value) -> Option<u64> {
         self.core.hosts.get(host.index()).filter(|host| host.is_up)?;
@@ -46,51 +117,43 @@ impl Kernel {
         Some(number)
     }
 
-    /// Records an operator's invocation in the history. Then call [`Kernel::hand_over`] until a
-    /// host replies, or end the operation with [`Kernel::give_up`]. To reuse an operator, pass the
+    /// Records an operator's invocation in the history. Then call [`OperatorDriver::hand_over`] until a
+    /// host replies, or end the operation with [`OperatorDriver::give_up`]. To reuse an operator, pass the
     /// number of its last answered operation as `before`.
     pub fn ask(&mut self, op: Value, before: Option<u64>) -> u64 {
         let event = HistoryEvent::Invoke { op: op.clone(), intended: self.core.now };
         let number = self.begin_submission(op, before, true);
-        self.record(self.operator[number as usize].id, false, event);
+        let key = self.table.requests[number as usize].key();
+        self.history.record(self.core, self.nodes, key, event);
         number
     }
 
-    /// Like [`Kernel::ask`], with one attempt at `host`. It reuses the operator of `before` only if
+    /// Like [`OperatorDriver::ask`], with one attempt at `host`. It reuses the operator of `before` only if
     /// that operation has a definite outcome.
     pub fn ask_once(&mut self, host: NodeId, op: Value, before: Option<u64>) -> u64 {
-        let is_decided =
-            |number: &u64| !matches!(self.submission(*number).answer, None | Some(Answer::Unknown));
+        let is_decided = |number: &u64| {
+            !matches!(
+                self.table.requests[*number as usize].so_far.answer,
+                None | Some(Answer::Unknown)
+            )
+        };
         let number = self.ask(op, before.filter(is_decided));
-        self.operator[number as usize].is_single = true;
+        self.table.requests[number as usize].is_single = true;
         self.hand_over(number, host);
         number
     }
 
-    /// An operator's operation, as a trace describes it.
-    pub fn describe_request(&self, number: u64) -> String {
-        self.nodes.op_text(&self.operator[number as usize].op)
-    }
-
-    /// The time and the text of the reply to [`Kernel::ask_once`].
-    pub fn describe_reply(&self, number: u64) -> Option<(SimTime, String)> {
-        let request = &self.operator[number as usize];
-        let answer = request.so_far.answer.clone()?.map(|ret| self.nodes.ret_text(&ret));
-        let end = self.history.iter().rfind(|record| record.op == request.id)?;
-        Some((end.time, answer.to_string()))
-    }
-
     fn begin_submission(&mut self, op: Value, before: Option<u64>, is_open: bool) -> u64 {
-        self.count_operation(op.measure().1);
-        let number = self.operator.len() as u64;
+        self.watchdog.count_operation(op.measure().1, self.core.limits);
+        let number = self.table.requests.len() as u64;
         let client = match before {
-            Some(before) => self.operator[before as usize].id.client,
+            Some(before) => self.table.requests[before as usize].id.client,
             None => NodeId::operator(number as u32),
         };
         // An operator's operation numbers increase, like a client's.
         let id = OpId { client, number: number + 1 };
         let so_far = Submission { accepted: None, answer: None };
-        self.operator.push(OperatorRequest {
+        self.table.requests.push(OperatorRequest {
             id,
             op,
             so_far,
@@ -101,12 +164,6 @@ impl Kernel {
         number
     }
 
-    /// Looks up a submission. An id from a corrupted message may not exist.
-    fn submitted(&mut self, id: OpId) -> Option<&mut OperatorRequest> {
-        let index = usize::try_from(id.number).ok()?.checked_sub(1)?;
-        self.operator.get_mut(index).filter(|submitted| submitted.id == id)
-    }
-
     /// Starts a new attempt at `host` and clears the previous reply. Returns false if the host is
     /// down.
     pub fn hand_over(&mut self, number: u64, host: NodeId) -> bool {
@@ -114,7 +171,7 @@ impl Kernel {
         if found.is_none_or(|host| !host.is_up) {
             return false;
         }
-        let submitted = &mut self.operator[number as usize];
+        let submitted = &mut self.table.requests[number as usize];
         let before = submitted.so_far.answer.take();
         submitted.is_doubtful |= matches!(before, Some(Answer::Unknown));
         let (id, op) = (submitted.id, submitted.op.clone());
@@ -125,7 +182,7 @@ impl Kernel {
 
     /// Abandons the latest attempt, which may still take effect.
     pub fn abandon_attempt(&mut self, number: u64) {
-        self.operator[number as usize].is_doubtful = true;
+        self.table.requests[number as usize].is_doubtful = true;
     }
 
     /// Completes an unanswered operation as `info`.
@@ -133,29 +190,11 @@ impl Kernel {
         self.end_submission(number, Outcome::Info);
     }
 
-    /// The status of an operation.
-    pub fn submission(&self, number: u64) -> &Submission<Value> {
-        &self.operator[number as usize].so_far
-    }
-
-    /// Whether an operation from [`Kernel::ask`] is still pending in the history.
-    pub fn is_open(&self, number: u64) -> bool {
-        self.operator[number as usize].is_open
-    }
-
-    pub(super) fn accepted(&mut self, id: OpId, position: u64) {
-        if let Some(submitted) = self.submitted(id).filter(|_| id.client.is_operator()) {
-            submitted.so_far.accepted = Some(position);
-        }
-    }
-
-    pub(super) fn answer_operator(&mut self, slot: u32) {
+    pub(super) fn on_reply(&mut self, slot: u32) {
         let InFlight { payload, .. } = self.core.messages.remove(slot);
-        if self.schedule.is_some() {
-            self.note_scheduled_reply(payload);
-        }
         let message = self.core.client_messages.remove(payload);
-        let (Body::Reply(answer), Some(submitted)) = (message.body, self.submitted(message.id))
+        let (Body::Reply(answer), Some(submitted)) =
+            (message.body, self.table.submitted(message.id))
         else {
             return;
         };
@@ -182,10 +221,9 @@ impl Kernel {
 
     /// Records the completion if the operation is pending in the history.
     fn end_submission(&mut self, number: u64, outcome: Outcome<Value>) {
-        let submitted = &mut self.operator[number as usize];
+        let submitted = &mut self.table.requests[number as usize];
         if std::mem::take(&mut submitted.is_open) {
-            let id = submitted.id;
-            self.record_end(id, false, outcome);
+            self.history.record_end(self.core, self.nodes, submitted.key(), outcome);
         }
     }
 }

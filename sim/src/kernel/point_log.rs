@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::Kernel;
+use crate::kernel::core::Core;
 use crate::kernel::crash_points::{
     CrashTiming, StepCut, disk_operations, is_output, truncation_point,
 };
@@ -35,7 +35,7 @@ pub struct PassedPoint {
 /// The points that a run has passed.
 #[derive(Debug, Default)]
 pub(super) struct PointLog {
-    points: Vec<PassedPoint>,
+    pub(super) points: Vec<PassedPoint>,
     hosts: BTreeMap<NodeId, PointCounter>,
 }
 
@@ -74,22 +74,20 @@ impl StepPrefix {
     }
 }
 
-impl Kernel {
-    /// The points that all hosts have passed, in order. The list is empty unless a crash with
-    /// [`CrashTiming::Point`] was injected.
-    pub fn passed_points(&self) -> &[PassedPoint] {
-        self.point_log.as_ref().map_or(&[], |log| &log.points)
-    }
-
+impl PointLog {
     /// Records the points of the step that just ran. Returns the earliest cut of the step: `other`,
     /// or that of a crash which waits for one of these points.
     #[cold]
-    pub(super) fn pass_points(&mut self, id: NodeId, other: Option<StepCut>) -> Option<StepCut> {
-        let actions = self.expand_step(id);
-        let mut log = self.point_log.take().expect("the caller has checked this");
-        let counter = log.hosts.entry(id).or_default();
-        let machine = &self.core.hosts[id.index()].machine;
-        let effects = &self.core.effects;
+    pub(super) fn record_step(
+        &mut self,
+        core: &Core,
+        id: NodeId,
+        actions: u64,
+        other: Option<StepCut>,
+    ) -> Option<StepCut> {
+        let counter = self.hosts.entry(id).or_default();
+        let machine = &core.hosts[id.index()].machine;
+        let effects = &core.effects;
 
         let operations = disk_operations(effects);
         let is_boot = counter.incarnation != Some(machine.incarnation);
@@ -110,22 +108,23 @@ impl Kernel {
                 let prefix = StepPrefix::of(effects, kept);
                 let number = counter.next;
                 counter.next += 1;
-                log.points.push(PassedPoint {
+                self.points.push(PassedPoint {
                     host: id,
                     number,
-                    time: self.core.now,
+                    time: core.now,
                     is_distinct: if kept == 0 { has_synced || is_boot } else { prefix != previous },
                     unsynced_operations: unsynced_before + (prefix.operation - start.operation),
                     is_recovery: counter.is_recovering,
                 });
                 previous = prefix;
-                if let Some(armed) = self.armed(id, |at| at == CrashTiming::Point(number)) {
+                if let Some(armed) =
+                    core.hosts[id.index()].armed(|at| at == CrashTiming::Point(number))
+                {
                     cut = Some(StepCut { hold: armed.hold, kept });
                     break;
                 }
             }
         }
-        self.point_log = Some(log);
         cut
     }
 }

@@ -1,9 +1,7 @@
 //! Records which message kinds the hosts of each role have handled.
 
-use crate::kernel::Kernel;
-
 /// For each message kind, the role index and status of every host that handled such a message.
-pub(crate) struct Receipts(Vec<Vec<(u16, &'static str)>>);
+pub(crate) struct Receipts(pub(super) Vec<Vec<(u16, &'static str)>>);
 
 impl Receipts {
     pub(crate) fn new(kinds: usize) -> Receipts {
@@ -24,19 +22,4 @@ impl Receipts {
 #[inline(never)]
 fn add(known: &mut Vec<(u16, &'static str)>, role: u16, status: &'static str) {
     known.push((role, status));
-}
-
-impl Kernel {
-    /// Returns the roles and statuses in which hosts handled messages of this kind. The result is
-    /// empty unless [`Sim::record_receivers`](crate::Sim::record_receivers) was called.
-    pub fn receivers(&self, kind: usize) -> Vec<(&str, &'static str)> {
-        let mut distinct = Vec::new();
-        for &(role, status) in &self.core.receipts.0[kind] {
-            let receiver = (self.core.shared.role_names[usize::from(role)].as_str(), status);
-            if !distinct.contains(&receiver) {
-                distinct.push(receiver);
-            }
-        }
-        distinct
-    }
 }

@@ -12,8 +12,9 @@ use crate::check::milestone::Milestone;
 use crate::check::view::View;
 use crate::kernel::config::Config;
 use crate::kernel::milestone_tracker::MilestoneTracker;
+use crate::kernel::operator::Submission;
 use crate::kernel::typed_nodes::TypedNodes;
-use crate::kernel::{Kernel, Stop, Submission};
+use crate::kernel::{Kernel, Stop};
 use crate::network::{Transport, TransportNeeds};
 use crate::node::client::{ClientConfig, ClientRecord, Target, Workload};
 use crate::node::{Message, Node, Op, Ret, Service};
@@ -104,7 +105,7 @@ impl<N: Node> Sim<N> {
         all.extend(milestones);
         // Spare hosts come last.
         let members = core.hosts.iter().rposition(|host| !host.is_spare);
-        self.kernel.declare_milestones(all.iter().map(|one| (one.name, one.about)).collect());
+        self.kernel.core.milestones.declare(all.iter().map(|one| (one.name, one.about)).collect());
         let milestones = MilestoneTracker::new(all, members.map_or(0, |last| last + 1));
         self.nodes_mut().milestones = milestones;
     }
@@ -113,11 +114,12 @@ impl<N: Node> Sim<N> {
     /// event and after [`Sim::set_milestones`].
     pub fn keep_host_times(&mut self) {
         let names = self.nodes_mut().milestones.keep_host_times();
-        self.kernel.keep_host_times(names);
+        let core = &mut self.kernel.core;
+        core.milestones.keep_host_times(names, core.hosts.len());
     }
 
     /// Records the status of each node just before it handles a message, for
-    /// [`Kernel::receivers`]. This does not change the run.
+    /// [`receivers`](crate::control::NetworkView::receivers). This does not change the run.
     pub fn record_receivers(&mut self, status_of: fn(&N) -> &'static str) {
         self.nodes_mut().status_of = Some(status_of);
     }
@@ -129,7 +131,7 @@ impl<N: Node> Sim<N> {
         config: ClientConfig,
         start: SimTime,
     ) {
-        self.kernel.add_client(Box::new(program), config, start);
+        self.kernel.clients_mut().add(Box::new(program), config, start);
     }
 
     /// A read-only view of all nodes and disks.
@@ -151,17 +153,17 @@ impl<N: Node> Sim<N> {
     /// Passes an operation directly to `host`. Returns its number for [`Sim::submission`], or
     /// `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Op<N>) -> Option<u64> {
-        self.kernel.submit(host, Value::new(op))
+        self.kernel.operators_mut().submit(host, Value::new(op))
     }
 
-    /// The typed form of [`Kernel::ask`].
+    /// The typed form of [`ask`](crate::control::OperatorDriver::ask).
     pub fn ask(&mut self, op: Op<N>, before: Option<u64>) -> u64 {
-        self.kernel.ask(Value::new(op), before)
+        self.kernel.operators_mut().ask(Value::new(op), before)
     }
 
     /// The status of an operator's operation.
     pub fn submission(&self, number: u64) -> Submission<Ret<N>> {
-        let Submission { accepted, answer } = self.kernel.submission(number).clone();
+        let Submission { accepted, answer } = self.kernel.operators().submission(number).clone();
         let answer = answer.map(|answer| answer.map(|ret| ret.get::<Ret<N>>().clone()));
         Submission { accepted, answer }
     }
@@ -182,7 +184,7 @@ impl<N: Node> Sim<N> {
     ) {
         let [first, finals] = [first, finals]
             .map(|ops| ops.into_iter().map(|(op, target)| (Value::new(op), target)).collect());
-        self.kernel.finish_clients(first, wait, finals);
+        self.kernel.clients_mut().finish(first, wait, finals);
     }
 }
 

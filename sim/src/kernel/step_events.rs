@@ -1,6 +1,7 @@
 //! Shows each step to a watcher before its effects apply, so that a fault can hit that very step.
 
-use crate::kernel::{Core, Kernel, Stop};
+use crate::kernel::core::Core;
+use crate::kernel::{Kernel, Stop};
 use crate::network::CLIENT_REPLY_KIND;
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;

@@ -11,12 +11,12 @@ use crate::check::invariant::{Observation, Watch};
 use crate::check::observer::ObserverEvent;
 use crate::check::view::NodeTable;
 use crate::kernel::blocking::DiskNotice;
+use crate::kernel::core::Core;
 use crate::kernel::erased_nodes::{Event, Nodes};
+use crate::kernel::messages::ClientMessage;
 use crate::kernel::milestone_tracker::MilestoneTracker;
 use crate::kernel::trace::{TraceEvent, format_truncated};
-use crate::kernel::{ClientMessage, Core};
-use crate::network::ConnectionId;
-use crate::network::PacketPorts;
+use crate::network::{ConnectionId, PacketPorts};
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, MessageInfo, RawEffect};
@@ -482,7 +482,8 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn heal(&mut self, has_restarts: bool, core: &mut Core) {
-        let complete: Vec<bool> = core.host_times.iter().map(|times| times.is_complete()).collect();
+        let complete: Vec<bool> =
+            core.milestones.host_times.iter().map(|times| times.is_complete()).collect();
         self.milestones.restart(&complete);
         for host in core.shared.members.clone() {
             self.evaluate_milestones(host, core);

@@ -13,7 +13,7 @@ use slab::Slab;
 
 use crate::disk::SyncId;
 use crate::network::links::LinkId;
-use crate::network::{CLIENT_REPLY_KIND, SocketTimer};
+use crate::network::{CLIENT_REPLY_KIND, PacketPorts, SocketTimer};
 use crate::util::id::NodeId;
 use crate::util::rng::mix;
 use crate::util::time::SimTime;
@@ -401,6 +401,108 @@ impl Connections {
         // Mix twice, because a stream shares its word with its first message.
         let word = mix(mix(self.slab[id.slot()].word, u64::from(CONTROL_KIND)), lane);
         Segment { content, kind: CONTROL_KIND, word, size: 0, attempts: 0 }
+    }
+
+    /// Whether the connection exists, and a process owns this end.
+    #[inline]
+    pub(crate) fn is_attached(&self, id: EndId) -> bool {
+        self.contains(id) && self[id].is_attached
+    }
+
+    #[inline]
+    pub(crate) fn push_inbound(&mut self, id: EndId, inbound: Inbound) {
+        let end = &mut self[id];
+        if end.is_attached {
+            end.receiver.queue.push_back(inbound);
+        }
+    }
+
+    /// Whether the end has an event that its node wants now.
+    #[inline]
+    pub(crate) fn is_readable(&self, id: EndId) -> bool {
+        let end = &self[id];
+        if !end.is_attached || end.is_released {
+            return false;
+        }
+        let has_event = match end.receiver.queue.front() {
+            // A failure ends the pause. Otherwise a node that only writes would never learn of it.
+            Some(Inbound::Message(_)) => !end.receiver.is_paused || end.phase == Phase::Closed,
+            Some(_) => true,
+            None => false,
+        };
+        if end.is_stream {
+            return has_event && self.current_stream(end.host, end.peer) == Some(id);
+        }
+        has_event || end.receiver.credit > 0
+    }
+
+    /// The ends that send on a link. Faults do not affect the connections of a host to itself.
+    #[inline]
+    pub(crate) fn ends_on_link(&self, from: NodeId, to: NodeId) -> Vec<EndId> {
+        if from == to {
+            return Vec::new();
+        }
+        self.ends.on_link((from, to)).collect()
+    }
+
+    #[inline]
+    pub(crate) fn ports_of(&self, id: EndId) -> PacketPorts {
+        PacketPorts::Connection { listener: self.listener_port(id) }
+    }
+
+    /// Whether a process on either end would notice a reset.
+    #[inline]
+    pub(crate) fn is_established(&self, id: EndId) -> bool {
+        [id, id.peer()].into_iter().any(|id| {
+            let end = &self[id];
+            end.phase == Phase::Open && end.is_attached && !end.is_finished()
+        })
+    }
+
+    /// The ports of an end and of its peer, if they are sockets.
+    #[inline]
+    pub(crate) fn socket_ports(&self, id: EndId) -> Option<[u16; 2]> {
+        let port = |end: EndId| self[end].address.port();
+        self[id].is_socket().then(|| [port(id), port(id.peer())])
+    }
+
+    /// The first segment that is not in flight, unless the end must keep it back.
+    #[inline]
+    pub(crate) fn next_segment(&self, id: EndId) -> Option<Segment> {
+        let end = &self[id];
+        let segment = *end.sender.segments.get(end.sender.in_flight)?;
+        let awaits_handshake = end.phase == Phase::Connecting && segment.content != Content::Syn;
+        let awaits_window = matches!(segment.content, Content::Message(_)) && end.is_window_full();
+        let must_wait = end.sender.is_backing_off || awaits_handshake || awaits_window;
+        (!must_wait).then_some(segment)
+    }
+
+    /// Removes the next segment, which must not be a message.
+    #[inline]
+    pub(crate) fn skip_segment(&mut self, id: EndId) {
+        let sender = &mut self[id].sender;
+        sender.segments.remove(sender.in_flight);
+        sender.losses = None;
+    }
+
+    #[inline]
+    pub(crate) fn wait_for_link(&mut self, id: EndId) {
+        if !std::mem::replace(&mut self[id].sender.waits_for_link, true) {
+            let link = self.link(id);
+            self.waiting_for_link.entry(link).or_default().push_back(id);
+        }
+    }
+
+    /// Whether a segment that left in this turn is still in flight.
+    #[inline]
+    pub(crate) fn is_current_turn(&self, id: EndId, turn: u32) -> bool {
+        self.contains(id) && self[id].sender.arrival_turn == turn
+    }
+
+    /// The end that `host` reads and writes for `peer`.
+    #[inline]
+    pub(crate) fn current_stream(&self, host: NodeId, peer: NodeId) -> Option<EndId> {
+        self.streams.on_link((host, peer)).next()
     }
 }
 

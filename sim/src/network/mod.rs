@@ -214,6 +214,8 @@ pub(crate) struct Network {
     cuts: LinkIndex,
     clogs: LinkIndex,
     pub(crate) contacts: Contacts,
+    pub(crate) checks_addressee: bool,
+    pub(crate) has_checksums: bool,
     zones: Option<Box<Zones>>,
     /// The burst state of links with correlated loss.
     losses: BurstLoss,
@@ -243,6 +245,8 @@ impl Network {
     pub(crate) fn new(config: NetworkConfig, nodes: usize, clients: usize) -> Self {
         let ports = || Box::new(Ports::new(&config.ports, &config.zones.hosts));
         let mut network = Network {
+            checks_addressee: config.addressee,
+            has_checksums: config.checksum,
             ports: config.ports.is_limited().then(ports),
             classes: vec![config.everywhere],
             nodes: nodes + clients,

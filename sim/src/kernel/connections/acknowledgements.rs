@@ -4,8 +4,7 @@
 //! segment has been unacknowledged for one retransmission timeout, TCP repeats only that segment
 //! (RFC 5681, section 3.1). The receiver discards the copies, so they need no events.
 
-use crate::kernel::Kernel;
-use crate::kernel::core::Core;
+use crate::kernel::router::Router;
 use crate::network::{Content, EndId};
 
 /// The state of the link on which an end gets its acknowledgements.
@@ -18,41 +17,39 @@ pub(super) enum WayBack {
     Dead,
 }
 
-impl Kernel {
+impl Router<'_> {
     /// Resumes an end after a fault on its reverse path has ended. A socket keeps its backoff.
     pub(super) fn on_way_back_released(&mut self, id: EndId) {
-        let sender = &self.core.connections[id].sender;
+        let sender = &self.connections[id].sender;
         if sender.missed_ack_at.is_none() {
             return;
         }
         if sender.awaits_ack {
             self.flush(id);
         }
-        self.core.update_timeouts(id);
+        self.update_timeouts(id);
     }
 
     /// Ends the backoff of a stopped end, because each segment of its peer carries the missing
     /// acknowledgements.
     pub(super) fn resume_if_acknowledged(&mut self, id: EndId) {
-        if self.core.connections[id].sender.awaits_ack && self.core.way_back(id) == WayBack::Open {
-            let sender = &mut self.core.connections[id].sender;
+        if self.connections[id].sender.awaits_ack && self.way_back(id) == WayBack::Open {
+            let sender = &mut self.connections[id].sender;
             sender.awaits_ack = false;
             sender.is_backing_off = false;
             self.flush(id);
         }
     }
-}
 
-impl Core {
     pub(super) fn way_back(&self, id: EndId) -> WayBack {
         let (from, to) = self.connections.link(id.peer());
         if from == to {
             WayBack::Open
         } else if self.is_cut(id.peer())
-            || self.network.loses_everything((from, to), self.ports_of(id))
+            || self.core.network.loses_everything((from, to), self.connections.ports_of(id))
         {
             WayBack::Dead
-        } else if self.network.is_clogged(from, to) {
+        } else if self.core.network.is_clogged(from, to) {
             WayBack::Clogged
         } else {
             WayBack::Open
@@ -67,15 +64,15 @@ impl Core {
         }
         self.meet_blocks(id.peer());
         let sender = &mut self.connections[id].sender;
-        sender.missed_ack_at.get_or_insert(self.now);
+        sender.missed_ack_at.get_or_insert(self.core.now);
         sender.lacks_ack |= way_back == WayBack::Dead;
     }
 
     /// Decides whether the next segment of an end must wait for an acknowledgement.
     pub(super) fn must_await_ack(&mut self, id: EndId, content: Content) -> bool {
-        let timeout = self.network.timeouts.retransmit;
+        let timeout = self.core.network.timeouts.retransmit;
         let missed_at = self.connections[id].sender.missed_ack_at;
-        let is_overdue = missed_at.is_some_and(|at| self.now >= at.saturating_add(timeout));
+        let is_overdue = missed_at.is_some_and(|at| self.core.now >= at.saturating_add(timeout));
         let must_wait = is_overdue
             && matches!(content, Content::Message(_) | Content::Fin)
             && self.way_back(id) != WayBack::Open;

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use crate::disk::SyncId;
 use crate::kernel::Kernel;
-use crate::kernel::core::Slot;
+use crate::kernel::events::Slot;
 use crate::kernel::messages::InFlight;
+use crate::kernel::router::Router;
 use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::network::{ConnectionError, ConnectionId, Content, EndId, GatedOutputs, Phase};
 use crate::node::connections::NetworkCall;
@@ -54,7 +55,7 @@ impl Kernel {
                 return self.schedule_answer(host, message, delay);
             }
             NetworkCall::Connect { connection, local, peer } => {
-                self.create_connection(host, connection, local, peer);
+                self.router().create_connection(host, connection, local, peer);
                 connection
             }
             NetworkCall::Send { connection, .. }
@@ -67,10 +68,10 @@ impl Kernel {
             | NetworkCall::SetKeepalive { connection, .. } => connection,
         };
         // The node may use a connection in the step that reports its failure.
-        let Some(&id) = self.core.connections.handles.get(&(host, connection)) else {
-            return self.drop_network_call(call);
+        let Some(&id) = self.connections.handles.get(&(host, connection)) else {
+            return self.router().drop_network_call(call);
         };
-        let end = &mut self.core.connections[id];
+        let end = &mut self.connections[id];
         end.is_released |= matches!(call, NetworkCall::Close(_) | NetworkCall::Abort(_));
         let output = match call {
             NetworkCall::SendDatagram { .. } | NetworkCall::ReceiveAnswer { .. } => {
@@ -79,27 +80,107 @@ impl Kernel {
             NetworkCall::Connect { .. } => ConnectionOutput::Connect,
             NetworkCall::Send { message, .. } => {
                 let peer = end.peer;
-                ConnectionOutput::Message(self.store_message(host, peer, message))
+                ConnectionOutput::Message(self.router().store_message(host, peer, message))
             }
             NetworkCall::Shutdown(_) => ConnectionOutput::Shutdown,
             NetworkCall::Close(_) => ConnectionOutput::Close,
             NetworkCall::Abort(_) => ConnectionOutput::Abort,
             NetworkCall::SetReading { is_on, .. } => {
                 end.receiver.is_paused = !is_on;
-                return self.core.wake_reader(id);
+                return self.router().wake_reader(id);
             }
             NetworkCall::SetTimers { timers, .. } => {
-                return self.core.set_socket_timers(id, timers);
+                return self.router().set_socket_timers(id, timers);
             }
-            NetworkCall::SetWindow { bytes, .. } => return self.set_window(id, bytes),
+            NetworkCall::SetWindow { bytes, .. } => return self.router().set_window(id, bytes),
             NetworkCall::SetKeepalive { is_on, .. } => {
                 end.has_keepalive = is_on;
-                return self.core.update_timeouts(id);
+                return self.router().update_timeouts(id);
             }
         };
         self.output_after(gate, id, output);
     }
 
+    fn send_datagram(&mut self, from: NodeId, to: NodeId, info: MessageInfo, gate: Option<SyncId>) {
+        if from == to || !self.core.network.has_streams() {
+            return self.send(from, to, info, gate);
+        }
+        let slot = self.router().store_message(from, to, info);
+        match gate {
+            None => self.release_output(HeldOutput::Datagram(slot)),
+            Some(sync) => self.router().hold_output(from, HeldOutput::Datagram(slot), sync),
+        }
+    }
+
+    fn schedule_answer(&mut self, host: NodeId, info: MessageInfo, delay: Duration) {
+        let slot = self.router().store_message(host, host, info);
+        self.record_departure(slot);
+        self.core.push(self.core.now.saturating_add(delay), Slot::Message(slot));
+    }
+
+    /// Sends an output, unless it must wait for `gate` or for an earlier output of the same end.
+    fn output_after(&mut self, gate: Option<SyncId>, id: EndId, output: ConnectionOutput) {
+        let end = &mut self.connections[id];
+        let Some(gate) = gate.max(end.gated.map(|earlier| earlier.gate)) else {
+            return self.send_output(id, output);
+        };
+        let count = end.gated.map_or(0, |earlier| earlier.count) + 1;
+        end.gated = Some(GatedOutputs { count, gate });
+        let host = end.host;
+        self.router().hold_output(host, HeldOutput::Connection(id, output), gate);
+    }
+
+    /// Sends an output whose sync has completed.
+    pub(in crate::kernel) fn release_output(&mut self, output: HeldOutput) {
+        match output {
+            HeldOutput::Message(slot) => self.leave(slot),
+            HeldOutput::Datagram(slot) => {
+                self.record_departure(slot);
+                self.router().route_datagram(slot);
+            }
+            HeldOutput::Connection(id, output) if self.connections.is_attached(id) => {
+                let gated = &mut self.connections[id].gated;
+                *gated = gated
+                    .filter(|gated| gated.count > 1)
+                    .map(|gated| GatedOutputs { count: gated.count - 1, ..gated });
+                self.send_output(id, output);
+            }
+            HeldOutput::Connection(..) => self.router().drop_output(output),
+        }
+    }
+
+    fn send_output(&mut self, id: EndId, output: ConnectionOutput) {
+        match output {
+            ConnectionOutput::Message(slot) => {
+                self.record_departure(slot);
+                self.router().queue_message(id, slot);
+            }
+            // A later output may have aborted the connection while this one waited.
+            ConnectionOutput::Connect if self.connections[id].phase != Phase::Idle => {}
+            ConnectionOutput::Connect => {
+                self.router().record_call(id, 0, "opens a connection to");
+                self.connections[id].phase = Phase::Connecting;
+                self.router().queue_control(id, Content::Syn);
+            }
+            ConnectionOutput::Shutdown => {
+                self.router().record_call(id, 1, "ends its stream to");
+                self.router().shut_down(id);
+            }
+            ConnectionOutput::Close => {
+                self.router().record_call(id, 2, "closes its connection to");
+                self.router().close(id);
+            }
+            ConnectionOutput::Abort => {
+                self.router().record_call(id, 3, "aborts its connection to");
+                self.router().detach(id);
+                self.router().abort(id, ConnectionError::Aborted);
+            }
+        }
+        self.router().free_if_unused(id);
+    }
+}
+
+impl Router<'_> {
     /// Frees the message of a call that will not be applied.
     pub(in crate::kernel) fn drop_network_call(&mut self, mut call: NetworkCall<MessageInfo>) {
         if let Some(message) = call.message_mut() {
@@ -118,7 +199,7 @@ impl Kernel {
         let to = self.core.shared.host_at(*peer.ip(), host).unwrap_or(host);
         let word = self.draw_word(host, to);
         self.core.network.contacts.add(host, to);
-        let connections = &mut self.core.connections;
+        let connections = &mut self.connections;
         let id = connections.insert((host, to), word, false);
         connections.handles.insert((host, handle), id);
         connections[id.peer()].address = peer;
@@ -147,23 +228,6 @@ impl Kernel {
         self.core.messages.insert(message)
     }
 
-    fn send_datagram(&mut self, from: NodeId, to: NodeId, info: MessageInfo, gate: Option<SyncId>) {
-        if from == to || !self.core.network.has_streams() {
-            return self.send(from, to, info, gate);
-        }
-        let slot = self.store_message(from, to, info);
-        match gate {
-            None => self.release_output(HeldOutput::Datagram(slot)),
-            Some(sync) => self.hold_output(from, HeldOutput::Datagram(slot), sync),
-        }
-    }
-
-    fn schedule_answer(&mut self, host: NodeId, info: MessageInfo, delay: Duration) {
-        let slot = self.store_message(host, host, info);
-        self.record_departure(slot);
-        self.core.push(self.core.now.saturating_add(delay), Slot::Message(slot));
-    }
-
     /// Drops an event for a host that is down. A machine with power still refuses a datagram.
     pub(in crate::kernel) fn drop_for_down_host(&mut self, host: NodeId, event: Slot) {
         let mut answer = None;
@@ -187,41 +251,10 @@ impl Kernel {
         }
     }
 
-    /// Sends an output, unless it must wait for `gate` or for an earlier output of the same end.
-    fn output_after(&mut self, gate: Option<SyncId>, id: EndId, output: ConnectionOutput) {
-        let end = &mut self.core.connections[id];
-        let Some(gate) = gate.max(end.gated.map(|earlier| earlier.gate)) else {
-            return self.send_output(id, output);
-        };
-        let count = end.gated.map_or(0, |earlier| earlier.count) + 1;
-        end.gated = Some(GatedOutputs { count, gate });
-        let host = end.host;
-        self.hold_output(host, HeldOutput::Connection(id, output), gate);
-    }
-
     fn hold_output(&mut self, host: NodeId, output: HeldOutput, gate: SyncId) {
         self.core.hosts[host.index()].cold().outbox.push_back((gate, output));
         if let Some(slot) = output.message_slot() {
             self.core.trace_queued(host, slot);
-        }
-    }
-
-    /// Sends an output whose sync has completed.
-    pub(in crate::kernel) fn release_output(&mut self, output: HeldOutput) {
-        match output {
-            HeldOutput::Message(slot) => self.leave(slot),
-            HeldOutput::Datagram(slot) => {
-                self.record_departure(slot);
-                self.route_datagram(slot);
-            }
-            HeldOutput::Connection(id, output) if self.core.is_attached(id) => {
-                let gated = &mut self.core.connections[id].gated;
-                *gated = gated
-                    .filter(|gated| gated.count > 1)
-                    .map(|gated| GatedOutputs { count: gated.count - 1, ..gated });
-                self.send_output(id, output);
-            }
-            HeldOutput::Connection(..) => self.drop_output(output),
         }
     }
 
@@ -235,12 +268,14 @@ impl Kernel {
         }
         let HeldOutput::Connection(id, _) = output else { return };
         // A crashed process has written nothing after this output, so its stream has no gap.
-        if !self.core.is_attached(id) || !self.is_up(self.core.connections[id].host) {
+        if !self.connections.is_attached(id)
+            || !self.core.hosts[self.connections[id].host.index()].is_up
+        {
             return;
         }
         // Later messages would follow a gap, so the connection must end here.
         self.abort(id, ConnectionError::Aborted);
-        let end = &mut self.core.connections[id];
+        let end = &mut self.connections[id];
         end.gated = None;
         if end.is_released {
             self.detach(id);
@@ -248,43 +283,13 @@ impl Kernel {
         self.free_if_unused(id);
     }
 
-    fn send_output(&mut self, id: EndId, output: ConnectionOutput) {
-        match output {
-            ConnectionOutput::Message(slot) => {
-                self.record_departure(slot);
-                self.queue_message(id, slot);
-            }
-            // A later output may have aborted the connection while this one waited.
-            ConnectionOutput::Connect if self.core.connections[id].phase != Phase::Idle => {}
-            ConnectionOutput::Connect => {
-                self.record_call(id, 0, "opens a connection to");
-                self.core.connections[id].phase = Phase::Connecting;
-                self.queue_control(id, Content::Syn);
-            }
-            ConnectionOutput::Shutdown => {
-                self.record_call(id, 1, "ends its stream to");
-                self.shut_down(id);
-            }
-            ConnectionOutput::Close => {
-                self.record_call(id, 2, "closes its connection to");
-                self.close(id);
-            }
-            ConnectionOutput::Abort => {
-                self.record_call(id, 3, "aborts its connection to");
-                self.detach(id);
-                self.abort(id, ConnectionError::Aborted);
-            }
-        }
-        self.free_if_unused(id);
-    }
-
     /// Adds an output without a message to the digest and the trace.
     fn record_call(&mut self, id: EndId, code: u64, verb: &str) {
-        let (host, peer) = self.core.connections.link(id);
-        let port = self.core.connections[id.peer()].address.port();
+        let (host, peer) = self.connections.link(id);
+        let port = self.connections[id.peer()].address.port();
         let detail = code << 48 | u64::from(port) << 32 | u64::from(peer.number());
         self.core.digest.fold2(TAG | u64::from(host.number()), detail);
-        let what = TraceEvent::ConnectionCall { peer, ports: self.core.socket_ports(id) };
+        let what = TraceEvent::ConnectionCall { peer, ports: self.connections.socket_ports(id) };
         self.core.trace(Some(host), what, &format_args!("{verb} {peer}:{port}"));
     }
 }

@@ -27,38 +27,31 @@ mod streams;
 mod transmission;
 
 pub(crate) use self::calls::HeldOutput;
-use crate::kernel::Kernel;
-use crate::kernel::core::Core;
-use crate::network::{EndId, PacketPorts};
+use crate::kernel::router::Router;
+use crate::network::EndId;
 use crate::util::id::NodeId;
 
-impl Kernel {
-    /// The number of connections that take memory. A connection counts until both ends are closed
-    /// and its last segment has arrived.
-    pub fn connection_count(&self) -> usize {
-        self.core.connections.count()
-    }
-
+impl Router<'_> {
     /// Starts the timeouts of the connections that a new cut affects.
     pub(super) fn on_cut(&mut self, from: NodeId, to: NodeId) {
-        for id in self.core.ends_on_link(from, to) {
-            self.core.update_timeouts(id);
+        for id in self.connections.ends_on_link(from, to) {
+            self.update_timeouts(id);
         }
     }
 
     /// Resumes the connections of a link after its last cut or its last clog is released.
     pub(super) fn on_link_released(&mut self, from: NodeId, to: NodeId) {
-        for id in self.core.ends_on_link(from, to) {
-            let end = &mut self.core.connections[id];
+        for id in self.connections.ends_on_link(from, to) {
+            let end = &mut self.connections[id];
             // Real TCP does not learn that the link is back, so a socket keeps its backoff.
             if !end.is_socket() {
                 end.sender.losses = None;
                 end.sender.is_backing_off = false;
             }
-            self.core.report_reads(id);
+            self.report_reads(id);
             self.flush(id);
             self.on_way_back_released(id.peer());
-            self.core.update_timeouts(id);
+            self.update_timeouts(id);
             self.free_if_unused(id);
         }
     }
@@ -68,8 +61,8 @@ impl Kernel {
     /// segment. A socket keeps its backoff.
     pub(super) fn retransmit_now(&mut self, links: &[(NodeId, NodeId)]) {
         for &(from, to) in links {
-            for id in self.core.ends_on_link(from, to) {
-                let end = &mut self.core.connections[id];
+            for id in self.connections.ends_on_link(from, to) {
+                let end = &mut self.connections[id];
                 if end.sender.losses.is_some() && !end.is_socket() {
                     end.sender.is_backing_off = false;
                     self.flush(id);
@@ -79,42 +72,31 @@ impl Kernel {
             }
         }
     }
-}
-
-impl Core {
-    /// The ends that send on a link. Faults do not affect the connections of a host to itself.
-    fn ends_on_link(&self, from: NodeId, to: NodeId) -> Vec<EndId> {
-        if from == to {
-            return Vec::new();
-        }
-        self.connections.ends.on_link((from, to)).collect()
-    }
 
     /// Whether the link on which the end sends is cut.
     fn is_cut(&self, id: EndId) -> bool {
         let (from, to) = self.connections.link(id);
-        from != to && (self.network.is_cut(from, to) || self.is_port_cut(id))
+        from != to && (self.core.network.is_cut(from, to) || self.is_port_cut(id))
     }
 
     /// Whether the link on which the end sends is cut or clogged.
     fn is_blocked(&self, id: EndId) -> bool {
         let (from, to) = self.connections.link(id);
-        from != to && (self.network.is_blocked(from, to) || self.is_port_cut(id))
+        from != to && (self.core.network.is_blocked(from, to) || self.is_port_cut(id))
     }
 
     /// Records that the cuts and clogs on the link of an end have affected its connection.
     fn meet_blocks(&self, id: EndId) {
         let link = self.connections.link(id);
-        self.network.meet_cuts(link);
-        self.network.meet_clogs(link);
+        self.core.network.meet_cuts(link);
+        self.core.network.meet_clogs(link);
     }
 
     fn is_port_cut(&self, id: EndId) -> bool {
-        self.network.filters_ports
-            && self.network.is_port_cut(self.connections.link(id), self.ports_of(id))
-    }
-
-    fn ports_of(&self, id: EndId) -> PacketPorts {
-        PacketPorts::Connection { listener: self.connections.listener_port(id) }
+        self.core.network.filters_ports
+            && self
+                .core
+                .network
+                .is_port_cut(self.connections.link(id), self.connections.ports_of(id))
     }
 }

@@ -6,8 +6,8 @@
 use crate::disk::SyncId;
 use crate::kernel::Kernel;
 use crate::kernel::connections::HeldOutput;
-use crate::kernel::core::Core;
 use crate::kernel::messages::InFlight;
+use crate::kernel::router::Router;
 use crate::kernel::sim::STREAM_BROKEN;
 use crate::kernel::trace::TraceEvent;
 use crate::network::{ConnectionError, Content, EndId, Inbound, Phase};
@@ -17,6 +17,20 @@ use crate::util::id::NodeId;
 const TAG: u64 = 9 << 56;
 
 impl Kernel {
+    pub(super) fn read_from_stream(&mut self, id: EndId, inbound: Inbound) {
+        if let Inbound::Message(slot) = inbound {
+            let message = *self.core.messages.get(slot);
+            return self.deliver_message(slot, &message);
+        }
+        let (host, peer) = self.connections.link(id);
+        self.router().detach(id);
+        self.core.event(TAG | u64::from(host.number()), u64::from(peer.number()));
+        self.core.trace(Some(host), TraceEvent::Disconnected { peer }, &"");
+        self.step(host, |nodes, core| nodes.disconnect(host, peer, core));
+    }
+}
+
+impl Router<'_> {
     /// Sends a message on the stream to its receiver.
     pub(in crate::kernel) fn send_on_stream(&mut self, slot: u32) {
         let id = self.stream_for(slot);
@@ -26,7 +40,7 @@ impl Kernel {
     /// Breaks the stream of a message that a failed sync drops. Later messages would follow a gap.
     pub(super) fn break_stream_of(&mut self, slot: u32) {
         let InFlight { from, to, .. } = *self.core.messages.get(slot);
-        if self.is_up(from) && self.uses_stream(from, to) {
+        if self.uses_stream(from, to) && self.core.hosts[from.index()].is_up {
             let id = self.stream_for(slot);
             self.note_broken_stream(id);
             self.abort(id, ConnectionError::Aborted);
@@ -51,9 +65,9 @@ impl Kernel {
     /// Returns the sender's end of the stream for a message, and opens that stream if needed.
     fn stream_for(&mut self, slot: u32) -> EndId {
         let InFlight { from, to, word, .. } = *self.core.messages.get(slot);
-        let id = self.core.current_stream(from, to).unwrap_or_else(|| {
+        let id = self.connections.current_stream(from, to).unwrap_or_else(|| {
             self.core.network.contacts.add(from, to);
-            let id = self.core.connections.insert((from, to), word, true);
+            let id = self.connections.insert((from, to), word, true);
             self.attach_stream(id.peer());
             id
         });
@@ -63,7 +77,7 @@ impl Kernel {
 
     /// Opens an idle end if its process is running.
     fn attach_stream(&mut self, id: EndId) {
-        let end = &mut self.core.connections[id];
+        let end = &mut self.connections[id];
         if end.phase == Phase::Idle && self.core.hosts[end.host.index()].is_up {
             end.phase = Phase::Open;
             end.is_attached = true;
@@ -75,16 +89,16 @@ impl Kernel {
         if content != Content::Reset {
             self.attach_stream(id);
         }
-        if self.core.connections[id].phase == Phase::Idle {
+        if self.connections[id].phase == Phase::Idle {
             self.close_stream(id);
         }
-        if self.core.connections[id].phase == Phase::Closed {
+        if self.connections[id].phase == Phase::Closed {
             return;
         }
         // The peer has opened a new stream, so the ends that it has forgotten need not time out.
-        let streams = self.core.connections.streams.on_link(self.core.connections.link(id));
+        let streams = self.connections.streams.on_link(self.connections.link(id));
         for older in streams.take_while(|other| *other != id).collect::<Vec<_>>() {
-            if self.core.connections[older.peer()].phase == Phase::Closed {
+            if self.connections[older.peer()].phase == Phase::Closed {
                 self.close_stream(older);
                 self.free_if_unused(older);
             }
@@ -93,28 +107,16 @@ impl Kernel {
 
     fn close_stream(&mut self, id: EndId) {
         self.fail(id, ConnectionError::Reset);
-        if !self.core.connections[id].is_attached {
-            self.core.retire_stream(id);
+        if !self.connections[id].is_attached {
+            self.retire_stream(id);
         }
-    }
-
-    pub(super) fn read_from_stream(&mut self, id: EndId, inbound: Inbound) {
-        if let Inbound::Message(slot) = inbound {
-            let message = *self.core.messages.get(slot);
-            return self.deliver_message(slot, &message);
-        }
-        let (host, peer) = self.core.connections.link(id);
-        self.detach(id);
-        self.core.event(TAG | u64::from(host.number()), u64::from(peer.number()));
-        self.core.trace(Some(host), TraceEvent::Disconnected { peer }, &"");
-        self.handle(host, |nodes, core| nodes.disconnect(host, peer, core));
     }
 
     /// Ends the connections of a host that stopped gracefully. Its streams deliver all outgoing
     /// messages, even if the peers keep sending.
     pub(in crate::kernel) fn close_connections_of(&mut self, host: NodeId) {
-        for id in self.core.connections.streams.on_host(host).collect::<Vec<_>>() {
-            let end = &mut self.core.connections[id];
+        for id in self.connections.streams.on_host(host).collect::<Vec<_>>() {
+            let end = &mut self.connections[id];
             end.lingers = end.is_attached;
         }
         self.end_connections_of(host);
@@ -122,25 +124,18 @@ impl Kernel {
 
     /// Reaches [`STREAM_BROKEN`] if the end belongs to a stream that is open on both hosts.
     pub(super) fn note_broken_stream(&mut self, id: EndId) {
-        let connections = &self.core.connections;
+        let connections = &self.connections;
         let is_open = [id, id.peer()].iter().all(|end| connections[*end].phase == Phase::Open);
         if is_open && connections[id].is_stream {
             self.core.reach_by_name(STREAM_BROKEN);
         }
-    }
-}
-
-impl Core {
-    /// The end that `host` reads and writes for `peer`.
-    pub(super) fn current_stream(&self, host: NodeId, peer: NodeId) -> Option<EndId> {
-        self.connections.streams.on_link((host, peer)).next()
     }
 
     /// Lets the next stream to the same peer take the place of this end.
     pub(super) fn retire_stream(&mut self, id: EndId) {
         let (host, peer) = self.connections.link(id);
         if self.connections.streams.remove((host, peer), id)
-            && let Some(next) = self.current_stream(host, peer)
+            && let Some(next) = self.connections.current_stream(host, peer)
         {
             self.wake_reader(next);
         }

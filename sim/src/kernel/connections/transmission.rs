@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::kernel::Kernel;
 use crate::kernel::connections::acknowledgements::WayBack;
-use crate::kernel::core::{Core, InternalEvent};
+use crate::kernel::events::InternalEvent;
 use crate::kernel::messages::InFlight;
+use crate::kernel::router::Router;
 use crate::kernel::trace::MessageFate;
 use crate::network::{
     Cargo, Content, Delivery, EndId, LossStreak, Packet, Phase, Segment, SocketTimer,
@@ -23,11 +23,11 @@ enum Attempt {
     Full,
 }
 
-impl Kernel {
+impl Router<'_> {
     /// Appends a message that has left its node to the send queue.
     pub(super) fn queue_message(&mut self, id: EndId, slot: u32) {
         let InFlight { kind, word, size, on_network, .. } = *self.core.messages.get(slot);
-        let is_closed = self.core.connections[id].phase == Phase::Closed;
+        let is_closed = self.connections[id].phase == Phase::Closed;
         if on_network {
             let fate = if is_closed { MessageFate::Lost } else { MessageFate::Streams };
             self.trace_sent(slot, fate, Some(id));
@@ -41,62 +41,61 @@ impl Kernel {
     }
 
     pub(super) fn queue_control(&mut self, id: EndId, content: Content) {
-        let segment = self.core.connections.control_segment(id, content);
+        let segment = self.connections.control_segment(id, content);
         self.queue_segment(id, segment);
     }
 
     fn queue_segment(&mut self, id: EndId, segment: Segment) {
-        self.core.connections[id].sender.segments.push_back(segment);
+        self.connections[id].sender.segments.push_back(segment);
         self.flush(id);
-        self.core.update_timeouts(id);
+        self.update_timeouts(id);
     }
 
     /// Transmits queued segments, after the ends that already wait for the same link.
     pub(super) fn flush(&mut self, id: EndId) {
-        let link = self.core.connections.link(id);
-        if !self.core.connections.waiting_for_link.contains_key(&link) {
+        let link = self.connections.link(id);
+        if !self.connections.waiting_for_link.contains_key(&link) {
             self.transmit_queued(id);
-        } else if self.core.next_segment(id).is_some() {
-            self.core.wait_for_link(id);
+        } else if self.connections.next_segment(id).is_some() {
+            self.connections.wait_for_link(id);
         }
     }
 
     /// Transmits queued segments until one is lost or must wait.
     fn transmit_queued(&mut self, id: EndId) {
-        while let Some(segment) = self.core.next_segment(id) {
+        while let Some(segment) = self.connections.next_segment(id) {
             // TCP never retransmits a reset. It repeats the last segment of the handshake only
             // while the peer asks for it.
             let is_reset = segment.content == Content::Reset;
-            let is_peer_closed = self.core.connections[id.peer()].phase == Phase::Closed;
+            let is_peer_closed = self.connections[id.peer()].phase == Phase::Closed;
             let is_needless_ack = segment.content == Content::Ack && is_peer_closed;
             if is_needless_ack {
-                self.core.skip_segment(id);
+                self.connections.skip_segment(id);
                 continue;
             }
-            if self.core.is_blocked(id) {
-                self.core.meet_blocks(id);
-                if is_reset && self.core.is_cut(id) {
-                    self.core.skip_segment(id);
+            if self.is_blocked(id) {
+                self.meet_blocks(id);
+                if is_reset && self.is_cut(id) {
+                    self.connections.skip_segment(id);
                     continue;
                 }
-                if self.core.connections[id].is_socket() && self.core.is_cut(id) {
+                if self.connections[id].is_socket() && self.is_cut(id) {
                     self.on_segment_lost(id);
                 }
                 return;
             }
-            if self.core.must_await_ack(id, segment.content) {
+            if self.must_await_ack(id, segment.content) {
                 // A socket learns of the repair only from the answer to a retransmission.
-                if self.core.connections[id].is_socket() && self.core.way_back(id) == WayBack::Dead
-                {
+                if self.connections[id].is_socket() && self.way_back(id) == WayBack::Dead {
                     self.on_segment_lost(id);
                 }
                 return;
             }
-            match self.core.transmit(id, segment) {
+            match self.transmit(id, segment) {
                 Attempt::Left => {}
-                Attempt::Lost if is_reset => self.core.skip_segment(id),
+                Attempt::Lost if is_reset => self.connections.skip_segment(id),
                 Attempt::Lost => return self.on_segment_lost(id),
-                Attempt::Full => return self.core.wait_for_link(id),
+                Attempt::Full => return self.connections.wait_for_link(id),
             }
         }
     }
@@ -105,25 +104,25 @@ impl Kernel {
     /// connection survives if its link has recovered by then.
     fn on_segment_lost(&mut self, id: EndId) {
         let now = self.core.now;
-        let sender = &mut self.core.connections[id].sender;
+        let sender = &mut self.connections[id].sender;
         sender.segments[sender.in_flight].attempts += 1;
         let LossStreak { since, count } =
             sender.losses.unwrap_or(LossStreak { since: now, count: 0 });
         sender.losses = Some(LossStreak { since, count: count + 1 });
-        if self.core.connections[id].is_socket() {
+        if self.connections[id].is_socket() {
             // The socket's own timer has the deadline.
-            self.core.back_off(id, count, SimTime::MAX);
-            return self.core.update_timeouts(id);
+            self.back_off(id, count, SimTime::MAX);
+            return self.update_timeouts(id);
         }
         let deadline = since.saturating_add(self.core.network.timeouts.dead_link);
         if count > 0 && now >= deadline {
             return self.time_out(id);
         }
-        self.core.back_off(id, count, deadline);
+        self.back_off(id, count, deadline);
     }
 
     pub(in crate::kernel) fn on_retransmit(&mut self, id: EndId, turn: u32) {
-        let connections = &mut self.core.connections;
+        let connections = &mut self.connections;
         if connections.contains(id) && connections[id].sender.retransmit_turn == turn {
             connections[id].sender.is_backing_off = false;
             self.flush(id);
@@ -133,18 +132,18 @@ impl Kernel {
 
     /// Lets the waiting ends of a link transmit in turn, until its queue is full again.
     pub(in crate::kernel) fn on_link_ready(&mut self, from: NodeId, to: NodeId) {
-        let Some(mut waiting) = self.core.connections.waiting_for_link.remove(&(from, to)) else {
+        let Some(mut waiting) = self.connections.waiting_for_link.remove(&(from, to)) else {
             return;
         };
         while let Some(id) = waiting.pop_front() {
-            if !self.core.connections.contains(id) {
+            if !self.connections.contains(id) {
                 continue;
             }
-            let sender = &mut self.core.connections[id].sender;
+            let sender = &mut self.connections[id].sender;
             sender.waits_for_link = false;
             let in_flight_before = sender.in_flight;
             self.transmit_queued(id);
-            let sender = &self.core.connections[id].sender;
+            let sender = &self.connections[id].sender;
             if !sender.waits_for_link {
                 self.free_if_unused(id);
                 continue;
@@ -155,77 +154,48 @@ impl Kernel {
             } else {
                 waiting.push_back(id);
             }
-            self.core.connections.waiting_for_link.insert((from, to), waiting);
+            self.connections.waiting_for_link.insert((from, to), waiting);
             return;
         }
     }
 
     pub(super) fn set_window(&mut self, id: EndId, bytes: u64) {
-        self.core.connections[id].window = bytes;
+        self.connections[id].window = bytes;
         // The peer may have read half of a smaller window already.
-        self.core.report_reads(id.peer());
+        self.report_reads(id.peer());
         self.flush(id);
-        self.core.update_timeouts(id);
+        self.update_timeouts(id);
     }
 
     /// Handles the peer's report that it has read `bytes`.
     pub(in crate::kernel) fn on_window_update(&mut self, id: EndId, bytes: u64) {
-        let connections = &mut self.core.connections;
+        let connections = &mut self.connections;
         if !connections.contains(id) || connections[id].phase == Phase::Closed {
             return;
         }
         connections[id].sender.window_used -= bytes;
         connections[id].receiver.credit += bytes;
         self.flush(id);
-        self.core.update_timeouts(id);
-        self.core.wake_reader(id);
+        self.update_timeouts(id);
+        self.wake_reader(id);
         self.free_if_unused(id);
-    }
-}
-
-impl Core {
-    /// The ports of an end and of its peer, if they are sockets.
-    pub(in crate::kernel) fn socket_ports(&self, id: EndId) -> Option<[u16; 2]> {
-        let port = |end: EndId| self.connections[end].address.port();
-        self.connections[id].is_socket().then(|| [port(id), port(id.peer())])
-    }
-
-    /// The first segment that is not in flight, unless the end must keep it back.
-    fn next_segment(&self, id: EndId) -> Option<Segment> {
-        let end = &self.connections[id];
-        let segment = *end.sender.segments.get(end.sender.in_flight)?;
-        let awaits_handshake = end.phase == Phase::Connecting && segment.content != Content::Syn;
-        let awaits_window = matches!(segment.content, Content::Message(_)) && end.is_window_full();
-        let must_wait = end.sender.is_backing_off || awaits_handshake || awaits_window;
-        (!must_wait).then_some(segment)
-    }
-
-    /// Removes the next segment, which must not be a message.
-    fn skip_segment(&mut self, id: EndId) {
-        let sender = &mut self.connections[id].sender;
-        sender.segments.remove(sender.in_flight);
-        sender.losses = None;
-    }
-
-    fn wait_for_link(&mut self, id: EndId) {
-        if !std::mem::replace(&mut self.connections[id].sender.waits_for_link, true) {
-            let link = self.connections.link(id);
-            self.connections.waiting_for_link.entry(link).or_default().push_back(id);
-        }
     }
 
     fn transmit(&mut self, id: EndId, segment: Segment) -> Attempt {
         let (from, to) = self.connections.link(id);
         let (size, turn) = (segment.size, self.connections[id].sender.arrival_turn);
         if from == to {
-            self.schedule_segment(id, turn, self.now);
-        } else if !self.network.admits(from, to, size) {
+            self.schedule_segment(id, turn, self.core.now);
+        } else if !self.core.network.admits(from, to, size) {
             return Attempt::Full;
-        } else if let Delivery::Arrives(at) =
-            self.network.route_segment((from, to), segment, self.ports_of(id), self.now)
-        {
+        } else if let Delivery::Arrives(at) = self.core.network.route_segment(
+            (from, to),
+            segment,
+            self.connections.ports_of(id),
+            self.core.now,
+        ) {
             let cargo = Cargo::Segment { end: id, turn };
-            let delay_ns = at.nanos() - self.now.nanos();
+            let delay_ns = at.nanos() - self.core.now.nanos();
             self.transmit_packet(from, to, Packet { cargo, size, delay_ns });
         } else {
             self.transmit_packet(from, to, Packet { cargo: Cargo::Lost, size, delay_ns: 0 });
@@ -242,17 +212,12 @@ impl Core {
 
     /// Schedules a segment to arrive at `at`, but not before the earlier segments of its end.
     pub(in crate::kernel) fn schedule_segment(&mut self, id: EndId, turn: u32, at: SimTime) {
-        if self.is_current_turn(id, turn) {
+        if self.connections.is_current_turn(id, turn) {
             let sender = &mut self.connections[id].sender;
             sender.last_arrival = sender.last_arrival.max(at);
             let at = sender.last_arrival;
-            self.push_internal(at, InternalEvent::SegmentArrival { end: id, turn });
+            self.core.push_internal(at, InternalEvent::SegmentArrival { end: id, turn });
         }
-    }
-
-    /// Whether a segment that left in this turn is still in flight.
-    pub(super) fn is_current_turn(&self, id: EndId, turn: u32) -> bool {
-        self.connections.contains(id) && self.connections[id].sender.arrival_turn == turn
     }
 
     /// Returns the segments in flight to the send queue, because the peer ignored the first one.
@@ -267,23 +232,23 @@ impl Core {
         }
         sender.in_flight = 0;
         sender.arrival_turn = sender.arrival_turn.wrapping_add(1);
-        sender.last_arrival = self.now;
+        sender.last_arrival = self.core.now;
     }
 
     /// Pauses transmission. The pause doubles with each earlier failure, and ends by `deadline`.
     pub(super) fn back_off(&mut self, id: EndId, failures: u32, deadline: SimTime) {
         let factor = 1_u32.checked_shl(failures).unwrap_or(u32::MAX);
-        let mut pause = self.network.timeouts.retransmit.saturating_mul(factor);
+        let mut pause = self.core.network.timeouts.retransmit.saturating_mul(factor);
         let end = &self.connections[id];
         if end.is_socket() {
             pause = SocketTimer::pause(pause, end.phase != Phase::Open);
         }
-        let at = self.now.saturating_add(pause.max(Duration::from_nanos(1))).min(deadline);
+        let at = self.core.now.saturating_add(pause.max(Duration::from_nanos(1))).min(deadline);
         let sender = &mut self.connections[id].sender;
         sender.is_backing_off = true;
         sender.retransmit_turn = sender.retransmit_turn.wrapping_add(1);
         let turn = sender.retransmit_turn;
-        self.push_internal(at, InternalEvent::Retransmit { end: id, turn });
+        self.core.push_internal(at, InternalEvent::Retransmit { end: id, turn });
     }
 
     /// Sends a window update once the node has read half a window. The update does not join the
@@ -296,9 +261,9 @@ impl Core {
             return;
         }
         let (from, to) = self.connections.link(id);
-        let delay_ns = if from == to { 0 } else { self.network.mean_latency_ns(from, to) };
+        let delay_ns = if from == to { 0 } else { self.core.network.mean_latency_ns(from, to) };
         let bytes = std::mem::take(&mut self.connections[id].receiver.unreported);
         let update = InternalEvent::WindowUpdate { end: id.peer(), bytes };
-        self.push_internal(self.now.saturating_add_nanos(delay_ns), update);
+        self.core.push_internal(self.core.now.saturating_add_nanos(delay_ns), update);
     }
 }

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::kernel::Kernel;
 use crate::kernel::clients::ClientState;
+use crate::kernel::clients::driver::ClientDriver;
 use crate::node::client::Next;
 use crate::util::time::SimTime;
 
@@ -17,36 +17,31 @@ pub(super) struct Resumption {
     pub(super) timeout: Duration,
 }
 
-impl Kernel {
+impl ClientDriver<'_> {
     /// No workload starts an operation in this period. Open loops build up a backlog meanwhile, so
     /// a burst follows. Pending and final operations go on.
     pub fn add_silence(&mut self, period: Range<SimTime>) {
-        self.silences.push(period);
+        self.pool.silences.push(period);
     }
 
     /// The latest end of the silences that have begun. It may be in the future.
     pub(super) fn silence_end(&self) -> SimTime {
-        let begun = self.silences.iter().filter(|period| period.start <= self.core.now);
+        let begun = self.pool.silences.iter().filter(|period| period.start <= self.core.now);
         begun.map(|period| period.end).max().unwrap_or(SimTime::ZERO)
     }
 
     /// Lets a finished client take further `steps` of its workload, in a closed loop. An operation
     /// gets at least the time `timeout`, and a wait at most that time. The history marks these
     /// operations as final.
-    pub fn resume_client(&mut self, number: u32, steps: u32, timeout: Duration) {
-        let client = &mut self.clients[number as usize];
+    pub fn resume(&mut self, number: u32, steps: u32, timeout: Duration) {
+        let client = &mut self.pool.clients[number as usize];
         assert!(matches!(client.state, ClientState::Finished), "the client must have finished");
         client.resumption = Some(Resumption { steps, timeout });
         self.wake_client_at(number, self.core.now);
     }
 
-    /// Whether a client has not yet completed the steps of [`Kernel::resume_client`].
-    pub fn has_resumed_clients(&self) -> bool {
-        self.clients.iter().any(|client| client.resumption.is_some())
-    }
-
     pub(super) fn advance_resumed(&mut self, number: u32) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         let Some(Resumption { steps, timeout }) = client.resumption.take() else { return };
         if steps == 0 || client.has_program_ended {
             return;
@@ -56,7 +51,7 @@ impl Kernel {
         match self.next_of_program(number) {
             Next::Invoke(op, target) => self.invoke(number, op, target, now, true),
             Next::Wait(time) => self.wake_client_at(number, now + time.min(timeout)),
-            Next::Done => self.clients[number as usize].resumption = None,
+            Next::Done => self.pool.clients[number as usize].resumption = None,
         }
     }
 }

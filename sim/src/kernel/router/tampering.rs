@@ -1,18 +1,17 @@
 //! Corrupted and misdirected messages. Kept out of the fast path of other messages.
 
-use super::trace::MessageFate;
-use crate::kernel::Kernel;
-use crate::kernel::core::Slot;
-use crate::kernel::messages::{InFlight, copy_delivery};
-use crate::kernel::trace::TraceEvent;
+use crate::kernel::events::Slot;
+use crate::kernel::messages::InFlight;
+use crate::kernel::router::{Router, copy_delivery};
+use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::network::{Delivery, Route, Tampering, copy_word, flip_bits, other_host};
 use crate::util::id::NodeId;
 
-impl Kernel {
+impl Router<'_> {
     /// Sends a message whose original or duplicate is corrupted or misdirected.
     #[cold]
     #[inline(never)]
-    pub(super) fn send_tampered(&mut self, slot: u32, route: Route) {
+    pub(in crate::kernel) fn send_tampered(&mut self, slot: u32, route: Route) {
         let word = self.core.messages.get(slot).word;
         // Copy the message before it is corrupted.
         if let Some(at) = route.copy {
@@ -35,10 +34,10 @@ impl Kernel {
         }
         if let Delivery::Arrives(_) | Delivery::Clogged(_) | Delivery::Queued(_) = fate {
             let astray = self.core.messages.get(slot).to != meant.1;
-            let refused = astray && self.config.network.addressee;
+            let refused = astray && self.core.network.checks_addressee;
             if (tampering.corrupted && !self.corrupt(slot, word)) || refused {
                 let size = self.core.messages.get(slot).size;
-                self.core.occupy_link(meant.0, meant.1, size);
+                self.occupy_link(meant.0, meant.1, size);
                 return self.drop_arrival(Slot::Message(slot), MessageFate::Undecodable);
             }
         }
@@ -74,7 +73,7 @@ impl Kernel {
         }
         self.core.counts.corrupted += 1;
         self.core.trace(Some(from), TraceEvent::Corrupted { message_id: slot }, &"");
-        if self.config.network.checksum {
+        if self.core.network.has_checksums {
             return false;
         }
         let Some(changed) = self.nodes.decode(&bytes) else {

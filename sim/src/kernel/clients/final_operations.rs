@@ -1,11 +1,9 @@
 //! The end of the clients' work: final operations, their timeouts, and clients that do not finish.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::kernel::Kernel;
-use crate::kernel::clients::{Attempts, Client, ClientState};
-use crate::node::Retry;
+use crate::kernel::clients::ClientState;
+use crate::kernel::clients::driver::ClientDriver;
 use crate::node::client::{ClientConfig, ClientView, Outcome, Target};
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
@@ -77,14 +75,14 @@ impl FinalProgress {
     }
 }
 
-impl Kernel {
+impl ClientDriver<'_> {
     /// Stops the workloads and starts the final operations. Each client completes its pending
     /// operation. Once none of its requests is in flight, it runs the operations in `first`. Once
     /// the time `wait` has passed, it runs those in `finals`. It repeats each operation of both
     /// lists until the outcome is `ok`.
     ///
     /// A further call, after the clients have finished, starts another round.
-    pub fn finish_clients(
+    pub fn finish(
         &mut self,
         first: Vec<(Value, Target)>,
         wait: Duration,
@@ -102,10 +100,10 @@ impl Kernel {
             all.push(FinalStep::Wait(now + wait));
         }
         all.extend(finals.into_iter().map(ask));
-        self.finals = all;
-        self.workloads_ended.get_or_insert(now);
-        for number in 0..self.clients.len() as u32 {
-            let client = &mut self.clients[number as usize];
+        self.pool.finals = all;
+        self.pool.workloads_ended.get_or_insert(now);
+        for number in 0..self.pool.clients.len() as u32 {
+            let client = &mut self.pool.clients[number as usize];
             let progress = FinalProgress::new(0, now, client.config.attempt_timeout);
             client.state = ClientState::Finishing(progress);
             client.own_final = None;
@@ -121,7 +119,7 @@ impl Kernel {
         let (id, hosts, now) = (NodeId::client(number), self.asked(), self.core.now);
         let is_in_flight =
             self.core.messages.iter().any(|sent| sent.from == id && hosts.contains(&sent.to));
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         let ClientState::Finishing(progress) = &mut client.state else {
             unreachable!("only a finishing client has final steps")
         };
@@ -139,8 +137,8 @@ impl Kernel {
     /// The next operation of a client that has completed the list that all clients execute.
     pub(super) fn own_final_operation(&mut self, number: u32) -> Option<(Value, Target)> {
         let mut members = self.asked().to_vec();
-        members.retain(|host| !self.has_left(*host));
-        let client = &mut self.clients[number as usize];
+        members.retain(|host| !self.membership.has_left(*host));
+        let client = &mut self.pool.clients[number as usize];
         if !client.is_repeating() {
             let view = ClientView { number, generation: client.generation, members: &members };
             let last = match (&client.own_final, &client.last_final) {
@@ -155,9 +153,10 @@ impl Kernel {
     /// The pause between two attempts of a client. Most events of a stuck system would be retries,
     /// so the pause grows in the fast world, and after a very long wait.
     pub(super) fn pause_of(&self, number: u32) -> Duration {
-        let client = &self.clients[number as usize];
-        let since = self.waiting_since(client);
-        let growing_since = self.fast_since.unwrap_or(since.saturating_add(LONG_WAIT)).max(since);
+        let client = &self.pool.clients[number as usize];
+        let since = self.pool.waiting_since(client, self.core.now);
+        let growing_since =
+            self.core.fast_since.unwrap_or(since.saturating_add(LONG_WAIT)).max(since);
         if self.core.now <= growing_since {
             return client.config.pause;
         }
@@ -168,84 +167,7 @@ impl Kernel {
     #[inline]
     pub(super) fn note_result(&mut self, host: NodeId, is_final: bool) {
         if is_final {
-            self.final_repliers.insert(host);
+            self.pool.final_repliers.insert(host);
         }
     }
-
-    /// The hosts that have answered a final operation with a result.
-    pub fn hosts_with_final_replies(&self) -> &BTreeSet<NodeId> {
-        &self.final_repliers
-    }
-
-    /// Whether every client has done all its final operations.
-    pub fn clients_finished(&self) -> bool {
-        self.clients.iter().all(|client| matches!(client.state, ClientState::Finished))
-    }
-
-    /// The unfinished client that has gone longest without progress. `None` if all have finished.
-    pub fn unfinished_client(&self) -> Option<UnfinishedClient> {
-        let clients = (0..).map(NodeId::client).zip(&self.clients);
-        let unfinished =
-            clients.filter(|(_, client)| !matches!(client.state, ClientState::Finished));
-        let (id, client) = unfinished.min_by_key(|(_, client)| self.waiting_since(client))?;
-        let description = self.describe_wait(id, client);
-        Some(UnfinishedClient { since: self.waiting_since(client), description })
-    }
-
-    fn waiting_since(&self, client: &Client) -> SimTime {
-        let ClientState::Finishing(progress) = &client.state else { return self.core.now };
-        // Without retries, the last operation of the workload may be lost. The client then only
-        // waits for its own timeout, however healthy the hosts are.
-        let is_in_workload = client.current.as_ref().is_some_and(|current| !current.last);
-        if is_in_workload && self.retry == Retry::Never { self.core.now } else { progress.since }
-    }
-
-    fn describe_wait(&self, id: NodeId, client: &Client) -> String {
-        let repeated =
-            client.last_final.as_ref().filter(|_| client.is_repeating()).map(|(op, _)| op);
-        let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
-            return format!("{id} has not begun its next final operation");
-        };
-        let Attempts { hosts, sent, refused, undecided, .. } = &client.attempts;
-        let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
-        let unanswered = sent.saturating_sub(refused + undecided);
-        let op = self.nodes.op_text(op);
-        format!(
-            "{id} still waits for `{op}`. It asked {hosts}. Attempts: {refused} refused, \
-             {unanswered} not answered in time, {undecided} with unknown outcome"
-        )
-    }
-
-    /// The settings of each client, in order.
-    pub fn client_configs(&self) -> impl Iterator<Item = &ClientConfig> {
-        self.clients.iter().map(|client| &client.config)
-    }
-
-    /// The operations that were due in an open loop, but that their busy client has not sent.
-    pub fn unsent_operations(&self) -> impl Iterator<Item = UnsentOperation> + '_ {
-        let until = self.workloads_ended.unwrap_or(self.core.now);
-        (0..).map(NodeId::client).zip(&self.clients).flat_map(move |(id, client)| {
-            client.due.iter().map(move |&due| UnsentOperation { client: id, due, until })
-        })
-    }
-}
-
-/// A client that has not completed its final operations.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnfinishedClient {
-    /// Since when the client has waited for the hosts without completing an operation.
-    pub since: SimTime,
-    /// Names the client, its pending operation and the attempts so far.
-    pub description: String,
-}
-
-/// An operation that waited in the backlog of its client, and was never sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct UnsentOperation {
-    /// The client.
-    pub client: NodeId,
-    /// When the open loop scheduled the operation.
-    pub due: SimTime,
-    /// When the workload ended, or the present time.
-    pub until: SimTime,
 }

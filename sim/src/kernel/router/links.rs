@@ -1,26 +1,16 @@
 //! Queueing and transmission on links with limited bandwidth.
 
-use super::trace::MessageFate;
-use crate::kernel::Kernel;
-use crate::kernel::core::{Core, InternalEvent, Slot};
-use crate::kernel::messages::{InFlight, fate_of};
-use crate::network::{BusyPeriod, Capacity, Cargo, Delivery, Packet, PacketPorts};
+use crate::kernel::events::{InternalEvent, Slot};
+use crate::kernel::messages::InFlight;
+use crate::kernel::router::{Router, fate_of};
+use crate::kernel::trace::MessageFate;
+use crate::network::{Capacity, Cargo, Delivery, Packet, PacketPorts};
 use crate::util::id::NodeId;
 
-impl Kernel {
-    /// The longest busy period of each link with limited capacity, by sender and receiver.
-    pub fn busy_periods(&self) -> impl Iterator<Item = ((NodeId, NodeId), BusyPeriod)> {
-        self.core.network.busy_periods()
-    }
-
-    /// The mean latency of a link, without faults and queues.
-    pub fn mean_latency_ns(&self, from: NodeId, to: NodeId) -> u64 {
-        self.core.network.mean_latency_ns(from, to)
-    }
-
+impl Router<'_> {
     /// Sends a message on a stream, on a link with limited bandwidth, or through a port filter.
     #[inline(never)]
-    pub(super) fn send_slow_path(&mut self, slot: u32) {
+    pub(in crate::kernel) fn send_slow_path(&mut self, slot: u32) {
         let (from, to) = self.core.messages.get(slot).link();
         if self.core.network.is_stream(from, to) {
             self.send_on_stream(slot);
@@ -30,7 +20,7 @@ impl Kernel {
     }
 
     /// Sends a message as a datagram, on a link that may have limited bandwidth.
-    pub(super) fn route_datagram(&mut self, slot: u32) {
+    pub(in crate::kernel) fn route_datagram(&mut self, slot: u32) {
         let message = *self.core.messages.get(slot);
         let InFlight { from, to, kind, word, size, payload, .. } = message;
         let needs_ports = self.core.network.filters_ports && !message.is_of_client();
@@ -44,33 +34,38 @@ impl Kernel {
         }
         self.trace_sent(slot, fate_of(route.fate), None);
         if let Delivery::Lost | Delivery::Cut = route.fate {
-            self.core.occupy_link(from, to, size);
+            self.occupy_link(from, to, size);
         }
         self.take_route(slot, (from, to), route);
     }
 
     /// Queues a message on its link, or drops it if the queue is full.
     #[inline(never)]
-    pub(super) fn enter_link(&mut self, slot: u32, (from, to): (NodeId, NodeId), delay_ns: u64) {
+    pub(in crate::kernel) fn enter_link(
+        &mut self,
+        slot: u32,
+        (from, to): (NodeId, NodeId),
+        delay_ns: u64,
+    ) {
         let size = self.core.messages.get(slot).size;
         if self.core.network.admits(from, to, size) {
             let packet = Packet { cargo: Cargo::Datagram(slot), size, delay_ns };
-            self.core.transmit_packet(from, to, packet);
+            self.transmit_packet(from, to, packet);
         } else {
             self.drop_arrival(Slot::Message(slot), MessageFate::QueueDropped);
         }
     }
 
-    pub(super) fn on_transmitted(&mut self, from: NodeId, to: NodeId, turn: u32) {
+    pub(in crate::kernel) fn on_transmitted(&mut self, from: NodeId, to: NodeId, turn: u32) {
         if self.core.network.transmitter(from, to).turn == turn {
-            self.core.finish_transmission(from, to);
+            self.finish_transmission(from, to);
             self.on_link_ready(from, to);
         }
     }
 
     /// Reschedules transmissions after a capacity change. Each link is paired with its old
     /// capacity.
-    pub(super) fn reschedule(&mut self, links: Vec<((NodeId, NodeId), Capacity)>) {
+    pub(in crate::kernel) fn reschedule(&mut self, links: Vec<((NodeId, NodeId), Capacity)>) {
         for ((from, to), before) in links {
             let capacity = self.core.network.capacity(from, to);
             if capacity == before {
@@ -86,39 +81,37 @@ impl Kernel {
                 self.core.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
             } else {
                 // Drain the queue now, so that new messages do not overtake queued ones.
-                while self.core.finish_transmission(from, to) {}
+                while self.finish_transmission(from, to) {}
             }
             self.on_link_ready(from, to);
         }
     }
-}
 
-impl Core {
     /// Uses up bandwidth for a message that will be lost later. Does nothing if the queue is full.
-    pub(super) fn occupy_link(&mut self, from: NodeId, to: NodeId, size: u64) {
-        if self.network.is_limited(from, to) && self.network.admits(from, to, size) {
+    pub(in crate::kernel) fn occupy_link(&mut self, from: NodeId, to: NodeId, size: u64) {
+        if self.core.network.is_limited(from, to) && self.core.network.admits(from, to, size) {
             self.transmit_packet(from, to, Packet { cargo: Cargo::Lost, size, delay_ns: 0 });
         }
     }
 
     /// Transmits or queues a packet. The caller has checked that the link has room.
-    pub(super) fn transmit_packet(&mut self, from: NodeId, to: NodeId, packet: Packet) {
-        let capacity = self.network.meet_throttles((from, to));
+    pub(in crate::kernel) fn transmit_packet(&mut self, from: NodeId, to: NodeId, packet: Packet) {
+        let capacity = self.core.network.meet_throttles((from, to));
         if !capacity.is_limited() {
             return self.schedule_arrival(from, to, packet);
         }
-        let now = self.now;
-        let transmitter = self.network.transmitter(from, to);
+        let now = self.core.now;
+        let transmitter = self.core.network.transmitter(from, to);
         if let Some(ends) = transmitter.take(packet, &capacity, now) {
             let turn = transmitter.turn;
-            self.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
+            self.core.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
         }
     }
 
     /// Completes the link's current transmission. Returns false if the link was idle.
     fn finish_transmission(&mut self, from: NodeId, to: NodeId) -> bool {
-        let (capacity, now) = (self.network.meet_throttles((from, to)), self.now);
-        let transmitter = self.network.transmitter(from, to);
+        let (capacity, now) = (self.core.network.meet_throttles((from, to)), self.core.now);
+        let transmitter = self.core.network.transmitter(from, to);
         let Some((done, ends)) = transmitter.finish(&capacity, now) else {
             return false;
         };
@@ -126,7 +119,7 @@ impl Core {
         if let Some(ends) = ends
             && capacity.is_limited()
         {
-            self.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
+            self.core.push_internal(ends, InternalEvent::Transmitted { from, to, turn });
         }
         self.schedule_arrival(from, to, done);
         true
@@ -134,10 +127,10 @@ impl Core {
 
     /// Schedules the arrival of a transmitted packet.
     fn schedule_arrival(&mut self, from: NodeId, to: NodeId, packet: Packet) {
-        let waits_ns = self.network.pass_ports(from, to, packet.size, self.now);
-        let at = self.now.saturating_add_nanos(waits_ns.saturating_add(packet.delay_ns));
+        let waits_ns = self.core.network.pass_ports(from, to, packet.size, self.core.now);
+        let at = self.core.now.saturating_add_nanos(waits_ns.saturating_add(packet.delay_ns));
         match packet.cargo {
-            Cargo::Datagram(slot) => self.push(at, Slot::Message(slot)),
+            Cargo::Datagram(slot) => self.core.push(at, Slot::Message(slot)),
             Cargo::Segment { end, turn } => self.schedule_segment(end, turn, at),
             Cargo::Lost => {}
         }

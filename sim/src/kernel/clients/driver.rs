@@ -1,64 +1,25 @@
 //! Runs clients: sends requests, handles timeouts and retries, and records the history.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::trace::OutcomeKind;
-use crate::kernel::Kernel;
-use crate::kernel::client_phases::Resumption;
-use crate::kernel::core::InternalEvent;
-use crate::kernel::final_operations::{FinalProgress, FinalStep};
+use crate::kernel::clients::final_operations::FinalStep;
+use crate::kernel::clients::{
+    Attempts, Client, ClientEvent, ClientPool, ClientState, PendingOperation,
+};
+use crate::kernel::core::Core;
+use crate::kernel::erased_nodes::Nodes;
+use crate::kernel::events::InternalEvent;
+use crate::kernel::history::{History, RecordKey};
+use crate::kernel::membership::Membership;
 use crate::kernel::messages::{Body, ClientMessage, InFlight};
-use crate::kernel::trace::TraceEvent;
 use crate::node::client::{
-    AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, Outcome, Target,
+    AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Target,
 };
 use crate::node::{Answer, Retry};
 use crate::util::id::{NodeId, OpId};
 use crate::util::rng::{Purpose, Rng};
 use crate::util::time::SimTime;
 use crate::util::value::Value;
-
-/// One client: its program, and the operation that it is waiting for.
-pub(crate) struct Client {
-    pub(super) program: Box<dyn AnyWorkload>,
-    pub(super) config: ClientConfig,
-    pub(super) generation: u32,
-    /// The number of operations invoked so far.
-    begun: u64,
-    pub(super) current: Option<PendingOperation>,
-    /// The workload's latest operation that has ended.
-    last: Option<(Value, Outcome<Value>)>,
-    pub(super) last_final: Option<(Value, Outcome<Value>)>,
-    pub(super) has_program_ended: bool,
-    pub(super) resumption: Option<Resumption>,
-    /// The backlog of start times that the open loop has scheduled.
-    pub(super) due: VecDeque<SimTime>,
-    believed_leader: Option<NodeId>,
-    pub(super) state: ClientState,
-    /// The latest final operation that the program has chosen in this round.
-    pub(super) own_final: Option<(Value, Target)>,
-    pub(super) attempts: Attempts,
-    /// Incremented to invalidate earlier wake-ups.
-    wake: u32,
-    /// True while the program has asked to wait.
-    waits: bool,
-    rng: Option<Box<Rng>>,
-    network: Option<Box<Rng>>,
-}
-
-/// Counts the attempts of a client's operation, across all repetitions of a final operation.
-#[derive(Default)]
-pub(super) struct Attempts {
-    /// The first [`HOSTS_NAMED`] hosts that were asked.
-    pub(super) hosts: Vec<NodeId>,
-    pub(super) sent: u64,
-    pub(super) refused: u64,
-    /// The number of answers that left the outcome unknown.
-    pub(super) undecided: u64,
-    /// The number of the latest period of refusals that has had its [detour](Kernel::detour).
-    detour: u64,
-}
 
 /// The maximum number of hosts listed in the report about an unfinished client.
 const HOSTS_NAMED: usize = 9;
@@ -67,81 +28,45 @@ const REFUSALS_MAX: u64 = 256;
 /// It then tries the next host once in this many refusals.
 const DETOUR_PERIOD: u64 = 16;
 
-pub(super) enum ClientState {
-    /// The client runs its program.
-    Working,
-    /// The program has ended.
-    Done,
-    /// The client repeats each final operation until it ends `ok`.
-    Finishing(FinalProgress),
-    /// The client has completed all final operations.
-    Finished,
+/// Runs the clients. It calls no handler, and returns each request to the kernel, which sends it.
+pub struct ClientDriver<'a> {
+    pub(crate) pool: &'a mut ClientPool,
+    pub(crate) history: &'a mut History,
+    pub(crate) core: &'a mut Core,
+    pub(crate) nodes: &'a dyn Nodes,
+    pub(crate) membership: &'a Membership,
 }
 
-/// The operation that a client is waiting for.
-pub(super) struct PendingOperation {
-    id: OpId,
-    pub(super) op: Value,
-    invoked: SimTime,
-    /// How long the client waits for a host before it sends the operation again.
-    attempt_timeout: Duration,
-    target: Target,
-    asked: NodeId,
-    /// True once an attempt has an unknown outcome. The operation can then end only `ok` or `info`.
-    doubtful: bool,
-    /// True while an attempt awaits its reply.
-    waiting: bool,
-    attempt: u32,
-    pub(super) last: bool,
-}
-
-impl Client {
-    pub(super) fn new(program: Box<dyn AnyWorkload>, config: ClientConfig) -> Client {
-        Client {
-            program,
-            config,
-            generation: 0,
-            begun: 0,
-            current: None,
-            last: None,
-            last_final: None,
-            has_program_ended: false,
-            resumption: None,
-            due: VecDeque::new(),
-            believed_leader: None,
-            state: ClientState::Working,
-            own_final: None,
-            attempts: Attempts::default(),
-            wake: 0,
-            waits: false,
-            rng: None,
-            network: None,
-        }
-    }
-
-    /// Whether the current final operation has already ended without `ok`.
-    pub(super) fn is_repeating(&self) -> bool {
-        matches!(&self.state, ClientState::Finishing(progress) if progress.is_repeating)
-    }
-
-    /// Drops the random streams, so they are reopened with the new seed.
-    pub(super) fn reseed(&mut self) {
-        (self.rng, self.network) = (None, None);
-    }
-}
-
-impl Kernel {
-    pub(super) fn start_client(&mut self, number: u32, start: SimTime) {
-        if self.clients[number as usize].config.interval.is_some() {
+impl ClientDriver<'_> {
+    /// Adds a client that runs `program`, beginning at `start`.
+    pub fn add(&mut self, program: Box<dyn AnyWorkload>, config: ClientConfig, start: SimTime) {
+        let number = self.pool.clients.len() as u32;
+        assert!(number < self.pool.capacity, "too many clients: increase `Config::clients`");
+        let is_open_loop = config.interval.is_some();
+        self.pool.clients.push(Client::new(program, config));
+        self.core.shared.clients = self.pool.clients.len();
+        if is_open_loop {
             self.schedule_arrival(number, start);
         } else {
             self.wake_client_at(number, start);
         }
     }
 
+    /// Returns the message slot of the request that the client sends, if it sends one.
+    #[inline]
+    pub(crate) fn on_event(&mut self, event: ClientEvent) -> Option<u32> {
+        match event {
+            ClientEvent::Wake { client, wake } => self.on_wake(client, wake),
+            ClientEvent::Arrival { client } => self.on_arrival(client),
+            ClientEvent::Retry { client, op, attempt } => self.on_retry(client, op, attempt),
+            ClientEvent::Timeout { client, op } => self.on_timeout(client, op),
+        }
+        self.pool.outgoing.take()
+    }
+
     fn client_rng(&mut self, number: u32) -> &mut Rng {
         let streams = &self.core.shared.streams;
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         client
             .rng
             .get_or_insert_with(|| Box::new(streams.open(Purpose::Workload, u64::from(number))))
@@ -149,37 +74,38 @@ impl Kernel {
 
     fn schedule_arrival(&mut self, number: u32, from: SimTime) {
         let word = self.client_rng(number).next();
-        let client = &self.clients[number as usize];
+        let client = &self.pool.clients[number as usize];
         let Some(interval) = &client.config.interval else {
             return;
         };
         let at = from + Duration::from_nanos(interval.sample(word));
-        self.core.push_internal(at, InternalEvent::ClientArrival { client: number });
+        self.core.push_internal(at, InternalEvent::Client(ClientEvent::Arrival { client: number }));
     }
 
     pub(super) fn wake_client_at(&mut self, number: u32, at: SimTime) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         client.wake += 1;
         let wake = client.wake;
-        self.core.push_internal(at, InternalEvent::ClientWake { client: number, wake });
+        self.core
+            .push_internal(at, InternalEvent::Client(ClientEvent::Wake { client: number, wake }));
     }
 
     /// Handles a start time that the open loop scheduled.
-    pub(super) fn on_client_arrival(&mut self, number: u32) {
-        if !matches!(self.clients[number as usize].state, ClientState::Working) {
+    fn on_arrival(&mut self, number: u32) {
+        if !matches!(self.pool.clients[number as usize].state, ClientState::Working) {
             return;
         }
         self.core.event(tag::ARRIVAL, u64::from(number));
         let now = self.core.now;
-        self.clients[number as usize].due.push_back(now);
+        self.pool.clients[number as usize].due.push_back(now);
         self.schedule_arrival(number, now);
-        if !self.clients[number as usize].waits {
+        if !self.pool.clients[number as usize].waits {
             self.advance(number);
         }
     }
 
-    pub(super) fn on_client_wake(&mut self, number: u32, wake: u32) {
-        let client = &mut self.clients[number as usize];
+    fn on_wake(&mut self, number: u32, wake: u32) {
+        let client = &mut self.pool.clients[number as usize];
         if client.wake == wake {
             client.waits = false;
             self.core.event(tag::WAKE, u64::from(number));
@@ -189,13 +115,13 @@ impl Kernel {
 
     /// Starts the client's next action if it is idle.
     pub(super) fn advance(&mut self, number: u32) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         if client.current.is_some() {
             return;
         }
         match &mut client.state {
             ClientState::Working => self.ask_program(number),
-            ClientState::Finishing(progress) => match self.finals.get(progress.step) {
+            ClientState::Finishing(progress) => match self.pool.finals.get(progress.step) {
                 Some(FinalStep::Ask(op, target)) => {
                     let (op, target) = (op.clone(), *target);
                     self.invoke(number, op, target, self.core.now, true);
@@ -210,7 +136,7 @@ impl Kernel {
                 }
                 None => match self.own_final_operation(number) {
                     Some((op, target)) => self.invoke(number, op, target, self.core.now, true),
-                    None => self.clients[number as usize].state = ClientState::Finished,
+                    None => self.pool.clients[number as usize].state = ClientState::Finished,
                 },
             },
             ClientState::Finished => self.advance_resumed(number),
@@ -221,7 +147,7 @@ impl Kernel {
     pub(super) fn next_of_program(&mut self, number: u32) -> Next<Value> {
         self.client_rng(number);
         let members = &self.core.shared.members;
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         let view = ClientView { number, generation: client.generation, members };
         let rng = client.rng.as_mut().expect("made above");
         let next = client.program.next(&view, client.last.as_ref(), rng);
@@ -230,7 +156,7 @@ impl Kernel {
     }
 
     fn ask_program(&mut self, number: u32) {
-        let (client, now) = (&self.clients[number as usize], self.core.now);
+        let (client, now) = (&self.pool.clients[number as usize], self.core.now);
         let due = match client.due.front() {
             Some(due) => *due,
             None if client.config.interval.is_some() => return,
@@ -239,7 +165,7 @@ impl Kernel {
         let intended = due.max(self.silence_end());
         let next =
             if now < intended { Next::Wait(intended - now) } else { self.next_of_program(number) };
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         match next {
             Next::Invoke(op, target) => {
                 client.due.pop_front();
@@ -265,7 +191,7 @@ impl Kernel {
         last: bool,
     ) {
         let now = self.core.now;
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         client.begun += 1;
         if !client.is_repeating() {
             let Attempts { hosts, sent, refused, undecided, detour } = &mut client.attempts;
@@ -279,8 +205,10 @@ impl Kernel {
             _ => (client.config.timeout.max(least), client.config.attempt_timeout.max(least / 2)),
         };
         let deadline = now + timeout;
-        self.record(id, last, HistoryEvent::Invoke { op: op.clone(), intended });
-        let client = &mut self.clients[number as usize];
+        let key = RecordKey { op: id, generation: client.generation, last };
+        let event = HistoryEvent::Invoke { op: op.clone(), intended };
+        self.history.record(self.core, self.nodes, key, event);
+        let client = &mut self.pool.clients[number as usize];
         client.current = Some(PendingOperation {
             id,
             op,
@@ -293,7 +221,7 @@ impl Kernel {
             attempt: 0,
             last,
         });
-        let timeout = InternalEvent::ClientTimeout { client: number, op: id.number };
+        let timeout = InternalEvent::Client(ClientEvent::Timeout { client: number, op: id.number });
         self.core.push_internal(deadline, timeout);
         let first = self.first_target(number, target);
         self.attempt(number, first);
@@ -303,7 +231,7 @@ impl Kernel {
         if let Some(host) = self.detour(number, target) {
             return host;
         }
-        let believed = self.clients[number as usize].believed_leader;
+        let believed = self.pool.clients[number as usize].believed_leader;
         match (target, believed) {
             (Target::Host(host) | Target::Preferred(host), _) => host,
             (Target::Leader, Some(host)) => host,
@@ -317,7 +245,7 @@ impl Kernel {
 
     /// Sends one attempt of the current operation to `host`.
     fn attempt(&mut self, number: u32, host: NodeId) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         let Some(current) = &mut client.current else { return };
         current.asked = host;
         current.waiting = true;
@@ -329,40 +257,26 @@ impl Kernel {
         }
         let (id, op, attempt) = (current.id, current.op.clone(), current.attempt);
         let pause = current.attempt_timeout;
-        if self.retry == Retry::SameOperation {
-            let retry = InternalEvent::ClientRetry { client: number, op: id.number, attempt };
+        if self.pool.retry == Retry::SameOperation {
+            let retry = InternalEvent::Client(ClientEvent::Retry {
+                client: number,
+                op: id.number,
+                attempt,
+            });
             self.core.push_internal(self.core.now + pause, retry);
         }
         let streams = &self.core.shared.streams;
-        let network = &mut self.clients[number as usize].network;
+        let network = &mut self.pool.clients[number as usize].network;
         let network = network.get_or_insert_with(|| {
             Box::new(streams.open(Purpose::Network, u64::from(id.client.number())))
         });
         let word = network.next();
         let slot = self.core.insert_request(id, host, op, word);
-        self.leave(slot);
+        assert!(self.pool.outgoing.is_none(), "one event causes at most one request");
+        self.pool.outgoing = Some(slot);
     }
 
-    /// Passes a client request to its host, which must be ready.
-    #[inline(never)]
-    pub(super) fn deliver_request(&mut self, slot: u32) {
-        if self.core.tracer.is_some() {
-            self.trace_handled(slot);
-        }
-        let InFlight { to, digest, payload, on_network, .. } = self.core.messages.remove(slot);
-        let ClientMessage { id, body, .. } = self.core.client_messages.remove(payload);
-        let Body::Request(op) = body else {
-            unreachable!("hosts get requests only");
-        };
-        self.core.event(tag::REQUEST | u64::from(to.number()), digest);
-        self.core.counts.delivered += u64::from(on_network);
-        self.handle(to, |nodes, core| nodes.request(to, id, &op, core));
-    }
-
-    pub(super) fn deliver_reply(&mut self, slot: u32) {
-        if self.core.tracer.is_some() {
-            self.trace_handled(slot);
-        }
+    pub(crate) fn on_reply(&mut self, slot: u32) {
         let InFlight { from, to, digest, payload, .. } = self.core.messages.remove(slot);
         let ClientMessage { id, body, .. } = self.core.client_messages.remove(payload);
         let Body::Reply(answer) = body else {
@@ -371,16 +285,17 @@ impl Kernel {
         let number = to.index() as u32;
         self.core.counts.delivered += 1;
         self.core.event(tag::REPLY | u64::from(number), digest);
-        let current = self.clients[number as usize].current.as_ref();
+        let current = self.pool.clients[number as usize].current.as_ref();
         let current = current.filter(|current| current.id == id);
         let Some(&PendingOperation { doubtful, last, .. }) = current else {
-            self.operations.late_replies += 1;
-            if let ClientState::Finishing(progress) = &mut self.clients[number as usize].state {
+            self.history.counts.late_replies += 1;
+            if let ClientState::Finishing(progress) = &mut self.pool.clients[number as usize].state
+            {
                 progress.has_late_reply |= progress.is_repeating;
             }
             return;
         };
-        let attempts = &mut self.clients[number as usize].attempts;
+        let attempts = &mut self.pool.clients[number as usize].attempts;
         match answer {
             Answer::TryElsewhere { .. } | Answer::Rejected => attempts.refused += 1,
             Answer::Unknown | Answer::DoneWithoutDedup(_) => attempts.undecided += 1,
@@ -391,7 +306,7 @@ impl Kernel {
                 self.end(number, Outcome::Info);
             }
             Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
-                self.clients[number as usize].believed_leader = Some(from);
+                self.pool.clients[number as usize].believed_leader = Some(from);
                 self.note_result(from, last);
                 self.end(number, Outcome::Ok(ret));
             }
@@ -403,7 +318,7 @@ impl Kernel {
 
     /// Handles a refusal: schedules a retry, unless the operation targets only this host.
     fn refused(&mut self, number: u32, host: NodeId, hint: Option<NodeId>) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         // The hint may come from a corrupted message.
         let hosts = self.core.hosts.len();
         let exists = |hint: NodeId| !hint.is_client() && hint.index() < hosts;
@@ -423,30 +338,30 @@ impl Kernel {
 
     /// Handles [`Answer::Unknown`].
     fn on_unknown_outcome(&mut self, number: u32, host: NodeId) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         let Some(current) = client.current.as_mut().filter(|current| current.asked == host) else {
             return;
         };
         current.doubtful = true;
         current.waiting = false;
-        match self.retry {
+        match self.pool.retry {
             Retry::Never => self.end(number, Outcome::Info),
             Retry::SameOperation => self.retry_later(number),
         }
     }
 
     fn retry_later(&mut self, number: u32) {
-        let client = &self.clients[number as usize];
+        let client = &self.pool.clients[number as usize];
         let Some(current) = &client.current else { return };
         let (op, attempt) = (current.id.number, current.attempt);
         let at = self.core.now + self.pause_of(number);
-        let retry = InternalEvent::ClientRetry { client: number, op, attempt };
+        let retry = InternalEvent::Client(ClientEvent::Retry { client: number, op, attempt });
         self.core.push_internal(at, retry);
     }
 
     /// Retries after a refusal or an attempt timeout.
-    pub(super) fn on_client_retry(&mut self, number: u32, op: u64, attempt: u32) {
-        let client = &mut self.clients[number as usize];
+    fn on_retry(&mut self, number: u32, op: u64, attempt: u32) {
+        let client = &mut self.pool.clients[number as usize];
         let is_wanted =
             |pending: &&mut PendingOperation| (pending.id.number, pending.attempt) == (op, attempt);
         let Some(current) = client.current.as_mut().filter(is_wanted) else {
@@ -475,7 +390,7 @@ impl Kernel {
     /// Stale hints can lead a client in a circle that omits the leader. After many refusals, it
     /// therefore tries all hosts in turn. Returns the next of those hosts, if one is due.
     fn detour(&mut self, number: u32, target: Target) -> Option<NodeId> {
-        let attempts = &mut self.clients[number as usize].attempts;
+        let attempts = &mut self.pool.clients[number as usize].attempts;
         let period = attempts.refused / DETOUR_PERIOD;
         let is_due = attempts.refused >= REFUSALS_MAX && period > attempts.detour;
         if !is_due || !matches!(target, Target::Leader) {
@@ -497,11 +412,11 @@ impl Kernel {
 
     /// The hosts that clients choose from when an operation has no fixed target.
     pub(super) fn asked(&self) -> &[NodeId] {
-        self.asked_by_clients.as_deref().unwrap_or(&self.core.shared.members)
+        self.pool.targets.as_deref().unwrap_or(&self.core.shared.members)
     }
 
-    pub(super) fn on_client_timeout(&mut self, number: u32, op: u64) {
-        let current = self.clients[number as usize].current.as_ref();
+    fn on_timeout(&mut self, number: u32, op: u64) {
+        let current = self.pool.clients[number as usize].current.as_ref();
         let Some(current) = current.filter(|current| current.id.number == op) else {
             return;
         };
@@ -510,10 +425,10 @@ impl Kernel {
         let is_unanswered_final = current.last && current.waiting;
         self.core.event(tag::TIMEOUT | u64::from(number), op);
         self.end(number, if undecided { Outcome::Info } else { Outcome::Fail });
-        if let Some(completion) = self.history.last_mut() {
+        if let Some(completion) = self.history.records.last_mut() {
             completion.timed_out = true;
         }
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         if let ClientState::Finishing(progress) = &mut client.state
             && is_unanswered_final
         {
@@ -523,12 +438,13 @@ impl Kernel {
 
     /// Completes the current operation and schedules the client's next action.
     fn end(&mut self, number: u32, outcome: Outcome<Value>) {
-        let client = &mut self.clients[number as usize];
+        let client = &mut self.pool.clients[number as usize];
         let Some(current) = client.current.take() else {
             return;
         };
-        self.record_end(current.id, current.last, outcome.clone());
-        let client = &mut self.clients[number as usize];
+        let key = RecordKey { op: current.id, generation: client.generation, last: current.last };
+        self.history.record_end(self.core, self.nodes, key, outcome.clone());
+        let client = &mut self.pool.clients[number as usize];
         let mut pauses = false;
         if let ClientState::Finishing(progress) = &mut client.state {
             let (now, is_ok) = (self.core.now, matches!(outcome, Outcome::Ok(_)));
@@ -548,55 +464,9 @@ impl Kernel {
         let is_final = current.last && client.resumption.is_none();
         let latest = if is_final { &mut client.last_final } else { &mut client.last };
         *latest = Some((current.op, outcome));
-        self.core.operations_ended(self.operations.ok);
+        self.core.watches.on_operation(self.history.counts.ok, &mut self.core.pending_stops);
         let pause = if pauses { self.pause_of(number) } else { Duration::ZERO };
         self.wake_client_at(number, self.core.now + pause);
-    }
-
-    /// Counts a completion and appends it to the history.
-    pub(super) fn record_end(&mut self, op: OpId, last: bool, outcome: Outcome<Value>) {
-        let (count, event) = match outcome {
-            Outcome::Ok(ret) => (&mut self.operations.ok, HistoryEvent::Ok(ret)),
-            Outcome::Fail => (&mut self.operations.fail, HistoryEvent::Fail),
-            Outcome::Info => (&mut self.operations.info, HistoryEvent::Info),
-        };
-        *count += 1;
-        self.record(op, last, event);
-    }
-
-    pub(super) fn record(&mut self, op: OpId, last: bool, event: HistoryEvent<Value, Value>) {
-        let client = op.client;
-        let generation =
-            if client.is_operator() { 0 } else { self.clients[client.index()].generation };
-        if self.core.tracer.is_some() {
-            self.trace_record(op, &event);
-        }
-        if last {
-            self.core.has_begun_final_operations = true;
-        } else {
-            self.core.record_activity();
-        }
-        let time = self.core.now;
-        self.history.push(ClientRecord { time, op, generation, last, timed_out: false, event });
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn trace_record(&mut self, op: OpId, event: &HistoryEvent<Value, Value>) {
-        let ended = |outcome| TraceEvent::Ended { operation: op, outcome };
-        let what = match event {
-            HistoryEvent::Invoke { .. } => TraceEvent::Invoke { operation: op },
-            HistoryEvent::Ok(_) => ended(OutcomeKind::Ok),
-            HistoryEvent::Fail => ended(OutcomeKind::Fail),
-            HistoryEvent::Info => ended(OutcomeKind::Info),
-        };
-        let text = match event {
-            _ if !self.core.shared.tracing => String::new(),
-            HistoryEvent::Invoke { op: asked, .. } => self.nodes.op_text(asked),
-            HistoryEvent::Ok(ret) => self.nodes.ret_text(ret),
-            HistoryEvent::Fail | HistoryEvent::Info => String::new(),
-        };
-        self.core.trace(Some(op.client), what, &text);
     }
 }
 
@@ -604,7 +474,6 @@ impl Kernel {
 mod tag {
     pub(super) const ARRIVAL: u64 = 16 << 56;
     pub(super) const WAKE: u64 = 17 << 56;
-    pub(super) const REQUEST: u64 = 18 << 56;
     pub(super) const REPLY: u64 = 19 << 56;
     pub(super) const RETRY: u64 = 20 << 56;
     pub(super) const TIMEOUT: u64 = 21 << 56;

@@ -1,0 +1,99 @@
+//! How far the clients have come.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+
+use crate::kernel::clients::{Attempts, Client, ClientPool, ClientState};
+use crate::kernel::core::Core;
+use crate::kernel::erased_nodes::Nodes;
+use crate::node::client::ClientConfig;
+use crate::util::id::NodeId;
+use crate::util::time::SimTime;
+
+/// A read-only view of the clients.
+#[derive(Clone, Copy)]
+pub struct ClientProgress<'a> {
+    pub(crate) pool: &'a ClientPool,
+    pub(crate) core: &'a Core,
+    pub(crate) nodes: &'a dyn Nodes,
+}
+
+impl<'a> ClientProgress<'a> {
+    /// The hosts that have answered a final operation with a result.
+    pub fn hosts_with_final_replies(self) -> &'a BTreeSet<NodeId> {
+        &self.pool.final_repliers
+    }
+
+    /// Whether every client has done all its final operations.
+    pub fn have_finished(self) -> bool {
+        self.pool.clients.iter().all(|client| matches!(client.state, ClientState::Finished))
+    }
+
+    /// The unfinished client that has gone longest without progress. `None` if all have finished.
+    pub fn unfinished_client(self) -> Option<UnfinishedClient> {
+        let clients = (0..).map(NodeId::client).zip(&self.pool.clients);
+        let unfinished =
+            clients.filter(|(_, client)| !matches!(client.state, ClientState::Finished));
+        let (id, client) =
+            unfinished.min_by_key(|(_, client)| self.pool.waiting_since(client, self.core.now))?;
+        let description = self.describe_wait(id, client);
+        Some(UnfinishedClient {
+            since: self.pool.waiting_since(client, self.core.now),
+            description,
+        })
+    }
+
+    fn describe_wait(self, id: NodeId, client: &Client) -> String {
+        let repeated =
+            client.last_final.as_ref().filter(|_| client.is_repeating()).map(|(op, _)| op);
+        let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
+            return format!("{id} has not begun its next final operation");
+        };
+        let Attempts { hosts, sent, refused, undecided, .. } = &client.attempts;
+        let hosts = hosts.iter().map(NodeId::to_string).collect::<Vec<String>>().join(", ");
+        let unanswered = sent.saturating_sub(refused + undecided);
+        let op = self.nodes.op_text(op);
+        format!(
+            "{id} still waits for `{op}`. It asked {hosts}. Attempts: {refused} refused, \
+             {unanswered} not answered in time, {undecided} with unknown outcome"
+        )
+    }
+
+    /// The settings of each client, in order.
+    pub fn configs(self) -> impl Iterator<Item = &'a ClientConfig> {
+        self.pool.clients.iter().map(|client| &client.config)
+    }
+
+    /// The operations that were due in an open loop, but that their busy client has not sent.
+    pub fn unsent_operations(self) -> impl Iterator<Item = UnsentOperation> {
+        let until = self.pool.workloads_ended.unwrap_or(self.core.now);
+        (0..).map(NodeId::client).zip(&self.pool.clients).flat_map(move |(id, client)| {
+            client.due.iter().map(move |&due| UnsentOperation { client: id, due, until })
+        })
+    }
+
+    /// Whether a client has not yet completed the steps of [`resume`](crate::control::ClientDriver::resume).
+    pub fn are_resuming(self) -> bool {
+        self.pool.clients.iter().any(|client| client.resumption.is_some())
+    }
+}
+
+/// A client that has not completed its final operations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnfinishedClient {
+    /// Since when the client has waited for the hosts without completing an operation.
+    pub since: SimTime,
+    /// Names the client, its pending operation and the attempts so far.
+    pub description: String,
+}
+
+/// An operation that waited in the backlog of its client, and was never sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnsentOperation {
+    /// The client.
+    pub client: NodeId,
+    /// When the open loop scheduled the operation.
+    pub due: SimTime,
+    /// When the workload ended, or the present time.
+    pub until: SimTime,
+}
