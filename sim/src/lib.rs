@@ -1,9 +1,15 @@
 //! The deterministic kernel of seedbed. It runs protocol code on virtual hosts in a single-threaded
 //! discrete-event simulation of network, clocks and disks.
 //!
-//! The configuration and the seed fully determine a run. Its [digest](Kernel::digest) is the same
+//! The configuration and the seed fully determine a run. Its [digest](control::Kernel::digest) is the same
 //! on every machine, in debug and release builds, and with or without a trace. The kernel depends
 //! on no protocol, reads no files, starts no threads and never reads the real clock.
+//!
+//! | you write | you need |
+//! |---|---|
+//! | a protocol, its invariants or its workloads | only the root of this crate |
+//! | a runtime for hosted programs | also [`runtime`] |
+//! | code that sets up a run, injects faults and reads the results | [`control`] |
 //!
 //! # An echo node
 //!
@@ -12,7 +18,8 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use seedbed_sim::{Config, Context, Message, Node, NodeId, Sim, SimTime, Stop};
+//! use seedbed_sim::control::{Config, Simulation, Stop};
+//! use seedbed_sim::{Context, Message, Node, NodeId, SimTime};
 //! use serde::{Deserialize, Serialize};
 //!
 //! /// The messages that the nodes exchange.
@@ -57,7 +64,7 @@
 //! }
 //!
 //! let run = |seed: u64| {
-//!     let mut sim = Sim::<Echo>::new(Config::new(seed, 2), Duration::from_millis(20));
+//!     let mut sim = Simulation::<Echo>::new(Config::new(seed, 2), Duration::from_millis(20));
 //!     assert_eq!(sim.run(SimTime::ZERO + Duration::from_secs(1)), Stop::Until);
 //!     let echo = sim.view().node(NodeId::host(0)).expect("a host that is up");
 //!     (echo.pongs, sim.digest())
@@ -68,48 +75,36 @@
 //! assert_ne!(run(8).1, digest);
 //! ```
 //!
-//! The caller controls faults with [`Kernel::inject`] and [`Kernel::heal`], and times them with
-//! [`Kernel::wake_at`] and [`Kernel::watch`]. After [`Kernel::begin_schedule`], the caller chooses
-//! each delivery. [`testing::NodeHarness`] tests a single node without a simulator.
+//! [`testing::NodeHarness`] tests a single node without a simulator.
 //!
 //! # Concepts
 //!
 //! - A [`Node`] is the state machine on a *host*. It does all I/O through its [`Context`]. One
 //!   handler call is an atomic *step*. The kernel applies the step's *effects* when the handler
 //!   returns.
-//! - A [`Message`] travels between nodes as a datagram or over an ordered stream ([`Transport`]).
-//!   [`MessageCounts`] counts the outcomes.
-//! - A node may also open its own connections: [`Context::connect`]. [`sockets`] offers them as TCP
-//!   and UDP sockets.
+//! - A [`Message`] travels between nodes as a datagram or over an ordered stream.
+//! - A node may also open its own connections: [`Context::connections`].
 //! - A [`Service`] defines the operations that clients can invoke. Each client runs a [`Workload`]
 //!   on its own host and adds [`ClientRecord`]s to the history.
 //! - Each host has a [`disk`] and two clocks ([`clock`]). A power failure may lose unsynced writes,
 //!   and a process crash leaves them in the page cache. [`Context::sync`] makes earlier writes
 //!   durable before later outputs leave the host. [`FileSystem`] offers the same disk to code that
 //!   was written for the standard library's files.
-//! - A disk may also fail, lose acknowledged writes, corrupt data, fill up or slow down:
-//!   [`DiskFault`].
-//! - A [`Fault`] *holds* its links or host until it is released. [`Kernel::heal`] releases the
-//!   holds.
+//! - A disk may also fail ([`DiskError`]), lose acknowledged writes, corrupt data or slow down.
 //! - An [`Invariant`] must always be true and checks each [`Observation`]. A [`Milestone`] is a
 //!   state that a run should reach. Both read the simulation through a [`View`].
 //! - A node may embed another protocol: [`Embedded`], [`Embeds`], and [`lift`] for its invariants.
-//! - [`Config`] has the settings of a run. A [`Tracer`] receives every event.
-//!
-//! # Out of scope
-//!
-//! - No real network, disk, clock, thread or entropy, and no way for a node to reach one.
-//! - No selectors, schedules, random faults or verdicts. The caller chooses the faults and checks
-//!   the histories.
 
 // A folder imports only folders that come before it in this order, which `xtask/tests/layers.rs`
-// checks: util, clock, disk, network, node, check, kernel.
+// checks: util, clock, disk, network, node, check, kernel, runtime, control.
 mod check;
 pub mod clock;
+pub mod control;
 pub mod disk;
 mod kernel;
 mod network;
 mod node;
+pub mod runtime;
 mod util;
 
 pub use check::invariant::{
@@ -117,61 +112,34 @@ pub use check::invariant::{
     state_invariant, violation,
 };
 pub use check::lift::lift;
-pub use check::milestone::{HostValue, Milestone, MilestoneTimes};
-pub use check::observer::{Observer, ObserverEvent};
+pub use check::milestone::{HostValue, Milestone};
 pub use check::premise::Premise;
 pub use check::view::View;
 pub use disk::{
-    CrashModel, Cursor, DirEntry, DiskError, DiskErrorKind, DiskFault, DiskResult, DiskView,
-    FailureMode, FileSystemKind, Metadata, OpenFlags, Rate, SpaceLimit,
+    CrashModel, Cursor, DirEntry, DiskError, DiskErrorKind, DiskResult, DiskView, Metadata,
+    OpenFlags,
 };
-pub use kernel::activity::LatestActivity;
-pub use kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
-pub use kernel::counters::MessageCounts;
-pub use kernel::sim::{RESTARTED, STREAM_BROKEN, Sim, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
-pub use kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
-pub use kernel::{
-    ClockFault, Condition, CrashPoint, CrashTiming, FastWorld, Fault, Input, InputEvent, Kernel,
-    NODE_PANICKED, Outstanding, PassedPoint, PendingMessage, StepEvent, StepWatcher, Stop,
-    Submission, Taken, TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
-};
-pub use network::{
-    BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND,
-    CONNECTION_WINDOW, Capacity, ConnectionError, ConnectionId, ConnectionTimeouts, LinkConfig,
-    LinkFilter, Links, MessageAction, MessageRule, NetworkConfig, NodeSet, PortsConfig, Shaping,
-    Transport, TransportNeeds, ZonesConfig,
-};
-pub use node::assertions::{
-    ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
-};
+pub use network::{CONNECTION_WINDOW, ConnectionError, ConnectionId, TransportNeeds};
 pub use node::client::{
-    AnyWorkload, ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, OperationCounts,
-    Outcome, Target, Workload,
+    ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, Outcome, Target, Workload,
 };
-pub use node::connections::ConnectionEvent;
+pub use node::connections::{ConnectionCalls, ConnectionEvent};
 pub use node::context::Context;
 pub use node::disk_handle::DiskHandle;
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
-pub use node::files::{File, FileSystem, Inodes, SyncToken};
-pub use node::footprint::Footprint;
+pub use node::files::{File, FileSystem, SyncToken};
 pub use node::foreign::Foreign;
 #[doc(hidden)]
 pub use node::foreign::listed_kinds;
-pub use node::hosted::{RECOVERS, Startup, TEST_COMPLETE};
-pub use node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};
 pub use node::logs::{LogLevel, LogLine};
-pub use node::shared::Buggify;
-pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, sockets, testing};
+pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
 pub use seedbed_derive::Message;
 #[doc(hidden)]
 pub use seedbed_derive::MessageOfSeedbed;
 pub use util::debug_tree::DebugTree;
 pub use util::distribution::Distribution;
-pub use util::host_names::HostNames;
-pub use util::id::{HoldId, NodeId, OpId};
-pub use util::limit::Limit;
+pub use util::id::{NodeId, OpId};
 pub use util::rng::{Probability, Rng};
 pub use util::time::{LocalTime, SimTime};
-pub use util::value::Value;
 pub use util::vec_map::{VecMap, VecSet};
 pub use util::{codec, digest, distribution, rng};

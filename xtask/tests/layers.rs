@@ -15,7 +15,9 @@ struct Layers {
 const PACKAGES: [Layers; 2] = [
     Layers {
         source: "sim/src",
-        folders: &["util", "clock", "disk", "network", "node", "check", "kernel"],
+        folders: &[
+            "util", "clock", "disk", "network", "node", "check", "kernel", "runtime", "control",
+        ],
         shared: &["message_kinds"],
     },
     Layers {

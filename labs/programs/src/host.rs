@@ -11,6 +11,7 @@ use seedbed_labs::raft::Report;
 use seedbed_labs::raft::service::{DISK_FAILURES, RaftEvent, generated_servers};
 use seedbed_process::exits::CHILD_INVARIANT;
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
+use seedbed_sim::runtime::RuntimeSpec;
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken};
 use serde::Serialize;
 
@@ -135,10 +136,13 @@ impl<A: LabAdapter> Node for LabProgram<A> {
     type Service = A::Service;
     type Message = ProgramMessage;
     type Timer = WakeUp;
-    const WAKE_TIMER: Option<WakeUp> = Some(WakeUp);
     type Params = ProgramParams;
 
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
+    const RUNTIME: Option<RuntimeSpec<Self>> = Some(RuntimeSpec {
+        wake_timer: Some(WakeUp),
+        invariants: &[CHILD_INVARIANT],
+        ..RuntimeSpec::EMPTY
+    });
 
     fn boot(ctx: &mut HostContext<'_, A>, params: &ProgramParams) -> Self {
         let spec = ProcessSpec {

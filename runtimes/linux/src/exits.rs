@@ -17,12 +17,12 @@ use serde::{Deserialize, Serialize};
 
 /// The invariant that a program does not end by itself.
 pub const KEEPS_RUNNING: &str = "keeps-running";
-/// Its entry for `Node::RUNTIME_INVARIANTS`.
+/// Its entry for `RuntimeSpec::invariants`.
 pub const EXIT_INVARIANT: (&str, &str) =
     (KEEPS_RUNNING, "a program exits only when asked, or after a disk error");
 /// The invariant that the child processes of a program do not crash.
 pub const NO_CHILD_CRASHES: &str = "no-child-crashes";
-/// Its entry for `Node::RUNTIME_INVARIANTS`.
+/// Its entry for `RuntimeSpec::invariants`.
 pub const CHILD_INVARIANT: (&str, &str) = (NO_CHILD_CRASHES, "no child process crashes or aborts");
 /// The property of an unknown run whose program needs something that the simulation lacks.
 pub const NOT_SIMULATED: &str = "not-simulated";

@@ -20,6 +20,7 @@ pub mod futex;
 pub mod machine;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod memory;
+pub mod netstack;
 pub mod owners;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod polling;

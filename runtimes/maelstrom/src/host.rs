@@ -1,6 +1,7 @@
 //! A host: either it runs the program, or it provides the services.
 
 use seedbed_process::exits::CHILD_INVARIANT;
+use seedbed_sim::runtime::RuntimeSpec;
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Obstacle, OpId, SyncToken};
 use serde::Serialize;
 
@@ -43,8 +44,11 @@ impl Node for MaelstromHost {
     type Timer = HostTimer;
     type Params = MaelstromParams;
 
-    const WAKE_TIMER: Option<HostTimer> = Some(HostTimer::WakeUp);
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
+    const RUNTIME: Option<RuntimeSpec<Self>> = Some(RuntimeSpec {
+        wake_timer: Some(HostTimer::WakeUp),
+        invariants: &[CHILD_INVARIANT],
+        ..RuntimeSpec::EMPTY
+    });
 
     fn boot(ctx: &mut HostContext<'_>, params: &MaelstromParams) -> MaelstromHost {
         if ctx.role() != SERVICES {

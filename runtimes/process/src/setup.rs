@@ -10,6 +10,7 @@ use std::{panic, thread};
 
 use seedbed_linux::exits::{CHILD_INVARIANT, ExitReason};
 use seedbed_sim::disk::DiskSnapshot;
+use seedbed_sim::runtime::RuntimeSpec;
 use seedbed_sim::sockets::{Payload, Sockets};
 use seedbed_sim::{
     ASSERTIONS_INVARIANT, Assertion, AssertionOutcome, Config, ConnectionEvent, ConnectionId,
@@ -170,7 +171,8 @@ impl Node for SetupHost {
     type Params = ProcessSpec;
 
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[CHILD_INVARIANT];
+    const RUNTIME: Option<RuntimeSpec<Self>> =
+        Some(RuntimeSpec { invariants: &[CHILD_INVARIANT], ..RuntimeSpec::EMPTY });
 
     fn boot(ctx: &mut SetupContext<'_>, spec: &ProcessSpec) -> SetupHost {
         let sockets = Sockets::new(ctx);

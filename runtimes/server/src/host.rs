@@ -6,6 +6,7 @@ use seedbed_describe::Decoders;
 use seedbed_maelstrom::service::{KEEPS_RUNNING, Maelstrom, Misbehaviour};
 use seedbed_process::exits::{CHILD_INVARIANT, STOP_GRACE};
 use seedbed_process::{DATA_FOLDER, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
+use seedbed_sim::runtime::RuntimeSpec;
 use seedbed_sim::sockets::{SocketKind, Sockets};
 use seedbed_sim::{
     ASSERTIONS_INVARIANT, ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node,
@@ -293,13 +294,17 @@ impl Node for ServerHost {
     type Params = ServerParams;
 
     const STOP_TIMER: Option<HostTimer> = Some(HostTimer::Stop);
-    const WAKE_TIMER: Option<HostTimer> = Some(HostTimer::ClockChange);
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[
-        ASSERTIONS_INVARIANT,
-        CHILD_INVARIANT,
-        (RECOVERS, "after the heal, each server becomes ready again"),
-    ];
+    const RUNTIME: Option<RuntimeSpec<Self>> = Some(RuntimeSpec {
+        wake_timer: Some(HostTimer::ClockChange),
+        invariants: &[
+            ASSERTIONS_INVARIANT,
+            CHILD_INVARIANT,
+            (RECOVERS, "after the heal, each server becomes ready again"),
+        ],
+        packets: Some(Packet::FORMAT),
+        ..RuntimeSpec::EMPTY
+    });
 
     fn boot(ctx: &mut HostContext<'_>, params: &ServerParams) -> ServerHost {
         let mut host = ServerHost {

@@ -5,6 +5,7 @@ use std::fmt;
 
 use seedbed_describe::{Decoders, describe_raw};
 use seedbed_sim::Message;
+use seedbed_sim::runtime::PacketFormat;
 use seedbed_sim::sockets::{Payload, SocketKind};
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +19,11 @@ pub(crate) struct Packet {
 }
 
 impl Packet {
+    pub(crate) const FORMAT: PacketFormat<Self> = PacketFormat {
+        payload_of: |packet| &packet.payload,
+        wrap: |payload| Packet { payload, text: None },
+    };
+
     /// Only a traced run passes its `decoders`.
     pub(crate) fn new(
         kind: SocketKind,
@@ -38,14 +44,6 @@ impl Message for Packet {
     fn kind(&self) -> usize {
         let Payload { source, destination, .. } = &self.payload;
         if destination.ip().is_loopback() || source.ip() == destination.ip() { 1 } else { 0 }
-    }
-
-    fn socket_payload(&self) -> Option<&Payload> {
-        Some(&self.payload)
-    }
-
-    fn refusal(&self) -> Option<Packet> {
-        Some(Packet { payload: self.payload.refusal()?, text: None })
     }
 }
 

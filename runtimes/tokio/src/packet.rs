@@ -5,6 +5,7 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use seedbed_sim::Message;
+use seedbed_sim::runtime::PacketFormat;
 use seedbed_sim::sockets::Payload;
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +25,11 @@ pub struct Packet<P> {
 }
 
 impl<P> Packet<P> {
+    pub(crate) const FORMAT: PacketFormat<Self> = PacketFormat {
+        payload_of: |packet| &packet.payload,
+        wrap: |payload| Packet::new(payload, None),
+    };
+
     pub(crate) fn new(payload: Payload, text: Option<String>) -> Packet<P> {
         Packet { payload, text: text.map(String::into_boxed_str), program: PhantomData }
     }
@@ -42,14 +48,6 @@ impl<P: Program> Message for Packet<P> {
 
     fn measure(&self) -> (u64, u64) {
         self.payload.measure()
-    }
-
-    fn socket_payload(&self) -> Option<&Payload> {
-        Some(&self.payload)
-    }
-
-    fn refusal(&self) -> Option<Packet<P>> {
-        Some(Packet::new(self.payload.refusal()?, None))
     }
 }
 

@@ -2,11 +2,11 @@
 
 #![allow(missing_docs, missing_debug_implementations)]
 
-pub use seedbed_linux::exits::EXIT_INVARIANT;
+use seedbed_linux::exits::EXIT_INVARIANT;
+pub use seedbed_linux::netstack::Sockets;
 pub use seedbed_sim as sim;
-use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskResult, Isolation, Op, OpId, SyncToken,
-};
+use seedbed_sim::runtime::RuntimeSpec;
+use seedbed_sim::{ConnectionEvent, ConnectionId, Context, DiskResult, Op, OpId, SyncToken};
 use serde::Serialize;
 
 #[cfg(has_runtime)]
@@ -15,7 +15,14 @@ pub use crate::testing::assertions::{fail_always, note_sometimes};
 pub use crate::testing::protocol::{BodyOutput, install_body};
 use crate::{Packet, Program, platform};
 
-pub const ISOLATION: Isolation = platform::ISOLATION;
+pub const fn runtime_spec<P: Program>() -> RuntimeSpec<P> {
+    RuntimeSpec {
+        wake_timer: Some(HostTimer::WakeUp),
+        isolation: Some(platform::ISOLATION),
+        invariants: &[EXIT_INVARIANT],
+        packets: Some(Packet::FORMAT),
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum HostTimer {

@@ -106,11 +106,9 @@ macro_rules! hosted {
                 type Message = $crate::Packet<Self>;
                 type Timer = plumbing::HostTimer;
                 const STOP_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::Stop);
-                const WAKE_TIMER: Option<Self::Timer> = Some(plumbing::HostTimer::WakeUp);
-                const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] =
-                    &[plumbing::EXIT_INVARIANT];
-                const TRANSPORT: kernel::TransportNeeds = kernel::sockets::Sockets::TRANSPORT;
-                const ISOLATION: Option<kernel::Isolation> = Some(plumbing::ISOLATION);
+                const TRANSPORT: kernel::TransportNeeds = plumbing::Sockets::TRANSPORT;
+                const RUNTIME: Option<kernel::runtime::RuntimeSpec<Self>> =
+                    Some(plumbing::runtime_spec());
 
                 fn boot(ctx: &mut kernel::Context<'_, Self>, params: &Self::Params) -> Self {
                     plumbing::boot(ctx, Clone::clone(params))

@@ -122,7 +122,7 @@ impl<N: Node> Milestone<N> {
 
     /// Records when each host first satisfies the condition. The run as a whole never reaches this
     /// milestone. The condition is evaluated after each step, but only in runs that call
-    /// [`keep_host_times`](crate::Sim::keep_host_times).
+    /// [`keep_host_times`](crate::control::Simulation::keep_host_times).
     pub fn each_host(
         name: &'static str,
         about: &'static str,

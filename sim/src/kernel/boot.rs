@@ -3,7 +3,7 @@
 use crate::check::observer::ObserverEvent;
 use crate::kernel::Kernel;
 use crate::kernel::events::tag;
-use crate::kernel::sim::RESTARTED;
+use crate::kernel::simulation::RESTARTED;
 use crate::kernel::trace::TraceEvent;
 use crate::util::id::NodeId;
 

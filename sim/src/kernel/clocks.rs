@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::clock::{Clocks, Drift, Strobe};
 use crate::kernel::Kernel;
-use crate::kernel::faults::Fault;
+use crate::kernel::faults::KernelFault;
 use crate::util::id::{HoldId, NodeId};
 use crate::util::time::{SimTime, duration_nanos};
 
@@ -80,7 +80,7 @@ impl Kernel {
         let mut ppb = self.config.hosts[id.index()].clock_drift_ppm.saturating_mul(1_000);
         let (mut frozen, mut wall_stopped) = (false, false);
         for (_, fault) in self.holds.of_host(id) {
-            let Fault::Clock(_, fault) = fault else { continue };
+            let KernelFault::Clock(_, fault) = fault else { continue };
             match fault {
                 ClockFault::Drift(more) => ppb = ppb.saturating_add(*more),
                 ClockFault::Freeze => frozen = true,

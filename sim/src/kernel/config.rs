@@ -95,7 +95,7 @@ pub struct HostConfig {
     /// keep their random streams.
     pub present: bool,
     /// Whether the host is a spare. A spare is not a member and stays down until
-    /// [`crate::Fault::Join`] boots it. Spares must come after all other hosts.
+    /// [`crate::control::KernelFault::Join`] boots it. Spares must come after all other hosts.
     pub spare: bool,
     /// Whether the host only supports the cluster. It boots with the members, but is not one of
     /// them. Such hosts must come after all members.

@@ -5,9 +5,9 @@ use crate::kernel::Kernel;
 use crate::kernel::effect_list::drop_effects;
 use crate::kernel::erased_nodes::Event;
 use crate::kernel::events::{InternalEvent, Slot};
-use crate::kernel::faults::{Fault, tag};
+use crate::kernel::faults::{KernelFault, tag};
 use crate::kernel::host::ColdState;
-use crate::kernel::sim::{UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
+use crate::kernel::simulation::{UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST};
 use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::util::id::NodeId;
 
@@ -113,7 +113,7 @@ impl Kernel {
         self.hosted.report_down(&mut self.core, id);
         self.core.up -= usize::from(!self.core.hosts[id.index()].is_spare);
         // A pause ends with the process and does not apply to the next incarnation.
-        for hold in self.holds.find(id, Fault::is_pause) {
+        for hold in self.holds.find(id, KernelFault::is_pause) {
             self.holds.remove(hold);
         }
         let host = &mut self.core.hosts[id.index()];

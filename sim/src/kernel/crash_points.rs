@@ -7,7 +7,7 @@ use crate::kernel::core::Core;
 use crate::kernel::effect_list::{drop_effects, expand_broadcasts};
 use crate::kernel::erased_nodes::Nodes;
 use crate::kernel::events::InternalEvent;
-use crate::kernel::faults::Fault;
+use crate::kernel::faults::KernelFault;
 use crate::kernel::point_log::{PassedPoint, PointLog};
 use crate::kernel::step::StepProgress;
 use crate::kernel::{Kernel, Stop};
@@ -25,13 +25,13 @@ pub enum CrashTiming {
     /// At a random time between the request and the completion of the next sync.
     Write,
     /// Right after the host sends its next message, optionally of a given kind (including
-    /// [`crate::CLIENT_REPLY_KIND`]). The rest of the step is discarded. Messages to the host
+    /// [`crate::control::CLIENT_REPLY_KIND`]). The rest of the step is discarded. Messages to the host
     /// itself do not count.
     Send(Option<u16>),
     /// Like `Step`, but during the next step that changes the disk. The crash can fall between any
     /// two of its disk calls, or during any of its blocking syncs.
     Disk,
-    /// At the host's [`PassedPoint`](crate::PassedPoint) with this number. The kernel numbers these
+    /// At the host's [`PassedPoint`](crate::control::PassedPoint) with this number. The kernel numbers these
     /// points from the moment at which the first such crash is injected, and across restarts.
     Point(u64),
 }
@@ -232,13 +232,13 @@ impl Kernel {
     /// operation. The fault then acts like an ordinary crash.
     pub(super) fn trigger_crash(&mut self, id: NodeId, hold: HoldId, operation: Option<u64>) {
         self.core.running = None;
-        let Some(&Fault::CrashAt(_, point)) = self.holds.fault(hold) else {
+        let Some(&KernelFault::CrashAt(_, point)) = self.holds.fault(hold) else {
             return;
         };
         if !self.crash_at(id, point.model, operation, point.blank) {
             return;
         }
-        self.holds.insert(hold, Fault::Crash(id, point.model));
+        self.holds.insert(hold, KernelFault::Crash(id, point.model));
         self.disarm(id, hold);
         self.core.pending_stops.push(Stop::TookEffect(hold));
     }

@@ -36,7 +36,7 @@ pub(crate) trait Nodes {
         core: &mut Core,
     );
 
-    /// Fires [`crate::Node::WAKE_TIMER`].
+    /// Fires [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer).
     fn woken_by_peer(&mut self, host: NodeId, core: &mut Core);
 
     /// Takes the effects of a handler that has panicked.
@@ -44,7 +44,7 @@ pub(crate) trait Nodes {
 
     /// Arms [`crate::Node::STOP_TIMER`], if the protocol has one. Returns its index and digest.
     fn arm_stop_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
-    /// The same for [`crate::Node::WAKE_TIMER`].
+    /// The same for [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer).
     fn arm_wake_timer(&mut self, host: NodeId) -> Option<(u32, u64)>;
 
     /// The node of a running host, for traces.
@@ -62,9 +62,9 @@ pub(crate) trait Nodes {
     fn encode(&self, payload: u32) -> Vec<u8>;
     /// Decodes a payload; `None` if the bytes are not a message of the protocol.
     fn decode(&mut self, bytes: &[u8]) -> Option<MessageInfo>;
-    /// Stores the [`crate::Message::refusal`] of a payload.
+    /// Stores the answer of a closed port to a datagram.
     fn refusal(&mut self, payload: u32) -> Option<MessageInfo>;
-    /// The ports of a datagram, from [`crate::Message::socket_payload`].
+    /// The ports of a datagram, if it comes from a socket.
     fn ports(&self, payload: u32) -> PacketPorts;
     /// The payload as text, for traces.
     fn text(&self, payload: u32) -> String;

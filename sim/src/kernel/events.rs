@@ -32,7 +32,7 @@ pub(crate) enum InternalEvent {
         incarnation: u32,
         sync: SyncId,
     },
-    /// Another host has called [`crate::Context::wake`].
+    /// Another host has called [`wake`](crate::runtime::Runtime::wake).
     WokenByPeer {
         host: NodeId,
         incarnation: u32,

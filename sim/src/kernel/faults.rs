@@ -22,7 +22,7 @@ use crate::util::id::{HoldId, NodeId};
 
 /// A fault with the hosts or links that it affects. Selectors and random choices are resolved.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub enum Fault {
+pub enum KernelFault {
     /// Directed links drop all messages.
     Cut(Links),
     /// Directed links queue all messages until the fault is released.
@@ -38,7 +38,7 @@ pub enum Fault {
     /// A host runs no handlers. Its disk and clocks keep running.
     Pause(NodeId),
     /// Directed links drop messages of these kinds. A kind is an index into the protocol's kinds,
-    /// [`crate::CLIENT_REQUEST_KIND`] or [`crate::CLIENT_REPLY_KIND`].
+    /// [`crate::control::CLIENT_REQUEST_KIND`] or [`crate::control::CLIENT_REPLY_KIND`].
     CutKinds(Links, Vec<u16>),
     /// A fault of a host's disk.
     Disk(NodeId, DiskFault),
@@ -52,7 +52,7 @@ pub enum Fault {
     /// A host crashes, and its disk is lost with everything on it.
     Wipe(NodeId),
     /// A host crashes at a chosen point of its execution. The fault has no effect until then, and
-    /// acts like [`Fault::Crash`] afterwards.
+    /// acts like [`KernelFault::Crash`] afterwards.
     CrashAt(NodeId, CrashPoint),
     /// A host stops gracefully. It runs no further handlers, sends its pending outputs, syncs its
     /// writes and goes down. A node with a [`crate::Node::STOP_TIMER`] first finishes its work.
@@ -77,59 +77,63 @@ pub(super) enum FaultTarget<'a> {
     Message,
 }
 
-impl Fault {
+impl KernelFault {
     pub(super) fn target(&self) -> FaultTarget<'_> {
         match self {
-            Fault::Cut(links) => FaultTarget::Links(links, LinkEffect::Cut),
-            Fault::Clog(links) => FaultTarget::Links(links, LinkEffect::Clog),
-            Fault::Shape(links, shaping) => FaultTarget::Links(links, LinkEffect::Shape(shaping)),
-            Fault::CutKinds(links, kinds) => FaultTarget::Links(links, LinkEffect::CutKinds(kinds)),
-            Fault::CutPorts(links, filter) => {
+            KernelFault::Cut(links) => FaultTarget::Links(links, LinkEffect::Cut),
+            KernelFault::Clog(links) => FaultTarget::Links(links, LinkEffect::Clog),
+            KernelFault::Shape(links, shaping) => {
+                FaultTarget::Links(links, LinkEffect::Shape(shaping))
+            }
+            KernelFault::CutKinds(links, kinds) => {
+                FaultTarget::Links(links, LinkEffect::CutKinds(kinds))
+            }
+            KernelFault::CutPorts(links, filter) => {
                 FaultTarget::Links(links, LinkEffect::CutPorts(filter))
             }
-            Fault::Throttle(links, limit) => {
+            KernelFault::Throttle(links, limit) => {
                 FaultTarget::Links(links, LinkEffect::Throttle(*limit))
             }
-            Fault::Crash(host, _)
-            | Fault::Pause(host)
-            | Fault::Disk(host, _)
-            | Fault::Slow(host, _)
-            | Fault::Clock(host, _)
-            | Fault::Dns(host, _)
-            | Fault::Wipe(host)
-            | Fault::CrashAt(host, _)
-            | Fault::Stop(host)
-            | Fault::Leave(host)
-            | Fault::Join(host) => FaultTarget::Host(*host),
-            Fault::Message(_) => FaultTarget::Message,
+            KernelFault::Crash(host, _)
+            | KernelFault::Pause(host)
+            | KernelFault::Disk(host, _)
+            | KernelFault::Slow(host, _)
+            | KernelFault::Clock(host, _)
+            | KernelFault::Dns(host, _)
+            | KernelFault::Wipe(host)
+            | KernelFault::CrashAt(host, _)
+            | KernelFault::Stop(host)
+            | KernelFault::Leave(host)
+            | KernelFault::Join(host) => FaultTarget::Host(*host),
+            KernelFault::Message(_) => FaultTarget::Message,
         }
     }
 
     /// The affected links, if this is a link fault.
     pub fn links_mut(&mut self) -> Option<&mut Links> {
         match self {
-            Fault::Cut(links)
-            | Fault::Clog(links)
-            | Fault::Shape(links, _)
-            | Fault::CutKinds(links, _)
-            | Fault::CutPorts(links, _)
-            | Fault::Throttle(links, _) => Some(links),
+            KernelFault::Cut(links)
+            | KernelFault::Clog(links)
+            | KernelFault::Shape(links, _)
+            | KernelFault::CutKinds(links, _)
+            | KernelFault::CutPorts(links, _)
+            | KernelFault::Throttle(links, _) => Some(links),
             _ => None,
         }
     }
 
     /// Whether the fault keeps its host down.
     pub(super) fn keeps_down(&self) -> bool {
-        matches!(self, Fault::Crash(..) | Fault::Wipe(_) | Fault::Stop(_))
+        matches!(self, KernelFault::Crash(..) | KernelFault::Wipe(_) | KernelFault::Stop(_))
     }
 
     pub(super) fn is_pause(&self) -> bool {
-        matches!(self, Fault::Pause(_))
+        matches!(self, KernelFault::Pause(_))
     }
 
     /// Whether this is permanent disk damage, which a heal does not repair.
     pub(super) fn is_damage(&self) -> bool {
-        matches!(self, Fault::Disk(_, wrong) if wrong.is_damage())
+        matches!(self, KernelFault::Disk(_, wrong) if wrong.is_damage())
     }
 }
 
@@ -149,7 +153,7 @@ pub(super) mod tag {
 impl Core {
     /// Marks the hosts that a fault affects. A link fault affects a host if it covers at least half
     /// of the host's links.
-    fn note_disturbed(&mut self, fault: &Fault) {
+    fn note_disturbed(&mut self, fault: &KernelFault) {
         let shared = &mut self.shared;
         shared.disturbed.resize(self.hosts.len(), false);
         match fault.target() {
@@ -168,33 +172,37 @@ impl Core {
 impl Kernel {
     /// Injects a fault. Returns `None` if it has no effect, for example if the host to crash is
     /// already down or the link set is empty.
-    pub fn inject(&mut self, mut fault: Fault) -> Option<HoldId> {
+    pub fn inject(&mut self, mut fault: KernelFault) -> Option<HoldId> {
         if let Some(links) = fault.links_mut() {
             self.core.network.list_if_small(links);
         }
         let takes_effect = match &fault {
-            Fault::Cut(links) | Fault::Clog(links) | Fault::CutPorts(links, _) => !links.is_empty(),
-            Fault::CutKinds(links, kinds) => !links.is_empty() && !kinds.is_empty(),
-            Fault::Shape(links, shaping) => self.core.would_shape(links, shaping),
-            Fault::Throttle(links, capacity) => self.core.network.would_throttle(links, *capacity),
-            Fault::Message(_) => true,
-            Fault::Crash(host, model) => self.crash(*host, *model),
-            Fault::Wipe(host) => self.crash_at(*host, None, None, true),
-            Fault::Pause(host) => self.pause(*host),
-            Fault::Disk(host, wrong) => self.hold_disk(*host, self.holds.made + 1, wrong),
-            Fault::Stop(host) => self.stop(*host),
-            Fault::Leave(host) => self.leave_cluster(*host),
-            Fault::Join(host) => self.join(*host),
-            Fault::Slow(host, cpu) => {
+            KernelFault::Cut(links)
+            | KernelFault::Clog(links)
+            | KernelFault::CutPorts(links, _) => !links.is_empty(),
+            KernelFault::CutKinds(links, kinds) => !links.is_empty() && !kinds.is_empty(),
+            KernelFault::Shape(links, shaping) => self.core.would_shape(links, shaping),
+            KernelFault::Throttle(links, capacity) => {
+                self.core.network.would_throttle(links, *capacity)
+            }
+            KernelFault::Message(_) => true,
+            KernelFault::Crash(host, model) => self.crash(*host, *model),
+            KernelFault::Wipe(host) => self.crash_at(*host, None, None, true),
+            KernelFault::Pause(host) => self.pause(*host),
+            KernelFault::Disk(host, wrong) => self.hold_disk(*host, self.holds.made + 1, wrong),
+            KernelFault::Stop(host) => self.stop(*host),
+            KernelFault::Leave(host) => self.leave_cluster(*host),
+            KernelFault::Join(host) => self.join(*host),
+            KernelFault::Slow(host, cpu) => {
                 *cpu != Cpu::PLAIN && self.core.hosts.get(host.index()).is_some()
             }
-            Fault::Clock(host, fault) => self.can_change_clock(*host, *fault),
-            Fault::Dns(host, _) => self.core.hosts.get(host.index()).is_some(),
+            KernelFault::Clock(host, fault) => self.can_change_clock(*host, *fault),
+            KernelFault::Dns(host, _) => self.core.hosts.get(host.index()).is_some(),
             // A numbered point may lie in a boot that is still to come.
-            Fault::CrashAt(host, CrashPoint { at: CrashTiming::Point(_), .. }) => {
+            KernelFault::CrashAt(host, CrashPoint { at: CrashTiming::Point(_), .. }) => {
                 self.core.hosts.get(host.index()).is_some()
             }
-            Fault::CrashAt(host, _) => self.is_up(*host) || self.awaits_first_boot(*host),
+            KernelFault::CrashAt(host, _) => self.is_up(*host) || self.awaits_first_boot(*host),
         };
         if !takes_effect {
             return None;
@@ -204,8 +212,12 @@ impl Kernel {
         self.holds.made += 1;
         let hold = HoldId(self.holds.made);
         // One-time faults have nothing to release.
-        if !matches!(fault, Fault::Leave(_) | Fault::Join(_) | Fault::Clock(_, ClockFault::Step(_)))
-        {
+        if !matches!(
+            fault,
+            KernelFault::Leave(_)
+                | KernelFault::Join(_)
+                | KernelFault::Clock(_, ClockFault::Step(_))
+        ) {
             self.holds.insert(hold, fault.clone());
         }
         self.begin(hold, fault);
@@ -213,28 +225,28 @@ impl Kernel {
     }
 
     /// Starts the effect of a fault after its hold is registered.
-    fn begin(&mut self, hold: HoldId, fault: Fault) {
+    fn begin(&mut self, hold: HoldId, fault: KernelFault) {
         match fault {
-            Fault::Cut(_)
-            | Fault::Clog(_)
-            | Fault::Shape(..)
-            | Fault::CutKinds(..)
-            | Fault::CutPorts(..)
-            | Fault::Throttle(..) => self.router().hold_links(hold, &fault),
-            Fault::Message(rule) => self.core.network.add_rule(hold.0, rule),
-            Fault::Slow(host, cpu) => self.begin_slow(host, hold, cpu),
-            Fault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
-            Fault::Dns(host, fault) => {
+            KernelFault::Cut(_)
+            | KernelFault::Clog(_)
+            | KernelFault::Shape(..)
+            | KernelFault::CutKinds(..)
+            | KernelFault::CutPorts(..)
+            | KernelFault::Throttle(..) => self.router().hold_links(hold, &fault),
+            KernelFault::Message(rule) => self.core.network.add_rule(hold.0, rule),
+            KernelFault::Slow(host, cpu) => self.begin_slow(host, hold, cpu),
+            KernelFault::Clock(host, fault) => self.begin_clock_fault(host, hold, fault),
+            KernelFault::Dns(host, fault) => {
                 self.core.shared.address_book().borrow_mut().faults.insert((host, hold), fault);
             }
-            Fault::CrashAt(host, point) => self.arm(host, hold, point),
-            Fault::Stop(host) | Fault::Leave(host) => self.continue_stopping(host),
+            KernelFault::CrashAt(host, point) => self.arm(host, hold, point),
+            KernelFault::Stop(host) | KernelFault::Leave(host) => self.continue_stopping(host),
             // These faults took effect when they were injected.
-            Fault::Disk(..)
-            | Fault::Crash(..)
-            | Fault::Wipe(_)
-            | Fault::Pause(_)
-            | Fault::Join(_) => {}
+            KernelFault::Disk(..)
+            | KernelFault::Crash(..)
+            | KernelFault::Wipe(_)
+            | KernelFault::Pause(_)
+            | KernelFault::Join(_) => {}
         }
     }
 
@@ -242,7 +254,7 @@ impl Kernel {
     /// restarts.
     pub fn release(&mut self, hold: HoldId) {
         // If the running step was already truncated, the crash must still happen.
-        if let Some(&Fault::CrashAt(host, _)) = self.holds.fault(hold)
+        if let Some(&KernelFault::CrashAt(host, _)) = self.holds.fault(hold)
             && let Some(operation) = self.core.hosts[host.index()].pending_cut(hold)
         {
             self.trigger_crash(host, hold, Some(operation));
@@ -252,14 +264,14 @@ impl Kernel {
         };
         self.core.fold_fault(tag::RELEASE, u64::from(hold.0));
         match fault {
-            Fault::Cut(_)
-            | Fault::Clog(_)
-            | Fault::Shape(..)
-            | Fault::CutKinds(..)
-            | Fault::CutPorts(..)
-            | Fault::Throttle(..) => self.router().free_links(hold, &fault, None),
-            Fault::Message(_) => self.core.network.release(hold.0),
-            Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => {
+            KernelFault::Cut(_)
+            | KernelFault::Clog(_)
+            | KernelFault::Shape(..)
+            | KernelFault::CutKinds(..)
+            | KernelFault::CutPorts(..)
+            | KernelFault::Throttle(..) => self.router().free_links(hold, &fault, None),
+            KernelFault::Message(_) => self.core.network.release(hold.0),
+            KernelFault::Crash(host, _) | KernelFault::Wipe(host) | KernelFault::Stop(host) => {
                 if !self.is_held_down(host)
                     && !self.has_left(host)
                     && !self.core.hosts[host.index()].restart_when_stopped()
@@ -267,15 +279,17 @@ impl Kernel {
                     self.start(host);
                 }
             }
-            Fault::Pause(host) => self.resume(host),
-            Fault::Disk(host, _) => self.release_disk(host, hold.0),
-            Fault::Slow(host, _) => self.end_slow(host, hold),
-            Fault::Clock(host, _) => self.end_clock_fault(host, hold),
-            Fault::Dns(host, _) => {
+            KernelFault::Pause(host) => self.resume(host),
+            KernelFault::Disk(host, _) => self.release_disk(host, hold.0),
+            KernelFault::Slow(host, _) => self.end_slow(host, hold),
+            KernelFault::Clock(host, _) => self.end_clock_fault(host, hold),
+            KernelFault::Dns(host, _) => {
                 self.core.shared.address_book().borrow_mut().faults.remove(&(host, hold));
             }
-            Fault::CrashAt(host, _) => self.disarm(host, hold),
-            Fault::Leave(_) | Fault::Join(_) => unreachable!("these faults have no hold"),
+            KernelFault::CrashAt(host, _) => self.disarm(host, hold),
+            KernelFault::Leave(_) | KernelFault::Join(_) => {
+                unreachable!("these faults have no hold")
+            }
         }
     }
 
@@ -288,7 +302,7 @@ impl Kernel {
         }
         self.holds.made += 1;
         let hold = HoldId(self.holds.made);
-        self.holds.insert(hold, Fault::Crash(host, None));
+        self.holds.insert(hold, KernelFault::Crash(host, None));
         Some(hold)
     }
 
@@ -300,11 +314,11 @@ impl Kernel {
     /// Releases the `chosen` links from a hold that cuts, clogs or throttles. Returns true if any
     /// link was released.
     pub fn free_links_of(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
-        let is_shaped = matches!(self.holds.fault(hold), Some(Fault::Shape(..)));
+        let is_shaped = matches!(self.holds.fault(hold), Some(KernelFault::Shape(..)));
         !is_shaped && self.narrow(hold, chosen)
     }
 
-    /// Like [`Kernel::free_links_of`], but also accepts a [`Fault::Shape`].
+    /// Like [`Kernel::free_links_of`], but also accepts a [`KernelFault::Shape`].
     fn narrow(&mut self, hold: HoldId, chosen: &mut LinkFilter) -> bool {
         let Some(before) = self.holds.fault(hold).cloned() else { return false };
         let mut after = before.clone();
@@ -325,7 +339,7 @@ impl Kernel {
     /// now on, milestones count as reached after the heal.
     pub fn heal(&mut self) {
         for hold in self.holds.ids() {
-            if !self.holds.fault(hold).is_some_and(Fault::is_damage) {
+            if !self.holds.fault(hold).is_some_and(KernelFault::is_damage) {
                 self.release(hold);
             }
         }
@@ -341,7 +355,7 @@ impl Kernel {
     /// released. Healthy hosts outside the core keep running.
     ///
     /// From now on, clients choose among core hosts unless an operation or a hint names another
-    /// host. Pending [`Fault::Message`] rules are removed.
+    /// host. Pending [`KernelFault::Message`] rules are removed.
     pub fn heal_core(&mut self, core: &[NodeId]) {
         let clients: Vec<NodeId> = (0..self.config.clients).map(NodeId::client).collect();
         let inside = NodeSet::new(&[core, &clients].concat());
@@ -353,7 +367,7 @@ impl Kernel {
             self.narrow(hold, &mut links_inside);
             let ends = self.holds.fault(hold).is_some_and(|fault| match fault.target() {
                 FaultTarget::Links(links, _) => {
-                    links.is_empty() && matches!(fault, Fault::Shape(..))
+                    links.is_empty() && matches!(fault, KernelFault::Shape(..))
                 }
                 FaultTarget::Host(host) => inside.contains(&host) && !fault.is_damage(),
                 FaultTarget::Message => true,
@@ -377,10 +391,10 @@ impl Kernel {
     pub fn restart(&mut self, host: NodeId) -> bool {
         self.core.fold_fault(tag::RELEASE, u64::from(host.number()));
         let paused = self.is_paused(host);
-        for hold in self.holds.find(host, Fault::is_pause) {
+        for hold in self.holds.find(host, KernelFault::is_pause) {
             self.release(hold);
         }
-        for hold in self.holds.find(host, Fault::keeps_down) {
+        for hold in self.holds.find(host, KernelFault::keeps_down) {
             self.holds.remove(hold);
         }
         self.membership.rejoin(host);

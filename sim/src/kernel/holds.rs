@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::kernel::crash_points::CrashTiming;
-use crate::kernel::faults::{Fault, FaultTarget};
+use crate::kernel::faults::{FaultTarget, KernelFault};
 use crate::util::id::{HoldId, NodeId};
 
 /// The active faults, indexed by hold.
 #[derive(Default)]
 pub(crate) struct Holds {
     pub(super) made: u32,
-    held: BTreeMap<HoldId, Fault>,
+    held: BTreeMap<HoldId, KernelFault>,
     /// Indexes the host faults in `held` by their host.
     by_host: BTreeSet<(NodeId, HoldId)>,
     /// The number of faults in `held` that need to see each step.
@@ -28,23 +28,23 @@ impl Holds {
         self.held.keys().copied().collect()
     }
 
-    pub(super) fn fault(&self, hold: HoldId) -> Option<&Fault> {
+    pub(super) fn fault(&self, hold: HoldId) -> Option<&KernelFault> {
         self.held.get(&hold)
     }
 
     /// The faults of one host, oldest first.
-    pub(super) fn of_host(&self, host: NodeId) -> impl Iterator<Item = (HoldId, &Fault)> {
+    pub(super) fn of_host(&self, host: NodeId) -> impl Iterator<Item = (HoldId, &KernelFault)> {
         let holds = self.by_host.range((host, HoldId(0))..=(host, HoldId(u32::MAX)));
         holds.map(|(_, hold)| (*hold, &self.held[hold]))
     }
 
     /// Returns the host's holds whose fault satisfies `chosen`, oldest first.
-    pub(super) fn find(&self, host: NodeId, chosen: fn(&Fault) -> bool) -> Vec<HoldId> {
+    pub(super) fn find(&self, host: NodeId, chosen: fn(&KernelFault) -> bool) -> Vec<HoldId> {
         self.of_host(host).filter(|(_, fault)| chosen(fault)).map(|(hold, _)| hold).collect()
     }
 
     /// Adds a hold, or replaces its fault.
-    pub(super) fn insert(&mut self, hold: HoldId, fault: Fault) {
+    pub(super) fn insert(&mut self, hold: HoldId, fault: KernelFault) {
         self.remove(hold);
         if let FaultTarget::Host(host) = fault.target() {
             self.by_host.insert((host, hold));
@@ -53,7 +53,7 @@ impl Holds {
         self.held.insert(hold, fault);
     }
 
-    pub(super) fn remove(&mut self, hold: HoldId) -> Option<Fault> {
+    pub(super) fn remove(&mut self, hold: HoldId) -> Option<KernelFault> {
         let fault = self.held.remove(&hold)?;
         if let FaultTarget::Host(host) = fault.target() {
             self.by_host.remove(&(host, hold));
@@ -62,11 +62,11 @@ impl Holds {
         Some(fault)
     }
 
-    fn count(&mut self, fault: &Fault, change: i64) {
-        if let Fault::Slow(..) | Fault::CrashAt(..) = fault {
+    fn count(&mut self, fault: &KernelFault, change: i64) {
+        if let KernelFault::Slow(..) | KernelFault::CrashAt(..) = fault {
             self.watching_steps += change;
         }
-        if let Fault::CrashAt(_, point) = fault {
+        if let KernelFault::CrashAt(_, point) = fault {
             self.watching_sends += change * i64::from(matches!(point.at, CrashTiming::Send(_)));
             self.watching_disks += change * i64::from(point.at != CrashTiming::Write);
         }

@@ -73,7 +73,7 @@ impl HostedState {
         }
     }
 
-    /// Tells the caller of [`Context::watch_hosts`](crate::Context::watch_hosts), if there is one.
+    /// Tells the caller of [`watch_hosts`](crate::runtime::Runtime::watch_hosts), if there is one.
     pub(super) fn report_down(&mut self, core: &mut Core, down: NodeId) {
         let Some(host) = self.host_watcher else { return };
         core.shared.gone_down.push(down);
@@ -144,7 +144,7 @@ impl<'a> ProgramReports<'a> {
         all
     }
 
-    /// Why the run has ended with [`Limit::Obstacle`](crate::Limit::Obstacle).
+    /// Why the run has ended with [`Limit::Obstacle`](crate::control::Limit::Obstacle).
     pub fn obstacle(self) -> Option<&'a Obstacle> {
         self.core.hosts.iter().find_map(|host| host.machine.obstacle())
     }

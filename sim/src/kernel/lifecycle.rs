@@ -8,7 +8,7 @@ use crate::kernel::config::Cpu;
 use crate::kernel::erased_nodes::Event;
 use crate::kernel::events::InternalEvent;
 use crate::kernel::fast_world::WORK_SPEEDUP;
-use crate::kernel::faults::{Fault, tag};
+use crate::kernel::faults::{KernelFault, tag};
 use crate::kernel::trace::TraceEvent;
 use crate::node::effects::RawEffect;
 use crate::util::id::{HoldId, NodeId};
@@ -82,7 +82,7 @@ impl Kernel {
     pub(super) fn update_cpu(&mut self, id: NodeId) {
         let own = self.config.hosts[id.index()].cpu;
         let cpu = self.holds.of_host(id).fold(own, |cpu, (_, fault)| match fault {
-            Fault::Slow(_, slow) => cpu.slowed_by(*slow),
+            KernelFault::Slow(_, slow) => cpu.slowed_by(*slow),
             _ => cpu,
         });
         self.core.hosts[id.index()].fault_state().cpu = cpu;
@@ -113,7 +113,7 @@ impl Kernel {
 
 /// Graceful stops.
 impl Kernel {
-    /// Begins a graceful stop; see [`Fault::Stop`]. Returns false if the host is down or already
+    /// Begins a graceful stop; see [`KernelFault::Stop`]. Returns false if the host is down or already
     /// stopping.
     pub(super) fn stop(&mut self, id: NodeId) -> bool {
         if self.awaits_first_boot(id) {

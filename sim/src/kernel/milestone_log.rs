@@ -36,13 +36,13 @@ impl MilestoneLog {
         })
     }
 
-    /// The index of a milestone, for [`Condition::Milestone`](crate::Condition::Milestone).
+    /// The index of a milestone, for [`Condition::Milestone`](crate::control::Condition::Milestone).
     pub fn index_of(&self, name: &str) -> Option<usize> {
         self.reached.iter().position(|milestone| milestone.name == name)
     }
 
     /// For each milestone, the time at which each host reached it, in host order. Requires
-    /// [`crate::Sim::keep_host_times`].
+    /// [`crate::control::Simulation::keep_host_times`].
     pub fn host_times(&self) -> Vec<(&'static str, Vec<(NodeId, SimTime)>)> {
         let reached = |HostTimes { name, first, .. }: &HostTimes| {
             let hosts = (0_u32..).map(NodeId::host).zip(first);

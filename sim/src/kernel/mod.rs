@@ -53,7 +53,7 @@ mod point_log;
 mod receipts;
 mod router;
 mod schedule;
-pub(crate) mod sim;
+pub(crate) mod simulation;
 mod slow_steps;
 mod step;
 mod step_events;
@@ -100,7 +100,7 @@ pub use self::clients::progress::{ClientProgress, UnfinishedClient, UnsentOperat
 pub use self::clocks::ClockFault;
 pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::fast_world::{FastWorld, Outstanding};
-pub use self::faults::Fault;
+pub use self::faults::KernelFault;
 pub use self::hosted::ProgramReports;
 pub use self::limits::TrafficSample;
 pub use self::manual::{ManualDriver, ManualView, PendingMessage};
@@ -112,7 +112,7 @@ pub use self::schedule::{Input, InputEvent, ScheduleDriver, ScheduleView, Taken}
 pub use self::step_events::{StepEvent, StepWatcher};
 pub use self::watches::Condition;
 
-/// A running simulation of any protocol. [`crate::Sim`] adds typed access.
+/// A running simulation of any protocol. [`crate::control::Simulation`] adds typed access.
 pub struct Kernel {
     pub(crate) core: Core,
     pub(crate) nodes: Box<dyn Nodes>,
@@ -151,7 +151,7 @@ pub enum Stop {
     /// A deferred fault took effect: a crash reached its crash point, or a slowdown lengthened a
     /// step. Reported once per hold.
     TookEffect(HoldId),
-    /// A node has called [`crate::Context::command`]; see [`Kernel::take_command`].
+    /// A node has called [`command`](crate::runtime::Runtime::command); see [`Kernel::take_command`].
     Command,
     /// At least one property was violated; see [`Kernel::violations`].
     Violation,

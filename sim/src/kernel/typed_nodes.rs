@@ -31,7 +31,7 @@ pub(crate) struct TypedNodes<N: Node> {
     effects: Effects<N>,
     pub(crate) invariants: InvariantDispatcher<N>,
     pub(crate) milestones: MilestoneTracker<N>,
-    /// See [`crate::Sim::record_receivers`].
+    /// See [`crate::control::Simulation::record_receivers`].
     pub(crate) status_of: Option<fn(&N) -> &'static str>,
 }
 
@@ -320,7 +320,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn woken_by_peer(&mut self, host: NodeId, core: &mut Core) {
-        if let Some(tag) = N::WAKE_TIMER {
+        if let Some(tag) = N::RUNTIME.and_then(|spec| spec.wake_timer) {
             self.step(host, core, |node, ctx| node.on_timer(ctx, tag));
         }
     }
@@ -364,7 +364,7 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn arm_wake_timer(&mut self, host: NodeId) -> Option<(u32, u64)> {
-        Some(arm(&mut self.hosts[host.index()].timers, &N::WAKE_TIMER?, false))
+        Some(arm(&mut self.hosts[host.index()].timers, &N::RUNTIME?.wake_timer?, false))
     }
 
     fn status_name(&self, host: NodeId) -> &'static str {
@@ -405,7 +405,8 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn ports(&self, payload: u32) -> PacketPorts {
-        let datagram = self.effects.payloads.get(payload).socket_payload();
+        let format = N::RUNTIME.and_then(|spec| spec.packets);
+        let datagram = format.map(|format| (format.payload_of)(self.effects.payloads.get(payload)));
         datagram.map_or(PacketPorts::None, |datagram| PacketPorts::Datagram {
             source: datagram.source.port(),
             destination: datagram.destination.port(),
@@ -413,8 +414,9 @@ impl<N: Node> Nodes for TypedNodes<N> {
     }
 
     fn refusal(&mut self, payload: u32) -> Option<MessageInfo> {
-        let refusal = self.effects.payloads.get(payload).refusal()?;
-        let mut info = self.effects.keep(refusal);
+        let format = N::RUNTIME?.packets?;
+        let refusal = (format.payload_of)(self.effects.payloads.get(payload)).refusal()?;
+        let mut info = self.effects.keep((format.wrap)(refusal));
         measure(&self.effects.payloads, &mut info);
         Some(info)
     }

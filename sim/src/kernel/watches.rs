@@ -6,7 +6,7 @@ use crate::kernel::Stop;
 use crate::kernel::counters::MessageCounts;
 use crate::network::{CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND};
 
-/// A condition for [`crate::Kernel::watch`].
+/// A condition for [`crate::control::Kernel::watch`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
     /// The milestone with this index is reached.
@@ -15,8 +15,8 @@ pub enum Condition {
     Operations(u64),
     /// At least `count` messages have been sent. If `kind` is `None`, all kinds count.
     Sent {
-        /// Index into the protocol's kinds, [`crate::CLIENT_REQUEST_KIND`] or
-        /// [`crate::CLIENT_REPLY_KIND`].
+        /// Index into the protocol's kinds, [`crate::control::CLIENT_REQUEST_KIND`] or
+        /// [`crate::control::CLIENT_REPLY_KIND`].
         kind: Option<u16>,
         /// The number of messages.
         count: u64,

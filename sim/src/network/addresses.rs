@@ -1,7 +1,7 @@
 //! The IP addresses of hosts: `n1` is 10.0.0.1, `n2` is 10.0.0.2, and `n256` is 10.0.1.0.
 //! A host that gets a new address takes the first one that no host has ever had.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::RangeInclusive;
 
 use crate::util::id::NodeId;
@@ -13,8 +13,29 @@ const FIRST_ADDRESS: u32 = Ipv4Addr::new(10, 0, 0, 1).to_bits();
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 
 /// The number of ephemeral ports.
-pub(crate) const EPHEMERAL_PORT_COUNT: u32 =
+pub const EPHEMERAL_PORT_COUNT: u32 =
     (*EPHEMERAL_PORTS.end() - *EPHEMERAL_PORTS.start()) as u32 + 1;
+
+/// The address of the name server on each host. Docker has the same, and many configurations of
+/// nginx name it.
+pub const NAME_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, 11), 53);
+
+/// The broadcast address of 10.0.0.0/8, the network of all hosts.
+pub const NETWORK_BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
+
+const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
+
+/// Whether this is one of the three broadcast addresses.
+#[inline]
+pub fn is_broadcast(address: Ipv4Addr) -> bool {
+    [Ipv4Addr::BROADCAST, NETWORK_BROADCAST, LOOPBACK_BROADCAST].contains(&address)
+}
+
+/// Whether this is a broadcast or multicast address.
+#[inline]
+pub fn is_for_many(address: Ipv4Addr) -> bool {
+    address.is_multicast() || is_broadcast(address)
+}
 
 /// The IP address with which a host begins.
 #[inline]
@@ -67,6 +88,7 @@ impl AddressTable {
 }
 
 /// The ephemeral port with this sequence number. The sequence wraps around.
-pub(crate) fn ephemeral_port(number: u32) -> u16 {
+#[inline]
+pub fn ephemeral_port(number: u32) -> u16 {
     EPHEMERAL_PORTS.start() + (number % EPHEMERAL_PORT_COUNT) as u16
 }

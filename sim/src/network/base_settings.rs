@@ -11,7 +11,7 @@ impl Network {
         self.classes = vec![link];
         self.own_classes = LinkIndex::default();
         self.zones = None;
-        self.ports = None;
+        self.switches = None;
         self.update_fast_path();
     }
 }

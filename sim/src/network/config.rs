@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::network::{Capacity, ConnectionTimeouts, Links, PortsConfig, Transport};
+use crate::network::{Capacity, ConnectionTimeouts, Links, SwitchPortsConfig, Transport};
 use crate::util::distribution::Distribution;
 use crate::util::rng::Probability;
 
@@ -28,7 +28,7 @@ pub struct NetworkConfig {
     /// The timeouts of connections and streams.
     pub timeouts: ConnectionTimeouts,
     /// The total bandwidth of each host and zone.
-    pub ports: PortsConfig,
+    pub ports: SwitchPortsConfig,
 }
 
 /// The zones of hosts and clients, and the links between zones.

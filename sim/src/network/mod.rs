@@ -3,7 +3,7 @@
 //! Each decision is derived from that word independently of the other settings. For example,
 //! turning `loss` off does not change any latency.
 
-mod addresses;
+pub(crate) mod addresses;
 mod base_settings;
 mod bottleneck;
 mod burst;
@@ -14,10 +14,11 @@ mod connection;
 mod encounters;
 mod link_index;
 mod links;
-mod port_claims;
+pub(crate) mod payload;
+pub(crate) mod port_claims;
 mod port_filter;
-mod ports;
 mod shaping;
+mod switch;
 mod tampering;
 mod tcp_timers;
 mod transport;
@@ -27,8 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-pub use self::addresses::address_of;
-pub(crate) use self::addresses::{AddressTable, EPHEMERAL_PORT_COUNT, ephemeral_port};
+pub(crate) use self::addresses::{AddressTable, address_of, ephemeral_port};
 use self::capacity::Transmitter;
 pub use self::capacity::{BusyPeriod, Capacity};
 pub(crate) use self::capacity::{Cargo, Packet};
@@ -40,7 +40,6 @@ pub use self::connection::{CONNECTION_WINDOW, ConnectionError, ConnectionId};
 pub(crate) use self::connection::{
     Connections, Content, EndId, FinState, GatedOutputs, Inbound, LossStreak, Phase, Segment,
 };
-pub use self::port_claims::{IPV6_LOOPBACK, IpVersions};
 pub(crate) use self::port_claims::{PortClaim, TimeWait, wildcard_for};
 pub use self::port_filter::PortFilter;
 pub(crate) use self::port_filter::{PacketPorts, PortMatches};
@@ -58,10 +57,10 @@ use self::encounters::Encounters;
 use self::link_index::{HeldLinks, LinkIndex};
 use self::links::LinkId;
 pub use self::links::{LinkFilter, Links, NodeSet};
-use self::ports::Ports;
-pub use self::ports::PortsConfig;
 pub use self::shaping::Shaping;
 use self::shaping::{ActiveShaping, RouteChanges};
+use self::switch::SwitchPorts;
+pub use self::switch::SwitchPortsConfig;
 pub(crate) use self::tampering::{Tampering, copy_word, flip_bits, other_host};
 use self::zones::Zones;
 
@@ -135,7 +134,7 @@ pub struct MessageRule {
     /// Only to these hosts; any if empty.
     pub to: Vec<NodeId>,
     /// Only this kind; any if `None`. A kind is an index into the protocol's kinds,
-    /// [`crate::CLIENT_REQUEST_KIND`] or [`crate::CLIENT_REPLY_KIND`].
+    /// [`crate::control::CLIENT_REQUEST_KIND`] or [`crate::control::CLIENT_REPLY_KIND`].
     pub kind: Option<u16>,
     /// The position among the matching messages, starting at 1.
     pub nth: u64,
@@ -234,7 +233,7 @@ pub(crate) struct Network {
     /// The transmitter of each link that has ever been limited.
     transmitters: BTreeMap<LinkId, Transmitter>,
     /// The shared bandwidth limits of hosts and zones, if any.
-    ports: Option<Box<Ports>>,
+    switches: Option<Box<SwitchPorts>>,
     transport: Transport,
     pub(crate) timeouts: ConnectionTimeouts,
     /// The transports that the protocol has declared.
@@ -243,11 +242,11 @@ pub(crate) struct Network {
 
 impl Network {
     pub(crate) fn new(config: NetworkConfig, nodes: usize, clients: usize) -> Self {
-        let ports = || Box::new(Ports::new(&config.ports, &config.zones.hosts));
+        let ports = || Box::new(SwitchPorts::new(&config.ports, &config.zones.hosts));
         let mut network = Network {
             checks_addressee: config.addressee,
             has_checksums: config.checksum,
-            ports: config.ports.is_limited().then(ports),
+            switches: config.ports.is_limited().then(ports),
             classes: vec![config.everywhere],
             nodes: nodes + clients,
             transport: config.transport,
@@ -530,7 +529,7 @@ impl Network {
     /// Charges the host and zone ports for a message. Returns the added delay in nanoseconds.
     #[inline]
     pub(crate) fn pass_ports(&mut self, from: NodeId, to: NodeId, size: u64, now: SimTime) -> u64 {
-        self.ports.as_mut().map_or(0, |ports| ports.pass(from, to, size, now))
+        self.switches.as_mut().map_or(0, |ports| ports.pass(from, to, size, now))
     }
 
     fn update_fast_path(&mut self) {
@@ -542,7 +541,7 @@ impl Network {
             && self.port_cuts.is_empty()
             && self.rules.is_empty()
             && !self.has_bottlenecks()
-            && self.ports.is_none()
+            && self.switches.is_none()
             && !self.has_streams()
             && self.classes[0].is_simple();
         let is_quiet = self.plain && self.classes[0].is_quiet();

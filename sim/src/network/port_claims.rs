@@ -27,16 +27,21 @@ pub enum IpVersions {
 
 /// A socket's use of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PortClaim {
-    pub(crate) address: SocketAddrV4,
-    pub(crate) versions: IpVersions,
-    pub(crate) reuses_address: bool,
-    pub(crate) shares_port: bool,
+pub struct PortClaim {
+    /// The address to which the socket is bound.
+    pub address: SocketAddrV4,
+    /// The meaning of the wildcard address.
+    pub versions: IpVersions,
+    /// `SO_REUSEADDR`, unless the socket listens.
+    pub reuses_address: bool,
+    /// `SO_REUSEPORT`
+    pub shares_port: bool,
 }
 
 impl PortClaim {
     /// The claimed address in each version of IP.
-    pub(crate) fn addresses(self) -> impl Iterator<Item = SocketAddrV4> {
+    #[inline]
+    pub fn addresses(self) -> impl Iterator<Item = SocketAddrV4> {
         let ipv6 = SocketAddrV4::new(IPV6_LOOPBACK, self.address.port());
         let both = match (self.address.ip().is_unspecified(), self.versions) {
             (false, _) | (true, IpVersions::V4) => [Some(self.address), None],
@@ -48,7 +53,7 @@ impl PortClaim {
 
     /// Whether one of the claimed addresses is `address`, or its wildcard.
     #[inline]
-    pub(crate) fn covers(self, address: SocketAddrV4) -> bool {
+    pub fn covers(self, address: SocketAddrV4) -> bool {
         let has_ip = match (self.address.ip().is_unspecified(), self.versions) {
             (false, _) => self.address.ip() == address.ip(),
             (true, IpVersions::V4) => *address.ip() != IPV6_LOOPBACK,
@@ -59,7 +64,7 @@ impl PortClaim {
     }
 
     /// Whether Linux refuses one of the claims while the other exists (socket(7)).
-    pub(crate) fn conflicts_with(self, other: PortClaim) -> bool {
+    pub fn conflicts_with(self, other: PortClaim) -> bool {
         let overlaps = other.addresses().any(|address| self.covers(address))
             || self.addresses().any(|address| other.covers(address));
         let both_reuse = self.reuses_address && other.reuses_address;
@@ -78,15 +83,17 @@ pub(crate) fn wildcard_for(address: SocketAddrV4) -> SocketAddrV4 {
 
 /// The claims of closed connections by port, each with its end. They outlast their process.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct TimeWait(BTreeMap<u16, VecMap<PortClaim, SimTime>>);
+pub struct TimeWait(BTreeMap<u16, VecMap<PortClaim, SimTime>>);
 
 impl TimeWait {
-    pub(crate) fn insert(&mut self, claim: PortClaim, now: SimTime) {
+    /// Adds the claim of a connection that closes at `now`.
+    pub fn insert(&mut self, claim: PortClaim, now: SimTime) {
         let claims = self.0.entry(claim.address.port()).or_default();
         claims.insert(claim, now.saturating_add(TIME_WAIT));
     }
 
-    pub(crate) fn blocks(&self, claim: PortClaim, now: SimTime) -> bool {
+    /// Whether `claim` conflicts with a claim that has not ended.
+    pub fn blocks(&self, claim: PortClaim, now: SimTime) -> bool {
         let Some(claims) = self.0.get(&claim.address.port()) else { return false };
         claims.iter().any(|(other, end)| now < *end && claim.conflicts_with(*other))
     }

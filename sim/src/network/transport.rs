@@ -25,7 +25,7 @@ bitflags::bitflags! {
     pub struct TransportNeeds: u8 {
         /// `ctx.send` must use [`Transport::Stream`], whatever the configuration says.
         const STREAMS = 1;
-        /// The node calls `ctx.listen` or `ctx.connect`.
+        /// The node calls `ctx.listen` or `ctx.connections()`.
         const CONNECTIONS = 1 << 1;
         /// The node calls `ctx.send_datagram`, so duplication affects it even beside streams.
         const DATAGRAMS = 1 << 2;

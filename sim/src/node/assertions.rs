@@ -5,12 +5,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::node::Node;
-use crate::node::context::Context;
-
 /// The property that a false assertion violates.
 pub const ASSERTIONS: &str = "assertions";
-/// With this entry in [`Node::RUNTIME_INVARIANTS`], a scenario can disable all assertions.
+/// With this entry in [`invariants`](crate::runtime::RuntimeSpec::invariants), a scenario can disable all assertions.
 pub const ASSERTIONS_INVARIANT: (&str, &str) = (ASSERTIONS, "the programs' own assertions hold");
 
 /// The claim of an assertion.
@@ -147,26 +144,4 @@ pub(crate) struct AssertionReports {
     pub(crate) problems: Vec<String>,
     /// Whether the node declares [`ASSERTIONS_INVARIANT`].
     pub(crate) can_be_disabled: bool,
-}
-
-/// Methods for runtimes of hosted programs.
-impl<N: Node> Context<'_, N> {
-    /// Records the outcome of an assertion. Unlike an effect, it does not wait for the end of a
-    /// busy step. So neither a fault nor the end of the run can lose it.
-    pub fn report_assertion(&mut self, assertion: Assertion) {
-        self.machine.is_slow = true;
-        self.assertion_reports().new.push(assertion);
-    }
-
-    /// The reasons why the runtime may have missed an assertion. Each continues a sentence that
-    /// begins with the host. A run that ends with one cannot pass.
-    pub fn assertion_problems(&mut self) -> &mut Vec<String> {
-        &mut self.assertion_reports().problems
-    }
-
-    fn assertion_reports(&mut self) -> &mut AssertionReports {
-        let reports = self.machine.assertion_reports_mut();
-        reports.can_be_disabled = N::RUNTIME_INVARIANTS.contains(&ASSERTIONS_INVARIANT);
-        reports
-    }
 }

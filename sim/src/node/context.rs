@@ -14,7 +14,8 @@ use crate::util::id::{NodeId, OpId};
 use crate::util::rng::{Probability, Rng};
 use crate::util::time::{LocalTime, SimTime};
 
-/// A handler's only interface to the simulated world.
+/// A handler's interface to the simulated world. Only a [`FileSystem`](crate::FileSystem), which
+/// the context hands out, and log lines act without it.
 ///
 /// Every action except disk access is an *effect*, which the kernel applies when the handler
 /// returns. Outputs that follow [`Context::sync`] wait until the sync completes.

@@ -83,8 +83,7 @@ pub(crate) enum RawEffect {
     /// The number of the next disk operation. It shows how disk operations and outputs interleave.
     /// Steps record it only while a fault needs that order.
     DiskAt(u64),
-    /// The place of a call of [`Sockets`](crate::sockets::Sockets), which inserts the effects of
-    /// that call later.
+    /// The place of a call on a socket. The runtime inserts the effects of that call later.
     Bookmark(u64),
     /// The host crashes at this point of the step, before disk operation `operation`.
     Cut {

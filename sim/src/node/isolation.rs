@@ -6,12 +6,8 @@
 use std::any::Any;
 use std::fmt;
 
-use crate::node::Node;
-use crate::node::context::Context;
-use crate::util::limit::Limit;
-
 /// Runs a job in a fresh process of the current executable, and returns its output. See
-/// [`Node::ISOLATION`].
+/// [`isolation`](crate::runtime::RuntimeSpec::isolation).
 pub type Isolation = fn(IsolatedJob<'_>) -> Result<Vec<u8>, IsolationError>;
 
 /// One run for an [`Isolation`]. The new process computes `run(protocol(), input)`.
@@ -41,20 +37,11 @@ pub enum IsolationError {
     Failed(String),
 }
 
-/// Why a runtime cannot continue a run. See [`Context::give_up`].
+/// Why a runtime cannot continue a run. See [`give_up`](crate::runtime::Runtime::give_up).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
     /// The name that reports give the reason, such as `not-simulated`.
     pub property: &'static str,
     /// The explanation.
     pub message: String,
-}
-
-impl<N: Node> Context<'_, N> {
-    /// Ends the run at once with the verdict *unknown*. A runtime calls this if hosted code needs
-    /// something that is not simulated.
-    pub fn give_up(&mut self, obstacle: Obstacle) -> ! {
-        self.machine.set_obstacle(obstacle);
-        Limit::Obstacle.raise()
-    }
 }

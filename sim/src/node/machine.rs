@@ -29,7 +29,7 @@ pub(crate) struct Machine {
     pub(crate) side_channels: Option<Box<SideChannels>>,
     /// Whether the node has called `ctx.reboot()`. Any crash is then a power failure.
     pub(crate) is_rebooting: bool,
-    /// The latest value of `ctx.set_recovering`.
+    /// The latest value of `Runtime::set_recovering`.
     pub(crate) is_recovering: bool,
     /// The disk's fingerprint when it was last folded into the run's digest.
     pub(crate) disk_folded: u64,

@@ -20,11 +20,11 @@ pub(crate) mod logs;
 pub(crate) mod machine;
 pub(crate) mod payloads;
 pub(crate) mod shared;
-pub mod sockets;
 pub mod testing;
 
 use std::borrow::Cow;
-use std::fmt::{self, Debug};
+use std::fmt;
+use std::fmt::Debug;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -34,7 +34,7 @@ use crate::network::{ConnectionId, TransportNeeds};
 use crate::node::connections::ConnectionEvent;
 use crate::node::context::Context;
 use crate::node::files::SyncToken;
-use crate::node::isolation::Isolation;
+use crate::node::hosted::RuntimeSpec;
 use crate::util::codec;
 use crate::util::id::{NodeId, OpId};
 
@@ -87,21 +87,12 @@ pub trait Node: Sized + Serialize + 'static {
     /// limit. With `None`, a graceful stop runs no further handler.
     const STOP_TIMER: Option<Self::Timer> = None;
 
-    /// The timer that fires when another host calls [`Context::wake`], and when a fault of the
-    /// host's clocks begins or ends. Only a runtime for hosted code sets this.
-    const WAKE_TIMER: Option<Self::Timer> = None;
-
     /// The transports that the protocol depends on. Every run provides them, whatever its scenario
     /// says. By default the scenario chooses between datagrams and streams.
     const TRANSPORT: TransportNeeds = TransportNeeds::empty();
 
-    /// How the scenario runner gets a fresh process for each run. Only a runtime for hosted code,
-    /// such as `seedbed-tokio`, sets this.
-    const ISOLATION: Option<Isolation> = None;
-
-    /// The name and summary of each invariant that a runtime for hosted programs checks itself. It
-    /// reports their violations with [`Context::violate`].
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = &[];
+    /// Only a [runtime](crate::runtime) for hosted programs sets this.
+    const RUNTIME: Option<RuntimeSpec<Self>> = None;
 
     /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
     /// restart.
@@ -151,7 +142,7 @@ pub trait Node: Sized + Serialize + 'static {
     }
 
     /// Handles an event on a connection that the node has opened or accepted. See
-    /// [`Context::connect`] for an example. A node without connections can omit this method.
+    /// [`Context::connections`] for an example. A node without connections can omit this method.
     fn on_connection(
         &mut self,
         _ctx: &mut Context<'_, Self>,
@@ -202,17 +193,6 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
 
     /// The index of this message's kind in [`Message::kinds`].
     fn kind(&self) -> usize;
-
-    /// The answer of a machine that gets this datagram while its process is down. Only a message
-    /// with the [`Payload`](crate::sockets::Payload) of a socket has one.
-    fn refusal(&self) -> Option<Self> {
-        None
-    }
-
-    /// The bytes and addresses, if the message comes from a socket. Faults on ports need them.
-    fn socket_payload(&self) -> Option<&sockets::Payload> {
-        None
-    }
 
     /// Writes the message's content for traces, explanations and pages. Defaults to its `Debug`
     /// output. With `#[message(display)]`, the derive macro uses `Display` instead.

@@ -36,7 +36,7 @@ pub(crate) struct Shared {
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
     pub(crate) host_names: HostNames,
-    /// See [`crate::Context::hosts_gone_down`].
+    /// See [`hosts_gone_down`](crate::runtime::RunView::hosts_gone_down).
     pub(crate) gone_down: Vec<NodeId>,
     /// The number of clients that have been added.
     pub(crate) clients: usize,
@@ -54,7 +54,7 @@ pub(crate) struct Shared {
     /// Whether a datagram equals a message of `ctx.send`. Streams and faults that watch steps tell
     /// them apart.
     pub(crate) has_plain_datagrams: bool,
-    /// See [`crate::Context::orchestrator`].
+    /// See [`orchestrator`](crate::runtime::RunView::orchestrator).
     pub(crate) orchestrator: OnceCell<Rc<dyn Any>>,
     /// The zone of each host by index. Hosts without an entry have no zone.
     pub(crate) zones: Vec<Option<u16>>,

@@ -58,12 +58,12 @@ impl Service for Poke {
     type Item = Never;
 }
 
-type Step = Box<dyn FnOnce(&mut Context<'_, Peer>)>;
+type Handler = Box<dyn FnOnce(&mut Context<'_, Peer>)>;
 
 /// The state that the test shares with all nodes.
 #[derive(Default)]
 pub struct Script {
-    step: Cell<Option<Step>>,
+    step: Cell<Option<Handler>>,
     log: RefCell<Vec<String>>,
     accepted: Cell<Option<ConnectionId>>,
 }

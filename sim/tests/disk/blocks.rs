@@ -90,7 +90,7 @@ fn a_cursor_reads_only_the_new_bytes_of_a_large_file() {
 }
 
 #[derive(Clone, Debug)]
-enum Step {
+enum BlockCall {
     Append(usize, u8),
     WriteAt(usize, usize, u8),
     Truncate(usize),
@@ -98,15 +98,15 @@ enum Step {
     Crash,
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = BlockCall> {
     let place = || prop_oneof![0..LARGE * 2, (0..150_usize).prop_map(|block| block * 4096)];
     let len = || prop_oneof![1..10_000_usize, Just(4096), Just(64 * 1024), 100_000..LARGE];
     prop_oneof![
-        3 => (len(), any::<u8>()).prop_map(|(len, seed)| Step::Append(len, seed)),
-        3 => (place(), len(), any::<u8>()).prop_map(|(at, len, seed)| Step::WriteAt(at, len, seed)),
-        1 => place().prop_map(Step::Truncate),
-        1 => Just(Step::Sync),
-        1 => Just(Step::Crash),
+        3 => (len(), any::<u8>()).prop_map(|(len, seed)| BlockCall::Append(len, seed)),
+        3 => (place(), len(), any::<u8>()).prop_map(|(at, len, seed)| BlockCall::WriteAt(at, len, seed)),
+        1 => place().prop_map(BlockCall::Truncate),
+        1 => Just(BlockCall::Sync),
+        1 => Just(BlockCall::Crash),
     ]
 }
 
@@ -125,26 +125,26 @@ proptest! {
         sync(&mut disk, SyncScope::All);
         for step in steps {
             match step {
-                Step::Append(len, seed) => {
+                BlockCall::Append(len, seed) => {
                     disk.append("data", &pattern(len, seed.into())).unwrap();
                     cache.extend(pattern(len, seed.into()));
                 }
-                Step::WriteAt(at, len, seed) => {
+                BlockCall::WriteAt(at, len, seed) => {
                     disk.write_at("data", at as u64, &pattern(len, seed.into())).unwrap();
                     cache.resize(cache.len().max(at + len), 0);
                     cache[at..at + len].copy_from_slice(&pattern(len, seed.into()));
                 }
-                Step::Truncate(len) => {
+                BlockCall::Truncate(len) => {
                     disk.truncate("data", len as u64).unwrap();
                     cache.resize(len, 0);
                 }
-                Step::Sync => {
+                BlockCall::Sync => {
                     if let SyncRequest::Starts(id) = disk.request_sync(SyncScope::All) {
                         disk.complete_sync(id);
                     }
                     durable.clone_from(&cache);
                 }
-                Step::Crash => {
+                BlockCall::Crash => {
                     crash_strictly(&mut disk);
                     cache.clone_from(&durable);
                 }

@@ -116,7 +116,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
     }
 
     fn isolation(&self) -> Option<Isolation> {
-        P::ISOLATION
+        P::RUNTIME?.isolation
     }
 
     fn constructor(&self) -> fn() -> Box<dyn Any> {

@@ -84,7 +84,7 @@ impl<P: Protocol> Properties<P> {
     pub fn of_protocol(params: &P::Params) -> Properties<P> {
         let mut all = P::properties(params);
         // These observe nothing. They give `checks`, `without` and the reports their names.
-        for (name, about) in P::RUNTIME_INVARIANTS {
+        for (name, about) in P::RUNTIME.map(|spec| spec.invariants).unwrap_or_default() {
             all.invariants.push(invariant::<P>(name, about, Watch::empty(), |_, _| Ok(())));
         }
         let contract = P::contract(params, ANY_HOSTS);

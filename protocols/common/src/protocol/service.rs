@@ -73,8 +73,8 @@ macro_rules! service {
 
 /// A service with the workloads and checks that scenarios need to test it.
 ///
-/// Unlike invariants, checkers and workloads run only if the scenario names them. This example
-/// needs `"workloads": [{"swaps": {}}]` and `"checks": ["linearizable"]`.
+/// A workload runs only if the scenario names it, here with `"workloads": [{"swaps": {}}]`. A
+/// scenario without `checks` gets the default checks of the service and the protocol.
 ///
 /// ```
 /// # use {seedbed_common::*, seedbed_sim::*};

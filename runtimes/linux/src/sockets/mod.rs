@@ -2,7 +2,7 @@
 //!
 //! A call has two halves, because the process runtime keeps a program and its sockets in different
 //! processes. [`SocketCall`] reads the arguments, and turns them into [`Request`]s.
-//! [`SocketTable`] answers those from the simulated sockets. Neither half blocks: the runtime
+//! [`SocketTable`] answers those from the [`crate::netstack`]. Neither half blocks: the runtime
 //! repeats a call that [waits](Attempt::Waits).
 //!
 //! | file | subject |

@@ -8,6 +8,7 @@ use seedbed_common::words::{count, duration};
 use seedbed_describe::Decoders;
 use seedbed_process::exits::{KEEPS_RUNNING, STOP_GRACE};
 use seedbed_process::{ExitReason, Process, ProcessSpec};
+use seedbed_sim::runtime::RuntimeSpec;
 use seedbed_sim::sockets::Sockets;
 use seedbed_sim::{
     ConnectionEvent, ConnectionId, Context, DiskResult, Node, NodeId, Obstacle, RECOVERS,
@@ -357,9 +358,13 @@ impl Node for ServiceHost {
     type Params = ApplicationParams;
 
     const STOP_TIMER: Option<ServiceTimer> = Some(ServiceTimer::Stop);
-    const WAKE_TIMER: Option<ServiceTimer> = Some(ServiceTimer::News);
     const TRANSPORT: TransportNeeds = Sockets::TRANSPORT;
-    const RUNTIME_INVARIANTS: &'static [(&'static str, &'static str)] = INVARIANTS;
+    const RUNTIME: Option<RuntimeSpec<Self>> = Some(RuntimeSpec {
+        wake_timer: Some(ServiceTimer::News),
+        invariants: INVARIANTS,
+        packets: Some(Packet::FORMAT),
+        ..RuntimeSpec::EMPTY
+    });
 
     fn boot(ctx: &mut ServiceContext<'_>, params: &ApplicationParams) -> ServiceHost {
         let name = ctx.host_name();

@@ -8,7 +8,7 @@ use crate::kernel::Kernel;
 use crate::kernel::connections::HeldOutput;
 use crate::kernel::messages::InFlight;
 use crate::kernel::router::Router;
-use crate::kernel::sim::STREAM_BROKEN;
+use crate::kernel::simulation::STREAM_BROKEN;
 use crate::kernel::trace::TraceEvent;
 use crate::network::{ConnectionError, Content, EndId, Inbound, Phase};
 use crate::util::id::NodeId;

@@ -1,7 +1,7 @@
 //! Starts and ends the effect of a fault on the traffic of its links.
 
 use crate::kernel::events::Slot;
-use crate::kernel::faults::{Fault, FaultTarget};
+use crate::kernel::faults::{FaultTarget, KernelFault};
 use crate::kernel::router::Router;
 use crate::network::{LinkConfig, LinkEffect, Links};
 use crate::util::distribution::Distribution;
@@ -9,7 +9,7 @@ use crate::util::id::{HoldId, NodeId};
 
 impl Router<'_> {
     /// Starts the effect of a fault on its links.
-    pub(in crate::kernel) fn hold_links(&mut self, hold: HoldId, fault: &Fault) {
+    pub(in crate::kernel) fn hold_links(&mut self, hold: HoldId, fault: &KernelFault) {
         let FaultTarget::Links(links, effect) = fault.target() else { return };
         let network = &mut self.core.network;
         let (mut cut, mut capacities) = (Vec::new(), Vec::new());
@@ -31,7 +31,7 @@ impl Router<'_> {
     pub(in crate::kernel) fn free_links(
         &mut self,
         hold: HoldId,
-        fault: &Fault,
+        fault: &KernelFault,
         parts: Option<(&Links, &Links)>,
     ) {
         let FaultTarget::Links(links, effect) = fault.target() else { return };

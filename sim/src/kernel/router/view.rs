@@ -19,12 +19,12 @@ impl<'a> NetworkView<'a> {
         self.core.network.is_cut(from, to)
     }
 
-    /// Whether a [`Fault::Message`](crate::Fault::Message) has matched its target message.
+    /// Whether a [`KernelFault::Message`](crate::control::KernelFault::Message) has matched its target message.
     pub fn rule_met(self, hold: HoldId) -> bool {
         self.core.network.rule_met(hold.0)
     }
 
-    /// Whether a link fault has applied to a message or a connection. For [`Fault::CutPorts`](crate::Fault::CutPorts), use
+    /// Whether a link fault has applied to a message or a connection. For [`KernelFault::CutPorts`](crate::control::KernelFault::CutPorts), use
     /// [`Self::has_matched_ports`].
     pub fn has_met_traffic(self, hold: HoldId) -> bool {
         self.core.network.has_met_traffic(hold.0)
@@ -65,13 +65,13 @@ impl<'a> NetworkView<'a> {
         self.core.network.port_matches.contains(label)
     }
 
-    /// Whether a [`Fault::Dns`](crate::Fault::Dns) has affected a lookup.
+    /// Whether a [`KernelFault::Dns`](crate::control::KernelFault::Dns) has affected a lookup.
     pub fn has_affected_lookup(self, hold: HoldId) -> bool {
         self.core.shared.address_book().borrow().effective_faults.contains(&hold)
     }
 
     /// Returns the roles and statuses in which hosts handled messages of this kind. The result is
-    /// empty unless [`Sim::record_receivers`](crate::Sim::record_receivers) was called.
+    /// empty unless [`Simulation::record_receivers`](crate::control::Simulation::record_receivers) was called.
     pub fn receivers(self, kind: usize) -> Vec<(&'a str, &'static str)> {
         let mut distinct = Vec::new();
         for &(role, status) in &self.core.receipts.0[kind] {

@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+pub use self::context::ConnectionCalls;
 pub(crate) use self::table::{ConnectionTable, Listener};
 use crate::network::{ConnectionError, ConnectionId, TcpTimers};
 use crate::util::id::NodeId;
 
-/// An event on a connection. See [`Context::connect`](crate::Context::connect) for an example.
+/// An event on a connection. See [`Context::connections`](crate::Context::connections) for an example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ConnectionEvent<M> {
     /// A peer has connected. This is the first event of an incoming connection.
@@ -28,7 +29,7 @@ pub enum ConnectionEvent<M> {
     Connected,
     /// The next message has arrived.
     Message(M),
-    /// The peer has read messages, so [`Context::room`](crate::Context::room) has grown.
+    /// The peer has read messages, so [`room`](crate::ConnectionCalls::room) has grown.
     Writable,
     /// The peer has finished sending: it has called `shutdown` or `close`, or its process has
     /// ended. This node may keep sending, and must close the connection itself.

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
 use crate::network::{CONNECTION_WINDOW, ConnectionId, PortClaim, TimeWait, wildcard_for};
+use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
 
 /// The listeners and connections of one process.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionTable {
-    pub(super) listeners: BTreeMap<SocketAddrV4, Listener>,
+    pub(crate) listeners: BTreeMap<SocketAddrV4, Listener>,
     pub(super) handles: BTreeMap<ConnectionId, Handle>,
     /// The number of ids so far, in all incarnations.
     pub(super) issued: u32,
@@ -20,6 +21,8 @@ pub(crate) struct ConnectionTable {
     pub(crate) time_wait: TimeWait,
     /// Whether the next boot gives the host a new address.
     pub(crate) renews_address: bool,
+    /// Always empty. The socket layer swaps it with a step's effects, and so needs no allocation.
+    pub(crate) spare_effects: Vec<RawEffect>,
 }
 
 #[derive(Debug)]

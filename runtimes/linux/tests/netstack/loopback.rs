@@ -40,7 +40,7 @@ const CALLS: [Call; 12] = [
 ];
 
 #[derive(Clone, Copy, Debug)]
-struct Step {
+struct ComparedCall {
     /// 0 for the client, and 1 for the server.
     side: usize,
     call: Call,
@@ -49,12 +49,12 @@ struct Step {
 /// The bytes that a call has read or written.
 type Outcome = Result<Vec<u8>, ErrorKind>;
 
-fn simulated(steps: &[Step]) -> Vec<Outcome> {
+fn simulated(steps: &[ComparedCall]) -> Vec<Outcome> {
     let mut machines = Machines::new();
     let listener = machines.listen(N1, "127.0.0.1:80", 8);
     let client = machines.connect(N1, "127.0.0.1:80");
     let ends = [client, machines.on(N1, |sockets| sockets.accept(listener)).unwrap()];
-    let apply = |&Step { side, call }: &Step| {
+    let apply = |&ComparedCall { side, call }: &ComparedCall| {
         let (id, mut buffer) = (ends[side], [0; 64]);
         let count = machines.on(N1, |sockets| match call {
             Call::Write(bytes) => sockets.write(id, bytes),
@@ -73,14 +73,14 @@ fn simulated(steps: &[Step]) -> Vec<Outcome> {
     steps.iter().map(apply).collect()
 }
 
-fn real(listener: &TcpListener, steps: &[Step], pause: Duration) -> Vec<Outcome> {
+fn real(listener: &TcpListener, steps: &[ComparedCall], pause: Duration) -> Vec<Outcome> {
     let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let mut ends = [client, listener.accept().unwrap().0].map(|stream| {
         stream.set_nonblocking(true).unwrap();
         stream.set_nodelay(true).unwrap();
         Some(stream)
     });
-    let apply = |&Step { side, call }: &Step| {
+    let apply = |&ComparedCall { side, call }: &ComparedCall| {
         std::thread::sleep(pause);
         let (stream, mut buffer) = (ends[side].as_mut().unwrap(), [0; 64]);
         let count = match call {
@@ -100,14 +100,14 @@ fn real(listener: &TcpListener, steps: &[Step], pause: Duration) -> Vec<Outcome>
     steps.iter().map(apply).collect()
 }
 
-fn random_steps(seed: u64) -> Vec<Step> {
+fn random_steps(seed: u64) -> Vec<ComparedCall> {
     let mut rng = Streams::new(seed).open(Purpose::Script, 0);
     let (mut steps, mut is_closed) = (Vec::new(), [false; 2]);
     for _ in 0..16 {
         let (side, call) = (rng.below(2) as usize, CALLS[rng.below(CALLS.len() as u64) as usize]);
         if !is_closed[side] {
             is_closed[side] = matches!(call, Call::Close);
-            steps.push(Step { side, call });
+            steps.push(ComparedCall { side, call });
         }
     }
     steps

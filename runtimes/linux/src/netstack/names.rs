@@ -1,17 +1,15 @@
 //! Host names, and the name server.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use seedbed_sim::NodeId;
+use seedbed_sim::runtime::net::{DatagramHeader, LookupFate, NAME_SERVER, Payload};
+
+use super::Sockets;
 use super::events::Action;
-use super::{DatagramHeader, LookupFate, Payload, Sockets};
-use crate::util::id::NodeId;
 
 const LOCALHOST: &str = "localhost";
-
-/// The address of the name server on each host. Docker has the same, and many configurations of
-/// nginx name it.
-pub const NAME_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, 11), 53);
 
 /// Answers the bytes of a DNS query, or ignores them. A runtime supplies it, so that the simulator
 /// needs no library for DNS.
@@ -30,7 +28,7 @@ impl Sockets {
     /// The current address of a host.
     #[inline]
     pub fn address_of(&self, host: NodeId) -> Ipv4Addr {
-        self.address_book.borrow().addresses.address_of(host)
+        self.resolver.address_of(host)
     }
 
     /// The addresses of `localhost`, of a text such as `10.0.0.2`, or of all hosts with this name,
@@ -43,22 +41,7 @@ impl Sockets {
         if let Ok(address) = name.parse() {
             return vec![address];
         }
-        self.hosts_named(&name).into_iter().map(|host| self.address_of(host)).collect()
-    }
-
-    /// A name or alias hides an id, and an id hides a role.
-    fn hosts_named(&self, name: &str) -> Vec<NodeId> {
-        let book = self.address_book.borrow();
-        let named = book.names.lookup(name);
-        if !named.is_empty() {
-            return named;
-        }
-        // Reject other spellings of the number, such as `n02`.
-        let is_host = |id: &NodeId| (id.number() as usize) < self.hosts && id.to_string() == name;
-        match name.parse().ok().filter(is_host) {
-            Some(host) => vec![host],
-            None => book.roles.get(name).cloned().unwrap_or_default(),
-        }
+        self.resolver.hosts_named(&name).into_iter().map(|host| self.address_of(host)).collect()
     }
 
     /// The name that belongs to an address.
@@ -66,12 +49,12 @@ impl Sockets {
         if address.is_loopback() {
             return Some(LOCALHOST.to_owned());
         }
-        self.host_at(address).map(|host| self.address_book.borrow().names.of(host))
+        self.host_at(address).map(|host| self.resolver.name_of(host))
     }
 
     /// Applies this host's DNS faults to one query, and notes their effect in the trace.
     pub fn begin_lookup(&mut self, name: &str) -> LookupFate {
-        let fate = self.address_book.borrow_mut().apply_faults(self.me);
+        let fate = self.resolver.apply_faults();
         if fate.fails {
             self.actions.push(Action::Note(format!("fails to look up `{name}`")));
         } else if !fate.delay.is_zero() {

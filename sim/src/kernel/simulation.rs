@@ -24,19 +24,22 @@ use crate::util::value::Value;
 
 /// A running simulation of one protocol: a [`Kernel`] with typed access to its nodes and
 /// operations.
-pub struct Sim<N: Node> {
+pub struct Simulation<N: Node> {
     kernel: Kernel,
     protocol: PhantomData<fn() -> N>,
 }
 
-impl<N: Node> fmt::Debug for Sim<N> {
+impl<N: Node> fmt::Debug for Simulation<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (now, events) = (self.now(), self.events());
-        f.debug_struct("Sim").field("now", &now).field("events", &events).finish_non_exhaustive()
+        f.debug_struct("Simulation")
+            .field("now", &now)
+            .field("events", &events)
+            .finish_non_exhaustive()
     }
 }
 
-impl<N: Node> Deref for Sim<N> {
+impl<N: Node> Deref for Simulation<N> {
     type Target = Kernel;
 
     fn deref(&self) -> &Kernel {
@@ -44,18 +47,18 @@ impl<N: Node> Deref for Sim<N> {
     }
 }
 
-impl<N: Node> DerefMut for Sim<N> {
+impl<N: Node> DerefMut for Simulation<N> {
     fn deref_mut(&mut self) -> &mut Kernel {
         &mut self.kernel
     }
 }
 
-impl<N: Node> Sim<N> {
+impl<N: Node> Simulation<N> {
     /// A simulation at time zero, whose hosts all boot with the same params.
     pub fn new(config: Config, params: N::Params) -> Self {
         let params = Rc::new(params);
         let params = config.hosts.iter().map(|_| Rc::clone(&params)).collect();
-        Sim::with_params(config, params)
+        Simulation::with_params(config, params)
     }
 
     /// A simulation at time zero, with the params of each host.
@@ -68,7 +71,7 @@ impl<N: Node> Sim<N> {
         }
         let mut kernel = Kernel::new(config, N::Message::kinds(), Box::new(nodes), retry);
         kernel.core.network.needs = N::TRANSPORT;
-        let mut sim = Sim { kernel, protocol: PhantomData };
+        let mut sim = Simulation { kernel, protocol: PhantomData };
         sim.set_milestones(Vec::new());
         sim
     }
@@ -111,7 +114,7 @@ impl<N: Node> Sim<N> {
     }
 
     /// Records when each host first satisfies each per-host milestone. Call once, before the first
-    /// event and after [`Sim::set_milestones`].
+    /// event and after [`Simulation::set_milestones`].
     pub fn keep_host_times(&mut self) {
         let names = self.nodes_mut().milestones.keep_host_times();
         let core = &mut self.kernel.core;
@@ -150,7 +153,7 @@ impl<N: Node> Sim<N> {
         self.kernel.fold_params(host, text);
     }
 
-    /// Passes an operation directly to `host`. Returns its number for [`Sim::submission`], or
+    /// Passes an operation directly to `host`. Returns its number for [`Simulation::submission`], or
     /// `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Op<N>) -> Option<u64> {
         self.kernel.operators_mut().submit(host, Value::new(op))
@@ -174,7 +177,7 @@ impl<N: Node> Sim<N> {
         self.finish_clients_later(Vec::new(), Duration::ZERO, finals);
     }
 
-    /// Like [`Sim::finish_clients`], in two phases. Clients run the operations in `first`. Once the
+    /// Like [`Simulation::finish_clients`], in two phases. Clients run the operations in `first`. Once the
     /// time `wait` has passed, they run those in `finals`.
     pub fn finish_clients_later(
         &mut self,

@@ -2,24 +2,13 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use super::{Socket, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets};
-use crate::network::{EPHEMERAL_PORT_COUNT, IPV6_LOOPBACK, IpVersions, PortClaim, ephemeral_port};
-use crate::util::id::NodeId;
+use seedbed_sim::NodeId;
+use seedbed_sim::runtime::net::{
+    EPHEMERAL_PORT_COUNT, IPV6_LOOPBACK, IpVersions, NETWORK_BROADCAST, PortClaim, SocketKind,
+    ephemeral_port, is_broadcast, is_for_many,
+};
 
-/// The broadcast address of 10.0.0.0/8, the network of all hosts.
-pub const NETWORK_BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
-const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
-
-#[inline]
-pub(super) fn is_broadcast(address: Ipv4Addr) -> bool {
-    [Ipv4Addr::BROADCAST, NETWORK_BROADCAST, LOOPBACK_BROADCAST].contains(&address)
-}
-
-/// Whether this is a broadcast or multicast address.
-#[inline]
-pub fn is_for_many(address: Ipv4Addr) -> bool {
-    address.is_multicast() || is_broadcast(address)
-}
+use super::{Socket, SocketError, SocketId, SocketResult, SocketState, Sockets};
 
 /// Whether `address` leads to the host whose address is `own`.
 #[inline]
@@ -42,7 +31,7 @@ impl Sockets {
 
     #[inline(always)]
     pub(super) fn host_at(&self, address: Ipv4Addr) -> Option<NodeId> {
-        self.address_book.borrow().addresses.host_at(address, self.me)
+        self.resolver.host_at(address)
     }
 
     /// Assigns an address of this host to a socket. Port 0 chooses a free port.

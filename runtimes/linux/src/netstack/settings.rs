@@ -2,9 +2,11 @@
 
 use std::net::Ipv4Addr;
 
+use seedbed_sim::CONNECTION_WINDOW;
+use seedbed_sim::runtime::net::{IpVersions, TcpTimers};
+
 use super::events::Action;
-use super::{IpVersions, SocketId, SocketState, Sockets, TcpTimers};
-use crate::network::CONNECTION_WINDOW;
+use super::{SocketId, SocketState, Sockets};
 
 /// The options of a socket. An accepted socket inherits them from its listener.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,14 +3,16 @@
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
 
-use super::events::Action;
-use super::ports::{is_broadcast, is_for_many};
-use super::{
-    DatagramHeader, DatagramRole, GroupMembership, IPV6_LOOPBACK, NAME_SERVER, Payload, Readiness,
-    Socket, SocketError, SocketId, SocketKind, SocketResult, SocketState, Sockets,
+use seedbed_sim::runtime::net::{
+    DatagramHeader, DatagramRole, IPV6_LOOPBACK, NAME_SERVER, Payload, SocketKind, is_broadcast,
+    is_for_many,
 };
-use crate::util::id::NodeId;
-use crate::util::time::LocalTime;
+use seedbed_sim::{LocalTime, NodeId};
+
+use super::events::Action;
+use super::{
+    GroupMembership, Readiness, Socket, SocketError, SocketId, SocketResult, SocketState, Sockets,
+};
 
 /// The largest UDP payloads.
 const IPV4_BYTES_MAX: usize = 65_507;
@@ -208,7 +210,7 @@ impl Sockets {
         let skips_own = destination.ip().is_multicast() && self.settings(id).skips_own_host;
         let reaches_own = is_on_loopback || !skips_own;
         let reaches_others = !is_on_loopback && header.hop_limit > 0;
-        for to in (0..self.hosts as u32).map(NodeId::host) {
+        for to in (0..self.resolver.host_count() as u32).map(NodeId::host) {
             let is_reached = if to == self.me { reaches_own } else { reaches_others };
             if is_reached {
                 self.actions.push(Action::SendDatagram { to, payload: payload.clone() });
@@ -251,7 +253,7 @@ impl Sockets {
         Some(refusal)
     }
 
-    /// Handles a message from [`Node::on_message`](crate::Node::on_message). The datagram is
+    /// Handles a message from [`Node::on_message`](seedbed_sim::Node::on_message). The datagram is
     /// dropped if no socket wants it, or if the socket's buffer is full.
     pub fn on_datagram(&mut self, datagram: Payload) {
         let Payload { source, destination, .. } = datagram;

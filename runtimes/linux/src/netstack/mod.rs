@@ -11,10 +11,11 @@
 //!    write that precedes a blocking sync therefore leaves before the data is durable.
 //!
 //! With buggify, the layer splits some writes and merges others, because TCP keeps no message
-//! boundaries. A node that uses sockets must not also call `ctx.listen` or `ctx.connect`.
+//! boundaries. A node that uses sockets must not also use `ctx.connections()`.
 //!
 //! ```
-//! # use seedbed_sim::{sockets::*, *};
+//! # use seedbed_linux::netstack::*;
+//! # use seedbed_sim::{runtime::net::*, *};
 //! # use serde::{Deserialize, Serialize};
 //! #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 //! struct Bytes(Payload);
@@ -77,32 +78,24 @@ mod tcp;
 mod types;
 mod udp;
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::rc::Rc;
+
+use seedbed_sim::runtime::RunView;
+use seedbed_sim::runtime::net::{
+    Bookmarks, HostNetwork, PortClaim, Resolver, SocketKind, TimeWait,
+};
+use seedbed_sim::{
+    ConnectionId, Context, LocalTime, Node, NodeId, SimTime, TransportNeeds, VecMap, VecSet,
+};
 
 use self::events::{Action, ActionQueue};
-pub use self::names::{DnsAnswer, NAME_SERVER, NameServer};
-pub use self::ports::{NETWORK_BROADCAST, is_for_many};
+pub use self::names::{DnsAnswer, NameServer};
 pub use self::settings::{GroupMembership, SocketSettings};
 use self::tcp::{Backlog, ByteStream};
-pub use self::types::{
-    DatagramHeader, DatagramRole, Payload, Readiness, SocketError, SocketId, SocketKind,
-    SocketResult,
-};
+pub use self::types::{Readiness, SocketError, SocketId, SocketResult};
 pub use self::udp::{DATAGRAM_BUFFER, ReceivedDatagram};
 use self::udp::{Mailbox, SpareBuffers};
-use crate::network::{ConnectionId, PortClaim, TimeWait, TransportNeeds};
-pub use crate::network::{IPV6_LOOPBACK, IpVersions, PortFilter, TcpTimers, address_of};
-use crate::node::Node;
-use crate::node::address_book::AddressBook;
-pub use crate::node::address_book::{DnsFault, LookupFate};
-use crate::node::context::Context;
-use crate::node::effects::RawEffect;
-use crate::util::id::NodeId;
-use crate::util::time::{LocalTime, SimTime};
-use crate::util::vec_map::{VecMap, VecSet};
 
 /// The address of a socket that is not bound.
 const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -113,8 +106,7 @@ const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 #[derive(Debug)]
 pub struct Sockets {
     me: NodeId,
-    hosts: usize,
-    address_book: Rc<RefCell<AddressBook>>,
+    resolver: Resolver,
     name_server: Option<NameServer>,
     now: SimTime,
     wall_clock: LocalTime,
@@ -133,8 +125,6 @@ pub struct Sockets {
     by_connection: BTreeMap<ConnectionId, SocketId>,
     /// The calls since the last flush, in order.
     actions: ActionQueue,
-    /// Always empty. A flush swaps it with the step's effects, and so needs no allocation.
-    spare_effects: Vec<RawEffect>,
     spare_buffers: SpareBuffers,
     /// The sockets whose buffers have changed since the last flush.
     touched: VecSet<SocketId>,
@@ -208,14 +198,13 @@ impl Sockets {
     pub fn new<N: Node>(ctx: &mut Context<'_, N>) -> Sockets {
         /// A restarted process starts at another port, so that it gets no replies to the old one.
         const PORTS_PER_INCARNATION: u32 = 1_009;
-        ctx.machine.connections_mut().has_sockets = true;
+        HostNetwork::of(ctx).use_tcp_timers();
         Sockets {
             me: ctx.me(),
-            now: ctx.time,
+            now: RunView::of(ctx).now(),
             wall_clock: LocalTime::from_nanos(0),
-            time_wait: ctx.machine.connections_mut().time_wait.clone(),
-            hosts: ctx.shared.roles.len(),
-            address_book: ctx.shared.address_book().clone(),
+            time_wait: HostNetwork::of(ctx).time_wait().clone(),
+            resolver: Resolver::new(ctx),
             name_server: None,
             sockets: VecMap::new(),
             opened: 0,
@@ -223,8 +212,7 @@ impl Sockets {
             next_port: (ctx.incarnation() - 1).wrapping_mul(PORTS_PER_INCARNATION),
             connections: BTreeMap::new(),
             by_connection: BTreeMap::new(),
-            actions: ActionQueue::new(ctx.machine.mount(ctx.shared)),
-            spare_effects: Vec::new(),
+            actions: ActionQueue::new(Bookmarks::new(ctx)),
             spare_buffers: SpareBuffers::default(),
             touched: VecSet::new(),
             changed: VecSet::new(),

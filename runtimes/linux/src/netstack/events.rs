@@ -4,15 +4,14 @@ use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
+use seedbed_sim::runtime::RunView;
+use seedbed_sim::runtime::net::{
+    Bookmarks, HostNetwork, Payload, PortClaim, SocketKind, TcpTimers,
+};
+use seedbed_sim::{ConnectionError, ConnectionEvent, ConnectionId, Context, Node, NodeId};
+
 use super::tcp::{ByteStream, StreamPhase};
-use super::{Payload, Socket, SocketId, SocketKind, SocketSettings, SocketState, Sockets};
-use crate::network::{ConnectionError, ConnectionId, PortClaim, TcpTimers};
-use crate::node::Node;
-use crate::node::connections::{ConnectionEvent, NetworkCall};
-use crate::node::context::Context;
-use crate::node::effects::RawEffect;
-use crate::node::files::mount::Mount;
-use crate::util::id::NodeId;
+use super::{Socket, SocketId, SocketSettings, SocketState, Sockets};
 
 /// A call that waits for [`Sockets::flush`].
 #[derive(Debug)]
@@ -35,26 +34,25 @@ pub(super) enum Action {
 /// The calls since the last flush, in order.
 #[derive(Debug)]
 pub(super) struct ActionQueue {
-    /// Records the place of each call among the disk calls and the effects of its step.
-    mount: Mount,
+    bookmarks: Bookmarks,
     waiting: VecDeque<QueuedAction>,
 }
 
 #[derive(Debug)]
 struct QueuedAction {
-    /// The number of the call's [`RawEffect::Bookmark`].
+    /// The number of the call's bookmark.
     bookmark: u64,
     action: Action,
 }
 
 impl ActionQueue {
-    pub(super) fn new(mount: Mount) -> ActionQueue {
-        ActionQueue { mount, waiting: VecDeque::new() }
+    pub(super) fn new(bookmarks: Bookmarks) -> ActionQueue {
+        ActionQueue { bookmarks, waiting: VecDeque::new() }
     }
 
     #[inline(always)]
     pub(super) fn push(&mut self, action: Action) {
-        self.waiting.push_back(QueuedAction { bookmark: self.mount.bookmark(), action });
+        self.waiting.push_back(QueuedAction { bookmark: self.bookmarks.add(), action });
     }
 
     /// Returns true if no other effect follows any of the calls. They then need no bookmarks.
@@ -62,7 +60,7 @@ impl ActionQueue {
     fn withdraw_bookmarks(&self) -> bool {
         let count = self.waiting.len() as u64;
         let oldest = self.waiting.front();
-        oldest.is_none_or(|oldest| self.mount.withdraw_bookmarks(oldest.bookmark, count))
+        oldest.is_none_or(|oldest| self.bookmarks.withdraw(oldest.bookmark, count))
     }
 
     /// Takes the oldest call, unless it was made after `bookmark`.
@@ -85,7 +83,7 @@ impl Sockets {
     /// Reads the clocks, for `TIME_WAIT` and for the arrival times of datagrams.
     #[inline]
     pub fn begin_step<N: Node>(&mut self, ctx: &Context<'_, N>) {
-        self.now = ctx.time;
+        self.now = RunView::of(ctx).now();
         self.wall_clock = ctx.wall_clock();
     }
 
@@ -128,14 +126,14 @@ impl Sockets {
 
     fn on_accepted<N: Node>(&mut self, ctx: &mut Context<'_, N>, connection: ConnectionId) {
         let room = ctx.room(connection);
-        let Some(handle) = ctx.machine.connections_mut().handle_mut(connection) else { return };
-        let Some(listener) = self.listener_for(handle.remote, handle.local) else { return };
-        let mut stream = ByteStream::connecting(handle.remote);
+        let Some((local, remote)) = HostNetwork::of(ctx).addresses(connection) else { return };
+        let Some(listener) = self.listener_for(remote, local) else { return };
+        let mut stream = ByteStream::connecting(remote);
         stream.phase = StreamPhase::Unaccepted;
         stream.room = room;
         let state = SocketState::Stream(stream);
         let settings = self.settings(listener).clone();
-        let id = self.insert(Socket { settings, ..Socket::new(handle.local, state) });
+        let id = self.insert(Socket { settings, ..Socket::new(local, state) });
         self.connections.insert(id, connection);
         self.by_connection.insert(connection, id);
         self.report_settings(id, &SocketSettings::default());
@@ -148,14 +146,14 @@ impl Sockets {
 
     /// Passes the calls since the last flush to the kernel. Call it before each step ends.
     ///
-    /// `wrap` makes a message of each payload. [`Message::size`](crate::Message::size) must count
+    /// `wrap` makes a message of each payload. [`Message::size`](seedbed_sim::Message::size) must count
     /// at least the payload's bytes, as it does by default.
     pub fn flush<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,
         mut wrap: impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
-        self.now = ctx.time;
+        self.now = RunView::of(ctx).now();
         if !self.actions.withdraw_bookmarks() {
             self.apply_at_bookmarks(ctx, &mut wrap);
         }
@@ -174,17 +172,11 @@ impl Sockets {
         ctx: &mut Context<'_, N>,
         wrap: &mut impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
-        let spare = std::mem::take(&mut self.spare_effects);
-        let mut effects = std::mem::replace(&mut ctx.effects().list, spare);
-        for effect in effects.drain(..) {
-            if let RawEffect::Bookmark(bookmark) = effect {
-                while let Some(action) = self.actions.pop_until(bookmark) {
-                    self.apply(ctx, action, wrap);
-                }
+        HostNetwork::of(ctx).insert_at_bookmarks(|ctx, bookmark| {
+            while let Some(action) = self.actions.pop_until(bookmark) {
+                self.apply(ctx, action, wrap);
             }
-            ctx.effects().list.push(effect);
-        }
-        self.spare_effects = effects;
+        });
     }
 
     #[inline(always)]
@@ -195,26 +187,23 @@ impl Sockets {
         wrap: &mut impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
         match action {
-            Action::Listen(address) => ctx.listen_on(address),
-            Action::StopListening(address) => ctx.stop_listening_on(address),
+            Action::Listen(address) => HostNetwork::of(ctx).listen(address),
+            Action::StopListening(address) => HostNetwork::of(ctx).stop_listening(address),
             Action::Connect { socket, local, peer } => {
-                let connection = ctx.connect_from(local, peer);
+                let connection = HostNetwork::of(ctx).connect(local, peer);
                 self.connections.insert(socket, connection);
                 self.by_connection.insert(connection, socket);
             }
             Action::Write { socket, payload } => self.send_bytes(ctx, socket, payload, wrap),
             Action::SetTimers { socket, timers, has_keepalive } => {
                 if let Some(&connection) = self.connections.get(&socket) {
-                    ctx.push_call(NetworkCall::SetTimers { connection, timers });
+                    HostNetwork::of(ctx).set_timers(connection, timers);
                     ctx.set_keepalive(connection, has_keepalive);
                 }
             }
             Action::SetWindow { socket, bytes } => {
-                if let Some(&connection) = self.connections.get(&socket)
-                    && let Some(handle) = ctx.machine.connections_mut().handle_mut(connection)
-                {
-                    handle.window = bytes;
-                    ctx.push_call(NetworkCall::SetWindow { connection, bytes });
+                if let Some(&connection) = self.connections.get(&socket) {
+                    HostNetwork::of(ctx).set_window(connection, bytes);
                 }
             }
             Action::Shutdown(socket) => ctx.shutdown(self.connections[&socket]),
@@ -228,14 +217,14 @@ impl Sockets {
                 }
             }
             Action::EnterTimeWait(claim) => {
-                ctx.machine.connections_mut().time_wait.insert(claim, ctx.time);
+                HostNetwork::of(ctx).time_wait().insert(claim, self.now);
             }
             Action::SendDatagram { to, payload } => {
                 ctx.send_datagram(to, wrap(SocketKind::Udp, payload));
             }
             Action::ReceiveAnswer { delay, payload } => {
                 let message = wrap(SocketKind::Udp, payload);
-                ctx.push_call(NetworkCall::ReceiveAnswer { delay, message });
+                HostNetwork::of(ctx).receive_answer(delay, message);
             }
             Action::Note(text) => ctx.note(|| text),
         }
@@ -287,7 +276,7 @@ impl Sockets {
             (SocketState::Listening(_), _) => {
                 for address in socket.claim().addresses() {
                     let has_room = self.listeners_on(address).any(|id| self.has_backlog_room(id));
-                    ctx.set_accepting(address, has_room);
+                    HostNetwork::of(ctx).set_accepting(address, has_room);
                 }
             }
             (SocketState::Stream(stream), Some(&connection)) => {
@@ -298,10 +287,11 @@ impl Sockets {
                     stream.is_reading = wants_input;
                     ctx.set_reading(connection, stream.is_reading);
                 }
-                if let Some(handle) = ctx.machine.connections_mut().handle_mut(connection) {
-                    handle.has_unread = socket.resets_on_close();
-                    handle.lasting_claim = socket.lasting_claim();
-                }
+                HostNetwork::of(ctx).set_exit_effects(
+                    connection,
+                    socket.resets_on_close(),
+                    socket.lasting_claim(),
+                );
             }
             _ => {}
         }

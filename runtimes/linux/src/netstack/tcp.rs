@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::net::{Shutdown, SocketAddrV4};
 
+use seedbed_sim::ConnectionError;
+use seedbed_sim::runtime::net::{DatagramHeader, Payload};
+
 use super::events::Action;
-use super::{
-    DatagramHeader, Payload, Readiness, SocketError, SocketId, SocketResult, SocketState, Sockets,
-};
-use crate::network::ConnectionError;
+use super::{Readiness, SocketError, SocketId, SocketResult, SocketState, Sockets};
 
 /// By default, a stream stops taking messages from the kernel while it has this many unread bytes.
 const RECEIVE_BUFFER: usize = 64 << 10;
