@@ -1,9 +1,9 @@
 //! The deterministic kernel of seedbed. It runs protocol code on virtual hosts in a single-threaded
 //! discrete-event simulation of network, clocks and disks.
 //!
-//! The configuration and the seed fully determine a run. Its [digest](control::Kernel::digest) is the same
-//! on every machine, in debug and release builds, and with or without a trace. The kernel depends
-//! on no protocol, reads no files, starts no threads and never reads the real clock.
+//! The configuration and the seed fully determine a run. Its [digest](control::Kernel::digest) is
+//! the same on every machine, in debug and release builds, and with or without a trace. The kernel
+//! depends on no protocol, reads no files, starts no threads and never reads the real clock.
 //!
 //! | you write | you need |
 //! |---|---|

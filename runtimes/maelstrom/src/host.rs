@@ -35,7 +35,8 @@ pub(crate) enum HostTimer {
 
 /// Ends the run as unknown, because its scenario does not suit Maelstrom's model.
 pub(crate) fn reject_scenario(ctx: &mut HostContext<'_>, problem: &str) -> ! {
-    ctx.give_up(Obstacle { property: "not-simulated", message: format!("{} {problem}", ctx.me()) })
+    let message = format!("{} {problem}", ctx.me());
+    ctx.give_up(Obstacle { property: "not-simulated", message })
 }
 
 impl Node for MaelstromHost {

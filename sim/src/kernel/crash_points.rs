@@ -25,14 +25,15 @@ pub enum CrashTiming {
     /// At a random time between the request and the completion of the next sync.
     Write,
     /// Right after the host sends its next message, optionally of a given kind (including
-    /// [`crate::control::CLIENT_REPLY_KIND`]). The rest of the step is discarded. Messages to the host
-    /// itself do not count.
+    /// [`crate::control::CLIENT_REPLY_KIND`]). The rest of the step is discarded. Messages to the
+    /// host itself do not count.
     Send(Option<u16>),
     /// Like `Step`, but during the next step that changes the disk. The crash can fall between any
     /// two of its disk calls, or during any of its blocking syncs.
     Disk,
-    /// At the host's [`PassedPoint`](crate::control::PassedPoint) with this number. The kernel numbers these
-    /// points from the moment at which the first such crash is injected, and across restarts.
+    /// At the host's [`PassedPoint`] with this number. The kernel
+    /// numbers these points from the moment at which the first such crash is injected, and across
+    /// restarts.
     Point(u64),
 }
 

@@ -140,7 +140,6 @@ pub(super) mod tag {
 impl Kernel {
     /// Handles the event in `slot`, and frees the slot. An arm that returns leaves the slot to its
     /// callee, because that event may have to wait in an inbox.
-    #[inline]
     pub(super) fn on_internal(&mut self, slot: u32) {
         match *self.core.internals.get(slot) {
             InternalEvent::Timer { host, entry, incarnation } => {

@@ -19,7 +19,7 @@ use crate::node::isolation::Obstacle;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 
-/// The reports of runtimes that concern the whole run. Those of one host are in its machine.
+/// The reports of runtimes that concern the whole run. Each host's machine keeps the others.
 #[derive(Default)]
 pub(crate) struct HostedState {
     /// One entry for each pending [`Stop::Command`].

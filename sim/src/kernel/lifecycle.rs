@@ -113,8 +113,8 @@ impl Kernel {
 
 /// Graceful stops.
 impl Kernel {
-    /// Begins a graceful stop; see [`KernelFault::Stop`]. Returns false if the host is down or already
-    /// stopping.
+    /// Begins a graceful stop; see [`KernelFault::Stop`]. Returns false if the host is down or
+    /// already stopping.
     pub(super) fn stop(&mut self, id: NodeId) -> bool {
         if self.awaits_first_boot(id) {
             self.delay_first_boot(id);

@@ -36,7 +36,8 @@ impl MilestoneLog {
         })
     }
 
-    /// The index of a milestone, for [`Condition::Milestone`](crate::control::Condition::Milestone).
+    /// The index of a milestone, for
+    /// [`Condition::Milestone`](crate::control::Condition::Milestone).
     pub fn index_of(&self, name: &str) -> Option<usize> {
         self.reached.iter().position(|milestone| milestone.name == name)
     }

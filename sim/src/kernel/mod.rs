@@ -151,7 +151,8 @@ pub enum Stop {
     /// A deferred fault took effect: a crash reached its crash point, or a slowdown lengthened a
     /// step. Reported once per hold.
     TookEffect(HoldId),
-    /// A node has called [`command`](crate::runtime::Runtime::command); see [`Kernel::take_command`].
+    /// A node has called [`command`](crate::runtime::Runtime::command); see
+    /// [`Kernel::take_command`].
     Command,
     /// At least one property was violated; see [`Kernel::violations`].
     Violation,

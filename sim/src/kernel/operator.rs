@@ -1,7 +1,8 @@
 //! Operators pass operations directly to hosts, bypassing the network.
 //!
-//! [`OperatorDriver::submit`] passes an operation to one host and does not record it in the history.
-//! [`OperatorDriver::ask`] does record the operation, and the caller can retry until a host replies.
+//! [`OperatorDriver::submit`] passes an operation to one host and does not record it in the
+//! history. [`OperatorDriver::ask`] does record the operation, and the caller can retry until a
+//! host replies.
 //!
 //! Each `submit` uses a new operator id, because submissions may complete in any order. With `ask`,
 //! an operator has one pending operation at a time and can be reused afterwards.
@@ -108,8 +109,8 @@ pub struct OperatorDriver<'a> {
 }
 
 impl OperatorDriver<'_> {
-    /// Passes an operation directly to `host`. Returns its number for [`OperatorView::submission`], or
-    /// `None` if the host is down.
+    /// Passes an operation directly to `host`. Returns its number for [`OperatorView::submission`],
+    /// or `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Value) -> Option<u64> {
         self.core.hosts.get(host.index()).filter(|host| host.is_up)?;
         let number = self.begin_submission(op, None, false);
@@ -117,9 +118,9 @@ impl OperatorDriver<'_> {
         Some(number)
     }
 
-    /// Records an operator's invocation in the history. Then call [`OperatorDriver::hand_over`] until a
-    /// host replies, or end the operation with [`OperatorDriver::give_up`]. To reuse an operator, pass the
-    /// number of its last answered operation as `before`.
+    /// Records an operator's invocation in the history. Then call [`OperatorDriver::hand_over`]
+    /// until a host replies, or end the operation with [`OperatorDriver::give_up`]. To reuse an
+    /// operator, pass the number of its last answered operation as `before`.
     pub fn ask(&mut self, op: Value, before: Option<u64>) -> u64 {
         let event = HistoryEvent::Invoke { op: op.clone(), intended: self.core.now };
         let number = self.begin_submission(op, before, true);
@@ -128,8 +129,8 @@ impl OperatorDriver<'_> {
         number
     }
 
-    /// Like [`OperatorDriver::ask`], with one attempt at `host`. It reuses the operator of `before` only if
-    /// that operation has a definite outcome.
+    /// Like [`OperatorDriver::ask`], with one attempt at `host`. It reuses the operator of `before`
+    /// only if that operation has a definite outcome.
     pub fn ask_once(&mut self, host: NodeId, op: Value, before: Option<u64>) -> u64 {
         let is_decided = |number: &u64| {
             !matches!(

@@ -1,9 +1,9 @@
 //! Scheduled runs: the caller chooses each next input, instead of latencies and deadlines.
 //!
-//! Messages stay in flight and timers stay armed until [`ScheduleDriver::take`] picks them. The host then
-//! runs until it is idle, which includes its syncs and its messages to itself. One input therefore
-//! changes the state of one host only. Disks and handlers take no time, so only the caller
-//! advances the clock. The search over schedules relies on both.
+//! Messages stay in flight and timers stay armed until [`ScheduleDriver::take`] picks them. The
+//! host then runs until it is idle, which includes its syncs and its messages to itself. One input
+//! therefore changes the state of one host only. Disks and handlers take no time, so only the
+//! caller advances the clock. The search over schedules relies on both.
 
 use crate::disk::CrashModel;
 use crate::kernel::events::Slot;

@@ -153,8 +153,8 @@ impl<N: Node> Simulation<N> {
         self.kernel.fold_params(host, text);
     }
 
-    /// Passes an operation directly to `host`. Returns its number for [`Simulation::submission`], or
-    /// `None` if the host is down.
+    /// Passes an operation directly to `host`. Returns its number for [`Simulation::submission`],
+    /// or `None` if the host is down.
     pub fn submit(&mut self, host: NodeId, op: Op<N>) -> Option<u64> {
         self.kernel.operators_mut().submit(host, Value::new(op))
     }
@@ -177,8 +177,8 @@ impl<N: Node> Simulation<N> {
         self.finish_clients_later(Vec::new(), Duration::ZERO, finals);
     }
 
-    /// Like [`Simulation::finish_clients`], in two phases. Clients run the operations in `first`. Once the
-    /// time `wait` has passed, they run those in `finals`.
+    /// Like [`Simulation::finish_clients`], in two phases. Clients run the operations in `first`.
+    /// Once the time `wait` has passed, they run those in `finals`.
     pub fn finish_clients_later(
         &mut self,
         first: Vec<(Op<N>, Target)>,

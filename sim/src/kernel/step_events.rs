@@ -11,7 +11,8 @@ use crate::util::id::NodeId;
 pub enum StepEvent {
     /// It reaches a milestone. A reported milestone counts each time, and any other only once.
     Milestone(&'static str),
-    /// It gives the node a status with another name; see [`crate::control::Simulation::record_receivers`].
+    /// It gives the node a status with another name; see
+    /// [`crate::control::Simulation::record_receivers`].
     Role(&'static str),
     /// It sends a message to another host, or replies to a client.
     Message {

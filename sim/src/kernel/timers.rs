@@ -84,7 +84,6 @@ impl Kernel {
         self.core.queue.push(Key::pack(timer.at, timer.sequence, raw));
     }
 
-    #[inline]
     pub(super) fn on_timer(&mut self, slot: u32, id: NodeId, entry: u32, incarnation: u32) {
         if !self.core.hosts[id.index()].is_in(incarnation) {
             self.core.internals.remove(slot);
@@ -112,7 +111,6 @@ impl Kernel {
     }
 
     /// The timer must be due and its host ready.
-    #[inline]
     pub(super) fn fire_timer(&mut self, slot: u32, id: NodeId, entry: u32) {
         self.core.internals.remove(slot);
         if self.core.manual.is_some() && self.manual().is_timer_held(id, entry) {

@@ -10,8 +10,8 @@ use serde::Serialize;
 pub struct PortFilter {
     /// The numbers of the ports.
     pub ports: Vec<u16>,
-    /// Names the filter for [`Kernel::has_matched_ports`](crate::control::Kernel::has_matched_ports). Unlike
-    /// a hold, it stays the same if the fault is injected again.
+    /// Names the filter for [`has_matched_ports`](crate::control::NetworkView::has_matched_ports).
+    /// Unlike a hold, it stays the same if the fault is injected again.
     pub label: u64,
 }
 

@@ -25,11 +25,11 @@ bitflags::bitflags! {
     pub struct TransportNeeds: u8 {
         /// `ctx.send` must use [`Transport::Stream`], whatever the configuration says.
         const STREAMS = 1;
-        /// The node calls `ctx.listen` or `ctx.connections()`.
+        /// The node uses `ctx.connections()`.
         const CONNECTIONS = 1 << 1;
         /// The node calls `ctx.send_datagram`, so duplication affects it even beside streams.
         const DATAGRAMS = 1 << 2;
-        /// The node uses [sockets](crate::sockets), so it has host names, addresses and ports.
+        /// The node uses sockets, so it has host names, addresses and ports.
         const SOCKETS = 1 << 3;
     }
 }
@@ -39,7 +39,7 @@ bitflags::bitflags! {
 pub struct ConnectionTimeouts {
     /// A connection times out after it has waited this long for an answer from its peer.
     pub dead_link: Duration,
-    /// Whether `dead_link` also replaces Linux's defaults for [sockets](crate::sockets).
+    /// Whether `dead_link` also replaces Linux's defaults for sockets.
     pub limits_sockets: bool,
     /// The initial retransmission timeout. It doubles after each loss (RFC 6298). Later messages
     /// wait behind the lost one.

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 /// The property that a false assertion violates.
 pub const ASSERTIONS: &str = "assertions";
-/// With this entry in [`invariants`](crate::runtime::RuntimeSpec::invariants), a scenario can disable all assertions.
+/// With this entry in [`invariants`](crate::runtime::RuntimeSpec::invariants), a scenario can
+/// disable all assertions.
 pub const ASSERTIONS_INVARIANT: (&str, &str) = (ASSERTIONS, "the programs' own assertions hold");
 
 /// The claim of an assertion.

@@ -17,8 +17,8 @@ pub const TEST_COMPLETE: &str = "test-complete";
 
 /// The declarations of a node that hosts a program. See [`Node::RUNTIME`].
 pub struct RuntimeSpec<N: Node> {
-    /// The timer that fires when another host calls [`wake`](crate::runtime::Runtime::wake), and when a fault of the
-    /// host's clocks begins or ends.
+    /// The timer that fires when another host calls [`wake`](crate::runtime::Runtime::wake), and
+    /// when a fault of the host's clocks begins or ends.
     pub wake_timer: Option<N::Timer>,
     /// How the scenario runner gets a fresh process for each run.
     pub isolation: Option<Isolation>,

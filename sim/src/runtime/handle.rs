@@ -31,14 +31,16 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
         Runtime { ctx }
     }
 
-    /// Violates one of the [`invariants`](crate::runtime::RuntimeSpec::invariants), unless the run does not check it.
+    /// Violates one of the [`invariants`](crate::runtime::RuntimeSpec::invariants), unless the run
+    /// does not check it.
     pub fn violate(self, property: &'static str, message: String) {
         let event = HostedEvent::Violation { property, message };
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(event)));
     }
 
-    /// Fires the [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) of another host, if that is still in this incarnation. It
-    /// reports a change of memory that both hosts share, so no fault can lose it.
+    /// Fires the [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) of another host, if that
+    /// is still in this incarnation. It reports a change of memory that both hosts share, so no
+    /// fault can lose it.
     pub fn wake(self, host: NodeId, incarnation: u32) {
         let event = HostedEvent::Wake { host, incarnation };
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(event)));
@@ -62,7 +64,8 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::Command(command))));
     }
 
-    /// Fires this host's [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) whenever a host goes down.
+    /// Fires this host's [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) whenever a host
+    /// goes down.
     pub fn watch_hosts(self) {
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::WatchHosts)));
     }
@@ -86,7 +89,8 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
     }
 
     /// Declares whether the program still recovers from its last crash. A program needs many steps
-    /// for that, and some only read. Only [`PassedPoint`](crate::control::PassedPoint) depends on this.
+    /// for that, and some only read. Only [`PassedPoint`](crate::control::PassedPoint) depends on
+    /// this.
     pub fn set_recovering(self, is_recovering: bool) {
         self.ctx.machine.is_recovering = is_recovering;
     }
@@ -138,7 +142,8 @@ impl<'a> RunView<'a> {
     }
 
     /// The orchestrator, which all hosts and boots share. The first call of a run creates it. From
-    /// then on, the heal fires the [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) of each host.
+    /// then on, the heal fires the [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) of each
+    /// host.
     ///
     /// Panics if the calls of one run name different types.
     pub fn orchestrator<T: 'static>(self, create: impl FnOnce(Rng) -> T) -> Rc<T> {

@@ -18,13 +18,15 @@ pub enum Limit {
     Time,
     /// The function of [`crate::control::Kernel::set_interrupt`] returned true.
     Interrupt,
-    /// A node has called [`give_up`](crate::runtime::Runtime::give_up). [`crate::control::Kernel::obstacle`] has the reason.
+    /// A node has called [`give_up`](crate::runtime::Runtime::give_up).
+    /// [`crate::control::ProgramReports::obstacle`] has the reason.
     Obstacle,
 }
 
 impl Limit {
     /// Ends the run in the middle of an event by unwinding, so event handling needs no `Result`.
-    /// [`crate::control::Kernel::run`] catches the unwind and returns [`crate::control::Stop::Limit`].
+    /// [`crate::control::Kernel::run`] catches the unwind and returns
+    /// [`crate::control::Stop::Limit`].
     #[cold]
     pub(crate) fn raise(self) -> ! {
         resume_unwind(Box::new(self))

@@ -110,7 +110,8 @@ impl<const NEEDS: u8> Node for Outer<NEEDS> {
     fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
         let (inner, _) = Embedded::<Counter<CONNECTIONS>>::boot(ctx, "counter", &true);
         ctx.listen(PORT + 1);
-        let own = ctx.connect(ctx.me(), PORT + 1);
+        let me = ctx.me();
+        let own = ctx.connect(me, PORT + 1);
         ctx.send_on(own, Envelope(word(99)));
         let room_after_boot = inner.connection.map(|connection| ctx.room(connection));
         Outer { inner, own_events: 0, room_after_boot }

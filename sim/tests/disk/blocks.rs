@@ -90,7 +90,7 @@ fn a_cursor_reads_only_the_new_bytes_of_a_large_file() {
 }
 
 #[derive(Clone, Debug)]
-enum BlockCall {
+enum Edit {
     Append(usize, u8),
     WriteAt(usize, usize, u8),
     Truncate(usize),
@@ -98,15 +98,15 @@ enum BlockCall {
     Crash,
 }
 
-fn step() -> impl Strategy<Value = BlockCall> {
+fn step() -> impl Strategy<Value = Edit> {
     let place = || prop_oneof![0..LARGE * 2, (0..150_usize).prop_map(|block| block * 4096)];
     let len = || prop_oneof![1..10_000_usize, Just(4096), Just(64 * 1024), 100_000..LARGE];
     prop_oneof![
-        3 => (len(), any::<u8>()).prop_map(|(len, seed)| BlockCall::Append(len, seed)),
-        3 => (place(), len(), any::<u8>()).prop_map(|(at, len, seed)| BlockCall::WriteAt(at, len, seed)),
-        1 => place().prop_map(BlockCall::Truncate),
-        1 => Just(BlockCall::Sync),
-        1 => Just(BlockCall::Crash),
+        3 => (len(), any::<u8>()).prop_map(|(len, seed)| Edit::Append(len, seed)),
+        3 => (place(), len(), any::<u8>()).prop_map(|(at, len, seed)| Edit::WriteAt(at, len, seed)),
+        1 => place().prop_map(Edit::Truncate),
+        1 => Just(Edit::Sync),
+        1 => Just(Edit::Crash),
     ]
 }
 
@@ -125,26 +125,26 @@ proptest! {
         sync(&mut disk, SyncScope::All);
         for step in steps {
             match step {
-                BlockCall::Append(len, seed) => {
+                Edit::Append(len, seed) => {
                     disk.append("data", &pattern(len, seed.into())).unwrap();
                     cache.extend(pattern(len, seed.into()));
                 }
-                BlockCall::WriteAt(at, len, seed) => {
+                Edit::WriteAt(at, len, seed) => {
                     disk.write_at("data", at as u64, &pattern(len, seed.into())).unwrap();
                     cache.resize(cache.len().max(at + len), 0);
                     cache[at..at + len].copy_from_slice(&pattern(len, seed.into()));
                 }
-                BlockCall::Truncate(len) => {
+                Edit::Truncate(len) => {
                     disk.truncate("data", len as u64).unwrap();
                     cache.resize(len, 0);
                 }
-                BlockCall::Sync => {
+                Edit::Sync => {
                     if let SyncRequest::Starts(id) = disk.request_sync(SyncScope::All) {
                         disk.complete_sync(id);
                     }
                     durable.clone_from(&cache);
                 }
-                BlockCall::Crash => {
+                Edit::Crash => {
                     crash_strictly(&mut disk);
                     cache.clone_from(&durable);
                 }

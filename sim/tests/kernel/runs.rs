@@ -145,7 +145,7 @@ fn tracer_receives_the_entries_of_each_event() {
 #[test]
 fn sim_exposes_a_debug_summary_members_and_kinds() {
     let world = World::obeying(2, |_, _, _| {});
-    assert_eq!(format!("{:?}", world.sim), "Sim { now: 0.000s, events: 0, .. }");
+    assert_eq!(format!("{:?}", world.sim), "Simulation { now: 0.000s, events: 0, .. }");
     assert_eq!(world.sim.members(), [N1, N2]);
     assert_eq!(world.sim.kinds(), ["alpha", "beta", "gamma"]);
     let view: seedbed_sim::View<'_, Puppet> = world.sim.view();

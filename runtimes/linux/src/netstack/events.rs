@@ -146,8 +146,8 @@ impl Sockets {
 
     /// Passes the calls since the last flush to the kernel. Call it before each step ends.
     ///
-    /// `wrap` makes a message of each payload. [`Message::size`](seedbed_sim::Message::size) must count
-    /// at least the payload's bytes, as it does by default.
+    /// `wrap` makes a message of each payload. [`Message::size`](seedbed_sim::Message::size) must
+    /// count at least the payload's bytes, as it does by default.
     pub fn flush<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,

@@ -237,7 +237,8 @@ impl<P: Program> Instance<P> {
         };
         match ending {
             Ending::Obstacle(Obstacle { property, message }) => {
-                ctx.give_up(Obstacle { property, message: format!("{} {message}", ctx.me()) })
+                let message = format!("{} {message}", ctx.me());
+                ctx.give_up(Obstacle { property, message })
             }
             Ending::Failure(reason, text) => {
                 if !is_excused(ctx, &reason, &text) || is_unrelated_panic(&reason, &text) {

@@ -1,5 +1,5 @@
-//! The clients. [`ClientPool`] holds their state, [`ClientDriver`] runs them, and
-//! [`ClientProgress`] answers the runner's questions.
+//! The clients. [`ClientPool`] holds their state, [`driver`] runs them, and
+//! [`progress`] answers the runner's questions.
 
 pub(crate) mod driver;
 pub(crate) mod final_operations;

@@ -72,7 +72,8 @@ impl<'a> ClientProgress<'a> {
         })
     }
 
-    /// Whether a client has not yet completed the steps of [`resume`](crate::control::ClientDriver::resume).
+    /// Whether a client has not yet completed the steps of
+    /// [`resume`](crate::control::ClientDriver::resume).
     pub fn are_resuming(self) -> bool {
         self.pool.clients.iter().any(|client| client.resumption.is_some())
     }

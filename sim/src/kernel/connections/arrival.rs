@@ -19,20 +19,7 @@ impl Kernel {
             return;
         }
         let to = from.peer();
-        let content = self.connections[from].sender.segments[0].content;
-        if self.router().ignores(to, content) {
-            self.router().on_segment_ignored(from);
-        } else {
-            let sender = &mut self.connections[from].sender;
-            sender.segments.pop_front();
-            sender.in_flight -= 1;
-            sender.ignored = 0;
-            self.router().note_socket_arrival(from);
-            self.router().receive(to, content);
-            self.router().resume_if_ignored(to);
-            self.router().resume_if_acknowledged(to);
-        }
-        self.router().update_timeouts(from);
+        self.router().take_segment(from);
         if self.connections.is_readable(to) {
             // Run the handler now, because a later message may arrive at the same instant.
             let slot = self.router().prepare_wake_up(to);
@@ -43,6 +30,25 @@ impl Kernel {
 }
 
 impl Router<'_> {
+    /// Passes the oldest segment of `from` to its peer, unless the peer ignores it.
+    fn take_segment(&mut self, from: EndId) {
+        let to = from.peer();
+        let content = self.connections[from].sender.segments[0].content;
+        if self.ignores(to, content) {
+            self.on_segment_ignored(from);
+        } else {
+            let sender = &mut self.connections[from].sender;
+            sender.segments.pop_front();
+            sender.in_flight -= 1;
+            sender.ignored = 0;
+            self.note_socket_arrival(from);
+            self.receive(to, content);
+            self.resume_if_ignored(to);
+            self.resume_if_acknowledged(to);
+        }
+        self.update_timeouts(from);
+    }
+
     /// Whether the sender gets no answer, and must retransmit the segment.
     fn ignores(&self, to: EndId, content: Content) -> bool {
         let has_power = self.core.hosts[self.connections[to].host.index()].has_power

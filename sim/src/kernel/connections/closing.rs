@@ -73,7 +73,7 @@ impl Router<'_> {
         is_in_socket || end.receiver.queue.iter().any(is_unread)
     }
 
-    /// Like [`Kernel::fail`], and resets the peer if the end has answered it.
+    /// Like [`Self::fail`], and resets the peer if the end has answered it.
     pub(super) fn abort(&mut self, id: EndId, error: ConnectionError) {
         let phase = self.connections[id].phase;
         self.fail(id, error);

@@ -8,7 +8,7 @@
 //! | `acknowledgements.rs` | the stop of a sender whose reverse path has a fault |
 //! | `reading.rs` | the receive queue, and the node's handlers |
 //! | `closing.rs` | close, reset, timeouts and crashes |
-//! | `socket_faults.rs` | injected resets, new addresses, and the effects on ports and lookups |
+//! | `socket_faults.rs` | injected resets and new addresses |
 //! | `socket_timers.rs` | Linux's timeouts, for the connections of sockets |
 //! | `streams.rs` | the choice of a connection for `ctx.send` |
 //!

@@ -19,12 +19,14 @@ impl<'a> NetworkView<'a> {
         self.core.network.is_cut(from, to)
     }
 
-    /// Whether a [`KernelFault::Message`](crate::control::KernelFault::Message) has matched its target message.
+    /// Whether a [`KernelFault::Message`](crate::control::KernelFault::Message) has matched its
+    /// target message.
     pub fn rule_met(self, hold: HoldId) -> bool {
         self.core.network.rule_met(hold.0)
     }
 
-    /// Whether a link fault has applied to a message or a connection. For [`KernelFault::CutPorts`](crate::control::KernelFault::CutPorts), use
+    /// Whether a link fault has applied to a message or a connection. For
+    /// [`KernelFault::CutPorts`](crate::control::KernelFault::CutPorts), use
     /// [`Self::has_matched_ports`].
     pub fn has_met_traffic(self, hold: HoldId) -> bool {
         self.core.network.has_met_traffic(hold.0)
@@ -48,7 +50,7 @@ impl<'a> NetworkView<'a> {
 
     /// The other hosts with which a host has an established connection.
     pub fn connected_peers(self, host: NodeId) -> BTreeSet<NodeId> {
-        let connections = &self.connections;
+        let connections = self.connections;
         let established =
             connections.ends.on_host(host).filter(|id| self.connections.is_established(*id));
         established.map(|id| connections[id].peer).filter(|peer| *peer != host).collect()
@@ -71,7 +73,8 @@ impl<'a> NetworkView<'a> {
     }
 
     /// Returns the roles and statuses in which hosts handled messages of this kind. The result is
-    /// empty unless [`Simulation::record_receivers`](crate::control::Simulation::record_receivers) was called.
+    /// empty unless [`Simulation::record_receivers`](crate::control::Simulation::record_receivers)
+    /// was called.
     pub fn receivers(self, kind: usize) -> Vec<(&'a str, &'static str)> {
         let mut distinct = Vec::new();
         for &(role, status) in &self.core.receipts.0[kind] {

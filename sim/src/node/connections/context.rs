@@ -1,4 +1,4 @@
-//! The methods of [`Context`] for connections and datagrams.
+//! A node's calls on connections, and its datagrams.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 

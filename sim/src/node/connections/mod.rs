@@ -15,7 +15,8 @@ pub(crate) use self::table::{ConnectionTable, Listener};
 use crate::network::{ConnectionError, ConnectionId, TcpTimers};
 use crate::util::id::NodeId;
 
-/// An event on a connection. See [`Context::connections`](crate::Context::connections) for an example.
+/// An event on a connection. See [`Context::connections`](crate::Context::connections) for an
+/// example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ConnectionEvent<M> {
     /// A peer has connected. This is the first event of an incoming connection.
