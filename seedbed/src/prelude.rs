@@ -4,7 +4,7 @@
 //! |---|---|
 //! | the code of a host | [`Node`], [`Context`], [`Message`](trait@Message) |
 //! | state that survives a crash | [`journal`], [`Context::sync`], [`DiskHandle`] |
-//! | a node that needs streams or connections | [`Node::TRANSPORT`], [`Context::connect`] |
+//! | a node that needs streams or connections | [`Node::TRANSPORT`], [`Context::connections`] |
 //! | its name and options | [`Protocol`], [`ProtocolInfo`], [`options!`] |
 //! | the faults that it tolerates, and its guarantees | [`Protocol::contract`], [`Contract`] |
 //! | properties of every moment | [`invariant`], [`state_invariant`], [`View`], [`ensure`] |

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use rand_chacha::rand_core::Rng as _;
+use seedbed_sim::control::{Config, Simulation};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Config, Context, Foreign, Node, NodeId, Sim, SimTime, codec};
+use seedbed_sim::{Context, Foreign, Node, NodeId, SimTime, codec};
 
 #[derive(Clone, Debug)]
 struct Packet(#[expect(dead_code, reason = "only the digest reads it")] u64);
@@ -42,8 +43,8 @@ impl Node for Host {
     }
 }
 
-fn run(content: u64) -> Sim<Host> {
-    let mut sim = Sim::<Host>::new(Config::new(1, 2), content);
+fn run(content: u64) -> Simulation<Host> {
+    let mut sim = Simulation::<Host>::new(Config::new(1, 2), content);
     sim.run(SimTime::ZERO + Duration::from_secs(1));
     sim
 }

@@ -6,10 +6,8 @@ use std::rc::Rc;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use seedbed_sim::{
-    Config, Context, CrashModel, Fault, LogLevel, Message, Never, Node, NodeId, Sim, SimTime,
-    TraceEntry, TraceEvent, Tracer,
-};
+use seedbed_sim::control::{Config, KernelFault, Simulation, TraceEntry, TraceEvent, Tracer};
+use seedbed_sim::{Context, CrashModel, LogLevel, Message, Never, Node, NodeId, SimTime};
 use serde::{Deserialize, Serialize};
 
 /// A node that runs its params at boot.
@@ -62,11 +60,11 @@ fn exclusive() -> MutexGuard<'static, ()> {
     TESTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn simulation(script: Script) -> Sim<Logger> {
-    Sim::new(Config { boot_spread: Duration::ZERO, ..Config::new(0, 1) }, script)
+fn simulation(script: Script) -> Simulation<Logger> {
+    Simulation::new(Config { boot_spread: Duration::ZERO, ..Config::new(0, 1) }, script)
 }
 
-fn traced(script: Script) -> (Sim<Logger>, Lines) {
+fn traced(script: Script) -> (Simulation<Logger>, Lines) {
     let (mut sim, lines) = (simulation(script), Lines::default());
     sim.set_tracer(Box::new(lines.clone()));
     (sim, lines)
@@ -84,7 +82,7 @@ fn lines_of_all_three_sources_appear_in_program_order_with_their_levels() {
     };
     let (mut sim, lines) = traced(script);
     sim.run(SimTime::MAX);
-    sim.inject(Fault::Crash(NodeId::host(0), None));
+    sim.inject(KernelFault::Crash(NodeId::host(0), None));
     let expected = [
         "warn store: is 90% full",
         "note votes",
@@ -96,7 +94,7 @@ fn lines_of_all_three_sources_appear_in_program_order_with_their_levels() {
 
     let mut untraced = simulation(script);
     untraced.run(SimTime::MAX);
-    untraced.inject(Fault::Crash(NodeId::host(0), None));
+    untraced.inject(KernelFault::Crash(NodeId::host(0), None));
     assert_eq!(untraced.digest(), sim.digest());
 }
 
@@ -158,7 +156,7 @@ fn a_line_after_a_blocking_sync_is_lost_if_the_host_crashes_during_that_sync() {
         log::info!(target: "a", "durable");
     });
     sim.run(SimTime::ZERO);
-    sim.inject(Fault::Crash(NodeId::host(0), Some(CrashModel::Process)));
+    sim.inject(KernelFault::Crash(NodeId::host(0), Some(CrashModel::Process)));
     sim.run(SimTime::MAX);
     assert_eq!(lines.0.take(), ["info a: written"]);
 }

@@ -9,9 +9,11 @@ use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use seedbed_sim::control::{AnyWorkload, Config, Kernel, Value};
+use seedbed_sim::runtime::Isolation;
 use seedbed_sim::{
-    AnyWorkload, ClientConfig, ClientRecord, Config, Isolation, Kernel, NodeId, Premise, Retry,
-    Rng, SimTime, Subject, Target, TransportNeeds, Value,
+    ClientConfig, ClientRecord, NodeId, Premise, Retry, Rng, SimTime, Subject, Target,
+    TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

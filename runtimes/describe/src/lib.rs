@@ -16,7 +16,7 @@ mod values;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
-use seedbed_sim::sockets::{DatagramRole, NAME_SERVER, Payload, SocketKind};
+use seedbed_sim::runtime::net::{DatagramRole, NAME_SERVER, Payload, SocketKind};
 
 use self::http2::Http2Decoder;
 use self::stream::StreamDecoder;

@@ -12,7 +12,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use seedbed_sim::{Context, Node, Obstacle};
+use seedbed_sim::runtime::{Obstacle, Runtime};
+use seedbed_sim::{Context, Node};
 use serde::{Deserialize, Serialize};
 
 /// The invariant that a program does not end by itself.
@@ -108,7 +109,7 @@ impl Excuses {
     /// Lists a call that has failed only because of the simulation.
     pub fn note_refusal<N: Node>(&mut self, ctx: &mut Context<'_, N>, call: String) {
         // Only the first refusal of a call can explain an exit. The host survived earlier ones.
-        if ctx.footprint().refused_calls.insert(call.clone()) {
+        if Runtime::of(ctx).footprint().refused_calls.insert(call.clone()) {
             self.refusal = Some((call, ctx.monotonic_clock()));
         }
     }
@@ -133,7 +134,7 @@ impl Excuses {
             let message = format!(
                 "{host} has a program that {exit} soon after seedbed refused `{call}`{details}"
             );
-            ctx.give_up(Obstacle { property: NOT_SIMULATED, message });
+            Runtime::of(ctx).give_up(Obstacle { property: NOT_SIMULATED, message });
         }
         None
     }

@@ -1,8 +1,8 @@
 //! A host: either it runs the program, or it provides the services.
 
 use seedbed_process::exits::CHILD_INVARIANT;
-use seedbed_sim::runtime::RuntimeSpec;
-use seedbed_sim::{Context, DiskResult, Node, NodeId, Obstacle, OpId, SyncToken};
+use seedbed_sim::runtime::{Obstacle, Runtime, RuntimeSpec};
+use seedbed_sim::{Context, DiskResult, Node, NodeId, OpId, SyncToken};
 use serde::Serialize;
 
 use crate::packet::{Envelope, Packet};
@@ -36,7 +36,7 @@ pub(crate) enum HostTimer {
 /// Ends the run as unknown, because its scenario does not suit Maelstrom's model.
 pub(crate) fn reject_scenario(ctx: &mut HostContext<'_>, problem: &str) -> ! {
     let message = format!("{} {problem}", ctx.me());
-    ctx.give_up(Obstacle { property: "not-simulated", message })
+    Runtime::of(ctx).give_up(Obstacle { property: "not-simulated", message })
 }
 
 impl Node for MaelstromHost {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_process::{Process, ProcessSpec, quote_line};
+use seedbed_sim::runtime::{RunView, Runtime};
 use seedbed_sim::{Answer, DiskResult, NodeId, OpId, SyncToken};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -124,7 +125,7 @@ impl ProgramHost {
             let line = self.input_line(SETUP_CLIENT, &body.to_string());
             self.process.write_line(&line);
             // A node may read its disk only after it has learned its id.
-            ctx.set_recovering(true);
+            Runtime::of(ctx).set_recovering(true);
             setup.seconds = 0;
             self.setup = Some(setup);
             ctx.set_timer(HostTimer::Setup, Duration::from_secs(1));
@@ -276,7 +277,7 @@ impl ProgramHost {
             return Ok(());
         };
         let Some(client) = client_of(dest) else { return self.answer_setup(ctx, number, body) };
-        if !ctx.has_client(client) {
+        if !RunView::of(ctx).has_client(client) {
             return Err(format!("the client `{dest}` does not exist"));
         }
         let id = OpId { client, number };

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use seedbed_sim::sockets::{DnsAnswer, Sockets};
+use seedbed_linux::netstack::{DnsAnswer, Sockets};
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, RCODE, ResourceRecord};
 

@@ -10,10 +10,11 @@ use seedbed_common::options;
 use seedbed_common::units::{Nanos, Size};
 use seedbed_linux::exits::{DiskTrouble, Excuses, ExitReason, NO_CHILD_CRASHES, NOT_SIMULATED};
 use seedbed_linux::machine;
+use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_linux::owners::FileOwners;
 use seedbed_linux::stalls::STALL_MAX;
-use seedbed_sim::sockets::{SocketId, Sockets};
-use seedbed_sim::{Context, DiskResult, LogLevel, Node, Obstacle, SyncToken};
+use seedbed_sim::runtime::{Obstacle, RunView, Runtime};
+use seedbed_sim::{Context, DiskResult, LogLevel, Node, SyncToken};
 
 pub use self::commands::CommandProgress;
 use self::commands::Commands;
@@ -144,9 +145,9 @@ impl Process {
         sockets: Option<&Sockets>,
         timer: N::Timer,
     ) -> Process {
-        describe_machine(ctx.footprint());
+        describe_machine(Runtime::of(ctx).footprint());
         if spec.has_disk {
-            ctx.set_recovering(true);
+            Runtime::of(ctx).set_recovering(true);
         }
 
         if let Err(problem) = setup::prepare_disk(ctx, spec) {
@@ -159,7 +160,7 @@ impl Process {
             command: spec.command.clone(),
             tools: spec.tools.clone(),
             environment: environment.into_iter().collect(),
-            host_name: spec.host_name.clone().unwrap_or_else(|| ctx.host_name()),
+            host_name: spec.host_name.clone().unwrap_or_else(|| RunView::of(ctx).host_name()),
             address: sockets.map(Sockets::own_address),
             has_disk: spec.has_disk,
             container: spec.container.clone(),
@@ -174,7 +175,7 @@ impl Process {
             stall_max_ns: spec.options.stall_max.0,
             timer_slack_ns: spec.options.timer_slack.0,
             cpu_limit: spec.options.cpu_limit.duration(),
-            traces_calls: ctx.traces_calls(),
+            traces_calls: RunView::of(ctx).traces_calls(),
         };
         let link = SupervisorLink::start(&launch, files).unwrap_or_else(|problem| {
             let hint = spec.install_hint.as_ref().map(|hint| format!("\nto install it: {hint}"));
@@ -267,7 +268,7 @@ impl Process {
         }
         self.log_tail.extend(&log, now);
         if self.has_disk && output.awaits_input {
-            ctx.set_recovering(false);
+            Runtime::of(ctx).set_recovering(false);
         }
         match output.idle_ns {
             Some(idle_ns) => ctx.set_timer(timer, Duration::from_nanos(idle_ns)),
@@ -314,7 +315,7 @@ impl Process {
         if self.excuses.excuse(ctx, &crash.reason, &log).is_none() {
             let (name, exit) = (&crash.name, self.describe_exit(&crash.reason));
             let message = format!("the child process `{name}` on {} {exit}{log}", ctx.me());
-            ctx.violate(NO_CHILD_CRASHES, message);
+            Runtime::of(ctx).violate(NO_CHILD_CRASHES, message);
         }
     }
 
@@ -346,26 +347,26 @@ fn says_not_found(log: &str) -> bool {
 /// Passes the time, the digest and the footprint of a step to the kernel.
 fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
     ctx.busy(Duration::from_nanos(output.busy_ns));
-    ctx.add_to_digest(output.digest);
+    Runtime::of(ctx).add_to_digest(output.digest);
     for call in output.calls.drain(..) {
         ctx.log(LogLevel::Debug, || call);
     }
-    ctx.footprint().settings.extend(output.settings.drain(..));
+    Runtime::of(ctx).footprint().settings.extend(output.settings.drain(..));
     for file in output.files_read.drain(..) {
         if file.is_program {
-            ctx.footprint().program_files.insert(file.name.clone());
+            Runtime::of(ctx).footprint().program_files.insert(file.name.clone());
         }
-        ctx.footprint().files.insert(file.name, file.path);
+        Runtime::of(ctx).footprint().files.insert(file.name, file.path);
     }
     for stall in &output.stalls {
-        ctx.note_stall(|| stall.to_string());
+        Runtime::of(ctx).note_stall(|| stall.to_string());
     }
 }
 
 /// Ends the run as unknown. `problem` continues a sentence that begins with the host.
 fn give_up<N: Node>(ctx: &mut Context<'_, N>, property: &'static str, problem: &str) -> ! {
     let message = format!("{} {problem}", ctx.me());
-    ctx.give_up(Obstacle { property, message })
+    Runtime::of(ctx).give_up(Obstacle { property, message })
 }
 
 /// Splits a stream of bytes into lines.

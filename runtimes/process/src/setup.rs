@@ -9,13 +9,17 @@ use std::time::Duration;
 use std::{panic, thread};
 
 use seedbed_linux::exits::{CHILD_INVARIANT, ExitReason};
+use seedbed_linux::netstack::Sockets;
+use seedbed_sim::control::{Config, Simulation, Violation};
 use seedbed_sim::disk::DiskSnapshot;
-use seedbed_sim::runtime::RuntimeSpec;
-use seedbed_sim::sockets::{Payload, Sockets};
+use seedbed_sim::runtime::net::Payload;
+use seedbed_sim::runtime::{
+    ASSERTIONS_INVARIANT, Assertion, AssertionOutcome, Footprint, Inodes, RunView, Runtime,
+    RuntimeSpec,
+};
 use seedbed_sim::{
-    ASSERTIONS_INVARIANT, Assertion, AssertionOutcome, Config, ConnectionEvent, ConnectionId,
-    Context, DiskResult, Footprint, Inodes, Message, Node, NodeId, Sim, SimTime, SyncToken,
-    TransportNeeds, Violation,
+    ConnectionEvent, ConnectionId, Context, DiskResult, Message, Node, NodeId, SimTime, SyncToken,
+    TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -50,7 +54,7 @@ pub(crate) fn prepare_disk<N: Node>(
     if !disk.origins().is_empty() {
         return Ok(());
     }
-    let name = ctx.host_name();
+    let name = RunView::of(ctx).host_name();
     let key = format!("{name} {spec:?}");
     let setup =
         SETUPS.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default().clone();
@@ -64,10 +68,10 @@ pub(crate) fn prepare_disk<N: Node>(
         format!("cannot start: its setup command `{command}` {problem}")
     })?;
     disk.restore(&prepared.files);
-    ctx.add_to_digest(prepared.digest);
-    ctx.footprint().merge(prepared.footprint.clone());
+    Runtime::of(ctx).add_to_digest(prepared.digest);
+    Runtime::of(ctx).footprint().merge(prepared.footprint.clone());
     for assertion in &prepared.assertions {
-        ctx.report_assertion(assertion.clone());
+        Runtime::of(ctx).report_assertion(assertion.clone());
     }
     Ok(())
 }
@@ -93,20 +97,22 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
     config.host_names.insert(HOST, name, &[]);
     // The times of the files and of a database's rows must lie in the past of each run.
     config.hosts[0].clock_offset_ns = -(TIME_MAX.as_nanos() as i64);
-    let mut sim = Sim::<SetupHost>::new(config, spec.clone());
+    let mut sim = Simulation::<SetupHost>::new(config, spec.clone());
     sim.run(SimTime::ZERO + TIME_MAX);
     // A false assertion fails the runs that report it, so the command may still finish its work.
     let is_assertion = |found: &Violation| found.property == ASSERTIONS_INVARIANT.0;
-    if sim.obstacle().is_none() && sim.violations().first().is_some_and(is_assertion) {
+    if sim.programs().obstacle().is_none() && sim.violations().first().is_some_and(is_assertion) {
         sim.run(SimTime::ZERO + TIME_MAX);
     }
     let has_succeeded =
         sim.view().node(HOST).is_some_and(|host| host.exit == Some(ExitReason::Code(0)));
 
-    let obstacle = sim.obstacle().map(|obstacle| &obstacle.message);
+    let obstacle = sim.programs().obstacle().map(|obstacle| &obstacle.message);
     let violation = sim.violations().iter().find(|found| !(has_succeeded && is_assertion(found)));
     let violation = violation.map(|found| &found.message);
-    if let Some(message) = obstacle.or(violation).cloned().or_else(|| sim.assertion_problem()) {
+    if let Some(message) =
+        obstacle.or(violation).cloned().or_else(|| sim.programs().assertion_problem())
+    {
         return Err(format!("has failed: {}", message.replacen(&HOST.to_string(), name, 1)));
     }
     let Some(SetupHost { process, exit, .. }) = sim.view().node(HOST) else {
@@ -116,8 +122,8 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
         Some(ExitReason::Code(0)) => Ok(PreparedDisk {
             files: sim.disk(HOST).snapshot(),
             digest: sim.digest(),
-            footprint: sim.footprint(),
-            assertions: sim.assertions().cloned().map(attribute_to_setup).collect(),
+            footprint: sim.programs().footprint(),
+            assertions: sim.programs().assertions().cloned().map(attribute_to_setup).collect(),
         }),
         Some(exit) => Err(process.describe_exit(exit) + &process.describe_log()),
         None => Err(format!(

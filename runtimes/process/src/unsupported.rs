@@ -2,8 +2,9 @@
 
 use seedbed_interface::Probe;
 use seedbed_linux::exits::DiskTrouble;
-use seedbed_sim::sockets::{SocketId, Sockets};
-use seedbed_sim::{DiskResult, FileSystem, Footprint, SyncToken};
+use seedbed_linux::netstack::{SocketId, Sockets};
+use seedbed_sim::runtime::Footprint;
+use seedbed_sim::{DiskResult, FileSystem, SyncToken};
 
 use crate::wire::{Launch, StepInput, StepOutput};
 

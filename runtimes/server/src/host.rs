@@ -3,14 +3,17 @@
 use std::path::Path;
 
 use seedbed_describe::Decoders;
+use seedbed_linux::netstack::Sockets;
 use seedbed_maelstrom::service::{KEEPS_RUNNING, Maelstrom, Misbehaviour};
 use seedbed_process::exits::{CHILD_INVARIANT, STOP_GRACE};
 use seedbed_process::{DATA_FOLDER, PROJECT_FOLDER, Process, ProcessSpec, quote_line};
-use seedbed_sim::runtime::RuntimeSpec;
-use seedbed_sim::sockets::{SocketKind, Sockets};
+use seedbed_sim::runtime::net::SocketKind;
+use seedbed_sim::runtime::{
+    ASSERTIONS_INVARIANT, Obstacle, RECOVERS, RunView, Runtime, RuntimeSpec,
+};
 use seedbed_sim::{
-    ASSERTIONS_INVARIANT, ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node,
-    NodeId, Obstacle, Op, OpId, RECOVERS, SyncToken, TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, DiskResult, FileSystem, Node, NodeId, Op, OpId,
+    SyncToken, TransportNeeds,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -75,7 +78,7 @@ pub(crate) enum HostTimer {
 /// Ends the run as unknown, because the options do not work.
 pub(crate) fn reject_options(ctx: &mut HostContext<'_>, problem: &str) -> ! {
     let message = format!("{} cannot use its `params`: {problem}", ctx.me());
-    ctx.give_up(Obstacle { property: "invalid-description", message })
+    Runtime::of(ctx).give_up(Obstacle { property: "invalid-description", message })
 }
 
 /// The variables that every template of this host has.
@@ -84,7 +87,7 @@ pub(crate) fn host_variables(ctx: &HostContext<'_>, params: &ServerParams) -> Va
         Variables::from_iter([
             ("host".to_owned(), json!(host.to_string())),
             ("number".to_owned(), json!(host.index() + 1)),
-            ("address".to_owned(), json!(ctx.address_of(host))),
+            ("address".to_owned(), json!(RunView::of(ctx).address_of(host))),
             ("role".to_owned(), json!(ctx.role_of(host))),
         ])
     };
@@ -165,8 +168,8 @@ impl ServerHost {
         if std::mem::replace(&mut self.is_ready, true) {
             return;
         }
-        ctx.startup().problem = None;
-        ctx.startup().has_been_ready = true;
+        Runtime::of(ctx).startup().problem = None;
+        Runtime::of(ctx).startup().has_been_ready = true;
         let params = &self.params;
         if params.client.program.is_empty() {
             self.client =
@@ -206,12 +209,13 @@ impl ServerHost {
         let describe = |exit| server.describe_exit(exit) + &server.describe_log();
         let ending = progress.exit.as_ref().map(describe).unwrap_or_default();
         if !self.is_ready && !progress.log.is_empty() {
-            ctx.startup().problem = Some(format!("{NOT_READY}{}", server.describe_log()));
+            Runtime::of(ctx).startup().problem =
+                Some(format!("{NOT_READY}{}", server.describe_log()));
         }
         self.watch(ctx, &progress.log);
         if !self.is_ready {
             // A server may wait for input during its recovery, for example from its own children.
-            ctx.set_recovering(true);
+            Runtime::of(ctx).set_recovering(true);
         }
         match progress.exit {
             Some(exit) if self.is_stopping && exit.is_orderly() => ctx.ready_to_stop(),
@@ -319,8 +323,8 @@ impl Node for ServerHost {
                 .expect("`check_params` has accepted the patterns"),
             params: params.clone(),
         };
-        ctx.startup().problem = Some(NOT_READY.to_owned());
-        ctx.startup().time_max = params.startup.duration();
+        Runtime::of(ctx).startup().problem = Some(NOT_READY.to_owned());
+        Runtime::of(ctx).startup().time_max = params.startup.duration();
         if ctx.incarnation() == 1 {
             ctx.set_timer(HostTimer::Diagnosis, params.startup.duration());
         }

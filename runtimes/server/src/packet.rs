@@ -6,7 +6,7 @@ use std::fmt;
 use seedbed_describe::{Decoders, describe_raw};
 use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
-use seedbed_sim::sockets::{Payload, SocketKind};
+use seedbed_sim::runtime::net::{Payload, SocketKind};
 use serde::{Deserialize, Serialize};
 
 /// A datagram, or the bytes of one write to a connection.

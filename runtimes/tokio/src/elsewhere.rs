@@ -1,6 +1,6 @@
 //! Stands in for the runtime on the platforms that it does not support. Every run is unknown.
 
-use seedbed_sim::{Isolation, IsolationError};
+use seedbed_sim::runtime::{Isolation, IsolationError};
 
 const REQUIREMENT: &str = "seedbed-tokio needs Linux with glibc, on x86-64 or aarch64. On other \
                            systems, run the test in a container such as `rust:bookworm`";
@@ -9,7 +9,7 @@ pub(crate) const ISOLATION: Isolation = |_| Err(IsolationError::Failed(REQUIREME
 
 pub(crate) mod node {
     use seedbed_sim::Context;
-    pub(crate) use seedbed_sim::sockets::address_of;
+    pub(crate) use seedbed_sim::runtime::net::address_of;
 
     use crate::Program;
     use crate::plumbing::Event;

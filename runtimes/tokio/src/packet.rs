@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 
 use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
-use seedbed_sim::sockets::Payload;
+use seedbed_sim::runtime::net::Payload;
 use serde::{Deserialize, Serialize};
 
 use crate::Program;

@@ -1,7 +1,7 @@
 //! The trait [`Program`], and the macro that turns a program into a node.
 
 use seedbed_sim::Node;
-use seedbed_sim::sockets::Payload;
+use seedbed_sim::runtime::net::Payload;
 use tokio::runtime::Builder;
 
 use crate::plumbing::HostTimer;

@@ -6,7 +6,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use seedbed_sim::{HostNames, NodeId, VecMap, VecSet};
+use seedbed_sim::control::HostNames;
+use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde::de::{self, SeqAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;

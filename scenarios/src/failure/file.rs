@@ -181,9 +181,9 @@ pub fn signature(property: &str, message: &str) -> String {
     let words = line.split(|letter: char| !letter.is_alphanumeric());
     let words = words.filter(|word| *word != "and" && !word.contains(char::is_numeric));
     let mut text: String = words.map(|word| word.trim_end_matches('s')).collect();
-    if property == seedbed_sim::NODE_PANICKED {
+    if property == seedbed_sim::control::NODE_PANICKED {
         text += crate::run::stable_location(message).unwrap_or_default();
-    } else if property == seedbed_sim::ASSERTIONS {
+    } else if property == seedbed_sim::runtime::ASSERTIONS {
         line.clone_into(&mut text);
     }
     format!("{property}/{:08x}", hash_name(&text) >> 32)

@@ -260,9 +260,9 @@ fn has_clients(service: &dyn AnyService) -> bool {
 fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     let (info, words) = (protocol.info(), protocol.vocabulary());
     let mut milestones = vec![
-        (seedbed_sim::RESTARTED, "a host has booted again after a crash"),
-        (seedbed_sim::UNSYNCED_DATA_LOST, "a crash has lost writes that were not synced"),
-        (seedbed_sim::UNSYNCED_DATA_KEPT, "a process crash has left writes unsynced"),
+        (seedbed_sim::control::RESTARTED, "a host has booted again after a crash"),
+        (seedbed_sim::control::UNSYNCED_DATA_LOST, "a crash has lost writes that were not synced"),
+        (seedbed_sim::control::UNSYNCED_DATA_KEPT, "a process crash has left writes unsynced"),
     ];
     milestones.extend(words.milestones);
     let service = protocol.service();

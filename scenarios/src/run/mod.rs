@@ -74,7 +74,7 @@ pub use record::window::TraceWindow;
 pub(crate) use request::RunRequest;
 pub use request::{Interrupt, RunOptions, TraceLevel};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
-pub use seedbed_sim::{HostNames, MessageFate, OutcomeKind};
+pub use seedbed_sim::control::{HostNames, MessageFate, OutcomeKind};
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use steps::actions::{ActionReport, ManualReply};
 pub use trace::milestones::ReachedMilestone;
@@ -87,7 +87,7 @@ pub use trace::tasks::TaskSpan;
 
 /// The name and summary of each property that the runner itself checks.
 pub const PROPERTIES: &[(&str, &str)] = &[
-    (seedbed_sim::NODE_PANICKED, "a handler of a node panicked"),
+    (seedbed_sim::control::NODE_PANICKED, "a handler of a node panicked"),
     (RUN_PANICKED, "a workload, a checker, an invariant or the simulator panicked"),
     (CLIENTS_FINISHED, "after the heal, every client completes its final operations"),
     ("submit", "a script's submission gets the expected reply"),

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use seedbed_sim::{Limit, SimTime};
+use seedbed_sim::SimTime;
+use seedbed_sim::control::Limit;
 use serde::{Deserialize, Serialize};
 
 /// The property that a run violates if it panics outside the handlers of nodes.

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use seedbed_interface::{CLIENTS_FINISHED, Contract};
-use seedbed_sim::Kernel;
+use seedbed_sim::control::Kernel;
 
 use crate::run::checks::plan::CheckPlan;
 use crate::run::checks::terms::Terms;
@@ -78,7 +78,7 @@ fn assemble(request: RunRequest<'_>, built: RunSetup) -> ReadyRun<'_> {
     let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
     apply_options(run.kernel_mut(), options);
     if needs_manual_control(scenario) {
-        run.kernel_mut().enable_manual_control();
+        run.kernel_mut().manual_mut().enable();
     }
     let recorder = (options.trace != TraceLevel::Off).then(|| {
         let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));

@@ -7,7 +7,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
 use seedbed_interface::filter::FILTER_PREFIX;
-use seedbed_sim::{Footprint, VecMap};
+use seedbed_sim::VecMap;
+use seedbed_sim::runtime::Footprint;
 use serde::{Deserialize, Serialize};
 
 use crate::format::programs::{MOUNT_PREFIX, find_in_path};

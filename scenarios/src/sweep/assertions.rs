@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use seedbed_sim::{Assertion, AssertionKind, AssertionOutcome, SourceLocation};
+use seedbed_sim::runtime::{Assertion, AssertionKind, AssertionOutcome, SourceLocation};
 use serde::{Deserialize, Serialize};
 
 use crate::util::text::count_of;

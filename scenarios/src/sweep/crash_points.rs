@@ -7,8 +7,9 @@
 use std::sync::{Mutex, PoisonError};
 
 use seedbed_interface::{FaultClass, STABLE_LEADER};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::PassedPoint;
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{NodeId, PassedPoint};
 
 use crate::failure::edit::edited;
 use crate::format::{Crash, CrashLoss, FaultSpec, Nanos, Targets};

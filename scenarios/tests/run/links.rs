@@ -2,7 +2,8 @@
 
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOutput, TraceKind, TraceLevel, Verdict};
-use seedbed_sim::{MessageFate, NodeId};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::MessageFate;
 use serde_json::{Value, json};
 
 use super::{RunOptions, fault_lines, lines, plan, run, ticks, traced};

@@ -33,7 +33,7 @@ impl Node for Greeter {
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
         ctx.broadcast(Hello);
-        ctx.connect(NodeId::host(0), 80);
+        ctx.connections().connect(NodeId::host(0), 80);
     }
 
     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Hello) {}

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use seedbed::prelude::*;
-use seedbed::sim::panic_message;
+use seedbed::sim::control::panic_message;
 use seedbed_harness::testing::{LibraryBuild, TestSweep};
 use seedbed_scenarios::failure::TraceFile;
 

@@ -24,7 +24,7 @@ use seedbed_scenarios::load::trial;
 use seedbed_scenarios::run::{RunOptions, RunOutput};
 use seedbed_scenarios::sweep::grid_points;
 use seedbed_scenarios::{Registry, RunPlan};
-use seedbed_sim::panic_message;
+use seedbed_sim::control::panic_message;
 use serde_json::Value;
 
 use crate::consent::describe_program_inputs;

@@ -7,7 +7,7 @@ use std::path::Path;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::Replay;
 use seedbed_scenarios::run::RUN_PANICKED;
-use seedbed_sim::NODE_PANICKED;
+use seedbed_sim::control::NODE_PANICKED;
 
 /// Adds a line `name  content`, unless the content is empty.
 pub fn push_field(text: &mut String, name: &str, content: &str) {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use seedbed_sim::control::{Config, Simulation, Stop};
 use seedbed_sim::{
-    Config, Context, Distribution, Invariant, InvariantResult, Message, Never, Node, NodeId,
-    Observation, OpId, Sim, SimTime, Stop, View, Watch, violation,
+    Context, Distribution, Invariant, InvariantResult, Message, Never, Node, NodeId, Observation,
+    OpId, SimTime, View, Watch, violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -141,14 +142,14 @@ pub fn run(seed: u64, setup: Setup) -> u64 {
         Latency::Uniform => Distribution::Uniform { min: MILLISECOND, max: 10 * MILLISECOND },
     };
     config.limits.events = u64::MAX;
-    let mut sim = Sim::<Player>::new(config, setup.work);
+    let mut sim = Simulation::<Player>::new(config, setup.work);
     sim.set_invariants(vec![Box::new(Monotone(vec![0; setup.hosts as usize]))]);
     let mut until = SimTime::ZERO;
-    while sim.delivered() < MESSAGES {
+    while sim.counts().delivered < MESSAGES {
         until += Duration::from_millis(50);
         if sim.run(until) == Stop::Idle {
             break;
         }
     }
-    sim.delivered()
+    sim.counts().delivered
 }

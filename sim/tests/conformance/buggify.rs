@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{Buggify, Probability};
+use seedbed_sim::Probability;
+use seedbed_sim::control::Buggify;
 
 use crate::puppet::{N1, N2, World, ms};
 

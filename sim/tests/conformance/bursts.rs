@@ -1,6 +1,7 @@
 //! Correlated loss: the loss rate stays the same, but losses come in bursts.
 
-use seedbed_sim::{Fault, LinkConfig, Probability, Shaping};
+use seedbed_sim::Probability;
+use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 
 use crate::puppet::{N1, N2, spread};
 use crate::wire::{Report, assert_share, transmit};
@@ -17,7 +18,7 @@ fn lossy(loss: Probability, correlation: Probability) -> [Report; 2] {
         (link.loss, link.loss_correlation) = (loss, correlation);
     };
     let shaping = Shaping { loss, loss_correlation: correlation, ..Shaping::default() };
-    let fault = Fault::Shape(vec![(N1, N2)].into(), shaping);
+    let fault = KernelFault::Shape(vec![(N1, N2)].into(), shaping);
     [
         transmit(COUNT, |config| own(&mut config.network.everywhere), []),
         transmit(COUNT, |config| config.network.everywhere.latency = spread(), [fault]),
@@ -96,7 +97,8 @@ fn a_cut_does_not_change_later_losses() {
             (link.loss, link.loss_correlation) = (percent(20), percent(80));
         });
         wire.send(10, 100);
-        let hold = cut.then(|| wire.world.sim.inject(Fault::Cut(vec![(N1, N2)].into())).unwrap());
+        let hold =
+            cut.then(|| wire.world.sim.inject(KernelFault::Cut(vec![(N1, N2)].into())).unwrap());
         wire.send(20, 101).send(30, 102);
         if let Some(hold) = hold {
             wire.world.sim.release(hold);

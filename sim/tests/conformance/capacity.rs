@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{
-    Capacity, ClientConfig, Config, Distribution, Fault, HoldId, LinkConfig, NodeId, PortsConfig,
-    Probability, Shaping,
+use seedbed_sim::control::{
+    Capacity, Config, HoldId, KernelFault, LinkConfig, Shaping, SwitchPortsConfig,
 };
+use seedbed_sim::{ClientConfig, Distribution, NodeId, Probability};
 
 use crate::talker::{Asker, Heard, MILLISECOND, N1, N2, N3, World, at, ms};
 
@@ -140,7 +140,7 @@ fn lost_and_cut_messages_use_bandwidth() {
         assert_eq!(nanos, (value + 2) * MILLISECOND);
     }
     let mut world = World::new(2, |config| limit(config, megabit()));
-    let hold = world.inject(0, Fault::Cut(vec![LINK].into()));
+    let hold = world.inject(0, KernelFault::Cut(vec![LINK].into()));
     world.say(0, LINK, 0, 10, 125);
     world.release(5, hold);
     world.say(5, LINK, 50, 1, 125);
@@ -176,14 +176,14 @@ fn corrupted_and_misdirected_messages_use_bandwidth() {
         limit(config, megabit());
     });
     let harm = Shaping { corrupt: Probability::from_ratio(1, 2), ..Shaping::default() };
-    let hold = world.inject(0, Fault::Shape(vec![LINK].into(), harm));
+    let hold = world.inject(0, KernelFault::Shape(vec![LINK].into(), harm));
     world.say(0, LINK, 0, 200, 125).release(1, hold);
     let seen = arrivals(&mut world, 1_000);
     assert!((70..130).contains(&seen.len()), "{}", seen.len());
     assert!(seen.iter().all(|(value, nanos)| *nanos == (value + 2) * MILLISECOND));
     world.assert_fates();
     let astray = Shaping { misdirect: Probability::ALWAYS, ..Shaping::default() };
-    world.inject(2_000, Fault::Shape(vec![LINK].into(), astray));
+    world.inject(2_000, KernelFault::Shape(vec![LINK].into(), astray));
     world.say(2_000, LINK, 0, 3, 125);
     let told = ["2002ms n3 has 0", "2003ms n3 has 1", "2004ms n3 has 2"];
     assert_eq!(world.log_lines(3_000), told);
@@ -194,7 +194,7 @@ fn corrupted_and_misdirected_messages_use_bandwidth() {
 fn the_queue_limit_applies_to_messages_from_a_clog() {
     let capacity = Capacity { queue: Some(500), ..megabit() };
     let mut world = World::new(2, |config| limit(config, capacity));
-    let hold = world.inject(0, Fault::Clog(vec![LINK].into()));
+    let hold = world.inject(0, KernelFault::Clog(vec![LINK].into()));
     world.say(0, LINK, 0, 8, 125);
     world.release(50, hold);
     let expected: Vec<_> = (0..5).map(|value| (value, (52 + value) * MILLISECOND)).collect();
@@ -208,13 +208,13 @@ fn the_queue_limit_applies_to_messages_from_a_clog() {
 fn queued_messages_survive_a_crash_of_the_sender() {
     let mut world = World::new(2, |config| limit(config, megabit()));
     world.say(0, LINK, 0, 10, 125);
-    world.inject(3, Fault::Crash(N1, None));
+    world.inject(3, KernelFault::Crash(N1, None));
     assert_eq!(world.values(100, N2).len(), 10);
 }
 
 fn throttle(world: &mut World, millis: u64, rate: u64, queue: u64) -> HoldId {
     let capacity = Capacity { bandwidth: Some(rate), queue: Some(queue), cost: Duration::ZERO };
-    world.inject(millis, Fault::Throttle(vec![LINK].into(), capacity))
+    world.inject(millis, KernelFault::Throttle(vec![LINK].into(), capacity))
 }
 
 /// On release, the link sends the queued messages at once and in order. Latency still applies.
@@ -259,8 +259,8 @@ fn the_tightest_limits_of_two_throttles_apply() {
 fn a_throttle_must_tighten_and_ends_with_heal() {
     let mut world = World::new(2, |config| limit(config, megabit()));
     let loose = Capacity { bandwidth: Some(2_000_000), ..Capacity::default() };
-    assert_eq!(world.sim.inject(Fault::Throttle(vec![LINK].into(), loose)), None);
-    assert_eq!(world.sim.inject(Fault::Throttle(vec![].into(), Capacity::default())), None);
+    assert_eq!(world.sim.inject(KernelFault::Throttle(vec![LINK].into(), loose)), None);
+    assert_eq!(world.sim.inject(KernelFault::Throttle(vec![].into(), Capacity::default())), None);
     throttle(&mut world, 0, 1_000, 1_000_000);
     world.say(0, LINK, 0, 1, 125).stop_at(10);
     world.sim.heal();
@@ -277,7 +277,7 @@ fn a_throttle_changes_the_digest_but_not_which_messages_are_lost() {
     let run = |rate: Option<u64>| {
         let mut world = World::new(2, |_| {});
         let salt = Shaping { salt: 9, loss: Probability::from_ratio(1, 3), ..Shaping::default() };
-        world.inject(0, Fault::Shape(vec![LINK].into(), salt));
+        world.inject(0, KernelFault::Shape(vec![LINK].into(), salt));
         if let Some(rate) = rate {
             throttle(&mut world, 0, rate, 1_000_000);
         }
@@ -324,7 +324,7 @@ fn capacity_applies_to_client_links() {
 fn links_share_the_ports_of_hosts_and_zones() {
     let last_at = |hosts: Vec<Option<u64>>, zones: Vec<Option<u64>>, pairs: &[(NodeId, NodeId)]| {
         let mut world = World::new(3, |config| {
-            config.network.ports = PortsConfig { hosts, zones };
+            config.network.ports = SwitchPortsConfig { hosts, zones };
             config.network.zones.hosts = vec![Some(0), Some(0), Some(1)];
         });
         for link in pairs {

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_sim::{ClockFault, Fault, HoldId};
+use seedbed_sim::control::{ClockFault, HoldId, KernelFault};
 
 use crate::puppet::{Event, N1, N2, World, at, ms};
 
@@ -40,7 +40,7 @@ fn read(world: &mut World, readings: &Readings, millis: u64) -> (i64, u128) {
 }
 
 fn inject(world: &mut World, millis: u64, fault: ClockFault) -> HoldId {
-    world.stop_at(millis).inject(Fault::Clock(N1, fault)).expect("the fault must take effect")
+    world.stop_at(millis).inject(KernelFault::Clock(N1, fault)).expect("the fault must take effect")
 }
 
 const fn nanos(millis: u64) -> i64 {
@@ -106,7 +106,7 @@ fn clock_faults_do_not_reschedule_expired_timers() {
     world.order_at(0, N1, 10).order_at(0, N1, 90).until(20);
     let hold = inject(&mut world, 30, ClockFault::Drift(500_000_000));
     world.stop_at(40).release(hold);
-    let pause = world.stop_at(50).inject(Fault::Pause(N1)).unwrap();
+    let pause = world.stop_at(50).inject(KernelFault::Pause(N1)).unwrap();
     // The second timer expires at 85 ms and waits for the host to resume.
     inject(&mut world, 86, ClockFault::Freeze);
     world.stop_at(88).release(pause);
@@ -169,7 +169,7 @@ fn freezes_overlap_and_outlast_a_crash() {
     let (mut world, readings) = readers();
     let first = inject(&mut world, 10, ClockFault::Freeze);
     let second = inject(&mut world, 10, ClockFault::Freeze);
-    let crash = world.stop_at(20).inject(Fault::Crash(N1, None)).unwrap();
+    let crash = world.stop_at(20).inject(KernelFault::Crash(N1, None)).unwrap();
     world.stop_at(30).release(crash);
     world.order_at(40, N1, 7);
     world.stop_at(50).release(first);
@@ -202,7 +202,7 @@ fn no_op_clock_faults_are_rejected() {
         ClockFault::Strobe { by_ns: 1, period: Duration::ZERO },
     ];
     for fault in faults {
-        assert_eq!(world.stop_at(0).inject(Fault::Clock(N1, fault)), None, "{fault:?}");
+        assert_eq!(world.stop_at(0).inject(KernelFault::Clock(N1, fault)), None, "{fault:?}");
     }
 }
 
@@ -233,7 +233,7 @@ fn idle_clocks_cost_no_events_and_faults_are_in_the_digest() {
         let (mut world, _) = readers();
         world.stop_at(1);
         if let Some(fault) = fault {
-            world.sim.inject(Fault::Clock(N1, fault)).unwrap();
+            world.sim.inject(KernelFault::Clock(N1, fault)).unwrap();
         }
         world.sim.run(at(HOUR_MS));
         world.print()

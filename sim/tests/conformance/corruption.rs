@@ -3,7 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::{Fault, LinkConfig, Observation, Probability, Shaping, Watch, codec};
+use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
+use seedbed_sim::{Observation, Probability, Watch, codec};
 
 use crate::puppet::{C1, Event, N1, N2, N3, Puppet, Word, World, spread};
 use crate::spy::spy;
@@ -21,8 +22,10 @@ fn always(link: &mut LinkConfig) {
 
 /// Runs twice: with corruption as a link setting, and as a fault.
 fn corrupting() -> [Report; 2] {
-    let fault =
-        Fault::Shape(vec![(N1, N2)].into(), Shaping { corrupt: fifth(), ..Shaping::default() });
+    let fault = KernelFault::Shape(
+        vec![(N1, N2)].into(),
+        Shaping { corrupt: fifth(), ..Shaping::default() },
+    );
     [
         transmit(COUNT, |config| config.network.everywhere.corrupt = fifth(), []),
         transmit(COUNT, |_| {}, [fault]),
@@ -158,6 +161,9 @@ fn client_messages_are_never_corrupted() {
     let mut world = World::new(3, |_, _, _| {});
     let corrupt = Shaping { corrupt: Probability::ALWAYS, ..Shaping::default() };
     let sim = world.stop_at(5);
-    assert_eq!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, C1)].into(), corrupt.clone())), None);
-    assert!(sim.inject(Fault::Shape(vec![(C1, N1), (N1, N3)].into(), corrupt)).is_some());
+    assert_eq!(
+        sim.inject(KernelFault::Shape(vec![(C1, N1), (N1, C1)].into(), corrupt.clone())),
+        None
+    );
+    assert!(sim.inject(KernelFault::Shape(vec![(C1, N1), (N1, N3)].into(), corrupt)).is_some());
 }

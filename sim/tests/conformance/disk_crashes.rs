@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use seedbed_sim::CrashModel;
+use seedbed_sim::control::{FailureMode, KernelFault, Rate, SpaceLimit};
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
-use seedbed_sim::{CrashModel, FailureMode, Fault, Rate, SpaceLimit};
 
 use crate::puppet::{N1, N2, World, ms, obey, word};
 
@@ -52,7 +53,7 @@ fn crashed(mode: Option<FailureMode>, reads: bool) -> After {
     );
     world.order_at(5, N1, 0);
     let held = mode.map(|mode| {
-        let fault = Fault::Disk(N1, DiskFault::new(mode, 12));
+        let fault = KernelFault::Disk(N1, DiskFault::new(mode, 12));
         world.stop_at(20).inject(fault).expect("the fault must take effect")
     });
     world.order_at(30, N1, 1);
@@ -65,7 +66,8 @@ fn crashed(mode: Option<FailureMode>, reads: bool) -> After {
     if world.sim.is_up(N1) {
         world.order_at(50, N1, 2);
         look(&mut world, 55);
-        let crash = world.stop_at(60).inject(Fault::Crash(N1, Some(CrashModel::Strict))).unwrap();
+        let crash =
+            world.stop_at(60).inject(KernelFault::Crash(N1, Some(CrashModel::Strict))).unwrap();
         world.stop_at(70).release(crash);
         look(&mut world, 75);
     }
@@ -204,7 +206,7 @@ fn a_crash_loses_unsynced_names() {
             }
         });
         world.order_at(1, N1, 9).order_at(20, N1, order);
-        let crash = world.stop_at(100).inject(Fault::Crash(N1, Some(model))).unwrap();
+        let crash = world.stop_at(100).inject(KernelFault::Crash(N1, Some(model))).unwrap();
         world.stop_at(110).release(crash);
         world.until(120);
         let disk = world.sim.view().disk(N1);

@@ -4,17 +4,20 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use seedbed_sim::control::{
+    Config, DiskConfig, FailureMode, KernelFault, LinkConfig, Rate, Simulation, Stop,
+};
 use seedbed_sim::disk::DiskFault;
 use seedbed_sim::{
-    Config, Context, DiskConfig, DiskError, Distribution, Embedded, Embeds, FailureMode, Fault,
-    LinkConfig, Message, Node, NodeId, Observation, OpId, Rate, Service, Sim, Stop,
+    Context, DiskError, Distribution, Embedded, Embeds, Message, Node, NodeId, Observation, OpId,
+    Service,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::puppet::{Event, N1, N2, World, at, ms, word};
 
 fn next_sync_fails(world: &mut World, millis: u64) {
-    let fault = Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));
+    let fault = KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));
     assert!(world.stop_at(millis).inject(fault).is_some());
 }
 
@@ -72,7 +75,7 @@ fn a_paused_host_receives_the_error_when_it_resumes() {
     });
     next_sync_fails(&mut world, 1);
     world.order_at(5, N1, 1);
-    let pause = world.stop_at(10).inject(Fault::Pause(N1)).unwrap();
+    let pause = world.stop_at(10).inject(KernelFault::Pause(N1)).unwrap();
     world.until(100);
     assert!(world.sim.is_up(N1));
     world.stop_at(110).release(pause);
@@ -94,7 +97,7 @@ fn a_sync_fails_until_the_host_has_received_an_earlier_error() {
     world.order_at(1, N1, 0);
     next_sync_fails(&mut world, 20);
     world.order_at(25, N1, 1);
-    let pause = world.stop_at(30).inject(Fault::Pause(N1)).unwrap();
+    let pause = world.stop_at(30).inject(KernelFault::Pause(N1)).unwrap();
     world.order_at(31, N1, 2);
     world.stop_at(110).release(pause);
     assert_eq!(world.seen(900), ["12ms n2 has 0 of n1"]);
@@ -130,7 +133,7 @@ fn syncs_of_other_files_succeed() {
         ctx.send(N2, word(order));
     });
     let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::ALWAYS), 1).of_files("log");
-    world.stop_at(1).inject(Fault::Disk(N1, fault));
+    world.stop_at(1).inject(KernelFault::Disk(N1, fault));
     world.order_at(5, N1, 0);
     assert_eq!(world.seen(20), ["16ms n2 has 0 of n1"]);
     world.order_at(25, N1, 1);
@@ -141,7 +144,7 @@ fn syncs_of_other_files_succeed() {
 /// and can be restarted later.
 #[test]
 fn a_host_stops_although_its_syncs_fail() {
-    for fault in [Fault::Stop(N1), Fault::Leave(N1)] {
+    for fault in [KernelFault::Stop(N1), KernelFault::Leave(N1)] {
         let mut world = World::obeying(2, |ctx, _, order| {
             ctx.disk().append("log", b"x").unwrap();
             if order == 1 {
@@ -150,7 +153,7 @@ fn a_host_stops_although_its_syncs_fail() {
             }
         });
         let always = DiskFault::new(FailureMode::FailedSyncs(Rate::ALWAYS), 1);
-        let failing = world.stop_at(1).inject(Fault::Disk(N1, always)).unwrap();
+        let failing = world.stop_at(1).inject(KernelFault::Disk(N1, always)).unwrap();
         world.order_at(5, N1, 1).order_at(6, N1, 2);
         assert!(world.stop_at(7).inject(fault).is_some());
         // The first sync ends at 15 ms, and the final sync at 25 ms.
@@ -269,16 +272,16 @@ impl<S: Node<Service = Numbers, Message = Notice, Timer = (), Params = ()>> Node
     }
 }
 
-fn simulation<N: Node<Params = ()>>() -> Sim<N> {
+fn simulation<N: Node<Params = ()>>() -> Simulation<N> {
     let mut config = Config::new(3, 2);
     config.boot_spread = ms(0);
     config.network.everywhere =
         LinkConfig { latency: Distribution::Constant(1_000_000), ..LinkConfig::default() };
     config.hosts[0].disk =
         DiskConfig { sync: Distribution::Constant(10_000_000), ..DiskConfig::default() };
-    let mut sim = Sim::new(config, ());
+    let mut sim = Simulation::new(config, ());
     sim.run(at(1));
-    let fault = Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));
+    let fault = KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));
     assert!(sim.inject(fault).is_some());
     sim
 }
@@ -341,7 +344,7 @@ fn an_embedded_protocol_receives_the_errors_of_its_files() {
     assert_eq!(outer.inner.errors, ["cannot sync \"log\": I/O error"]);
     assert_eq!(outer.delivered, 1);
     let again = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1).of_files("own");
-    assert!(sim.inject(Fault::Disk(N1, again)).is_some());
+    assert!(sim.inject(KernelFault::Disk(N1, again)).is_some());
     assert!(sim.submit(N1, 9).is_some());
     sim.run(at(200));
     assert!(!sim.is_up(N1), "an error on the outer node's file must crash the host");

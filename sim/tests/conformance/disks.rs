@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
+use seedbed_sim::control::{FailureMode, HoldId, KernelFault, Rate, SpaceLimit};
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
-use seedbed_sim::{
-    Distribution, FailureMode, Fault, HoldId, NodeId, Probability, Rate, SpaceLimit,
-};
+use seedbed_sim::{Distribution, NodeId, Probability};
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, obey, word};
 
 pub fn hold(world: &mut World, millis: u64, host: NodeId, mode: FailureMode) -> HoldId {
-    let fault = Fault::Disk(host, DiskFault::new(mode, 7));
+    let fault = KernelFault::Disk(host, DiskFault::new(mode, 7));
     world.stop_at(millis).inject(fault).expect("the fault must take effect")
 }
 
@@ -161,7 +160,8 @@ fn a_host_with_a_stuck_disk_may_crash_and_restart() {
     let mut world = World::tuned(2, |_| {}, writer());
     world.order_at(5, N1, 1);
     let stuck = hold(&mut world, 10, N1, FailureMode::Stuck);
-    let crash = world.stop_at(20).inject(Fault::Crash(N1, Some(seedbed_sim::CrashModel::Strict)));
+    let crash =
+        world.stop_at(20).inject(KernelFault::Crash(N1, Some(seedbed_sim::CrashModel::Strict)));
     world.stop_at(30).release(crash.unwrap());
     world.order_at(40, N1, 2);
     world.stop_at(60).release(stuck);
@@ -277,11 +277,11 @@ fn no_op_disk_faults_are_rejected() {
         FailureMode::BitRot { within: Vec::new(), places: 0 },
     ];
     for mode in nothing {
-        let fault = Fault::Disk(N1, DiskFault::new(mode.clone(), 1));
+        let fault = KernelFault::Disk(N1, DiskFault::new(mode.clone(), 1));
         assert_eq!(world.sim.inject(fault), None, "{mode:?}");
     }
     let unknown = NodeId::host(7);
-    let fault = Fault::Disk(unknown, DiskFault::new(FailureMode::Stuck, 1));
+    let fault = KernelFault::Disk(unknown, DiskFault::new(FailureMode::Stuck, 1));
     assert_eq!(world.sim.inject(fault), None);
     assert_eq!(world.print(), before);
 }
@@ -308,7 +308,7 @@ fn disk_faults_are_in_the_digest() {
     let run = |salt| {
         let mut world = World::tuned(2, |_| {}, writer());
         let half = Rate::of(Probability::from_ratio(1, 2));
-        let fault = Fault::Disk(N1, DiskFault::new(FailureMode::LostWrites(half), salt));
+        let fault = KernelFault::Disk(N1, DiskFault::new(FailureMode::LostWrites(half), salt));
         assert!(world.stop_at(3).inject(fault).is_some());
         for millis in 0..20 {
             world.order_at(5 + millis, N1, 700);

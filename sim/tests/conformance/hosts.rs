@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_sim::{Config, Cpu, Fault, HoldId, NodeId, Stop};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{Config, Cpu, HoldId, KernelFault, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, puppets, word};
 
@@ -24,7 +25,7 @@ fn workers(cpu: Cpu) -> World {
     )
 }
 
-fn inject(world: &mut World, millis: u64, fault: Fault) -> HoldId {
+fn inject(world: &mut World, millis: u64, fault: KernelFault) -> HoldId {
     world.stop_at(millis).inject(fault).expect("the fault must take effect")
 }
 
@@ -61,15 +62,15 @@ fn the_cost_of_a_step_bounds_the_rate() {
 #[test]
 fn slow_faults_combine_and_end_on_release() {
     let mut world = workers(Cpu::PLAIN);
-    let first = inject(&mut world, 0, Fault::Slow(N1, slow(500_000, 0)));
-    let second = inject(&mut world, 0, Fault::Slow(N1, slow(500_000, 5)));
+    let first = inject(&mut world, 0, KernelFault::Slow(N1, slow(500_000, 0)));
+    let second = inject(&mut world, 0, KernelFault::Slow(N1, slow(500_000, 5)));
     assert_eq!(world.order_at(100, N1, 1).seen(160), Vec::<String>::new());
     assert_eq!(world.seen(161), ["161ms n2 has 1 of n1"]);
     world.sim.release(first);
     assert_eq!(world.order_at(200, N1, 2).seen(231), ["231ms n2 has 2 of n1"]);
     world.sim.release(second);
     assert_eq!(world.order_at(300, N1, 3).seen(311), ["311ms n2 has 3 of n1"]);
-    assert_eq!(world.stop_at(400).inject(Fault::Slow(N1, Cpu::PLAIN)), None);
+    assert_eq!(world.stop_at(400).inject(KernelFault::Slow(N1, Cpu::PLAIN)), None);
 }
 
 /// The fault reports `TookEffect` once, when it first lengthens a step. A lower speed does not
@@ -78,7 +79,7 @@ fn slow_faults_combine_and_end_on_release() {
 fn a_slow_fault_reports_its_first_effect() {
     let quick = |cpu: Cpu| {
         let mut world = World::obeying(1, |_, _, _| {});
-        let hold = inject(&mut world, 5, Fault::Slow(N1, cpu));
+        let hold = inject(&mut world, 5, KernelFault::Slow(N1, cpu));
         for millis in 10..20 {
             world.sim.wake_at(at(millis), millis);
         }
@@ -116,16 +117,16 @@ fn counters() -> World {
 fn a_wiped_host_boots_with_an_empty_disk() {
     let mut world = counters();
     world.until(30);
-    let hold = inject(&mut world, 30, Fault::Crash(N1, None));
+    let hold = inject(&mut world, 30, KernelFault::Crash(N1, None));
     world.stop_at(40).release(hold);
     assert_eq!(world.seen(60)[6..], ["51ms n2 has 2 of n1", "51ms n3 has 2 of n1"]);
-    let hold = inject(&mut world, 60, Fault::Wipe(N1));
+    let hold = inject(&mut world, 60, KernelFault::Wipe(N1));
     assert_eq!(world.sim.view().durable(N1).len("boots"), None);
     world.stop_at(70).release(hold);
     assert_eq!(world.seen(90), ["81ms n2 has 1 of n1", "81ms n3 has 1 of n1"]);
     // `Wipe` requires a host that is up. `blank_disk` requires a host that is down.
-    let hold = inject(&mut world, 100, Fault::Crash(N1, None));
-    assert_eq!(world.sim.inject(Fault::Wipe(N1)), None);
+    let hold = inject(&mut world, 100, KernelFault::Crash(N1, None));
+    assert_eq!(world.sim.inject(KernelFault::Wipe(N1)), None);
     assert!(world.sim.blank_disk(N1) && !world.sim.blank_disk(N1) && !world.sim.blank_disk(N2));
     world.sim.release(hold);
     assert_eq!(world.seen(120), ["111ms n2 has 1 of n1", "111ms n3 has 1 of n1"]);
@@ -148,8 +149,8 @@ fn a_stop_drains_and_syncs() {
     for (busy, down_at) in [(0, 31), (20, 51)] {
         let mut world = writers(ms(busy));
         world.order_at(10, N1, 1);
-        let hold = inject(&mut world, 11, Fault::Stop(N1));
-        assert_eq!(world.sim.inject(Fault::Stop(N1)), None);
+        let hold = inject(&mut world, 11, KernelFault::Stop(N1));
+        assert_eq!(world.sim.inject(KernelFault::Stop(N1)), None);
         world.order_at(12, N1, 2).until(down_at - 2);
         assert!(world.sim.is_up(N1));
         world.until(down_at);
@@ -173,25 +174,25 @@ fn a_host_that_left_returns_only_by_join_or_restart() {
         (false, |world| world.sim.heal()),
         (false, |world| world.sim.heal_core(&[N1])),
         (true, |world| assert!(world.sim.restart(N1))),
-        (true, |world| assert!(world.sim.inject(Fault::Join(N1)).is_some())),
+        (true, |world| assert!(world.sim.inject(KernelFault::Join(N1)).is_some())),
     ];
     for (returns, back) in backs {
         let mut world = counters();
         world.until(30);
-        inject(&mut world, 30, Fault::Leave(N1));
+        inject(&mut world, 30, KernelFault::Leave(N1));
         world.until(50);
         assert!(!world.sim.is_up(N1) && !world.sim.takes_part(N1) && world.sim.has_left(N1));
-        assert_eq!(world.sim.inject(Fault::Leave(N1)), None);
+        assert_eq!(world.sim.inject(KernelFault::Leave(N1)), None);
         back(&mut world);
         world.until(60);
         assert_eq!((world.sim.is_up(N1), world.sim.takes_part(N1)), (returns, returns));
     }
     let mut world = counters();
-    inject(&mut world, 30, Fault::Stop(N1));
+    inject(&mut world, 30, KernelFault::Stop(N1));
     world.stop_at(50).heal();
     world.until(60);
     assert!(world.sim.is_up(N1));
-    assert_eq!(world.sim.inject(Fault::Join(N1)), None, "the host has not left");
+    assert_eq!(world.sim.inject(KernelFault::Join(N1)), None, "the host has not left");
 }
 
 /// If the stop is released early, the host boots as soon as it is down. If the host crashes during
@@ -200,20 +201,20 @@ fn a_host_that_left_returns_only_by_join_or_restart() {
 fn a_stopping_host_can_be_released_or_crashed() {
     let mut world = writers(Duration::ZERO);
     world.order_at(10, N1, 1);
-    let hold = inject(&mut world, 11, Fault::Stop(N1));
+    let hold = inject(&mut world, 11, KernelFault::Stop(N1));
     world.stop_at(12).release(hold);
     world.until(40);
     assert!(world.sim.is_up(N1));
     assert_eq!(world.log.take(), ["21ms n2 has 1 of n1"]);
     let boots = |world: &World| {
-        world.sim.milestones().find(|times| times.name == "restarted").unwrap().first
+        world.sim.milestones().times().find(|times| times.name == "restarted").unwrap().first
     };
     assert_eq!(boots(&world), Some(at(30)));
 
     let mut world = writers(Duration::ZERO);
     world.order_at(10, N1, 1);
-    let stop = inject(&mut world, 11, Fault::Stop(N1));
-    let crash = inject(&mut world, 12, Fault::Crash(N1, None));
+    let stop = inject(&mut world, 11, KernelFault::Stop(N1));
+    let crash = inject(&mut world, 12, KernelFault::Crash(N1, None));
     world.stop_at(20).release(stop);
     world.until(30);
     assert!(!world.sim.is_up(N1));
@@ -242,21 +243,21 @@ fn a_spare_host_boots_when_it_joins() {
     assert!(!world.sim.is_up(N3) && !world.sim.takes_part(N3));
     assert!(!world.sim.restart(N3), "a spare must join before it can restart");
     world.stop_at(100).heal();
-    inject(&mut world, 200, Fault::Join(N3));
-    assert_eq!(world.sim.inject(Fault::Join(N3)), None);
+    inject(&mut world, 200, KernelFault::Join(N3));
+    assert_eq!(world.sim.inject(KernelFault::Join(N3)), None);
     world.log.take();
     assert_eq!(world.seen(210), ["201ms n1 has 1 of n3", "201ms n2 has 1 of n3"]);
     assert_eq!(*peers.borrow(), [(N1, vec![N2]), (N2, vec![N1]), (N3, vec![N1, N2])]);
     assert!(world.sim.takes_part(N3) && world.sim.members() == [N1, N2]);
     // After the join, it crashes and heals like any other host.
-    inject(&mut world, 220, Fault::Crash(N3, None));
+    inject(&mut world, 220, KernelFault::Crash(N3, None));
     world.stop_at(230).heal();
     world.until(240);
     assert!(world.sim.is_up(N3));
     // It can also leave and join again.
-    inject(&mut world, 250, Fault::Leave(N3));
+    inject(&mut world, 250, KernelFault::Leave(N3));
     world.until(260);
-    inject(&mut world, 270, Fault::Join(N3));
+    inject(&mut world, 270, KernelFault::Join(N3));
     world.until(280);
     assert!(world.sim.is_up(N3));
 }
@@ -282,7 +283,7 @@ fn params_change_at_the_next_boot() {
         }
         world.until(20);
         let before = world.log.take().len();
-        let hold = inject(&mut world, 20, Fault::Stop(N1));
+        let hold = inject(&mut world, 20, KernelFault::Stop(N1));
         world.stop_at(30).release(hold);
         world.until(40);
         let digest = world.print().1;
@@ -300,7 +301,7 @@ fn params_change_at_the_next_boot() {
 /// stays down until the stop is released.
 #[test]
 fn the_supervisor_does_not_restart_a_host_that_crashes_while_stopping() {
-    for fault in [Fault::Leave(N1), Fault::Stop(N1)] {
+    for fault in [KernelFault::Leave(N1), KernelFault::Stop(N1)] {
         let mut world = World::tuned(
             2,
             |config| config.restart_after = ms(20),
@@ -315,7 +316,7 @@ fn the_supervisor_does_not_restart_a_host_that_crashes_while_stopping() {
         assert!(!world.sim.is_up(N1), "{fault:?}");
         world.stop_at(200).release(hold);
         world.until(210);
-        assert_eq!(world.sim.is_up(N1), matches!(fault, Fault::Stop(_)));
+        assert_eq!(world.sim.is_up(N1), matches!(fault, KernelFault::Stop(_)));
     }
     // Without a stop or leave, the supervisor restarts the host.
     let mut world =
@@ -345,7 +346,7 @@ fn background_work_scales_with_cpu_speed() {
         assert_eq!(seen, [format!("{done_ms}ms n1 timer 7")], "{cpu:?}");
     }
     let mut world = World::obeying(1, |ctx, _, _| ctx.work(1, ms(10)));
-    let hold = inject(&mut world, 5, Fault::Slow(N1, slow(100_000, 0)));
+    let hold = inject(&mut world, 5, KernelFault::Slow(N1, slow(100_000, 0)));
     world.order_at(10, N1, 0);
     assert_eq!(world.sim.run(at(50)), Stop::TookEffect(hold), "the fault must take effect");
     assert_eq!(world.seen(200), ["110ms n1 timer 1"]);

@@ -1,19 +1,19 @@
 //! Faults that affect only some message kinds.
 
-use seedbed_sim::{
-    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Distribution, Fault, HoldId, LinkFilter, Probability,
-    Shaping,
+use seedbed_sim::control::{
+    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, HoldId, KernelFault, LinkFilter, Shaping,
 };
+use seedbed_sim::{Distribution, Probability};
 
 use crate::puppet::{C1, N1, N2, N3, World};
 use crate::wire::{Outcome, Wire, transmit};
 
 const MS: u64 = 1_000_000;
 
-fn shape(change: impl Fn(&mut Shaping)) -> Fault {
+fn shape(change: impl Fn(&mut Shaping)) -> KernelFault {
     let mut shaping = Shaping { kinds: vec![1], ..Shaping::default() };
     change(&mut shaping);
-    Fault::Shape(vec![(N1, N2)].into(), shaping)
+    KernelFault::Shape(vec![(N1, N2)].into(), shaping)
 }
 
 /// Whether a fault affected the message. An unaffected message takes 1 ms.
@@ -39,7 +39,7 @@ fn each_fault_can_be_restricted_to_message_kinds() {
         shape(|shaping: &mut Shaping| shaping.delay = late()),
         shape(|shaping: &mut Shaping| shaping.corrupt = Probability::ALWAYS),
         shape(|shaping: &mut Shaping| shaping.misdirect = Probability::ALWAYS),
-        Fault::CutKinds(vec![(N1, N2)].into(), vec![1]),
+        KernelFault::CutKinds(vec![(N1, N2)].into(), vec![1]),
     ];
     for fault in faults {
         let report = transmit(30, |_| {}, [fault.clone()]);
@@ -53,11 +53,11 @@ fn each_fault_can_be_restricted_to_message_kinds() {
 #[test]
 fn cut_kinds_drops_messages_on_its_links_until_released() {
     let mut wire = Wire::new(3, |_| {});
-    let cut = |links: Vec<_>, kinds| Fault::CutKinds(links.into(), kinds);
+    let cut = |links: Vec<_>, kinds| KernelFault::CutKinds(links.into(), kinds);
     let other = wire.world.sim.inject(cut(vec![(N2, N1), (N1, N3)], vec![0, 1, 2])).unwrap();
     let first = wire.world.sim.inject(cut(vec![(N3, N1), (N1, N2)], vec![2, 0])).unwrap();
     let second = wire.world.sim.inject(cut(vec![(N1, N2)], vec![2])).unwrap();
-    assert!(!wire.world.sim.is_cut(N1, N2), "other kinds still pass");
+    assert!(!wire.world.sim.network().is_cut(N1, N2), "other kinds still pass");
     wire.send(10, 3);
     wire.world.sim.release(first);
     wire.send(20, 3);
@@ -76,7 +76,7 @@ fn cut_kinds_drops_messages_on_its_links_until_released() {
 fn links_of_cut_kinds_can_be_freed_or_healed() {
     let play = |free: &dyn Fn(&mut Wire, HoldId) -> bool| {
         let mut wire = Wire::new(3, |_| {});
-        let fault = Fault::CutKinds(vec![(N1, N2), (N3, N2)].into(), vec![0, 1, 2]);
+        let fault = KernelFault::CutKinds(vec![(N1, N2), (N3, N2)].into(), vec![0, 1, 2]);
         let hold = wire.world.sim.inject(fault).unwrap();
         wire.send(10, 3);
         let freed = free(&mut wire, hold);
@@ -104,12 +104,12 @@ fn faults_that_can_match_no_message_are_rejected() {
     let lossy = |kinds| Shaping { loss: Probability::ALWAYS, kinds, ..Shaping::default() };
     let sim = world.stop_at(5);
     let mut shapes =
-        |link, kinds| sim.inject(Fault::Shape(vec![link].into(), lossy(kinds))).is_some();
+        |link, kinds| sim.inject(KernelFault::Shape(vec![link].into(), lossy(kinds))).is_some();
     assert!(!shapes((N1, N2), vec![CLIENT_REQUEST_KIND, CLIENT_REPLY_KIND]));
     assert!(!shapes((C1, N1), vec![0, CLIENT_REPLY_KIND]));
     assert!(shapes((C1, N1), vec![0, CLIENT_REQUEST_KIND]));
     assert!(shapes((N1, C1), vec![CLIENT_REPLY_KIND]));
     assert!(shapes((N1, N2), vec![0]));
-    assert_eq!(sim.inject(Fault::CutKinds(vec![(N1, N2)].into(), vec![])), None);
-    assert_eq!(sim.inject(Fault::CutKinds(vec![].into(), vec![1])), None);
+    assert_eq!(sim.inject(KernelFault::CutKinds(vec![(N1, N2)].into(), vec![])), None);
+    assert_eq!(sim.inject(KernelFault::CutKinds(vec![].into(), vec![1])), None);
 }

@@ -2,7 +2,8 @@
 //! stream reports a disconnect.
 
 use proptest::prelude::*;
-use seedbed_sim::{Capacity, CrashModel, Distribution, Fault, NodeId, Probability, Shaping};
+use seedbed_sim::control::{Capacity, KernelFault, Shaping};
+use seedbed_sim::{CrashModel, Distribution, NodeId, Probability};
 
 use crate::talker::{Heard, N1, N2, World, ms};
 
@@ -34,28 +35,28 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-fn fault(act: Act) -> Option<(Fault, u64)> {
+fn fault(act: Act) -> Option<(KernelFault, u64)> {
     let link = |forth: bool| if forth { vec![(N1, N2)] } else { vec![(N2, N1)] };
     let host = |first: bool| if first { N1 } else { N2 };
     Some(match act {
         Act::Say { .. } => return None,
-        Act::Cut { forth, millis } => (Fault::Cut(link(forth).into()), millis),
-        Act::Clog { forth, millis } => (Fault::Clog(link(forth).into()), millis),
+        Act::Cut { forth, millis } => (KernelFault::Cut(link(forth).into()), millis),
+        Act::Clog { forth, millis } => (KernelFault::Clog(link(forth).into()), millis),
         Act::Lossy { millis } => {
             let half = Shaping { loss: Probability::from_ratio(1, 2), ..Shaping::default() };
-            (Fault::Shape(vec![(N1, N2), (N2, N1)].into(), half), millis)
+            (KernelFault::Shape(vec![(N1, N2), (N2, N1)].into(), half), millis)
         }
         Act::Throttle { millis } => {
             let capacity =
                 Capacity { bandwidth: Some(5_000), queue: Some(300), ..Capacity::default() };
-            (Fault::Throttle(vec![(N1, N2), (N2, N1)].into(), capacity), millis)
+            (KernelFault::Throttle(vec![(N1, N2), (N2, N1)].into(), capacity), millis)
         }
-        Act::Crash { first, millis } => (Fault::Crash(host(first), None), millis),
+        Act::Crash { first, millis } => (KernelFault::Crash(host(first), None), millis),
         Act::Kill { first, millis } => {
-            (Fault::Crash(host(first), Some(CrashModel::Process)), millis)
+            (KernelFault::Crash(host(first), Some(CrashModel::Process)), millis)
         }
-        Act::Stop { first, millis } => (Fault::Stop(host(first)), millis),
-        Act::Pause { first, millis } => (Fault::Pause(host(first)), millis),
+        Act::Stop { first, millis } => (KernelFault::Stop(host(first)), millis),
+        Act::Pause { first, millis } => (KernelFault::Pause(host(first)), millis),
     })
 }
 
@@ -127,10 +128,10 @@ proptest! {
                 }
             } else if let Some((fault, millis)) = fault(act) {
                 // A paused host would stop later, at a time that this test does not know.
-                if matches!(fault, Fault::Stop(host) if world.sim.is_paused(host)) {
+                if matches!(fault, KernelFault::Stop(host) if world.sim.is_paused(host)) {
                     continue;
                 }
-                if let Fault::Crash(host, _) | Fault::Stop(host) = fault {
+                if let KernelFault::Crash(host, _) | KernelFault::Stop(host) = fault {
                     crashes[host.index()].push(now * 1_000_000);
                 }
                 if let Some(hold) = world.sim.inject(fault) {
@@ -151,7 +152,7 @@ proptest! {
             prop_assert_eq!(verdict, Ok(()), "{} received {:?}", host, mine);
         }
         world.assert_fates();
-        prop_assert!(world.sim.connection_count() <= 1);
+        prop_assert!(world.sim.network().connection_count() <= 1);
         prop_assert_eq!(world.sim.messages().in_flight_at_end, 0);
     }
 }

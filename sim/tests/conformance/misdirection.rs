@@ -1,6 +1,7 @@
 //! Messages delivered to the wrong host.
 
-use seedbed_sim::{Config, Fault, LinkConfig, NodeId, Probability, Shaping};
+use seedbed_sim::control::{Config, KernelFault, LinkConfig, Shaping};
+use seedbed_sim::{NodeId, Probability};
 
 use crate::puppet::{C1, N1, N2, N3, World, obey, spread, word};
 use crate::wire::{Report, Wire, assert_share, transmit};
@@ -16,7 +17,7 @@ fn misdirecting(hosts: u32) -> [Report; 2] {
     let shaping = Shaping { misdirect: fifth(), ..Shaping::default() };
     let mut own = Wire::new(hosts, |config| config.network.everywhere.misdirect = fifth());
     let mut fault = Wire::new(hosts, |_| {});
-    fault.world.sim.inject(Fault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
+    fault.world.sim.inject(KernelFault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
     own.send(10, COUNT);
     fault.send(10, COUNT);
     [own.finish(), fault.finish()]
@@ -56,7 +57,7 @@ fn misdirection_has_no_effect_with_two_hosts() {
     assert_eq!((report.counts.misdirected, report.counts.delivered), (0, 10));
     let mut world = World::new(2, |_, _, _| {});
     let shaping = Shaping { misdirect: Probability::ALWAYS, ..Shaping::default() };
-    assert_eq!(world.stop_at(5).inject(Fault::Shape(vec![(N1, N2)].into(), shaping)), None);
+    assert_eq!(world.stop_at(5).inject(KernelFault::Shape(vec![(N1, N2)].into(), shaping)), None);
 }
 
 /// A cut or clog on either link blocks the message: the intended link or the actual one.
@@ -73,9 +74,9 @@ fn cuts_and_clogs_block_misdirected_messages() {
         (before, wire.finish().counts)
     };
     for link in [(N1, N2), (N1, N3)] {
-        let (_, after) = play(Fault::Cut(vec![link].into()));
+        let (_, after) = play(KernelFault::Cut(vec![link].into()));
         assert_eq!((after.cut, after.delivered, after.misdirected), (10, 0, 0), "{link:?}");
-        let (before, after) = play(Fault::Clog(vec![link].into()));
+        let (before, after) = play(KernelFault::Clog(vec![link].into()));
         assert_eq!((before.delivered, before.in_flight_at_end), (0, 10), "{link:?}");
         assert_eq!((after.delivered, after.misdirected), (10, 10), "{link:?}");
     }
@@ -113,7 +114,7 @@ fn client_messages_are_never_misdirected() {
     let mut world = World::new(3, |_, _, _| {});
     let shaping = Shaping { misdirect: Probability::ALWAYS, ..Shaping::default() };
     assert_eq!(
-        world.stop_at(5).inject(Fault::Shape(vec![(C1, N1), (N1, C1)].into(), shaping)),
+        world.stop_at(5).inject(KernelFault::Shape(vec![(C1, N1), (N1, C1)].into(), shaping)),
         None
     );
 }

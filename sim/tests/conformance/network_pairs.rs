@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{
-    Capacity, Distribution, Fault, Message, MessageAction, MessageRule, Probability, Shaping,
-};
+use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Shaping};
+use seedbed_sim::{Distribution, Message, Probability};
 
 use crate::puppet::{N1, N2, spread, word};
 use crate::wire::{Outcome, Report, Wire, assert_share};
@@ -65,18 +64,18 @@ const SHARE: f64 = 0.25;
 const CUT_KIND: u16 = 1;
 
 /// Returns the faults for `kind`. `Rule` needs many, because each rule matches one message.
-fn faults(kind: Kind) -> Vec<Fault> {
+fn faults(kind: Kind) -> Vec<KernelFault> {
     if kind != Kind::Rule {
         return vec![fault(kind)];
     }
     let rules = (1..=3 * BATCH).step_by(RULE_EVERY as usize).map(|nth| {
         let action = MessageAction::Delay(RULE_NS);
-        Fault::Message(MessageRule { from: vec![N1], to: vec![N2], kind: None, nth, action })
+        KernelFault::Message(MessageRule { from: vec![N1], to: vec![N2], kind: None, nth, action })
     });
     rules.collect()
 }
 
-fn fault(kind: Kind) -> Fault {
+fn fault(kind: Kind) -> KernelFault {
     let links = vec![(N1, N2)];
     let chance = Probability::from_ratio(1, 4);
     let mut shaping = Shaping { salt: kind as u64 + 1, ..Shaping::default() };
@@ -96,17 +95,17 @@ fn fault(kind: Kind) -> Fault {
         }
         Kind::Corrupt => shaping.corrupt = chance,
         Kind::Misdirect => shaping.misdirect = chance,
-        Kind::Cut => return Fault::Cut(links.into()),
-        Kind::Clog => return Fault::Clog(links.into()),
-        Kind::CutKinds => return Fault::CutKinds(links.into(), vec![CUT_KIND]),
+        Kind::Cut => return KernelFault::Cut(links.into()),
+        Kind::Clog => return KernelFault::Clog(links.into()),
+        Kind::CutKinds => return KernelFault::CutKinds(links.into(), vec![CUT_KIND]),
         Kind::Throttle => {
             let bandwidth = Some(8 * 1_000_000_000 / BYTE_NS);
             let capacity = Capacity { bandwidth, queue: None, cost: Duration::ZERO };
-            return Fault::Throttle(links.into(), capacity);
+            return KernelFault::Throttle(links.into(), capacity);
         }
         Kind::Rule => unreachable!("`faults` builds the rules"),
     }
-    Fault::Shape(links.into(), shaping)
+    KernelFault::Shape(links.into(), shaping)
 }
 
 /// Sends batches at 1 s, 3 s and 5 s. Random faults and rules are always active. Cuts and clogs

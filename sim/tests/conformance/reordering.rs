@@ -1,6 +1,7 @@
 //! The rate and delay of reordered messages.
 
-use seedbed_sim::{Distribution, Fault, LinkConfig, Probability, Shaping};
+use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
+use seedbed_sim::{Distribution, Probability};
 
 use crate::puppet::{N1, N2, spread};
 use crate::wire::{Report, assert_share, transmit};
@@ -19,7 +20,7 @@ fn held(reorder: Probability, by: Option<Distribution>) -> [Vec<u64>; 2] {
         (link.latency, link.reorder, link.reorder_delay) = (spread(), reorder, by.clone());
     };
     let shaping = Shaping { reorder, reorder_delay: by.clone(), ..Shaping::default() };
-    let fault = Fault::Shape(vec![(N1, N2)].into(), shaping);
+    let fault = KernelFault::Shape(vec![(N1, N2)].into(), shaping);
     [
         transmit(COUNT, |config| own(&mut config.network.everywhere), []),
         transmit(COUNT, |config| config.network.everywhere.latency = spread(), [fault]),

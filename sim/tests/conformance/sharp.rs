@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault, HoldId, NodeId, Stop};
+use seedbed_sim::control::{CrashPoint, CrashTiming, HoldId, KernelFault, Stop};
+use seedbed_sim::{CrashModel, NodeId};
 
 use crate::puppet::{N1, N2, N3, Word, World, at, ms, obey, word};
 
@@ -11,7 +12,7 @@ fn point(at: CrashTiming, salt: u64) -> CrashPoint {
 }
 
 fn arm(world: &mut World, millis: u64, crash: CrashPoint) -> HoldId {
-    world.stop_at(millis).inject(Fault::CrashAt(N1, crash)).expect("the host must be up")
+    world.stop_at(millis).inject(KernelFault::CrashAt(N1, crash)).expect("the host must be up")
 }
 
 /// Submits a request to n1 at 10 ms. Returns the time of the crash in milliseconds, if any.
@@ -210,7 +211,7 @@ fn a_triggered_crash_point_acts_as_a_normal_crash() {
     let mut world = senders();
     let hold = arm(&mut world, 5, point(CrashTiming::Send(None), 0));
     run_to_crash(&mut world, hold, 20).unwrap();
-    assert_eq!(world.sim.inject(Fault::CrashAt(N1, point(CrashTiming::Step, 0))), None);
+    assert_eq!(world.sim.inject(KernelFault::CrashAt(N1, point(CrashTiming::Step, 0))), None);
     world.stop_at(30).release(hold);
     world.until(40);
     assert!(world.sim.is_up(N1));
@@ -225,7 +226,7 @@ fn a_triggered_crash_point_acts_as_a_normal_crash() {
 fn a_crash_point_stays_armed_across_another_crash() {
     let mut world = six_effects();
     let hold = arm(&mut world, 5, point(CrashTiming::Write, 0));
-    let other = world.stop_at(6).inject(Fault::Crash(N1, None)).unwrap();
+    let other = world.stop_at(6).inject(KernelFault::Crash(N1, None)).unwrap();
     world.stop_at(7).release(other);
     let mut syncs = World::obeying(1, |ctx, _, _| {
         ctx.disk().append("log", b"x").unwrap();
@@ -233,7 +234,7 @@ fn a_crash_point_stays_armed_across_another_crash() {
     });
     assert_eq!(run_to_crash(&mut world, hold, 20), None, "this handler never syncs");
     let hold = arm(&mut syncs, 5, point(CrashTiming::Write, 3));
-    let other = syncs.stop_at(6).inject(Fault::Crash(N1, None)).unwrap();
+    let other = syncs.stop_at(6).inject(KernelFault::Crash(N1, None)).unwrap();
     syncs.stop_at(7).release(other);
     assert!(run_to_crash(&mut syncs, hold, 20).is_some());
 }
@@ -254,7 +255,7 @@ fn an_untriggered_crash_point_does_not_change_deliveries() {
         world.stop_at(1);
         for host in hosts {
             let timing = CrashTiming::Send(Some(2));
-            let _ = world.sim.inject(Fault::CrashAt(*host, point(timing, 1)));
+            let _ = world.sim.inject(KernelFault::CrashAt(*host, point(timing, 1)));
         }
         for millis in 10..30 {
             world.order_at(millis, N1, millis).order_at(millis, N3, millis);

@@ -1,6 +1,7 @@
 //! A node with a stop timer decides when a graceful stop goes on.
 
-use seedbed_sim::{Config, Context, Fault, Never, Node, NodeId, OpId, Sim, Stop};
+use seedbed_sim::control::{Config, KernelFault, Simulation, Stop};
+use seedbed_sim::{Context, Never, Node, NodeId, OpId};
 use serde::Serialize;
 
 use crate::puppet::{N1, Word, at, ms};
@@ -54,13 +55,13 @@ impl Node for Lingerer {
     }
 }
 
-fn lingerer() -> Sim<Lingerer> {
+fn lingerer() -> Simulation<Lingerer> {
     let mut config = Config::new(7, 1);
     config.boot_spread = ms(0);
-    Sim::new(config, ())
+    Simulation::new(config, ())
 }
 
-fn run_to(sim: &mut Sim<Lingerer>, millis: u64) {
+fn run_to(sim: &mut Simulation<Lingerer>, millis: u64) {
     sim.wake_at(at(millis), 0);
     assert_eq!(sim.run(at(millis)), Stop::Wake(0));
 }
@@ -70,8 +71,8 @@ fn a_host_runs_until_its_node_is_ready_to_stop() {
     for (asked_at, down_at) in [(20, 70), (105, 160)] {
         let mut sim = lingerer();
         run_to(&mut sim, asked_at);
-        assert!(sim.inject(Fault::Stop(N1)).is_some());
-        assert_eq!(sim.inject(Fault::Stop(N1)), None, "the host is already stopping");
+        assert!(sim.inject(KernelFault::Stop(N1)).is_some());
+        assert_eq!(sim.inject(KernelFault::Stop(N1)), None, "the host is already stopping");
         run_to(&mut sim, down_at - 1);
         assert!(sim.is_up(N1), "asked at {asked_at} ms");
         run_to(&mut sim, down_at + 1);
@@ -83,7 +84,7 @@ fn a_host_runs_until_its_node_is_ready_to_stop() {
 fn an_early_release_restarts_the_host_after_its_stop() {
     let mut sim = lingerer();
     run_to(&mut sim, 20);
-    let hold = sim.inject(Fault::Stop(N1)).expect("the host is up");
+    let hold = sim.inject(KernelFault::Stop(N1)).expect("the host is up");
     sim.release(hold);
     run_to(&mut sim, 69);
     assert_eq!(sim.incarnation(N1), 1);

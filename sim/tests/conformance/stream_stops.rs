@@ -1,6 +1,6 @@
 //! Streams of a host that stops gracefully: its sent messages still arrive.
 
-use seedbed_sim::{Capacity, Fault, MessageAction, MessageRule, Transport};
+use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Transport};
 
 use crate::puppet::{self, obey, word};
 use crate::talker::{N1, N2, World};
@@ -9,7 +9,7 @@ use crate::talker::{N1, N2, World};
 /// are lost.
 #[test]
 fn messages_sent_before_a_stop_arrive() {
-    for end in [Fault::Stop(N1), Fault::Leave(N1)] {
+    for end in [KernelFault::Stop(N1), KernelFault::Leave(N1)] {
         let mut world = World::of_streams(2, |_| {});
         world.say(10, (N1, N2), 1, 2, 10).say(10, (N2, N1), 7, 1, 10);
         world.stop_at(10).inject(end);
@@ -38,7 +38,7 @@ fn messages_drained_by_a_stop_arrive() {
         }),
     );
     world.order_at(10, N1, 1);
-    world.stop_at(11).inject(Fault::Leave(N1));
+    world.stop_at(11).inject(KernelFault::Leave(N1));
     assert_eq!(world.seen(100), ["21ms n2 has 1 of n1"]);
     assert!(!world.sim.is_up(N1));
 }
@@ -48,9 +48,9 @@ fn messages_drained_by_a_stop_arrive() {
 fn lost_messages_are_retransmitted_after_a_stop() {
     let mut world = World::of_streams(2, |_| {});
     let (from, to, action) = (vec![], vec![], MessageAction::Lose);
-    world.inject(0, Fault::Message(MessageRule { from, to, kind: None, nth: 1, action }));
+    world.inject(0, KernelFault::Message(MessageRule { from, to, kind: None, nth: 1, action }));
     world.say(10, (N1, N2), 1, 2, 10);
-    world.inject(11, Fault::Stop(N1));
+    world.inject(11, KernelFault::Stop(N1));
     assert_eq!(world.log_lines(1_000), ["211ms n2 has 1", "211ms n2 has 2", "211ms n2 loses n1"]);
     world.assert_fates();
 }
@@ -63,7 +63,7 @@ fn buffered_messages_are_sent_after_a_stop() {
             Capacity { bandwidth: Some(1_000_000), queue: Some(250), ..Capacity::default() };
     });
     world.say(10, (N1, N2), 0, 5, 125);
-    world.inject(10, Fault::Stop(N1));
+    world.inject(10, KernelFault::Stop(N1));
     let mut expected: Vec<_> =
         (0..5).map(|value| format!("{}ms n2 has {value}", 12 + value)).collect();
     expected.push("16ms n2 loses n1".into());
@@ -75,11 +75,11 @@ fn buffered_messages_are_sent_after_a_stop() {
 #[test]
 fn messages_after_a_restart_arrive_after_those_of_the_old_stream() {
     let mut world = World::of_streams(2, |_| {});
-    let clog = world.inject(5, Fault::Clog(vec![(N1, N2)].into()));
+    let clog = world.inject(5, KernelFault::Clog(vec![(N1, N2)].into()));
     for value in 0..2 {
         let then = 10 + 50 * value;
         world.say(then, (N1, N2), value, 1, 10);
-        let stop = world.inject(then, Fault::Stop(N1));
+        let stop = world.inject(then, KernelFault::Stop(N1));
         world.release(then + 10, stop);
         // This message uses the closed stream and is lost.
         world.say(then + 20, (N2, N1), 7, 1, 10);
@@ -103,11 +103,11 @@ fn messages_after_a_restart_arrive_after_those_of_the_old_stream() {
 /// also loses them if the host restarts and then loses power.
 #[test]
 fn a_long_cut_or_a_power_failure_ends_a_lingering_stream() {
-    let cut = || Fault::Cut(vec![(N1, N2)].into());
+    let cut = || KernelFault::Cut(vec![(N1, N2)].into());
     let mut world = World::of_streams(2, |_| {});
     world.inject(5, cut());
     world.say(10, (N1, N2), 1, 1, 10);
-    world.inject(10, Fault::Stop(N1));
+    world.inject(10, KernelFault::Stop(N1));
     assert_eq!(world.log_lines(60_000), ["10010ms n2 loses n1"]);
     assert_eq!(world.sim.messages().cut, 1);
     world.assert_fates();
@@ -115,9 +115,9 @@ fn a_long_cut_or_a_power_failure_ends_a_lingering_stream() {
     let mut world = World::of_streams(2, |_| {});
     let hold = world.inject(5, cut());
     world.say(10, (N1, N2), 1, 1, 10);
-    let stop = world.inject(10, Fault::Stop(N1));
+    let stop = world.inject(10, KernelFault::Stop(N1));
     world.release(20, stop);
-    world.inject(30, Fault::Crash(N1, None));
+    world.inject(30, KernelFault::Crash(N1, None));
     world.release(40, hold);
     assert_eq!(world.log_lines(60_000), ["10010ms n2 loses n1"]);
     world.assert_fates();

@@ -2,10 +2,11 @@
 
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Capacity, CrashModel, Distribution, Fault, HoldId, LinkConfig, MessageAction, MessageRule,
-    NodeId, Probability, STREAM_BROKEN, Shaping, Transport,
+use seedbed_sim::control::{
+    Capacity, HoldId, KernelFault, LinkConfig, MessageAction, MessageRule, STREAM_BROKEN, Shaping,
+    Transport,
 };
+use seedbed_sim::{CrashModel, Distribution, NodeId, Probability};
 
 use crate::talker::{Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms};
 
@@ -20,7 +21,7 @@ fn both_ways() -> Vec<(NodeId, NodeId)> {
 fn a_lost_message_is_retransmitted_and_blocks_later_messages() {
     let mut world = World::of_streams(3, |_| {});
     let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
-    let hold = world.inject(0, Fault::Shape(vec![LINK].into(), always));
+    let hold = world.inject(0, KernelFault::Shape(vec![LINK].into(), always));
     world.say(10, LINK, 1, 1, 10).say(11, (N2, N1), 7, 1, 10).say(11, (N1, N3), 8, 1, 10);
     // The transmissions at 10, 210 and 610 ms are lost.
     world.say(500, LINK, 2, 1, 10).release(700, hold);
@@ -55,7 +56,7 @@ fn the_retransmission_timeout_doubles_after_each_loss() {
 #[test]
 fn a_heal_ends_the_retransmission_backoff() {
     let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
-    let told = |fault: &Fault, heal: fn(&mut World, HoldId)| {
+    let told = |fault: &KernelFault, heal: fn(&mut World, HoldId)| {
         let mut world = World::of_streams(2, |_| {});
         let hold = world.inject(0, fault.clone());
         world.say(5, LINK, 1, 2, 10);
@@ -63,9 +64,10 @@ fn a_heal_ends_the_retransmission_backoff() {
         heal(&mut world, hold);
         world.log_lines(60_000)
     };
-    for fault in
-        [Fault::CutKinds(both_ways().into(), vec![0]), Fault::Shape(both_ways().into(), always)]
-    {
+    for fault in [
+        KernelFault::CutKinds(both_ways().into(), vec![0]),
+        KernelFault::Shape(both_ways().into(), always),
+    ] {
         let expected = ["6501ms n2 has 1", "6501ms n2 has 2"];
         assert_eq!(told(&fault, |world, hold| world.sim.release(hold)), expected);
         assert_eq!(told(&fault, |world, _| world.sim.heal_core(&[N1, N2])), expected);
@@ -76,8 +78,8 @@ fn a_heal_ends_the_retransmission_backoff() {
 fn ending_one_of_two_faults_does_not_postpone_the_break() {
     let always = || Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let mut world = World::of_streams(2, |_| {});
-    world.inject(0, Fault::Shape(vec![LINK].into(), always()));
-    let other = world.inject(0, Fault::Shape(vec![LINK].into(), always()));
+    world.inject(0, KernelFault::Shape(vec![LINK].into(), always()));
+    let other = world.inject(0, KernelFault::Shape(vec![LINK].into(), always()));
     world.say(5, LINK, 1, 1, 10);
     world.release(6_500, other);
     assert_eq!(world.log_lines(60_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
@@ -91,7 +93,7 @@ fn a_stream_tries_once_more_before_it_breaks() {
     });
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
-    world.inject(0, Fault::Message(rule));
+    world.inject(0, KernelFault::Message(rule));
     world.say(10, LINK, 1, 1, 10);
     assert_eq!(world.log_lines(1_000), ["111ms n2 has 1"]);
     assert_eq!(reached(&world), None);
@@ -143,15 +145,15 @@ fn a_stream_masks_message_faults() {
         it.jitter = ms(30);
     });
     let double = Shaping { duplicate: Probability::ALWAYS, ..Shaping::default() };
-    assert_eq!(world.sim.inject(Fault::Shape(both_ways().into(), double)), None);
+    assert_eq!(world.sim.inject(KernelFault::Shape(both_ways().into(), double)), None);
     let nth = |nth, action| MessageRule { from: vec![], to: vec![], kind: None, nth, action };
-    let doubled = world.inject(0, Fault::Message(nth(1, MessageAction::Duplicate)));
-    let lost = world.inject(0, Fault::Message(nth(3, MessageAction::Lose)));
+    let doubled = world.inject(0, KernelFault::Message(nth(1, MessageAction::Duplicate)));
+    let lost = world.inject(0, KernelFault::Message(nth(3, MessageAction::Lose)));
     world.say(0, LINK, 0, 2_000, 10);
     // The rule drops the third message once, regardless of random loss.
     assert!(world.values(150, N2).len() < 3);
     assert_eq!(world.values(600_000, N2).last(), Some(&1_999));
-    assert!(world.sim.rule_met(lost) && !world.sim.rule_met(doubled));
+    assert!(world.sim.network().rule_met(lost) && !world.sim.network().rule_met(doubled));
     let messages = world.sim.messages();
     assert_eq!((messages.sent, messages.duplicated, messages.delivered), (2_000, 0, 2_000));
     assert_eq!((messages.corrupted, messages.misdirected), (0, 0));
@@ -162,9 +164,9 @@ fn a_stream_masks_message_faults() {
 fn a_short_cut_only_delays() {
     let mut world = World::of_streams(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
-    let hold = world.inject(10, Fault::Cut(both_ways().into()));
+    let hold = world.inject(10, KernelFault::Cut(both_ways().into()));
     world.say(20, LINK, 1, 3, 10);
-    let second = world.inject(5_000, Fault::Cut(vec![LINK].into()));
+    let second = world.inject(5_000, KernelFault::Cut(vec![LINK].into()));
     assert_eq!(world.log_lines(10_000), ["1ms n2 has 0"]);
     world.release(10_001, hold);
     world.release(10_009, second);
@@ -175,7 +177,7 @@ fn a_short_cut_only_delays() {
 }
 
 fn reached(world: &World) -> Option<u64> {
-    let broken = world.sim.milestones().find(|times| times.name == STREAM_BROKEN);
+    let broken = world.sim.milestones().times().find(|times| times.name == STREAM_BROKEN);
     broken.unwrap().first.map(|time| time.nanos() / MILLISECOND)
 }
 
@@ -185,7 +187,7 @@ fn reached(world: &World) -> Option<u64> {
 fn a_long_cut_breaks_the_stream() {
     let mut world = World::of_streams(3, |_| {});
     world.say(0, LINK, 0, 1, 10).say(0, (N1, N3), 5, 1, 10);
-    let hold = world.inject(10, Fault::Cut(vec![LINK].into()));
+    let hold = world.inject(10, KernelFault::Cut(vec![LINK].into()));
     world.say(20, LINK, 1, 3, 10).say(20, (N2, N1), 9, 1, 10);
     let expected = ["1ms n2 has 0", "1ms n3 has 5", "21ms n1 has 9"];
     assert_eq!(world.log_lines(10_009), expected);
@@ -208,7 +210,7 @@ fn a_break_drops_messages_in_flight() {
         config.network.links = vec![(vec![(N2, N1)].into(), link)];
     });
     world.say(0, (N2, N1), 0, 5, 10);
-    let hold = world.inject(10, Fault::Cut(vec![LINK].into()));
+    let hold = world.inject(10, KernelFault::Cut(vec![LINK].into()));
     world.say(12_000, (N2, N1), 5, 1, 10).release(12_000, hold);
     assert_eq!(world.log_lines(20_000), ["10010ms n1 loses n2", "10010ms n2 loses n1"]);
     assert_eq!(world.log_lines(40_000), ["32000ms n1 has 5"], "old messages must not arrive");
@@ -222,7 +224,7 @@ fn a_stream_opened_during_a_cut_gets_the_full_timeout() {
     let mut world = World::of_streams(2, |config| {
         config.network.timeouts.dead_link = ms(500);
     });
-    let hold = world.inject(0, Fault::Cut(vec![(N2, N1)].into()));
+    let hold = world.inject(0, KernelFault::Cut(vec![(N2, N1)].into()));
     world.say(300, LINK, 0, 1, 10);
     assert_eq!(world.log_lines(799), ["301ms n2 has 0"]);
     assert_eq!(world.log_lines(810), ["800ms n1 loses n2", "800ms n2 loses n1"]);
@@ -236,7 +238,7 @@ fn a_stream_opened_during_a_cut_gets_the_full_timeout() {
 fn a_link_that_loses_everything_breaks_the_stream() {
     let mut world = World::of_streams(2, |_| {});
     let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
-    world.inject(0, Fault::Shape(vec![LINK].into(), always));
+    world.inject(0, KernelFault::Shape(vec![LINK].into(), always));
     world.say(5, LINK, 0, 2, 10);
     assert_eq!(world.log_lines(30_000), ["10005ms n1 loses n2", "10005ms n2 loses n1"]);
     assert_eq!(world.sim.messages().lost, 2);
@@ -247,8 +249,8 @@ fn a_link_that_loses_everything_breaks_the_stream() {
 #[test]
 fn clogs_and_pauses_do_not_break_a_stream() {
     let mut world = World::of_streams(2, |config| config.inbox = 2);
-    let clog = world.inject(0, Fault::Clog(both_ways().into()));
-    let pause = world.inject(0, Fault::Pause(N2));
+    let clog = world.inject(0, KernelFault::Clog(both_ways().into()));
+    let pause = world.inject(0, KernelFault::Pause(N2));
     world.say(5, LINK, 0, 5, 10).release(50_000, clog);
     world.release(90_000, pause);
     let expected: Vec<_> = (0..5).map(|value| format!("90000ms n2 has {value}")).collect();
@@ -266,7 +268,7 @@ fn a_process_crash_is_reported_one_latency_later() {
     });
     world.say(0, LINK, 0, 1, 10).say(20, (N2, N1), 1, 1, 10).say(20, LINK, 2, 1, 10);
     assert_eq!(world.log_lines(35), ["30ms n2 has 0"]);
-    let hold = world.inject(40, Fault::Crash(N2, Some(CrashModel::Process)));
+    let hold = world.inject(40, KernelFault::Crash(N2, Some(CrashModel::Process)));
     assert_eq!(reached(&world), Some(40));
     // n1 has not received the disconnect yet. n3 has no stream to n2, so it receives none.
     world.say(60, LINK, 3, 1, 10).release(65, hold);
@@ -284,8 +286,8 @@ fn a_cut_delays_the_disconnect_after_a_crash() {
     let told = |cut_end: u64| {
         let mut world = World::of_streams(2, |_| {});
         world.say(0, LINK, 0, 1, 10);
-        let cut = world.inject(10, Fault::Cut(both_ways().into()));
-        let crash = world.inject(20, Fault::Crash(N2, Some(CrashModel::Process)));
+        let cut = world.inject(10, KernelFault::Cut(both_ways().into()));
+        let crash = world.inject(20, KernelFault::Crash(N2, Some(CrashModel::Process)));
         world.release(30, crash);
         world.release(cut_end, cut);
         world.log_lines(60_000)
@@ -301,7 +303,7 @@ fn a_power_failure_is_not_reported_at_once() {
         let mut world = World::of_streams(2, |_| {});
         world.say(0, LINK, 0, 1, 10);
         assert_eq!(world.log_lines(10), ["1ms n2 has 0"]);
-        let crash = world.inject(20, Fault::Crash(N2, None));
+        let crash = world.inject(20, KernelFault::Crash(N2, None));
         world.release(30, crash);
         world.say(500, (N2, N1), 1, u64::from(speaks), 10);
         world.log_lines(60_000)
@@ -314,7 +316,7 @@ fn a_power_failure_is_not_reported_at_once() {
 #[test]
 fn a_host_that_is_down_refuses_connections() {
     let mut world = World::of_streams(2, |_| {});
-    world.inject(0, Fault::Crash(N2, Some(CrashModel::Process)));
+    world.inject(0, KernelFault::Crash(N2, Some(CrashModel::Process)));
     world.say(10, LINK, 0, 2, 10);
     assert_eq!(world.log_lines(100), ["12ms n1 loses n2"]);
     let messages = world.sim.messages();
@@ -329,10 +331,10 @@ fn a_node_can_reconnect_from_on_disconnect() {
         config.network.transport = Transport::Stream;
     });
     world.say(0, LINK, 0, 1, 10);
-    let cut = world.inject(10, Fault::Cut(both_ways().into()));
+    let cut = world.inject(10, KernelFault::Cut(both_ways().into()));
     world.release(10_009, cut);
     world.say(10_020, LINK, 1, 1, 10);
-    let cut = world.inject(20_000, Fault::Cut(both_ways().into()));
+    let cut = world.inject(20_000, KernelFault::Cut(both_ways().into()));
     world.stop_at(30_005);
     world.sim.release(cut);
     let expected = [
@@ -351,9 +353,9 @@ fn a_node_can_reconnect_from_on_disconnect() {
 fn a_disconnect_waits_for_a_busy_or_paused_host() {
     let mut world = World::of_streams(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
-    world.inject(10, Fault::Cut(vec![LINK].into()));
+    world.inject(10, KernelFault::Cut(vec![LINK].into()));
     world.stop_at(10_005).submit(N1, Order::WorkAndSay(50, N2)).unwrap();
-    let pause = world.inject(10_008, Fault::Pause(N2));
+    let pause = world.inject(10_008, KernelFault::Pause(N2));
     world.release(11_000, pause);
     let expected = ["1ms n2 has 0", "10055ms n1 loses n2", "11000ms n2 loses n1"];
     assert_eq!(world.log_lines(60_000), expected);
@@ -364,11 +366,11 @@ fn a_disconnect_waits_for_a_busy_or_paused_host() {
 fn a_datagram_is_never_reported_lost() {
     let mut world = World::new(2, |_| {});
     world.say(0, LINK, 0, 1, 10);
-    world.inject(10, Fault::Cut(both_ways().into()));
+    world.inject(10, KernelFault::Cut(both_ways().into()));
     world.say(11, LINK, 1, 1, 10);
-    world.inject(20_000, Fault::Crash(N2, None));
+    world.inject(20_000, KernelFault::Crash(N2, None));
     assert_eq!(world.log_lines(60_000), ["1ms n2 has 0"]);
-    assert!(world.sim.milestones().all(|times| times.name != STREAM_BROKEN));
+    assert!(world.sim.milestones().times().all(|times| times.name != STREAM_BROKEN));
 }
 
 /// A full queue causes backpressure instead of loss.
@@ -385,7 +387,7 @@ fn a_stream_waits_for_queue_space() {
     assert_eq!(seen, expected.collect::<Vec<_>>());
     // A power failure drops the messages that wait for queue space. The link's queue survives.
     world.say(10_000, LINK, 0, 100, 125);
-    world.inject(10_002, Fault::Crash(N1, None));
+    world.inject(10_002, KernelFault::Crash(N1, None));
     let seen = world.log_lines(30_000);
     assert_eq!(seen[5..], ["10007ms n2 has 5", "20002ms n2 loses n1"]);
     world.assert_fates();
@@ -399,7 +401,7 @@ fn breaks_are_in_the_digest() {
             config.network.timeouts.dead_link = ms(dead_link);
         });
         world.say(0, LINK, 0, 1, 10);
-        world.inject(10, Fault::Cut(vec![LINK].into()));
+        world.inject(10, KernelFault::Cut(vec![LINK].into()));
         world.stop_at(5_000);
         (world.sim.events(), world.sim.digest())
     };
@@ -430,14 +432,14 @@ fn a_retransmission_after_a_clog_is_not_a_new_message() {
         nth,
         action: MessageAction::Lose,
     };
-    world.inject(0, Fault::Message(rule(1)));
-    let second = world.inject(0, Fault::Message(rule(2)));
+    world.inject(0, KernelFault::Message(rule(1)));
+    let second = world.inject(0, KernelFault::Message(rule(2)));
     world.say(10, LINK, 1, 1, 10);
-    let clog = world.inject(50, Fault::Clog(vec![LINK].into()));
+    let clog = world.inject(50, KernelFault::Clog(vec![LINK].into()));
     world.release(100, clog);
     assert_eq!(world.log_lines(150), ["101ms n2 has 1"]);
-    assert!(!world.sim.rule_met(second));
+    assert!(!world.sim.network().rule_met(second));
     world.say(200, LINK, 2, 1, 10);
     assert_eq!(world.log_lines(1_000), ["401ms n2 has 2"]);
-    assert!(world.sim.rule_met(second));
+    assert!(world.sim.network().rule_met(second));
 }

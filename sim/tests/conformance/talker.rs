@@ -5,9 +5,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::control::{Config, HoldId, KernelFault, LinkConfig, Simulation, Stop, Transport};
 use seedbed_sim::{
-    ClientView, Config, Context, Distribution, Fault, HoldId, LinkConfig, Message, Next, Node,
-    NodeId, OpId, Outcome, Rng, Service, Sim, SimTime, Stop, Target, Transport, Workload,
+    ClientView, Context, Distribution, Message, Next, Node, NodeId, OpId, Outcome, Rng, Service,
+    SimTime, Target, Workload,
 };
 use serde::{Deserialize, Serialize};
 
@@ -159,7 +160,7 @@ impl Workload<Orders> for Asker {
 
 /// A simulation of [`Talker`] nodes.
 pub struct World {
-    pub sim: Sim<Talker>,
+    pub sim: Simulation<Talker>,
     pub log: Log,
 }
 
@@ -176,7 +177,7 @@ impl World {
         config.network.everywhere =
             LinkConfig { latency: Distribution::Constant(MILLISECOND), ..LinkConfig::default() };
         tune(&mut config);
-        World { sim: Sim::new(config, Rc::new(params)), log }
+        World { sim: Simulation::new(config, Rc::new(params)), log }
     }
 
     /// Like [`World::new`], with the stream transport.
@@ -188,7 +189,7 @@ impl World {
     }
 
     /// Runs until `millis`.
-    pub fn stop_at(&mut self, millis: u64) -> &mut Sim<Talker> {
+    pub fn stop_at(&mut self, millis: u64) -> &mut Simulation<Talker> {
         self.sim.wake_at(at(millis), 0);
         assert_eq!(self.sim.run(at(millis)), Stop::Wake(0), "{:?}", self.sim.violations());
         &mut self.sim
@@ -208,7 +209,7 @@ impl World {
         self
     }
 
-    pub fn inject(&mut self, millis: u64, fault: Fault) -> HoldId {
+    pub fn inject(&mut self, millis: u64, fault: KernelFault) -> HoldId {
         self.stop_at(millis).inject(fault).expect("the fault must take effect")
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_sim::clock::Uncertainty;
-use seedbed_sim::{ClockFault, Fault};
+use seedbed_sim::control::{ClockFault, KernelFault};
 
 use crate::puppet::{N1, World, ms};
 
@@ -49,7 +49,7 @@ fn readings(drift_ppm: i64, seed: u64, injected: Option<(u64, ClockFault)>) -> V
     );
     for tenth in 1..6_000 {
         if let Some((_, fault)) = injected.filter(|(millis, _)| *millis == tenth * 100) {
-            world.stop_at(tenth * 100).inject(Fault::Clock(N1, fault)).unwrap();
+            world.stop_at(tenth * 100).inject(KernelFault::Clock(N1, fault)).unwrap();
         }
         world.order_at(tenth * 100, N1, tenth * 100);
     }
@@ -135,7 +135,7 @@ fn a_frozen_clock_keeps_its_interval() {
         },
     );
     world.order_at(1_000, N1, 0);
-    let hold = world.stop_at(1_000).inject(Fault::Clock(N1, ClockFault::Freeze)).unwrap();
+    let hold = world.stop_at(1_000).inject(KernelFault::Clock(N1, ClockFault::Freeze)).unwrap();
     world.order_at(90_000, N1, 0);
     world.stop_at(90_000).release(hold);
     world.order_at(90_000, N1, 0).order_at(121_000, N1, 0).until(121_000);

@@ -4,9 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Config, Fault, MessageCounts, MessageFate, NodeId, SimTime, TraceEntry, TraceEvent, Tracer,
+use seedbed_sim::control::{
+    Config, KernelFault, MessageCounts, MessageFate, TraceEntry, TraceEvent, Tracer,
 };
+use seedbed_sim::{NodeId, SimTime};
 
 use crate::puppet::{Event, N1, N2, Word, World};
 
@@ -145,7 +146,7 @@ impl Wire {
 pub fn transmit(
     count: u64,
     tune: impl FnOnce(&mut Config),
-    faults: impl IntoIterator<Item = Fault>,
+    faults: impl IntoIterator<Item = KernelFault>,
 ) -> Report {
     let mut wire = Wire::new(3, tune);
     for fault in faults {

@@ -1,6 +1,7 @@
 //! Link settings derived from zones.
 
-use seedbed_sim::{Distribution, LinkConfig, NodeId, Probability, ZonesConfig};
+use seedbed_sim::control::{LinkConfig, ZonesConfig};
+use seedbed_sim::{Distribution, NodeId, Probability};
 
 use crate::puppet::{Event, N1, World, word};
 

@@ -1,6 +1,7 @@
 //! Opening, closing and flow control, without faults.
 
-use seedbed_sim::{CONNECTION_WINDOW, Fault, Transport};
+use seedbed_sim::CONNECTION_WINDOW;
+use seedbed_sim::control::{KernelFault, Transport};
 
 use crate::world::{N1, N2, PORT, SILENCE, Word, World, word};
 
@@ -8,9 +9,9 @@ use crate::world::{N1, N2, PORT, SILENCE, Word, World, word};
 fn messages_wait_for_the_handshake() {
     let mut world = World::new();
     world.at(10, N1, |ctx| {
-        let connection = ctx.connect(N2, PORT);
-        ctx.send_on(connection, word(1));
-        ctx.send_on(connection, word(2));
+        let connection = ctx.connections().connect(N2, PORT);
+        ctx.connections().send_on(connection, word(1));
+        ctx.connections().send_on(connection, word(2));
     });
     let expected = ["12ms n1 connected", "13ms n2 accepts", "13ms n2 reads 1", "13ms n2 reads 2"];
     assert_eq!(world.log(100), expected);
@@ -22,28 +23,28 @@ fn messages_wait_for_the_handshake() {
 fn a_port_without_a_listener_refuses() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.at(10, N1, |ctx| ctx.connect(N2, PORT + 1));
-    world.at(20, N2, |ctx| ctx.stop_listening(PORT));
-    world.at(20, N1, |ctx| ctx.connect(N2, PORT));
+    world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT + 1));
+    world.at(20, N2, |ctx| ctx.connections().stop_listening(PORT));
+    world.at(20, N1, |ctx| ctx.connections().connect(N2, PORT));
     world.send(30, N1, ends.client, 1);
     assert_eq!(world.log(100), ["12ms n1 Refused", "22ms n1 Refused", "31ms n2 reads 1"]);
-    assert_eq!(world.sim.connection_count(), 1);
+    assert_eq!(world.sim.network().connection_count(), 1);
 }
 
 #[test]
 fn closing_a_listener_resets_a_handshake_in_progress() {
     let mut world = World::new();
-    world.at(10, N1, |ctx| ctx.connect(N2, PORT));
-    world.at(12, N2, |ctx| ctx.stop_listening(PORT));
+    world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT));
+    world.at(12, N2, |ctx| ctx.connections().stop_listening(PORT));
     assert_eq!(world.log(100), ["12ms n1 connected", "14ms n1 Reset"]);
-    assert_eq!(world.sim.connection_count(), 0);
+    assert_eq!(world.sim.network().connection_count(), 0);
 }
 
 #[test]
 fn the_machine_completes_a_handshake_while_its_process_is_paused() {
     let mut world = World::tuned(|config| config.inbox = 0);
-    let pause = world.inject(5, Fault::Pause(N2));
-    let client = world.at(10, N1, |ctx| ctx.connect(N2, PORT));
+    let pause = world.inject(5, KernelFault::Pause(N2));
+    let client = world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT));
     world.send(20, N1, client, 1);
     world.release(50_000, pause);
     assert_eq!(
@@ -57,37 +58,37 @@ fn a_half_closed_connection_carries_the_other_direction() {
     let mut world = World::new();
     let ends = world.connect(0);
     world.at(10, N1, move |ctx| {
-        ctx.send_on(ends.client, word(1));
-        ctx.shutdown(ends.client);
-        ctx.send_on(ends.client, word(2));
-        assert_eq!(ctx.room(ends.client), 0);
+        ctx.connections().send_on(ends.client, word(1));
+        ctx.connections().shutdown(ends.client);
+        ctx.connections().send_on(ends.client, word(2));
+        assert_eq!(ctx.connections().room(ends.client), 0);
     });
     world.send(20, N2, ends.server, 3);
-    world.at(30, N2, move |ctx| ctx.close(ends.server));
+    world.at(30, N2, move |ctx| ctx.connections().close(ends.server));
     let expected = ["11ms n2 reads 1", "11ms n2 end", "21ms n1 reads 3", "31ms n1 end"];
     assert_eq!(world.log(60_000), expected);
-    assert_eq!(world.sim.connection_count(), 1);
-    world.at(60_000, N1, move |ctx| ctx.close(ends.client));
-    assert_eq!(world.sim.connection_count(), 0);
+    assert_eq!(world.sim.network().connection_count(), 1);
+    world.at(60_000, N1, move |ctx| ctx.connections().close(ends.client));
+    assert_eq!(world.sim.network().connection_count(), 0);
 }
 
 #[test]
 fn a_message_to_a_closed_end_gets_a_reset() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.at(10, N1, move |ctx| ctx.close(ends.client));
+    world.at(10, N1, move |ctx| ctx.connections().close(ends.client));
     world.send(20, N2, ends.server, 1);
     assert_eq!(world.log(100), ["11ms n2 end", "22ms n2 Reset"]);
-    assert_eq!(world.sim.connection_count(), 0);
+    assert_eq!(world.sim.network().connection_count(), 0);
 }
 
 #[test]
 fn a_close_with_unread_messages_resets_the_peer() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.at(5, N2, move |ctx| ctx.set_reading(ends.server, false));
+    world.at(5, N2, move |ctx| ctx.connections().set_reading(ends.server, false));
     world.send(10, N1, ends.client, 1);
-    world.at(20, N2, move |ctx| ctx.close(ends.server));
+    world.at(20, N2, move |ctx| ctx.connections().close(ends.server));
     assert_eq!(world.log(100), ["21ms n1 Reset"]);
 }
 
@@ -95,11 +96,11 @@ fn a_close_with_unread_messages_resets_the_peer() {
 fn an_abort_follows_the_messages_in_flight() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.at(5, N2, move |ctx| ctx.set_reading(ends.server, false));
+    world.at(5, N2, move |ctx| ctx.connections().set_reading(ends.server, false));
     world.at(10, N1, move |ctx| {
-        ctx.send_on(ends.client, Word { value: 1, bytes: CONNECTION_WINDOW });
-        ctx.send_on(ends.client, word(2));
-        ctx.abort(ends.client);
+        ctx.connections().send_on(ends.client, Word { value: 1, bytes: CONNECTION_WINDOW });
+        ctx.connections().send_on(ends.client, word(2));
+        ctx.connections().abort(ends.client);
     });
     assert_eq!(world.log(100), ["11ms n2 reads 1", "11ms n2 Reset"], "a failure ends the pause");
     assert_eq!(world.sim.messages().lost, 1);
@@ -109,18 +110,18 @@ fn an_abort_follows_the_messages_in_flight() {
 fn a_reader_that_pauses_blocks_only_its_own_connection() {
     let mut world = World::new();
     let (slow, other) = (world.connect(0), world.connect(5));
-    world.at(9, N2, move |ctx| ctx.set_reading(slow.server, false));
+    world.at(9, N2, move |ctx| ctx.connections().set_reading(slow.server, false));
     let rooms = world.at(10, N1, move |ctx| {
         let send = |value| {
-            ctx.send_on(slow.client, Word { value, bytes: CONNECTION_WINDOW / 2 });
-            ctx.room(slow.client)
+            ctx.connections().send_on(slow.client, Word { value, bytes: CONNECTION_WINDOW / 2 });
+            ctx.connections().room(slow.client)
         };
         [1, 2, 3].map(send)
     });
     assert_eq!(rooms, [CONNECTION_WINDOW / 2, 0, 0]);
     world.send(20, N1, other.client, 9);
     assert_eq!(world.log(50_000), ["21ms n2 reads 9"]);
-    world.at(50_000, N2, move |ctx| ctx.set_reading(slow.server, true));
+    world.at(50_000, N2, move |ctx| ctx.connections().set_reading(slow.server, true));
     let mut log = world.log(60_000);
     log.dedup();
     // The third message has waited on the sender, so it needs a round trip.
@@ -132,17 +133,20 @@ fn a_reader_that_pauses_blocks_only_its_own_connection() {
         "50003ms n1 writable",
     ];
     assert_eq!(log, expected);
-    assert_eq!(world.at(60_000, N1, move |ctx| ctx.room(slow.client)), CONNECTION_WINDOW);
+    assert_eq!(
+        world.at(60_000, N1, move |ctx| ctx.connections().room(slow.client)),
+        CONNECTION_WINDOW
+    );
 }
 
 #[test]
 fn a_host_connects_to_itself_without_the_network() {
     let mut world = World::new();
-    world.inject(5, Fault::Cut(vec![(N1, N1), (N1, N2)].into()));
+    world.inject(5, KernelFault::Cut(vec![(N1, N1), (N1, N2)].into()));
     world.at(10, N1, |ctx| {
-        let connection = ctx.connect(N1, PORT);
-        ctx.send_on(connection, word(1));
-        ctx.close(connection);
+        let connection = ctx.connections().connect(N1, PORT);
+        ctx.connections().send_on(connection, word(1));
+        ctx.connections().close(connection);
     });
     assert_eq!(world.log(60_000), ["10ms n1 accepts", "10ms n1 reads 1", "10ms n1 end"]);
     assert_eq!(world.sim.messages().sent, 0);
@@ -151,7 +155,7 @@ fn a_host_connects_to_itself_without_the_network() {
 #[test]
 fn a_datagram_ignores_the_streams_of_the_run() {
     let mut world = World::tuned(|config| config.network.transport = Transport::Stream);
-    let cut = world.inject(5, Fault::Cut(vec![(N1, N2)].into()));
+    let cut = world.inject(5, KernelFault::Cut(vec![(N1, N2)].into()));
     world.at(10, N1, |ctx| {
         ctx.send(N2, word(1));
         ctx.send_datagram(N2, word(2));
@@ -167,7 +171,9 @@ fn a_datagram_ignores_the_streams_of_the_run() {
 fn connect_often(port: u16) -> World {
     let mut world = World::tuned(|config| config.limits.memory = 1 << 20);
     for round in 0..100 {
-        world.at(round * 20_000, N1, move |ctx| [port; 50].map(|port| ctx.connect(N2, port)));
+        world.at(round * 20_000, N1, move |ctx| {
+            [port; 50].map(|port| ctx.connections().connect(N2, port))
+        });
     }
     world.log(2_000_000);
     world
@@ -181,5 +187,5 @@ fn the_memory_limit_counts_open_connections() {
 
 #[test]
 fn failed_connections_free_their_memory() {
-    assert_eq!(connect_often(PORT + 1).sim.connection_count(), 0);
+    assert_eq!(connect_often(PORT + 1).sim.network().connection_count(), 0);
 }

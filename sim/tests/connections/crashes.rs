@@ -1,17 +1,16 @@
 //! The view of a peer after a process crash, and after a power failure.
 
-use seedbed_sim::{
-    CONNECTION_WINDOW, CrashModel, CrashPoint, CrashTiming, Fault, NodeId, Transport,
-};
+use seedbed_sim::control::{CrashPoint, CrashTiming, KernelFault, Transport};
+use seedbed_sim::{CONNECTION_WINDOW, CrashModel, NodeId};
 
 use crate::world::{N1, N2, PORT, SILENCE, Word, World, word};
 
-fn kill(host: NodeId) -> Fault {
-    Fault::Crash(host, Some(CrashModel::Process))
+fn kill(host: NodeId) -> KernelFault {
+    KernelFault::Crash(host, Some(CrashModel::Process))
 }
 
-fn power_failure(host: NodeId) -> Fault {
-    Fault::Crash(host, Some(CrashModel::Strict))
+fn power_failure(host: NodeId) -> KernelFault {
+    KernelFault::Crash(host, Some(CrashModel::Strict))
 }
 
 #[test]
@@ -20,16 +19,16 @@ fn a_process_crash_closes_connections_and_refuses_new_ones() {
     let ends = world.connect(0);
     world.inject(10, kill(N2));
     world.send(20, N1, ends.client, 1);
-    world.at(30, N1, |ctx| ctx.connect(N2, PORT));
+    world.at(30, N1, |ctx| ctx.connections().connect(N2, PORT));
     assert_eq!(world.log(100), ["11ms n1 end", "22ms n1 Reset", "32ms n1 Refused"]);
-    assert_eq!(world.sim.connection_count(), 0);
+    assert_eq!(world.sim.network().connection_count(), 0);
 }
 
 #[test]
 fn a_process_that_dies_with_unread_messages_resets_its_peer() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.inject(5, Fault::Pause(N2));
+    world.inject(5, KernelFault::Pause(N2));
     world.send(6, N1, ends.client, 1);
     world.inject(10, kill(N2));
     assert_eq!(world.log(100), ["11ms n1 Reset"]);
@@ -43,7 +42,7 @@ fn only_a_machine_with_power_delivers_the_queue_of_a_dead_process() {
         let mut world = World::new();
         let ends = world.connect(0);
         world.send(10, N2, ends.server, 1);
-        let clog = world.inject(10, Fault::Clog(vec![(N2, N1)].into()));
+        let clog = world.inject(10, KernelFault::Clog(vec![(N2, N1)].into()));
         world.send(10, N2, ends.server, 2);
         world.inject(10, fault);
         world.release(20, clog);
@@ -57,12 +56,12 @@ fn only_a_machine_with_power_delivers_the_queue_of_a_dead_process() {
 fn a_power_failure_after_a_process_crash_silences_the_machine() {
     let mut world = World::new();
     let ends = world.connect(0);
-    let clog = world.inject(10, Fault::Clog(vec![(N2, N1)].into()));
+    let clog = world.inject(10, KernelFault::Clog(vec![(N2, N1)].into()));
     world.send(10, N2, ends.server, 1);
     world.inject(10, kill(N2));
     world.inject(15, power_failure(N2));
     world.release(20, clog);
-    world.at(30, N1, |ctx| ctx.connect(N2, PORT));
+    world.at(30, N1, |ctx| ctx.connections().connect(N2, PORT));
     assert_eq!(world.log(60_000), ["10030ms n1 TimedOut"]);
 }
 
@@ -75,7 +74,7 @@ fn a_sender_retransmits_to_a_machine_without_power() {
         world.send(10, N1, ends.client, 1);
         world.release(reboot_ms, hold);
         let log = world.log(60_000);
-        assert_eq!(world.sim.connection_count(), 0);
+        assert_eq!(world.sim.network().connection_count(), 0);
         log
     };
     // The message arrives at 11, 212 and 613 ms.
@@ -88,7 +87,7 @@ fn a_connect_waits_for_a_machine_without_power() {
     let connect = |reboot_ms| {
         let mut world = World::new();
         let hold = world.inject(5, power_failure(N2));
-        world.at(10, N1, |ctx| ctx.connect(N2, PORT));
+        world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT));
         world.release(reboot_ms, hold);
         world.log(60_000)
     };
@@ -101,7 +100,7 @@ fn an_idle_connection_stays_half_open_unless_it_has_keepalive() {
     let wait = |has_keepalive, reboot_ms| {
         let mut world = World::new();
         let ends = world.connect(0);
-        world.at(5, N1, move |ctx| ctx.set_keepalive(ends.client, has_keepalive));
+        world.at(5, N1, move |ctx| ctx.connections().set_keepalive(ends.client, has_keepalive));
         let hold = world.inject(10, power_failure(N2));
         world.release(reboot_ms, hold);
         world.log(600_000)
@@ -116,9 +115,9 @@ fn an_idle_connection_stays_half_open_unless_it_has_keepalive() {
 fn a_sender_with_a_full_window_notices_a_power_failure() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.at(5, N2, move |ctx| ctx.set_reading(ends.server, false));
+    world.at(5, N2, move |ctx| ctx.connections().set_reading(ends.server, false));
     let all = Word { value: 1, bytes: CONNECTION_WINDOW };
-    world.at(10, N1, move |ctx| ctx.send_on(ends.client, all));
+    world.at(10, N1, move |ctx| ctx.connections().send_on(ends.client, all));
     world.inject(50_000, power_failure(N2));
     assert_eq!(world.log(600_000), ["60000ms n1 TimedOut"]);
 }
@@ -149,11 +148,11 @@ fn a_crash_can_fall_between_any_two_outputs_on_a_connection() {
         let mut world = World::new();
         let ends = world.connect(0);
         let point = CrashPoint { at, model: Some(CrashModel::Strict), blank: false, salt };
-        world.inject(5, Fault::CrashAt(N1, point));
+        world.inject(5, KernelFault::CrashAt(N1, point));
         world.at(10, N1, move |ctx| {
-            ctx.send_on(ends.client, word(1));
-            ctx.send_on(ends.client, word(2));
-            ctx.close(ends.client);
+            ctx.connections().send_on(ends.client, word(1));
+            ctx.connections().send_on(ends.client, word(2));
+            ctx.connections().close(ends.client);
         });
         world.log(100)
     };

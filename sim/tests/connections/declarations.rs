@@ -1,9 +1,10 @@
 //! `Node::TRANSPORT` in a simulation, in an enclosing node and in the harness.
 
+use seedbed_sim::control::Simulation;
 use seedbed_sim::testing::{Effect, NetworkCall, NodeHarness};
 use seedbed_sim::{
     CONNECTION_WINDOW, ConnectionError, ConnectionEvent, ConnectionId, Context, Embedded, Embeds,
-    Message, Never, Node, NodeId, Probability, Sim, SimTime, TransportNeeds,
+    Message, Never, Node, NodeId, Probability, SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -28,16 +29,16 @@ impl<const NEEDS: u8> Node for Counter<NEEDS> {
     const TRANSPORT: TransportNeeds = TransportNeeds::from_bits_retain(NEEDS);
 
     fn boot(ctx: &mut Context<'_, Self>, &connects: &bool) -> Self {
-        let connection = (connects && ctx.me() == N1).then(|| ctx.connect(N2, PORT));
+        let connection = (connects && ctx.me() == N1).then(|| ctx.connections().connect(N2, PORT));
         for value in 0..20 {
             match connection {
-                Some(connection) => ctx.send_on(connection, word(value)),
+                Some(connection) => ctx.connections().send_on(connection, word(value)),
                 None if ctx.me() == N1 => ctx.send(N2, word(value)),
                 None => {}
             }
         }
         if connects {
-            ctx.listen(PORT);
+            ctx.connections().listen(PORT);
         }
         Counter { received: Vec::new(), connection }
     }
@@ -54,7 +55,7 @@ impl<const NEEDS: u8> Node for Counter<NEEDS> {
     ) {
         match event {
             ConnectionEvent::Message(word) => self.received.push(word.value),
-            ConnectionEvent::EndOfStream => ctx.close(id),
+            ConnectionEvent::EndOfStream => ctx.connections().close(id),
             _ => {}
         }
     }
@@ -109,11 +110,11 @@ impl<const NEEDS: u8> Node for Outer<NEEDS> {
 
     fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
         let (inner, _) = Embedded::<Counter<CONNECTIONS>>::boot(ctx, "counter", &true);
-        ctx.listen(PORT + 1);
+        ctx.connections().listen(PORT + 1);
         let me = ctx.me();
-        let own = ctx.connect(me, PORT + 1);
-        ctx.send_on(own, Envelope(word(99)));
-        let room_after_boot = inner.connection.map(|connection| ctx.room(connection));
+        let own = ctx.connections().connect(me, PORT + 1);
+        ctx.connections().send_on(own, Envelope(word(99)));
+        let room_after_boot = inner.connection.map(|connection| ctx.connections().room(connection));
         Outer { inner, own_events: 0, room_after_boot }
     }
 
@@ -131,10 +132,10 @@ impl<const NEEDS: u8> Node for Outer<NEEDS> {
     }
 }
 
-fn run_lossy<N: Node>(params: N::Params) -> Sim<N> {
+fn run_lossy<N: Node>(params: N::Params) -> Simulation<N> {
     let mut config = config();
     config.network.everywhere.loss = Probability::from_ratio(1, 4);
-    let mut sim = Sim::new(config, params);
+    let mut sim = Simulation::new(config, params);
     sim.run(SimTime::MAX);
     sim
 }
@@ -167,7 +168,7 @@ fn an_embedded_protocol_gets_only_the_events_of_its_own_connections() {
 #[test]
 #[should_panic(expected = "it supports only datagrams")]
 fn a_scheduled_run_refuses_connections() {
-    World::new().sim.begin_schedule();
+    World::new().sim.schedule_mut().begin();
 }
 
 #[test]
@@ -178,7 +179,7 @@ fn the_harness_returns_calls_and_delivers_events() {
     assert!(matches!(effects[0], Effect::Network(NetworkCall::Connect { .. })));
     assert_eq!(effects[1], Effect::Network(NetworkCall::Send { connection, message: word(0) }));
     harness.connection(connection, ConnectionEvent::Failed(ConnectionError::Refused));
-    assert_eq!(harness.step(|_, ctx| ctx.send_on(connection, word(1))), []);
+    assert_eq!(harness.step(|_, ctx| ctx.connections().send_on(connection, word(1))), []);
 
     assert!(harness.accept(N2, PORT + 1).is_none());
     let (accepted, _) = harness.accept(N2, PORT).unwrap();

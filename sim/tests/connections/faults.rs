@@ -1,17 +1,16 @@
 //! Network faults on connections.
 
-use seedbed_sim::{
-    Capacity, Fault, MessageAction, MessageRule, NodeId, Probability, Shaping, Transport,
-};
+use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Shaping, Transport};
+use seedbed_sim::{NodeId, Probability};
 
 use crate::world::{N1, N2, PORT, SILENCE, Word, World, ms, word};
 
-fn cut(from: NodeId, to: NodeId) -> Fault {
-    Fault::Cut(vec![(from, to)].into())
+fn cut(from: NodeId, to: NodeId) -> KernelFault {
+    KernelFault::Cut(vec![(from, to)].into())
 }
 
-fn first_message(action: MessageAction) -> Fault {
-    Fault::Message(MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action })
+fn first_message(action: MessageAction) -> KernelFault {
+    KernelFault::Message(MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action })
 }
 
 #[test]
@@ -20,9 +19,9 @@ fn a_loss_delays_only_its_own_connection() {
     world.inject(0, first_message(MessageAction::Lose));
     let (one, other) = (world.connect(0), world.connect(5));
     world.at(10, N1, move |ctx| {
-        ctx.send_on(one.client, word(1));
-        ctx.send_on(one.client, word(2));
-        ctx.send_on(other.client, word(3));
+        ctx.connections().send_on(one.client, word(1));
+        ctx.connections().send_on(one.client, word(2));
+        ctx.connections().send_on(other.client, word(3));
         ctx.send(N2, word(4));
     });
     let expected =
@@ -35,7 +34,7 @@ fn only_datagrams_are_duplicated() {
     let mut world = World::tuned(|config| config.network.transport = Transport::Stream);
     let ends = world.connect(0);
     let twice = Shaping { duplicate: Probability::ALWAYS, ..Shaping::default() };
-    world.inject(5, Fault::Shape(vec![(N1, N2)].into(), twice));
+    world.inject(5, KernelFault::Shape(vec![(N1, N2)].into(), twice));
     world.send(10, N1, ends.client, 1);
     world.at(20, N1, |ctx| ctx.send_datagram(N2, word(2)));
     let log = world.log(100);
@@ -48,10 +47,10 @@ fn a_lost_handshake_is_repeated_until_it_times_out() {
     let connect = |heal_ms| {
         let mut world = World::tuned(|config| config.network.timeouts.dead_link = ms(2_000));
         let lossy = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
-        let hold = world.inject(0, Fault::Shape(vec![(N2, N1)].into(), lossy));
-        world.at(10, N1, |ctx| ctx.connect(N2, PORT));
+        let hold = world.inject(0, KernelFault::Shape(vec![(N2, N1)].into(), lossy));
+        world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT));
         world.release(heal_ms, hold);
-        (world.log(60_000), world.sim.connection_count())
+        (world.log(60_000), world.sim.network().connection_count())
     };
     assert_eq!(connect(1_000), (vec!["1001ms n1 connected".into(), "1002ms n2 accepts".into()], 1));
     assert_eq!(connect(3_000), (vec!["2010ms n1 TimedOut".into()], 0));
@@ -61,7 +60,7 @@ fn a_lost_handshake_is_repeated_until_it_times_out() {
 fn an_idle_connection_survives_any_cut_unless_it_has_keepalive() {
     let mut world = World::new();
     let (plain, probing) = (world.connect(0), world.connect(5));
-    world.at(9, N2, move |ctx| ctx.set_keepalive(probing.server, true));
+    world.at(9, N2, move |ctx| ctx.connections().set_keepalive(probing.server, true));
     let hold = world.inject(10, cut(N1, N2));
     world.release(500_000, hold);
     assert_eq!(world.log(600_000), ["10010ms n2 TimedOut"]);
@@ -99,12 +98,12 @@ fn a_cut_loses_a_reset_and_a_clog_delays_it() {
         let mut world = World::new();
         let ends = world.connect(0);
         let hold = world.inject(5, fault);
-        world.at(10, N1, move |ctx| ctx.abort(ends.client));
+        world.at(10, N1, move |ctx| ctx.connections().abort(ends.client));
         world.release(30_000, hold);
         world.log(60_000)
     };
     assert_eq!(abort(cut(N1, N2)), SILENCE);
-    assert_eq!(abort(Fault::Clog(vec![(N1, N2)].into())), ["30001ms n2 Reset"]);
+    assert_eq!(abort(KernelFault::Clog(vec![(N1, N2)].into())), ["30001ms n2 Reset"]);
 }
 
 /// Each message takes 1 ms, and the link's queue holds none.
@@ -113,11 +112,11 @@ fn connections_take_turns_on_a_full_link() {
     let mut world = World::new();
     let (one, other) = (world.connect(0), world.connect(5));
     let capacity = Capacity { bandwidth: Some(1_000_000), queue: Some(0), ..Capacity::default() };
-    world.inject(9, Fault::Throttle(vec![(N1, N2)].into(), capacity));
+    world.inject(9, KernelFault::Throttle(vec![(N1, N2)].into(), capacity));
     world.at(10, N1, move |ctx| {
         for value in 1..=6 {
             let connection = if value <= 4 { one.client } else { other.client };
-            ctx.send_on(connection, Word { value, bytes: 125 });
+            ctx.connections().send_on(connection, Word { value, bytes: 125 });
         }
     });
     let order = (12..).zip([1, 2, 5, 3, 6, 4]);

@@ -3,9 +3,9 @@
 //! A client writes a value, and reads it 2 ms later without waiting for an acknowledgement. That is
 //! correct only if both requests share one order.
 
+use seedbed_sim::control::{Config, Simulation, Transport};
 use seedbed_sim::{
-    Config, ConnectionEvent, ConnectionId, Context, Message, Node, NodeId, Sim, SimTime, Transport,
-    TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, Message, Node, NodeId, SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -41,7 +41,7 @@ impl Node for Register {
     const TRANSPORT: TransportNeeds = TransportNeeds::CONNECTIONS;
 
     fn boot(ctx: &mut Context<'_, Self>, &pool_size: &usize) -> Self {
-        ctx.listen(PORT);
+        ctx.connections().listen(PORT);
         if ctx.me() == N1 {
             ctx.set_timer(Timer::Connect, ms(20));
             ctx.set_timer(Timer::Write, ms(100));
@@ -53,14 +53,15 @@ impl Node for Register {
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
         let (request, connection) = match timer {
             Timer::Connect => {
-                self.pool = (0..self.pool_size).map(|_| ctx.connect(N2, PORT)).collect();
+                self.pool =
+                    (0..self.pool_size).map(|_| ctx.connections().connect(N2, PORT)).collect();
                 return;
             }
             Timer::Write => (Request::Write, self.pool.first()),
             Timer::Read => (Request::Read, self.pool.last()),
         };
         match connection {
-            Some(connection) => ctx.send_on(*connection, request),
+            Some(connection) => ctx.connections().send_on(*connection, request),
             None => ctx.send(N2, request),
         }
     }
@@ -88,7 +89,7 @@ fn stale_reads(pool_size: usize) -> usize {
     let is_stale = |seed: &u64| {
         let mut config = Config::new(*seed, 2);
         config.network.transport = Transport::Stream;
-        let mut sim = Sim::<Register>::new(config, pool_size);
+        let mut sim = Simulation::<Register>::new(config, pool_size);
         sim.run(SimTime::MAX);
         sim.view().node(N2).unwrap().has_stale_read.expect("the read arrives")
     };

@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Context, CrashModel, DiskFault, FailureMode, Fault, Invariant, InvariantResult, Observation,
-    Rate, TraceEntry, TraceEvent, Tracer, Transport, View, Watch,
+use seedbed_sim::control::{
+    DiskFault, FailureMode, KernelFault, Rate, TraceEntry, TraceEvent, Tracer, Transport,
 };
+use seedbed_sim::{Context, CrashModel, Invariant, InvariantResult, Observation, View, Watch};
 
 use crate::world::{N1, N2, PORT, Peer, World, word};
 
@@ -21,12 +21,12 @@ fn later_outputs_stay_behind_one_that_waits_for_a_sync() {
     let (one, other) = (world.connect(0), world.connect(5));
     world.at(10, N1, move |ctx| {
         write_and_sync(ctx);
-        ctx.send_on(one.client, word(1));
+        ctx.connections().send_on(one.client, word(1));
     });
     world.at(12, N1, move |ctx| {
-        ctx.send_on(one.client, word(2));
-        ctx.close(one.client);
-        ctx.send_on(other.client, word(3));
+        ctx.connections().send_on(one.client, word(2));
+        ctx.connections().close(one.client);
+        ctx.connections().send_on(other.client, word(3));
     });
     let expected = ["13ms n2 reads 3", "21ms n2 reads 1", "21ms n2 reads 2", "21ms n2 end"];
     assert_eq!(world.log(100), expected);
@@ -49,7 +49,10 @@ fn a_stream_keeps_program_order_across_a_sync() {
 #[test]
 fn a_failed_sync_breaks_a_stream_instead_of_leaving_a_gap() {
     let mut world = World::tuned(|config| config.network.transport = Transport::Stream);
-    world.inject(5, Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)));
+    world.inject(
+        5,
+        KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)),
+    );
     world.at(10, N1, |ctx| {
         ctx.send(N2, word(1));
         write_and_sync(ctx);
@@ -72,9 +75,9 @@ fn connect_shutdown_and_abort_wait_for_a_sync() {
     let (one, other) = (world.connect(0), world.connect(5));
     world.at(10, N1, move |ctx| {
         write_and_sync(ctx);
-        ctx.shutdown(one.client);
-        ctx.abort(other.client);
-        ctx.connect(N2, PORT);
+        ctx.connections().shutdown(one.client);
+        ctx.connections().abort(other.client);
+        ctx.connections().connect(N2, PORT);
     });
     let expected = ["21ms n2 end", "21ms n2 Reset", "22ms n1 connected", "23ms n2 accepts"];
     assert_eq!(world.log(100), expected);
@@ -84,16 +87,19 @@ fn connect_shutdown_and_abort_wait_for_a_sync() {
 fn a_failed_sync_aborts_the_connection_instead_of_leaving_a_gap() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.inject(5, Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)));
+    world.inject(
+        5,
+        KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)),
+    );
     world.at(10, N1, move |ctx| {
-        ctx.send_on(ends.client, word(1));
+        ctx.connections().send_on(ends.client, word(1));
         write_and_sync(ctx);
-        ctx.send_on(ends.client, word(2));
+        ctx.connections().send_on(ends.client, word(2));
     });
     world.send(15, N1, ends.client, 3);
     world.send(30, N1, ends.client, 4);
     assert_eq!(world.log(100), ["11ms n2 reads 1", "20ms n1 Aborted", "21ms n2 Reset"]);
-    assert_eq!(world.sim.connection_count(), 0);
+    assert_eq!(world.sim.network().connection_count(), 0);
 }
 
 /// The pause keeps the connect in the outbox after its own sync has completed.
@@ -102,15 +108,18 @@ fn a_failed_sync_also_cancels_an_earlier_connect() {
     let mut world = World::new();
     world.at(10, N1, |ctx| {
         write_and_sync(ctx);
-        let connection = ctx.connect(N2, PORT);
+        let connection = ctx.connections().connect(N2, PORT);
         write_and_sync(ctx);
-        ctx.send_on(connection, word(1));
+        ctx.connections().send_on(connection, word(1));
     });
-    let pause = world.inject(15, Fault::Pause(N1));
-    world.inject(25, Fault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)));
+    let pause = world.inject(15, KernelFault::Pause(N1));
+    world.inject(
+        25,
+        KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)),
+    );
     world.release(50, pause);
     assert_eq!(world.log(60_000), ["50ms n1 Aborted"]);
-    assert_eq!(world.sim.connection_count(), 0);
+    assert_eq!(world.sim.network().connection_count(), 0);
 }
 
 #[test]
@@ -119,9 +128,9 @@ fn a_process_crash_drops_the_outputs_that_wait_for_a_sync() {
     let ends = world.connect(0);
     world.at(10, N1, move |ctx| {
         write_and_sync(ctx);
-        ctx.send_on(ends.client, word(1));
+        ctx.connections().send_on(ends.client, word(1));
     });
-    world.inject(15, Fault::Crash(N1, Some(CrashModel::Process)));
+    world.inject(15, KernelFault::Crash(N1, Some(CrashModel::Process)));
     assert_eq!(world.log(100), ["16ms n2 end"]);
 }
 
@@ -170,7 +179,7 @@ impl Tracer for Spy {
 fn talk(mut world: World, value: u64) -> u64 {
     let ends = world.connect(0);
     world.send(10, N1, ends.client, value);
-    world.at(20, N1, move |ctx| ctx.close(ends.client));
+    world.at(20, N1, move |ctx| ctx.connections().close(ends.client));
     world.log(100);
     world.sim.digest()
 }

@@ -5,9 +5,10 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::control::{Config, HoldId, KernelFault, Simulation, Stop};
 use seedbed_sim::{
-    Config, ConnectionEvent, ConnectionId, Context, DiskError, Distribution, Fault, HoldId,
-    Message, Never, Node, NodeId, OpId, Service, Sim, SimTime, Stop, TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, DiskError, Distribution, Message, Never, Node, NodeId,
+    OpId, Service, SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -89,7 +90,7 @@ impl Node for Peer {
     const TRANSPORT: TransportNeeds = TransportNeeds::CONNECTIONS.union(TransportNeeds::DATAGRAMS);
 
     fn boot(ctx: &mut Context<'_, Self>, script: &Rc<Script>) -> Self {
-        ctx.listen(PORT);
+        ctx.connections().listen(PORT);
         Peer { script: script.clone() }
     }
 
@@ -109,7 +110,7 @@ impl Node for Peer {
     ) {
         let text = match event {
             ConnectionEvent::Accepted { from, port } => {
-                assert_eq!((ctx.peer_of(id), port), (Some(from), PORT));
+                assert_eq!((ctx.connections().peer_of(id), port), (Some(from), PORT));
                 self.script.accepted.set(Some(id));
                 "accepts".to_owned()
             }
@@ -148,7 +149,7 @@ pub fn config() -> Config {
 }
 
 /// Handles all events up to `millis`.
-pub fn run_until<N: Node>(sim: &mut Sim<N>, millis: u64) {
+pub fn run_until<N: Node>(sim: &mut Simulation<N>, millis: u64) {
     let until = SimTime::ZERO + ms(millis);
     assert!(until >= sim.now(), "the test goes back in time");
     // The wake-up moves the clock even if no other event is left.
@@ -163,7 +164,7 @@ pub fn run_until<N: Node>(sim: &mut Sim<N>, millis: u64) {
 }
 
 pub struct World {
-    pub sim: Sim<Peer>,
+    pub sim: Simulation<Peer>,
     script: Rc<Script>,
 }
 
@@ -175,7 +176,7 @@ impl World {
     pub fn tuned(tune: impl FnOnce(&mut Config)) -> World {
         let (mut config, script) = (config(), Rc::<Script>::default());
         tune(&mut config);
-        World { sim: Sim::new(config, script.clone()), script }
+        World { sim: Simulation::new(config, script.clone()), script }
     }
 
     /// Runs `step` as a handler of `host`, and returns its result.
@@ -195,17 +196,17 @@ impl World {
     }
 
     pub fn send(&mut self, millis: u64, host: NodeId, connection: ConnectionId, value: u64) {
-        self.at(millis, host, move |ctx| ctx.send_on(connection, word(value)));
+        self.at(millis, host, move |ctx| ctx.connections().send_on(connection, word(value)));
     }
 
     /// Connects n1 to n2, which takes until `millis + 3`. Clears the log.
     pub fn connect(&mut self, millis: u64) -> Ends {
-        let client = self.at(millis, N1, |ctx| ctx.connect(N2, PORT));
+        let client = self.at(millis, N1, |ctx| ctx.connections().connect(N2, PORT));
         self.log(millis + 3);
         Ends { client, server: self.script.accepted.take().expect("an accepted connection") }
     }
 
-    pub fn inject(&mut self, millis: u64, fault: Fault) -> HoldId {
+    pub fn inject(&mut self, millis: u64, fault: KernelFault) -> HoldId {
         run_until(&mut self.sim, millis);
         self.sim.inject(fault).expect("the fault must take effect")
     }

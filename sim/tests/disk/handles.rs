@@ -2,9 +2,8 @@
 
 use std::io::{self, Write};
 
-use seedbed_sim::{
-    DiskFault, FailureMode, File, FileSystem, FileSystemKind, OpenFlags, Rate, SpaceLimit,
-};
+use seedbed_sim::control::{DiskFault, FailureMode, FileSystemKind, Rate, SpaceLimit};
+use seedbed_sim::{File, FileSystem, OpenFlags};
 
 use super::*;
 use crate::host::{Host, host, step};

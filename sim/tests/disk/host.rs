@@ -1,7 +1,8 @@
 //! A host without a protocol, whose steps are the closures of a test.
 
+use seedbed_sim::control::FileSystemKind;
 use seedbed_sim::testing::NodeHarness;
-use seedbed_sim::{Context, FileSystem, FileSystemKind, Message, Never, Node, NodeId};
+use seedbed_sim::{Context, FileSystem, Message, Never, Node, NodeId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize)]

@@ -2,7 +2,8 @@
 //! tables of `docs/reference/files.md`, "The classic patterns", list the same states.
 
 use proptest::prelude::*;
-use seedbed_sim::{DiskResult, FileSystem, FileSystemKind, OpenFlags};
+use seedbed_sim::control::FileSystemKind;
+use seedbed_sim::{DiskResult, FileSystem, OpenFlags};
 
 use super::*;
 use crate::host::{Host, host, step};

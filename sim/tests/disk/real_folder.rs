@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
-use seedbed_sim::{File, FileSystem, FileSystemKind, OpenFlags};
+use seedbed_sim::control::FileSystemKind;
+use seedbed_sim::{File, FileSystem, OpenFlags};
 
 use crate::host::{host, step};
 

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{
-    Config, Context, Message, Node, NodeId, Probability, Sim, SimTime, Watch, invariant,
-};
+use seedbed_sim::control::{Config, Simulation};
+use seedbed_sim::{Context, Message, Node, NodeId, Probability, SimTime, Watch, invariant};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -49,16 +48,16 @@ impl Node for Pinger {
 fn count_allocations(allocates: bool) -> u64 {
     let mut config = Config::new(1, 5);
     config.network.everywhere.loss = Probability::from_ratio(1, 100);
-    let mut sim = Sim::<Pinger>::new(config, allocates);
+    let mut sim = Simulation::<Pinger>::new(config, allocates);
     let watches = Watch::SENT | Watch::RECEIVED | Watch::HANDLED;
     sim.set_invariants(vec![invariant("watcher", "sees each message", watches, |_, _| Ok(()))]);
     let minute = Duration::from_secs(60);
     sim.run(SimTime::ZERO + minute);
-    let delivered_before = sim.delivered();
+    let delivered_before = sim.counts().delivered;
     let counted = allocation_counter::measure(|| {
         sim.run(SimTime::ZERO + 2 * minute);
     });
-    assert!(sim.delivered() - delivered_before > 200_000);
+    assert!(sim.counts().delivered - delivered_before > 200_000);
     counted.count_total
 }
 

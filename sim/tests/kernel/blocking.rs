@@ -5,9 +5,8 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Context, CrashModel, CrashPoint, CrashTiming, DiskFault, FailureMode, Fault, File, Rate, Watch,
-};
+use seedbed_sim::control::{CrashPoint, CrashTiming, DiskFault, FailureMode, KernelFault, Rate};
+use seedbed_sim::{Context, CrashModel, File, Watch};
 
 use crate::puppet::*;
 use crate::spy::spy;
@@ -35,7 +34,7 @@ fn two_syncs() -> World {
 
 fn fail_next_sync(world: &mut World) {
     let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
-    world.stop_at(1).inject(Fault::Disk(N1, fault));
+    world.stop_at(1).inject(KernelFault::Disk(N1, fault));
 }
 
 #[test]
@@ -76,7 +75,7 @@ fn a_crash_during_a_blocking_sync_discards_the_later_calls_and_outputs() {
         for seed in 0..20 {
             let mut world = two_syncs();
             world.sim.reseed(seed);
-            world.order_at(10, N1, 0).stop_at(15).inject(Fault::Crash(N1, Some(model)));
+            world.order_at(10, N1, 0).stop_at(15).inject(KernelFault::Crash(N1, Some(model)));
             assert_eq!(world.seen(100), ["11ms n2 has 1 of n1"]);
             let disk = world.sim.disk(N1).view();
             assert!(!disk.exists("b"));
@@ -96,7 +95,7 @@ fn invariants_see_a_blocked_step_only_after_its_last_sync() {
         }
         Ok(())
     })]);
-    world.order_at(10, N1, 0).order_at(50, N1, 0).stop_at(65).inject(Fault::Crash(N1, None));
+    world.order_at(10, N1, 0).order_at(50, N1, 0).stop_at(65).inject(KernelFault::Crash(N1, None));
     world.until(100);
     assert_eq!(times.take(), [at(0), at(30)]);
 }
@@ -110,7 +109,7 @@ fn invariants_never_see_a_step_that_a_crash_cuts_between_its_syncs() {
             let has_synced_only_a = view.now() == at(20);
             seedbed_sim::ensure(!has_synced_only_a, || "the step is shown too early".to_owned())
         })]);
-        world.stop_at(1).inject(Fault::CrashAt(N1, point));
+        world.stop_at(1).inject(KernelFault::CrashAt(N1, point));
         world.order_at(10, N1, 0).until(100);
     }
 }
@@ -128,8 +127,8 @@ fn an_exit_before_a_blocking_sync_waits_for_the_end_of_the_step() {
 
 #[test]
 fn a_stuck_disk_and_a_pause_each_keep_the_step_waiting() {
-    let stuck = Fault::Disk(N1, DiskFault::new(FailureMode::Stuck, 0));
-    for fault in [stuck, Fault::Pause(N1)] {
+    let stuck = KernelFault::Disk(N1, DiskFault::new(FailureMode::Stuck, 0));
+    for fault in [stuck, KernelFault::Pause(N1)] {
         let mut world = two_syncs();
         let hold = world.order_at(10, N1, 0).stop_at(15).inject(fault).unwrap();
         world.stop_at(50).release(hold);
@@ -141,7 +140,7 @@ fn a_stuck_disk_and_a_pause_each_keep_the_step_waiting() {
 #[test]
 fn a_graceful_stop_waits_for_the_blocked_step() {
     let mut world = two_syncs();
-    world.order_at(10, N1, 0).stop_at(15).inject(Fault::Stop(N1));
+    world.order_at(10, N1, 0).stop_at(15).inject(KernelFault::Stop(N1));
     assert_eq!(world.seen(100).len(), 3);
     assert!(!world.sim.is_up(N1) && world.sim.disk(N1).durable().exists("b"));
 }
@@ -160,7 +159,7 @@ fn a_crash_between_disk_calls_respects_the_blocking_syncs() {
         world.sim.reseed(salt);
         let model = Some(CrashModel::Reorder);
         let point = CrashPoint { at: CrashTiming::Disk, model, blank: false, salt };
-        world.stop_at(1).inject(Fault::CrashAt(N1, point));
+        world.stop_at(1).inject(KernelFault::CrashAt(N1, point));
         let acknowledged = world.order_at(10, N1, 0).seen(100).len();
         let disk = world.sim.disk(N1).view();
         let files = disk.list("").map(|path| format!("{path}:{} ", disk.len(path).unwrap()));
@@ -232,7 +231,7 @@ fn the_notice_has_the_error_and_outputs_that_joined_the_sync_are_dropped() {
 #[test]
 fn a_new_process_gets_no_notice_of_an_old_sync() {
     let mut world = notified();
-    let kill = Fault::Crash(N1, Some(CrashModel::Process));
+    let kill = KernelFault::Crash(N1, Some(CrashModel::Process));
     let hold = world.order_at(10, N1, 0).stop_at(12).inject(kill).unwrap();
     world.sim.release(hold);
     assert_eq!(world.seen(100), ["11ms n2 has 1 of n1"]);
@@ -240,7 +239,7 @@ fn a_new_process_gets_no_notice_of_an_old_sync() {
 
 #[test]
 fn reads_through_a_handle_take_time() {
-    let slow_reads = |config: &mut seedbed_sim::Config| {
+    let slow_reads = |config: &mut seedbed_sim::control::Config| {
         config.hosts[0].disk.read = seedbed_sim::Distribution::Constant(5_000_000);
     };
     let read = obey(|ctx, _, _| {

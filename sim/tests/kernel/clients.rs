@@ -4,10 +4,13 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::control::{
+    CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, Condition, KernelFault, MessageAction, MessageRule,
+    Stop,
+};
 use seedbed_sim::{
-    Answer, CLIENT_REPLY_KIND, CLIENT_REQUEST_KIND, ClientConfig, ClientView, Condition, Context,
-    CrashModel, Distribution, Fault, HistoryEvent, MessageAction, MessageRule, Next, NodeId, OpId,
-    Outcome, Rng, Stop, Target, Workload,
+    Answer, ClientConfig, ClientView, Context, CrashModel, Distribution, HistoryEvent, Next,
+    NodeId, OpId, Outcome, Rng, Target, Workload,
 };
 
 use crate::puppet::{Again, C1, Event, N1, N2, N3, Numbers, Once, Puppet, World, at, ms, puppets};
@@ -97,10 +100,10 @@ fn client_traffic_has_kinds() {
         });
         let (from, to) = (Vec::new(), Vec::new());
         let rule = MessageRule { from, to, kind: Some(kind), nth: 1, action };
-        let hold = world.sim.inject(Fault::Message(rule)).unwrap();
+        let hold = world.sim.inject(KernelFault::Message(rule)).unwrap();
         let sent = world.sim.watch(Condition::Sent { kind: Some(kind), count: 1 });
         assert_eq!(world.sim.run(at(100)), Stop::Condition(sent));
-        assert!(world.sim.rule_met(hold));
+        assert!(world.sim.network().rule_met(hold));
         world.until(100);
         history(&world).pop().unwrap_or_default()
     };
@@ -194,9 +197,9 @@ fn open_loop_queues_overdue_operations() {
     world.stop_at(3000);
     world.sim.finish_clients(Vec::new());
     world.until(4000);
-    let dropped = world.sim.unsent_operations().count();
+    let dropped = world.sim.clients().unsent_operations().count();
     assert!((130..270).contains(&dropped), "{dropped}");
-    assert!(world.sim.clients_finished());
+    assert!(world.sim.clients().have_finished());
     assert!(starts(&world).len() <= begun.len() + 1);
 }
 
@@ -360,7 +363,7 @@ fn replies_are_gated() {
                 ctx.reply(id, op);
             });
         if crashes {
-            let crash = Fault::Crash(N1, Some(CrashModel::Strict));
+            let crash = KernelFault::Crash(N1, Some(CrashModel::Strict));
             world.stop_at(15).inject(crash).unwrap();
         }
         world.until(2000);
@@ -375,7 +378,7 @@ fn clients_can_be_cut_off() {
         client_world::<Once>(ClientConfig::default(), once(Target::Host(N1)), |ctx, id, op| {
             ctx.reply(id, op);
         });
-    world.stop_at(5).inject(Fault::Cut(vec![(N1, C1)].into())).unwrap();
+    world.stop_at(5).inject(KernelFault::Cut(vec![(N1, C1)].into())).unwrap();
     assert_eq!(world.seen(2000), ["11ms n1 asked 1 by c1#1"]);
     assert_eq!(history(&world)[1], "1010ms c1#1 as 0 info");
     assert_eq!(world.sim.messages().cut, 1);
@@ -400,9 +403,9 @@ fn final_operations_are_repeated_until_they_are_ok() {
         }
     });
     world.stop_at(250).finish_clients(vec![(7, Target::Host(N1)), (8, Target::Host(N2))]);
-    assert!(!world.sim.clients_finished());
+    assert!(!world.sim.clients().have_finished());
     world.until(2000);
-    assert!(world.sim.clients_finished());
+    assert!(world.sim.clients().have_finished());
     let history = world.sim.history();
     let finals: Vec<_> = history.iter().filter(|record| record.last).collect();
     let count = |event: &HistoryEvent<u64, u64>| {
@@ -453,7 +456,7 @@ fn submitted_operation_bypasses_the_network() {
     assert_eq!(world.sim.submission(two).answer, Some(Answer::TryElsewhere { hint: Some(N2) }));
     assert_eq!(world.sim.messages().sent, 0);
     assert!(world.sim.history().is_empty());
-    world.sim.inject(Fault::Crash(N1, None)).unwrap();
+    world.sim.inject(KernelFault::Crash(N1, None)).unwrap();
     assert_eq!(world.sim.submit(N1, 3), None);
     assert_eq!(world.sim.submit(NodeId::host(9), 3), None);
 }
@@ -487,7 +490,7 @@ fn final_operation_timeout_backs_off() {
     // The host handles requests serially, so abandoned attempts delay later ones.
     world.stop_at(100).finish_clients(vec![(7, Target::Host(N1))]);
     world.until(10_000);
-    assert!(world.sim.clients_finished(), "{:?}", history(&world));
+    assert!(world.sim.clients().have_finished(), "{:?}", history(&world));
     let ends = world.sim.operations();
     assert!((3..8).contains(&ends.info), "{ends:?}");
     assert_eq!(ends.ok, 1);
@@ -508,7 +511,7 @@ fn a_slow_reply_sets_the_timeout_of_the_next_final_operation() {
         );
         world.stop_at(100).finish_clients(vec![(7, Target::Host(N1)); operations]);
         world.until(60_000);
-        assert!(world.sim.clients_finished());
+        assert!(world.sim.clients().have_finished());
         world.sim.records().iter().filter(|record| record.timed_out).count()
     };
     assert!(timeouts(1) >= 3);
@@ -577,11 +580,11 @@ fn clients_contact_only_the_healed_core() {
             }
         },
     );
-    world.stop_at(20).inject(Fault::Crash(N2, None)).expect("n2 is up");
+    world.stop_at(20).inject(KernelFault::Crash(N2, None)).expect("n2 is up");
     world.sim.heal_core(&[N3]);
     world.sim.finish_clients(vec![(7, Target::Leader), (8, Target::Any)]);
     let seen = world.seen(1000);
-    assert!(world.sim.clients_finished());
+    assert!(world.sim.clients().have_finished());
     assert_eq!(seen.len(), 5, "expected three refusals and two replies from n3: {seen:?}");
     assert!(seen.iter().all(|line| line.contains(" n3 asked ")), "{seen:?}");
 }
@@ -595,9 +598,9 @@ fn final_operations_can_be_delayed() {
     let (first, finals) = (vec![(7, Target::Host(N1))], vec![(8, Target::Host(N2))]);
     world.stop_at(100).finish_clients_later(first, ms(500), finals);
     world.until(599);
-    assert!(!world.sim.clients_finished());
+    assert!(!world.sim.clients().have_finished());
     world.until(700);
-    assert!(world.sim.clients_finished());
+    assert!(world.sim.clients().have_finished());
     let history = world.sim.history();
     let begun = history.iter().filter_map(|record| match record.event {
         HistoryEvent::Invoke { op, .. } => Some((op, record.time.nanos() / 1_000_000)),

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::LocalTime;
+use seedbed_sim::control::{KernelFault, Stop};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{LocalTime, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, World, at, ms};
 
@@ -52,7 +53,7 @@ fn absent_host_never_boots_and_is_not_a_peer() {
 
 type Reading = (LocalTime, (LocalTime, LocalTime), Duration);
 
-fn read_at(millis: u64, tune: impl Fn(&mut seedbed_sim::HostConfig)) -> Reading {
+fn read_at(millis: u64, tune: impl Fn(&mut seedbed_sim::control::HostConfig)) -> Reading {
     let read = Rc::new(RefCell::new(None));
     let out = read.clone();
     let mut world = World::tuned(
@@ -115,7 +116,7 @@ fn timers_run_on_the_monotonic_clock() {
 #[test]
 fn clocks_keep_running_while_a_host_is_down() {
     let mut world = World::new(1, |_, _, _| {});
-    let hold = world.stop_at(10).inject(seedbed_sim::Fault::Crash(N1, None)).unwrap();
+    let hold = world.stop_at(10).inject(KernelFault::Crash(N1, None)).unwrap();
     world.stop_at(50).release(hold);
     world.until(60);
     assert_eq!(world.log.take_boots(), [(ms(0), N1), (ms(50), N1)]);

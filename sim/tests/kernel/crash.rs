@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_sim::{CrashModel, Fault, RESTARTED, Stop, UNSYNCED_DATA_LOST};
+use seedbed_sim::CrashModel;
+use seedbed_sim::control::{KernelFault, RESTARTED, Stop, UNSYNCED_DATA_LOST};
 
 use crate::puppet::{Event, N1, N2, World, at, ms, obey, word};
 
-fn crash(world: &mut World, millis: u64, model: CrashModel) -> seedbed_sim::HoldId {
-    let hold = world.stop_at(millis).inject(Fault::Crash(N1, Some(model)));
+fn crash(world: &mut World, millis: u64, model: CrashModel) -> seedbed_sim::control::HoldId {
+    let hold = world.stop_at(millis).inject(KernelFault::Crash(N1, Some(model)));
     hold.expect("n1 is up")
 }
 
@@ -90,7 +91,7 @@ fn torn_write_ends_at_a_sector_boundary() {
                 obey(|ctx, _, _| ctx.disk().append("log", &[1; 1200]).unwrap()),
             );
             world.order_at(1, N1, 0);
-            world.stop_at(2).inject(Fault::Crash(N1, None)).unwrap();
+            world.stop_at(2).inject(KernelFault::Crash(N1, None)).unwrap();
             world.sim.view().disk(N1).len("log").unwrap_or(0)
         })
         .collect();
@@ -168,9 +169,9 @@ fn fault_without_effect_returns_no_hold() {
     let mut world = World::obeying(1, |_, _, _| {});
     crash(&mut world, 5, CrashModel::Strict);
     let before = world.sim.digest();
-    assert_eq!(world.sim.inject(Fault::Crash(N1, None)), None);
-    assert_eq!(world.sim.inject(Fault::Pause(N1)), None);
-    assert_eq!(world.sim.inject(Fault::Cut(Vec::new().into())), None);
+    assert_eq!(world.sim.inject(KernelFault::Crash(N1, None)), None);
+    assert_eq!(world.sim.inject(KernelFault::Pause(N1)), None);
+    assert_eq!(world.sim.inject(KernelFault::Cut(Vec::new().into())), None);
     assert_eq!(world.sim.digest(), before);
 }
 
@@ -195,7 +196,7 @@ fn supervisor_restarts_a_host_that_crashes_itself() {
     world.until(1005);
     assert!(world.sim.is_up(N1));
     assert_eq!(world.log.take(), ["6ms n2 has 1 of n1"]);
-    let restarted = world.sim.milestones().find(|times| times.name == RESTARTED).unwrap();
+    let restarted = world.sim.milestones().times().find(|times| times.name == RESTARTED).unwrap();
     assert_eq!(restarted.first, Some(at(1005)));
 }
 
@@ -238,7 +239,8 @@ fn losing_unsynced_data_reaches_a_builtin_milestone() {
         });
         world.order_at(1, N1, 0);
         crash(&mut world, 5, CrashModel::Strict);
-        let milestone = world.sim.milestones().find(|times| times.name == UNSYNCED_DATA_LOST);
+        let milestone =
+            world.sim.milestones().times().find(|times| times.name == UNSYNCED_DATA_LOST);
         assert_eq!(milestone.unwrap().first, lost);
         assert_eq!(world.sim.run(at(9)), Stop::Idle);
     }

@@ -1,9 +1,9 @@
 //! Digests: identical runs have the same digest, and any difference changes it.
 
-use seedbed_sim::{
-    ClientConfig, CrashModel, Distribution, Fault, MessageAction, MessageRule, Probability,
-    Shaping, Stop, TraceEntry, Tracer,
+use seedbed_sim::control::{
+    KernelFault, MessageAction, MessageRule, Shaping, Stop, TraceEntry, Tracer,
 };
+use seedbed_sim::{ClientConfig, CrashModel, Distribution, Probability};
 
 use crate::asker::RandomWorkload;
 use crate::puppet::{C1, Event, N1, N2, N3, World, at, ms, puppets, word};
@@ -79,9 +79,9 @@ fn mixed(variation: Variation) -> (u64, u64) {
     }
     world.sim.add_client(Box::new(RandomWorkload), ClientConfig::default(), at(15));
     let mut faults = [
-        (variation.cut_at, Fault::Cut(vec![(N1, N3), (C1, N2)].into())),
-        (variation.crash_at, Fault::Crash(N2, Some(CrashModel::Torn))),
-        (80, Fault::Pause(N1)),
+        (variation.cut_at, KernelFault::Cut(vec![(N1, N3), (C1, N2)].into())),
+        (variation.crash_at, KernelFault::Crash(N2, Some(CrashModel::Torn))),
+        (80, KernelFault::Pause(N1)),
     ];
     faults.sort_by_key(|(millis, _)| *millis);
     for (millis, fault) in faults {
@@ -138,9 +138,9 @@ fn bit_without_effect_changes_the_digest() {
                 ctx.set_timer(2, ms(1000));
             }
         });
-        world.sim.inject(Fault::Cut(vec![(N1, N2)].into())).unwrap();
+        world.sim.inject(KernelFault::Cut(vec![(N1, N2)].into())).unwrap();
         assert_eq!(world.sim.run(at(cut_at)), Stop::Until);
-        world.sim.inject(Fault::Cut(vec![(N2, N1)].into())).unwrap();
+        world.sim.inject(KernelFault::Cut(vec![(N2, N1)].into())).unwrap();
         world.sim.run(at(500));
         assert_eq!(world.sim.messages().cut, 1);
         world.print()
@@ -166,13 +166,13 @@ fn every_setting_of_a_fault_changes_the_digest() {
         let rare = Probability::from_ratio(1, 1 << 32);
         let mut shaping = Shaping { loss: rare, ..Shaping::default() };
         change(&mut shaping);
-        Fault::Shape(vec![(N1, N2)].into(), shaping)
+        KernelFault::Shape(vec![(N1, N2)].into(), shaping)
     };
     let message = |change: &dyn Fn(&mut MessageRule)| {
         let (from, to, action) = (vec![N1], vec![N2], MessageAction::Lose);
         let mut rule = MessageRule { from, to, kind: Some(1), nth: 1, action };
         change(&mut rule);
-        Fault::Message(rule)
+        KernelFault::Message(rule)
     };
     let rare = Probability::from_ratio(1, 1 << 32);
     let faults = [
@@ -199,16 +199,16 @@ fn every_setting_of_a_fault_changes_the_digest() {
         message(&|fault| fault.action = MessageAction::Duplicate),
         message(&|fault| fault.action = MessageAction::Delay(1)),
         message(&|fault| fault.action = MessageAction::Delay(2)),
-        Fault::Cut(vec![(N1, N2)].into()),
-        Fault::Clog(vec![(N1, N2)].into()),
-        Fault::CutKinds(vec![(N1, N2)].into(), vec![1]),
-        Fault::CutKinds(vec![(N1, N2)].into(), vec![2]),
-        Fault::CutKinds(vec![(N1, N3)].into(), vec![1]),
-        Fault::Pause(N1),
-        Fault::Pause(N2),
-        Fault::Crash(N1, Some(CrashModel::Torn)),
-        Fault::Crash(N1, Some(CrashModel::Strict)),
-        Fault::Crash(N1, None),
+        KernelFault::Cut(vec![(N1, N2)].into()),
+        KernelFault::Clog(vec![(N1, N2)].into()),
+        KernelFault::CutKinds(vec![(N1, N2)].into(), vec![1]),
+        KernelFault::CutKinds(vec![(N1, N2)].into(), vec![2]),
+        KernelFault::CutKinds(vec![(N1, N3)].into(), vec![1]),
+        KernelFault::Pause(N1),
+        KernelFault::Pause(N2),
+        KernelFault::Crash(N1, Some(CrashModel::Torn)),
+        KernelFault::Crash(N1, Some(CrashModel::Strict)),
+        KernelFault::Crash(N1, None),
     ];
     let digests = faults.map(|fault| {
         let mut world = World::new(3, |_, _, _| {});

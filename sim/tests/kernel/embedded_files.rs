@@ -76,7 +76,7 @@ impl Node for Shards {
 fn each_protocol_has_its_own_root_its_own_notices_and_its_effects_in_order() {
     let mut host = NodeHarness::<Shards>::new(N1, 1, (), 0);
     // On ext4, the first sync has the file's name to store.
-    host.disk_mut().set_file_system(seedbed_sim::FileSystemKind::Ext4);
+    host.disk_mut().set_file_system(seedbed_sim::control::FileSystemKind::Ext4);
     let effects = host.boot();
     assert_eq!(Vec::from_iter(host.disk().view().list("")), ["a/data", "ab/data"]);
     let send = |value| Effect::Send { to: N1, message: word(value) };

@@ -1,9 +1,9 @@
 //! Injecting, releasing and healing faults.
 
-use seedbed_sim::{
-    CrashModel, Distribution, Fault, HoldId, LinkFilter, MessageAction, MessageRule, NodeId,
-    Probability, Shaping, UNSYNCED_DATA_LOST,
+use seedbed_sim::control::{
+    HoldId, KernelFault, LinkFilter, MessageAction, MessageRule, Shaping, UNSYNCED_DATA_LOST,
 };
+use seedbed_sim::{CrashModel, Distribution, NodeId, Probability};
 
 use crate::puppet::{N1, N2, N3, Word, World, obey, word};
 
@@ -13,7 +13,7 @@ fn senders() -> World {
     World::obeying(3, |ctx, me, order| ctx.send(if me == N1 { N2 } else { N1 }, word(order)))
 }
 
-fn inject(world: &mut World, millis: u64, fault: Fault) -> HoldId {
+fn inject(world: &mut World, millis: u64, fault: KernelFault) -> HoldId {
     world.stop_at(millis).inject(fault).expect("the fault takes effect")
 }
 
@@ -21,8 +21,8 @@ fn inject(world: &mut World, millis: u64, fault: Fault) -> HoldId {
 fn cut_drops_messages_in_one_direction() {
     let mut world = senders();
     world.order_at(5, N1, 1);
-    let hold = inject(&mut world, 5, Fault::Cut(vec![(N1, N2)].into()));
-    assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N2, N1));
+    let hold = inject(&mut world, 5, KernelFault::Cut(vec![(N1, N2)].into()));
+    assert!(world.sim.network().is_cut(N1, N2) && !world.sim.network().is_cut(N2, N1));
     world.order_at(10, N1, 2).order_at(10, N2, 3);
     assert_eq!(world.seen(20), ["6ms n2 has 1 of n1", "11ms n1 has 3 of n2"]);
     world.sim.release(hold);
@@ -41,7 +41,7 @@ fn gated_message_uses_the_link_state_at_departure() {
         ctx.send(N2, word(1));
     });
     world.order_at(5, N1, 0);
-    inject(&mut world, 10, Fault::Cut(vec![(N1, N2)].into()));
+    inject(&mut world, 10, KernelFault::Cut(vec![(N1, N2)].into()));
     assert_eq!(world.seen(40), Vec::<String>::new());
     assert_eq!(world.sim.messages().cut, 1);
 }
@@ -52,7 +52,7 @@ fn clog_queues_messages_until_released() {
     let mut world = World::tuned(
         3,
         |config| {
-            let slow = seedbed_sim::LinkConfig {
+            let slow = seedbed_sim::control::LinkConfig {
                 latency: Distribution::Constant(7_000_000),
                 ..config.network.everywhere.clone()
             };
@@ -60,8 +60,8 @@ fn clog_queues_messages_until_released() {
         },
         obey(|ctx, me, order| ctx.send(if me == N1 { N2 } else { N1 }, word(order))),
     );
-    let first = inject(&mut world, 5, Fault::Clog(vec![(N1, N2), (N3, N1)].into()));
-    let second = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)].into()));
+    let first = inject(&mut world, 5, KernelFault::Clog(vec![(N1, N2), (N3, N1)].into()));
+    let second = inject(&mut world, 5, KernelFault::Clog(vec![(N1, N2)].into()));
     world.order_at(10, N1, 1).order_at(11, N3, 2).order_at(12, N1, 3).order_at(13, N2, 4);
     assert_eq!(world.seen(20), ["14ms n1 has 4 of n2"]);
     assert_eq!(world.sim.messages().in_flight_at_end, 3);
@@ -76,13 +76,13 @@ fn clog_queues_messages_until_released() {
 #[test]
 fn link_recovers_when_its_last_cut_is_released() {
     let mut world = senders();
-    let first = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N2, N1)].into()));
-    let second = inject(&mut world, 6, Fault::Cut(vec![(N1, N2)].into()));
+    let first = inject(&mut world, 5, KernelFault::Cut(vec![(N1, N2), (N2, N1)].into()));
+    let second = inject(&mut world, 6, KernelFault::Cut(vec![(N1, N2)].into()));
     world.sim.release(first);
     world.sim.release(first);
-    assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N2, N1));
+    assert!(world.sim.network().is_cut(N1, N2) && !world.sim.network().is_cut(N2, N1));
     world.sim.release(second);
-    assert!(!world.sim.is_cut(N1, N2));
+    assert!(!world.sim.network().is_cut(N1, N2));
     world.order_at(10, N1, 1);
     assert_eq!(world.seen(20), ["11ms n2 has 1 of n1"]);
 }
@@ -96,14 +96,14 @@ fn heal_ends_every_hold() {
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
     let holds = [
-        inject(&mut world, 5, Fault::Cut(vec![(N1, N2)].into())),
-        inject(&mut world, 5, Fault::Clog(vec![(N1, N2), (N2, N1)].into())),
-        inject(&mut world, 5, Fault::Shape(vec![(N3, N1)].into(), always)),
-        inject(&mut world, 5, Fault::Pause(N1)),
-        inject(&mut world, 5, Fault::Crash(N3, Some(CrashModel::Strict))),
+        inject(&mut world, 5, KernelFault::Cut(vec![(N1, N2)].into())),
+        inject(&mut world, 5, KernelFault::Clog(vec![(N1, N2), (N2, N1)].into())),
+        inject(&mut world, 5, KernelFault::Shape(vec![(N3, N1)].into(), always)),
+        inject(&mut world, 5, KernelFault::Pause(N1)),
+        inject(&mut world, 5, KernelFault::Crash(N3, Some(CrashModel::Strict))),
     ];
     world.order_at(10, N2, 1);
-    inject(&mut world, 11, Fault::Message(rule));
+    inject(&mut world, 11, KernelFault::Message(rule));
     world.stop_at(20).heal();
     world.order_at(30, N1, 2).order_at(30, N2, 3).order_at(30, N3, 4);
     let expected = [
@@ -124,11 +124,11 @@ fn heal_ends_every_hold() {
 fn release_frees_only_the_targets_of_that_hold() {
     let mut world = senders();
     let lossy = || Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
-    let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
-    let shape = inject(&mut world, 5, Fault::Shape(vec![(N3, N1)].into(), lossy()));
-    let other = inject(&mut world, 5, Fault::Shape(vec![(N2, N1)].into(), lossy()));
-    let pause = inject(&mut world, 5, Fault::Pause(N3));
-    inject(&mut world, 5, Fault::Crash(N2, Some(CrashModel::Strict)));
+    let cut = inject(&mut world, 5, KernelFault::Cut(vec![(N1, N2), (N3, N1)].into()));
+    let shape = inject(&mut world, 5, KernelFault::Shape(vec![(N3, N1)].into(), lossy()));
+    let other = inject(&mut world, 5, KernelFault::Shape(vec![(N2, N1)].into(), lossy()));
+    let pause = inject(&mut world, 5, KernelFault::Pause(N3));
+    inject(&mut world, 5, KernelFault::Crash(N2, Some(CrashModel::Strict)));
     assert!(world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1), (N1, N3)].into())));
     assert!(
         !world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1), (N1, N3)].into())),
@@ -136,7 +136,11 @@ fn release_frees_only_the_targets_of_that_hold() {
     );
     world.sim.release(shape);
     world.sim.release(pause);
-    assert!(!world.sim.is_paused(N3) && !world.sim.is_cut(N3, N1) && world.sim.is_cut(N1, N2));
+    assert!(
+        !world.sim.is_paused(N3)
+            && !world.sim.network().is_cut(N3, N1)
+            && world.sim.network().is_cut(N1, N2)
+    );
     world.order_at(10, N3, 1);
     assert_eq!(world.seen(15), ["11ms n1 has 1 of n3"]);
     assert!(!world.sim.is_up(N2));
@@ -153,13 +157,13 @@ fn release_frees_only_the_targets_of_that_hold() {
 #[test]
 fn single_links_of_a_cut_or_clog_can_be_freed() {
     let mut world = senders();
-    let cut = inject(&mut world, 5, Fault::Cut(vec![(N1, N2), (N3, N1)].into()));
-    let clog = inject(&mut world, 5, Fault::Clog(vec![(N2, N1)].into()));
+    let cut = inject(&mut world, 5, KernelFault::Cut(vec![(N1, N2), (N3, N1)].into()));
+    let clog = inject(&mut world, 5, KernelFault::Clog(vec![(N2, N1)].into()));
     world.order_at(6, N2, 1);
     assert!(world.sim.free_links_of(clog, &mut LinkFilter::new(vec![(N2, N1)].into())));
     assert!(world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1)].into())));
     assert!(!world.sim.free_links_of(cut, &mut LinkFilter::new(vec![(N3, N1)].into())));
-    assert!(world.sim.is_cut(N1, N2) && !world.sim.is_cut(N3, N1));
+    assert!(world.sim.network().is_cut(N1, N2) && !world.sim.network().is_cut(N3, N1));
     assert_eq!(world.seen(20), ["7ms n1 has 1 of n2"]);
 }
 
@@ -167,14 +171,14 @@ fn single_links_of_a_cut_or_clog_can_be_freed() {
 #[test]
 fn restart_ends_the_hold_of_a_crash() {
     let mut world = senders();
-    let hold = inject(&mut world, 5, Fault::Crash(N1, Some(CrashModel::Strict)));
+    let hold = inject(&mut world, 5, KernelFault::Crash(N1, Some(CrashModel::Strict)));
     assert!(world.sim.restart(N1));
     world.until(6);
-    inject(&mut world, 7, Fault::Crash(N1, Some(CrashModel::Strict)));
+    inject(&mut world, 7, KernelFault::Crash(N1, Some(CrashModel::Strict)));
     world.sim.release(hold);
     world.until(10);
     assert!(!world.sim.is_up(N1));
-    assert_eq!(world.sim.milestone_index(UNSYNCED_DATA_LOST), Some(1));
+    assert_eq!(world.sim.milestones().index_of(UNSYNCED_DATA_LOST), Some(1));
 }
 
 fn run_with_rule(
@@ -189,14 +193,14 @@ fn run_with_rule(
         ctx.send(to, Word { kind: (order % 2) as u8, value: order });
     });
     let rule = MessageRule { from: from.to_vec(), to: to.to_vec(), kind, nth, action };
-    let hold = inject(&mut world, 1, Fault::Message(rule));
+    let hold = inject(&mut world, 1, KernelFault::Message(rule));
     for order in 0..4 {
-        assert_eq!(world.sim.rule_met(hold), order > 2, "before order {order}");
+        assert_eq!(world.sim.network().rule_met(hold), order > 2, "before order {order}");
         world.order_at(10 * (order + 1), N1, order);
         world.order_at(10 * (order + 1), N3, 10 + order).until(10 * (order + 1));
     }
     world.until(100);
-    assert!(world.sim.rule_met(hold));
+    assert!(world.sim.network().rule_met(hold));
     world.log.take().into_iter().filter(|line| !line.contains("n1 has")).collect()
 }
 
@@ -227,8 +231,8 @@ fn rule_loses_delays_or_duplicates_one_message() {
 fn clog_queues_duplicates() {
     let mut world = senders();
     let double = Shaping { duplicate: Probability::ALWAYS, ..Shaping::default() };
-    inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), double));
-    let hold = inject(&mut world, 5, Fault::Clog(vec![(N1, N2)].into()));
+    inject(&mut world, 5, KernelFault::Shape(vec![(N1, N2)].into(), double));
+    let hold = inject(&mut world, 5, KernelFault::Clog(vec![(N1, N2)].into()));
     world.order_at(10, N1, 1);
     assert_eq!(world.seen(20), Vec::<String>::new());
     let messages = world.sim.messages();
@@ -245,7 +249,7 @@ fn clog_queues_duplicates() {
 fn delay_rule_also_delays_the_duplicate() {
     let mut world = senders();
     let rule = |action| {
-        Fault::Message(MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action })
+        KernelFault::Message(MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action })
     };
     inject(&mut world, 5, rule(MessageAction::Duplicate));
     inject(&mut world, 5, rule(MessageAction::Delay(20_000_000)));
@@ -261,7 +265,7 @@ fn shaping_delays_messages_sent_while_it_is_active() {
     let mut world = senders();
     let delay = Distribution::Constant(20_000_000);
     let slow = Shaping { delay, ..Shaping::default() };
-    let hold = inject(&mut world, 5, Fault::Shape(vec![(N1, N2)].into(), slow));
+    let hold = inject(&mut world, 5, KernelFault::Shape(vec![(N1, N2)].into(), slow));
     world.order_at(10, N1, 1).order_at(10, N2, 2);
     world.stop_at(12).release(hold);
     world.order_at(13, N1, 3);
@@ -278,11 +282,11 @@ fn duplication_on_client_links_has_no_effect() {
     let both = Shaping { loss: Probability::ALWAYS, ..double.clone() };
     let sim = world.stop_at(5);
     assert_eq!(
-        sim.inject(Fault::Shape(vec![(client, N1), (N1, client)].into(), double.clone())),
+        sim.inject(KernelFault::Shape(vec![(client, N1), (N1, client)].into(), double.clone())),
         None
     );
-    assert!(sim.inject(Fault::Shape(vec![(client, N1), (N1, N2)].into(), double)).is_some());
-    assert!(sim.inject(Fault::Shape(vec![(client, N1)].into(), both)).is_some());
+    assert!(sim.inject(KernelFault::Shape(vec![(client, N1), (N1, N2)].into(), double)).is_some());
+    assert!(sim.inject(KernelFault::Shape(vec![(client, N1)].into(), both)).is_some());
 }
 
 /// The hosts of the core run and can reach each other. All message rules end.
@@ -299,15 +303,15 @@ fn heal_core_keeps_faults_outside_the_core() {
     let always = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
     let rule =
         MessageRule { from: vec![], to: vec![], kind: None, nth: 1, action: MessageAction::Lose };
-    inject(&mut world, 5, Fault::Cut(every_link().into()));
-    inject(&mut world, 5, Fault::Clog(every_link().into()));
-    inject(&mut world, 5, Fault::CutKinds(every_link().into(), vec![0]));
-    inject(&mut world, 5, Fault::Shape(every_link().into(), always));
-    inject(&mut world, 5, Fault::Crash(N2, None));
-    inject(&mut world, 5, Fault::Pause(N3));
-    inject(&mut world, 5, Fault::Crash(n4, None));
-    inject(&mut world, 5, Fault::Pause(n5));
-    inject(&mut world, 5, Fault::Message(rule));
+    inject(&mut world, 5, KernelFault::Cut(every_link().into()));
+    inject(&mut world, 5, KernelFault::Clog(every_link().into()));
+    inject(&mut world, 5, KernelFault::CutKinds(every_link().into(), vec![0]));
+    inject(&mut world, 5, KernelFault::Shape(every_link().into(), always));
+    inject(&mut world, 5, KernelFault::Crash(N2, None));
+    inject(&mut world, 5, KernelFault::Pause(N3));
+    inject(&mut world, 5, KernelFault::Crash(n4, None));
+    inject(&mut world, 5, KernelFault::Pause(n5));
+    inject(&mut world, 5, KernelFault::Message(rule));
     world.stop_at(20).heal_core(&[N1, N2, N3]);
     world.order_at(30, N1, 1).order_at(31, N2, 2).order_at(32, N3, 3);
     let expected = [
@@ -320,7 +324,11 @@ fn heal_core_keeps_faults_outside_the_core() {
     ];
     assert_eq!(world.seen(100), expected);
     assert!(!world.sim.is_up(n4) && world.sim.is_up(n5) && world.sim.is_paused(n5));
-    assert!(world.sim.is_cut(N1, n4) && world.sim.is_cut(n5, N1) && !world.sim.is_cut(N1, N2));
+    assert!(
+        world.sim.network().is_cut(N1, n4)
+            && world.sim.network().is_cut(n5, N1)
+            && !world.sim.network().is_cut(N1, N2)
+    );
     // A full heal ends the remaining faults.
     world.sim.heal();
     world.order_at(120, n4, 4);

@@ -155,7 +155,7 @@ fn timers_milestones_and_writes_are_not_gated() {
     world.order_at(5, N1, 0);
     assert_eq!(world.seen(9), ["7ms n1 timer 1"]);
     assert_eq!(world.sim.view().disk(N1).len("log"), Some(9));
-    let reached = world.sim.milestones().find(|times| times.name == "there").unwrap();
+    let reached = world.sim.milestones().times().find(|times| times.name == "there").unwrap();
     assert_eq!(reached.first, Some(at(5)));
     world.until(40);
     assert_eq!(world.sim.view().durable(N1).len("log"), Some(5), "the later write is unsynced");

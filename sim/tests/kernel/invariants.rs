@@ -3,9 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Answer, CrashModel, Cursor, Fault, NODE_PANICKED, Observation, Stop, View, Watch, violation,
-};
+use seedbed_sim::control::{KernelFault, NODE_PANICKED, Stop};
+use seedbed_sim::{Answer, CrashModel, Cursor, Observation, View, Watch, violation};
 
 use crate::puppet::{Event, FINGERPRINTED, N1, N2, Puppet, World, at, ms, obey, word};
 use crate::spy::spy;
@@ -82,7 +81,7 @@ fn each_observation_is_reported_at_its_time() {
         ]
     );
     world.order_at(50, N1, 8);
-    world.stop_at(55).inject(Fault::Crash(N1, Some(CrashModel::Strict))).unwrap();
+    world.stop_at(55).inject(KernelFault::Crash(N1, Some(CrashModel::Strict))).unwrap();
     world.sim.restart(N1);
     world.until(60);
     assert_eq!(
@@ -123,7 +122,7 @@ fn invariants_skip_steps_with_an_unchanged_fingerprint() {
     }
     world.until(11);
     assert_eq!(observed.take(), ["5ms n1 1", "7ms n2 1", "8ms n1 0"]);
-    world.stop_at(12).inject(Fault::Crash(N1, None)).unwrap();
+    world.stop_at(12).inject(KernelFault::Crash(N1, None)).unwrap();
     world.sim.restart(N1);
     world.until(13);
     assert_eq!(
@@ -288,7 +287,7 @@ fn arrivals_are_observed_before_the_handler_runs() {
     });
     world.sim.set_invariants(vec![watcher]);
     world.order_at(5, N1, 7).until(50);
-    world.stop_at(60).inject(Fault::Cut(vec![(N1, N2)].into())).unwrap();
+    world.stop_at(60).inject(KernelFault::Cut(vec![(N1, N2)].into())).unwrap();
     world.order_at(61, N1, 8).until(100);
     let mut observed = observed.take();
     observed.sort_unstable();
@@ -298,7 +297,7 @@ fn arrivals_are_observed_before_the_handler_runs() {
 /// A fault disturbs a host if it targets the host or at least half of its links.
 #[test]
 fn fault_marks_only_affected_hosts_as_disturbed() {
-    let disturbed = |fault: Fault| {
+    let disturbed = |fault: KernelFault| {
         let mut world = World::new(4, |_, _, _| {});
         world.stop_at(5).inject(fault).unwrap();
         world.until(10);
@@ -307,13 +306,13 @@ fn fault_marks_only_affected_hosts_as_disturbed() {
         hosts.filter(|host| view.was_disturbed(*host)).collect::<Vec<_>>()
     };
     let [n3, n4] = [2, 3].map(seedbed_sim::NodeId::host);
-    assert_eq!(disturbed(Fault::Pause(N2)), [N2]);
-    assert_eq!(disturbed(Fault::Crash(n3, None)), [n3]);
+    assert_eq!(disturbed(KernelFault::Pause(N2)), [N2]);
+    assert_eq!(disturbed(KernelFault::Crash(n3, None)), [n3]);
     let to_and_from = |host| {
         let others = [N1, N2, n3, n4].into_iter().filter(move |other| *other != host);
         others.flat_map(move |other| [(host, other), (other, host)]).collect::<Vec<_>>()
     };
-    assert_eq!(disturbed(Fault::Clog(to_and_from(n4).into())), [n4]);
+    assert_eq!(disturbed(KernelFault::Clog(to_and_from(n4).into())), [n4]);
     let halves = [N1, N2].into_iter().flat_map(|one| [(one, n3), (n3, one), (one, n4), (n4, one)]);
-    assert_eq!(disturbed(Fault::Cut(halves.collect::<Vec<_>>().into())), [N1, N2, n3, n4]);
+    assert_eq!(disturbed(KernelFault::Cut(halves.collect::<Vec<_>>().into())), [N1, N2, n3, n4]);
 }

@@ -1,6 +1,7 @@
 //! Milestones: when a run first reaches them, and when it reaches them again after the heal.
 
-use seedbed_sim::{Fault, HostValue, Milestone, SimTime, Stop};
+use seedbed_sim::control::{KernelFault, Stop};
+use seedbed_sim::{HostValue, Milestone, SimTime};
 
 use crate::puppet::{Event, N1, N2, N3, Puppet, World, at, ms};
 
@@ -28,7 +29,7 @@ fn states(count: u32) -> World {
 type Times = (Option<SimTime>, Option<SimTime>);
 
 fn times(world: &World, name: &str) -> Times {
-    let found = world.sim.milestones().find(|times| times.name == name).unwrap();
+    let found = world.sim.milestones().times().find(|times| times.name == name).unwrap();
     (found.first, found.after_heal)
 }
 
@@ -50,7 +51,7 @@ fn milestones_keep_the_time_they_were_first_reached() {
 fn everywhere_ignores_crashed_hosts() {
     let mut world = states(3);
     world.order_at(5, N1, 5).order_at(5, N2, 5);
-    world.stop_at(9).inject(Fault::Crash(N3, None)).unwrap();
+    world.stop_at(9).inject(KernelFault::Crash(N3, None)).unwrap();
     world.until(20);
     assert_eq!(times(&world, "all"), (Some(at(9)), None));
 }
@@ -73,7 +74,7 @@ fn everywhere_waits_until_all_hosts_have_booted() {
 fn milestones_are_evaluated_again_after_the_heal() {
     let mut world = states(3);
     world.order_at(5, N1, 5).order_at(5, N2, 5).order_at(5, N3, 5).order_at(6, N1, 7);
-    world.stop_at(10).inject(Fault::Crash(N3, None)).unwrap();
+    world.stop_at(10).inject(KernelFault::Crash(N3, None)).unwrap();
     world.order_at(11, N1, 5).until(12);
     assert_eq!(times(&world, "all"), (Some(at(5)), None));
     world.stop_at(20).heal();
@@ -118,7 +119,7 @@ fn host_times_are_recorded_on_request() {
         world
     };
     let world = run(true);
-    let by_host = world.sim.host_times();
+    let by_host = world.sim.milestones().host_times();
     assert_eq!(
         by_host,
         [
@@ -127,7 +128,7 @@ fn host_times_are_recorded_on_request() {
         ]
     );
     let plain = run(false);
-    assert!(plain.sim.host_times().is_empty());
+    assert!(plain.sim.milestones().host_times().is_empty());
     for name in ["some", "all", "own"] {
         assert_eq!(times(&world, name), times(&plain, name), "{name}");
     }
@@ -143,13 +144,13 @@ fn host_times_are_kept_across_the_heal() {
     let mut world = states(3);
     world.sim.keep_host_times();
     world.order_at(5, N1, 5);
-    let crash = world.stop_at(6).inject(Fault::Crash(N2, None)).unwrap();
+    let crash = world.stop_at(6).inject(KernelFault::Crash(N2, None)).unwrap();
     world.order_at(7, N3, 5).until(8);
     assert_eq!(times(&world, "all").0, Some(at(7)));
     world.stop_at(9).release(crash);
     world.stop_at(10).heal();
     world.order_at(12, N2, 5).order_at(13, N1, 5).until(20);
-    let (_, hosts) = world.sim.host_times().remove(0);
+    let (_, hosts) = world.sim.milestones().host_times().remove(0);
     assert_eq!(hosts, [(N1, at(5)), (N2, at(12)), (N3, at(7))]);
 }
 
@@ -180,7 +181,7 @@ fn converged_requires_equal_values_on_all_running_hosts() {
     world.order_at(16, N1, 5).order_at(17, N2, 5).until(20);
     assert_eq!(times(&world, "five"), (None, None), "n3 has four");
     // Crashed hosts are ignored.
-    world.stop_at(21).inject(Fault::Crash(N3, None)).unwrap();
+    world.stop_at(21).inject(KernelFault::Crash(N3, None)).unwrap();
     world.until(25);
     assert_eq!(times(&world, "five"), (Some(at(21)), None));
     world.stop_at(30).heal();

@@ -3,11 +3,11 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use seedbed_sim::control::{Config, KernelFault, LinkConfig, Simulation, Stop, Transport};
 use seedbed_sim::rng::{Purpose, Streams, hash_name, mix};
 use seedbed_sim::{
-    Answer, Config, Context, Distribution, Embedded, EmbeddedOutput, Embeds, Fault, Item,
-    LinkConfig, Message, Milestone, Node, NodeId, Observation, Op, OpId, Ret, Service, Sim, Stop,
-    Transport, Watch, lift, violation,
+    Answer, Context, Distribution, Embedded, EmbeddedOutput, Embeds, Item, Message, Milestone,
+    Node, NodeId, Observation, Op, OpId, Ret, Service, Watch, lift, violation,
 };
 use serde::{Deserialize, Serialize};
 
@@ -201,11 +201,11 @@ impl<S: Numbered> Node for Store<S> {
     }
 }
 
-fn world<N: Numbered>(hosts: u32) -> (Sim<N>, EventLog) {
+fn world<N: Numbered>(hosts: u32) -> (Simulation<N>, EventLog) {
     world_of(hosts, Transport::Datagram)
 }
 
-fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Sim<N>, EventLog) {
+fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Simulation<N>, EventLog) {
     let log = EventLog::default();
     let mut config = Config::new(3, hosts);
     config.boot_spread = ms(0);
@@ -215,10 +215,10 @@ fn world_of<N: Numbered>(hosts: u32, transport: Transport) -> (Sim<N>, EventLog)
     for host in &mut config.hosts {
         host.disk.sync = Distribution::Constant(10_000_000);
     }
-    (Sim::new(config, log.clone()), log)
+    (Simulation::new(config, log.clone()), log)
 }
 
-fn declare<N: Embeds<Journal>>(sim: &mut Sim<N>, project: fn(&N) -> &Journal) {
+fn declare<N: Embeds<Journal>>(sim: &mut Simulation<N>, project: fn(&N) -> &Journal) {
     let settled = Milestone::<Journal>::reported("settled", "a timer has fired");
     let written =
         Milestone::<Journal>::anywhere("written", "a number is written", |world, at, node| {
@@ -231,7 +231,7 @@ fn declare<N: Embeds<Journal>>(sim: &mut Sim<N>, project: fn(&N) -> &Journal) {
     sim.set_milestones(lifted.into());
 }
 
-fn submit<N: Node>(sim: &mut Sim<N>, millis: u64, op: Op<N>) -> u64 {
+fn submit<N: Node>(sim: &mut Simulation<N>, millis: u64, op: Op<N>) -> u64 {
     sim.wake_at(at(millis), 0);
     assert_eq!(sim.run(at(millis)), Stop::Wake(0));
     sim.submit(N1, op).unwrap()
@@ -279,7 +279,8 @@ fn embedded_protocol_has_its_own_directory_and_milestones() {
             assert_eq!(view.disk(N1).len("own"), None);
         },
     );
-    let times: Vec<_> = sim.milestones().skip(3).map(|times| (times.name, times.first)).collect();
+    let times: Vec<_> =
+        sim.milestones().times().skip(3).map(|times| (times.name, times.first)).collect();
     assert_eq!(times, [("settled", Some(at(20))), ("written", Some(at(5))), ("all", None)]);
 }
 
@@ -326,7 +327,7 @@ fn embedded_protocol_receives_disconnects() {
     sim.wake_at(at(30), 0);
     assert_eq!(sim.run(at(30)), Stop::Wake(0));
     log.borrow_mut().clear();
-    sim.inject(Fault::Crash(N2, Some(seedbed_sim::CrashModel::Process))).unwrap();
+    sim.inject(KernelFault::Crash(N2, Some(seedbed_sim::CrashModel::Process))).unwrap();
     sim.run(at(31));
     assert_eq!(*log.borrow(), ["n1 journal loses n2", "n1 got 5"]);
     sim.restart(N2);
@@ -444,7 +445,8 @@ fn lifted_violations_are_reported_in_declaration_order() {
 /// anywhere in that sequence.
 #[test]
 fn mid_step_crash_can_interrupt_an_embedded_protocol() {
-    use seedbed_sim::{CrashModel, CrashPoint, CrashTiming, Fault};
+    use seedbed_sim::CrashModel;
+    use seedbed_sim::control::{CrashPoint, CrashTiming, KernelFault};
     let (mut in_outer, mut in_embedded) = (0, 0);
     for salt in 0..60 {
         let (mut sim, _) = world::<Store<Journal>>(2);
@@ -452,13 +454,13 @@ fn mid_step_crash_can_interrupt_an_embedded_protocol() {
         sim.run(at(5));
         let model = Some(CrashModel::Reorder);
         let point = CrashPoint { at: CrashTiming::Step, model, blank: false, salt };
-        let hold = sim.inject(Fault::CrashAt(N1, point)).unwrap();
+        let hold = sim.inject(KernelFault::CrashAt(N1, point)).unwrap();
         submit(&mut sim, 10, 1);
         assert_eq!(sim.run(at(20)), Stop::TookEffect(hold));
         sim.run(at(20));
         // The first outer message follows the outer write and precedes all inner effects. The other
         // messages wait for the sync, so the crash drops them.
-        let delivered = sim.delivered();
+        let delivered = sim.counts().delivered;
         assert!(delivered <= 1, "{delivered}");
         let view = sim.view();
         let disk = view.disk(N1);

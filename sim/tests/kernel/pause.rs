@@ -1,11 +1,12 @@
 //! Pauses: the process stops, but its disk and clocks keep running.
 
-use seedbed_sim::{CrashModel, Fault, HoldId};
+use seedbed_sim::CrashModel;
+use seedbed_sim::control::{HoldId, KernelFault};
 
 use crate::puppet::{Event, N1, N2, World, ms, obey, word};
 
 fn pause(world: &mut World, millis: u64) -> HoldId {
-    world.stop_at(millis).inject(Fault::Pause(N1)).expect("n1 is up")
+    world.stop_at(millis).inject(KernelFault::Pause(N1)).expect("n1 is up")
 }
 
 /// The gated outputs leave when the host resumes.
@@ -169,7 +170,7 @@ fn host_resumes_when_its_last_pause_is_released() {
 fn crash_ends_a_pause() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N1, word(order)));
     let old = pause(&mut world, 5);
-    world.sim.inject(Fault::Crash(N1, Some(CrashModel::Strict))).unwrap();
+    world.sim.inject(KernelFault::Crash(N1, Some(CrashModel::Strict))).unwrap();
     assert!(world.sim.restart(N1));
     world.order_at(10, N2, 1);
     assert_eq!(world.seen(20), ["11ms n1 has 1 of n2"]);
@@ -185,7 +186,7 @@ fn crash_ends_a_pause() {
 fn restart_ends_all_pauses() {
     let mut world = World::obeying(2, |ctx, _, order| ctx.send(N1, word(order)));
     pause(&mut world, 5);
-    world.sim.inject(Fault::Pause(N1)).unwrap();
+    world.sim.inject(KernelFault::Pause(N1)).unwrap();
     world.order_at(6, N2, 1);
     assert!(world.stop_at(9).restart(N1));
     assert!(!world.sim.restart(N1), "n1 is already running");

@@ -3,15 +3,16 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Context, CrashModel, CrashPoint, CrashTiming, DiskFault, FailureMode, Fault, Rate,
-    UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST,
+use seedbed_sim::control::{
+    CrashPoint, CrashTiming, DiskFault, FailureMode, KernelFault, Rate, UNSYNCED_DATA_KEPT,
+    UNSYNCED_DATA_LOST,
 };
+use seedbed_sim::{Context, CrashModel};
 
 use crate::puppet::*;
 
-const KILL: Fault = Fault::Crash(N1, Some(CrashModel::Process));
-const POWER_FAILURE: Fault = Fault::Crash(N1, Some(CrashModel::Strict));
+const KILL: KernelFault = KernelFault::Crash(N1, Some(CrashModel::Process));
+const POWER_FAILURE: KernelFault = KernelFault::Crash(N1, Some(CrashModel::Strict));
 
 const WRITE: u64 = 0;
 const SYNC: u64 = 1;
@@ -33,7 +34,8 @@ impl Writer {
     fn new() -> Writer {
         let read_back = Rc::new(RefCell::new(Vec::new()));
         let record = read_back.clone();
-        let strict = |config: &mut seedbed_sim::Config| config.crash_model = CrashModel::Strict;
+        let strict =
+            |config: &mut seedbed_sim::control::Config| config.crash_model = CrashModel::Strict;
         let world = World::tuned(1, strict, move |_, ctx, event| match event {
             Event::Boot if ctx.incarnation() > 1 => record.borrow_mut().push(read_log(ctx)),
             Event::Asked { op: WRITE, .. } => {
@@ -57,7 +59,7 @@ impl Writer {
     }
 
     /// Injects a crash, and restarts the host 1 ms later.
-    fn crash_at(&mut self, millis: u64, fault: Fault) {
+    fn crash_at(&mut self, millis: u64, fault: KernelFault) {
         let hold = self.world.stop_at(millis).inject(fault).expect("the host is up");
         self.world.stop_at(millis + 1).release(hold);
     }
@@ -76,7 +78,8 @@ fn unsynced_writes_survive_a_process_crash_but_not_the_next_power_failure() {
     host.crash_at(20, KILL);
     host.crash_at(30, POWER_FAILURE);
     assert_eq!(host.read_back(), ["abc", "abc", ""]);
-    let reached_at = |wanted| host.world.sim.milestones().find(|times| times.name == wanted)?.first;
+    let reached_at =
+        |wanted| host.world.sim.milestones().times().find(|times| times.name == wanted)?.first;
     assert_eq!(reached_at(UNSYNCED_DATA_KEPT), Some(at(10)));
     assert_eq!(reached_at(UNSYNCED_DATA_LOST), Some(at(30)));
 }
@@ -126,7 +129,7 @@ fn a_process_crash_can_fall_between_any_two_disk_calls() {
         let mut host = Writer::new();
         let model = Some(CrashModel::Process);
         let point = CrashPoint { at: CrashTiming::Disk, model, blank: false, salt };
-        let hold = host.world.stop_at(1).inject(Fault::CrashAt(N1, point)).unwrap();
+        let hold = host.world.stop_at(1).inject(KernelFault::CrashAt(N1, point)).unwrap();
         // The first order changes nothing on the disk, so the crash waits for the second one.
         host.world.order_at(2, N1, SYNC).order_at(3, N1, WRITE);
         host.world.stop_at(4).release(hold);
@@ -141,9 +144,9 @@ fn a_process_crash_can_fall_between_any_two_disk_calls() {
 fn the_next_process_gets_the_error_of_a_sync_that_the_previous_one_never_saw() {
     let mut host = Writer::new();
     let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
-    host.world.stop_at(1).inject(Fault::Disk(N1, fault));
+    host.world.stop_at(1).inject(KernelFault::Disk(N1, fault));
     host.world.order_at(2, N1, WRITE).order_at(3, N1, SYNC);
-    host.world.stop_at(4).inject(Fault::Pause(N1));
+    host.world.stop_at(4).inject(KernelFault::Pause(N1));
     host.crash_at(20, KILL);
     // The second process reads the lost data from the cache. It then gets the error and reboots.
     assert_eq!(host.read_back(), ["abc", ""]);
@@ -166,7 +169,7 @@ fn a_recovery_whose_sync_fails_reboots_the_host() {
     host.world.order_at(1, N1, WRITE);
     host.crash_at(10, KILL);
     let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
-    host.world.sim.inject(Fault::Disk(N1, fault));
+    host.world.sim.inject(KernelFault::Disk(N1, fault));
     assert_eq!(host.world.order_at(20, N1, RECOVER).seen(50), [""; 0]);
     assert_eq!(host.read_back(), ["abc", ""]);
 }
@@ -182,8 +185,8 @@ fn the_first_sync_of_the_next_process_returns_an_unseen_error() {
         _ => {}
     });
     let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
-    world.stop_at(1).inject(Fault::Disk(N1, fault));
-    world.sim.inject(Fault::Pause(N1));
+    world.stop_at(1).inject(KernelFault::Disk(N1, fault));
+    world.sim.inject(KernelFault::Pause(N1));
     let hold = world.stop_at(20).inject(KILL).unwrap();
     world.sim.release(hold);
     assert_eq!(world.until(30).sim.incarnation(N1), 2);

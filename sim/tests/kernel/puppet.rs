@@ -1,6 +1,6 @@
 //! A scriptable test node (a puppet) that logs every event and passes it to one closure.
 //!
-//! Tests drive puppets with orders: numbers that they submit through `Sim::submit`.
+//! Tests drive puppets with orders: numbers that they submit through `Simulation::submit`.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -9,9 +9,10 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::control::{Config, DiskConfig, LinkConfig, Simulation, Stop};
 use seedbed_sim::{
-    Config, Context, DiskConfig, DiskResult, Distribution, LinkConfig, Message, Node, NodeId, OpId,
-    Retry, Service, Sim, SimTime, Stop, SyncToken,
+    Context, DiskResult, Distribution, Message, Node, NodeId, OpId, Retry, Service, SimTime,
+    SyncToken,
 };
 use serde::{Deserialize, Serialize};
 
@@ -236,7 +237,7 @@ pub fn puppets<S: Numbers>(
 
 /// A simulation of puppets with their log.
 pub struct World<S: Numbers = Once> {
-    pub sim: Sim<Puppet<S>>,
+    pub sim: Simulation<Puppet<S>>,
     pub log: Log,
 }
 
@@ -284,7 +285,7 @@ pub fn obey(
 impl<S: Numbers> World<S> {
     pub fn of((config, params): Setup<S>) -> World<S> {
         let log = params.log.clone();
-        World { sim: Sim::new(config, params), log }
+        World { sim: Simulation::new(config, params), log }
     }
 
     /// Runs up to and including `millis`. Panics on a wake-up, condition, violation or limit.
@@ -327,7 +328,7 @@ impl<S: Numbers> World<S> {
     }
 
     /// Runs to a wake-up at `millis`, so that the test can inject a fault at that time.
-    pub fn stop_at(&mut self, millis: u64) -> &mut Sim<Puppet<S>> {
+    pub fn stop_at(&mut self, millis: u64) -> &mut Simulation<Puppet<S>> {
         self.sim.wake_at(at(millis), 0);
         assert_eq!(self.run_to_next_stop(millis), Stop::Wake(0), "{:?}", self.sim.violations());
         &mut self.sim

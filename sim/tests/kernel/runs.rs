@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Buggify, ClientConfig, Condition, Limit, Limits, Milestone, Probability, SimTime, Stop,
-    TraceEntry, TraceEvent, Tracer,
+use seedbed_sim::control::{
+    Buggify, Condition, Limit, Limits, Stop, TraceEntry, TraceEvent, Tracer,
 };
+use seedbed_sim::{ClientConfig, Milestone, Probability, SimTime};
 
 use crate::asker::RandomWorkload;
 use crate::puppet::{Event, N1, N2, Puppet, Word, World, at, ms, obey, puppets, spread, word};
@@ -38,7 +38,7 @@ fn run_returns_when_a_condition_holds() {
         }
     });
     world.sim.set_milestones(vec![Milestone::reported("three", "order three")]);
-    let three = Condition::Milestone(world.sim.milestone_index("three").unwrap());
+    let three = Condition::Milestone(world.sim.milestones().index_of("three").unwrap());
     let sent = |kind, count| Condition::Sent { kind, count };
     let ids =
         [world.sim.watch(sent(Some(1), 2)), world.sim.watch(sent(None, 2)), world.sim.watch(three)];

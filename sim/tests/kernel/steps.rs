@@ -1,6 +1,7 @@
 //! Steps: the order and timing of a handler's effects.
 
-use seedbed_sim::{Condition, Distribution, Stop};
+use seedbed_sim::Distribution;
+use seedbed_sim::control::{Condition, Stop};
 
 use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, spread, word};
 

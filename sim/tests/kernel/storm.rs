@@ -1,10 +1,12 @@
 //! Random mixes of faults: the message counters must add up, and every run must be deterministic.
 
 use proptest::prelude::*;
+use seedbed_sim::control::{
+    CLIENT_REPLY_KIND, KernelFault, MessageAction, MessageCounts, MessageRule, Shaping,
+};
 use seedbed_sim::{
-    CLIENT_REPLY_KIND, ClientConfig, ClientView, CrashModel, Distribution, Fault, MessageAction,
-    MessageCounts, MessageRule, Next, NodeId, OpId, Outcome, Probability, Shaping, Target,
-    Workload,
+    ClientConfig, ClientView, CrashModel, Distribution, Next, NodeId, OpId, Outcome, Probability,
+    Target, Workload,
 };
 
 use crate::puppet::{Again, Event, Puppet, Word, World, at, ms, puppets};
@@ -148,14 +150,15 @@ fn endpoint(number: u32) -> NodeId {
     if number < 4 { NodeId::host(number) } else { NodeId::client(number - 4) }
 }
 
-fn fault_of(action: &Action) -> Option<Fault> {
+fn fault_of(action: &Action) -> Option<KernelFault> {
     let model = [CrashModel::Strict, CrashModel::Ordered, CrashModel::Torn, CrashModel::Reorder];
     Some(match *action {
-        Action::Cut(from, to) => Fault::Cut(vec![(endpoint(from), endpoint(to))].into()),
-        Action::CutKinds(from, to) => {
-            Fault::CutKinds(vec![(endpoint(from), endpoint(to))].into(), vec![0, CLIENT_REPLY_KIND])
-        }
-        Action::Clog(from, to) => Fault::Clog(vec![(endpoint(from), endpoint(to))].into()),
+        Action::Cut(from, to) => KernelFault::Cut(vec![(endpoint(from), endpoint(to))].into()),
+        Action::CutKinds(from, to) => KernelFault::CutKinds(
+            vec![(endpoint(from), endpoint(to))].into(),
+            vec![0, CLIENT_REPLY_KIND],
+        ),
+        Action::Clog(from, to) => KernelFault::Clog(vec![(endpoint(from), endpoint(to))].into()),
         Action::Shape(from, to) => {
             let shaping = Shaping {
                 salt: u64::from(from) << 32 | u64::from(to),
@@ -167,19 +170,19 @@ fn fault_of(action: &Action) -> Option<Fault> {
                 misdirect: Probability::from_ratio(1, 5),
                 ..Shaping::default()
             };
-            Fault::Shape(vec![(endpoint(from), endpoint(to))].into(), shaping)
+            KernelFault::Shape(vec![(endpoint(from), endpoint(to))].into(), shaping)
         }
         Action::Message(from, what, nth) => {
             let actions =
                 [MessageAction::Lose, MessageAction::Duplicate, MessageAction::Delay(9_000_000)];
             let action = actions[usize::from(what)];
             let from = vec![endpoint(from)];
-            Fault::Message(MessageRule { from, to: Vec::new(), kind: None, nth, action })
+            KernelFault::Message(MessageRule { from, to: Vec::new(), kind: None, nth, action })
         }
         Action::Crash(host, which) => {
-            Fault::Crash(NodeId::host(host), Some(model[usize::from(which)]))
+            KernelFault::Crash(NodeId::host(host), Some(model[usize::from(which)]))
         }
-        Action::Pause(host) => Fault::Pause(NodeId::host(host)),
+        Action::Pause(host) => KernelFault::Pause(NodeId::host(host)),
         Action::Release(_) | Action::Restart(_) | Action::Heal => {
             return None;
         }
@@ -241,7 +244,7 @@ proptest! {
         let again = play(seed, &actions);
         prop_assert_eq!(world.print(), again.print());
         prop_assert_eq!(world.sim.history(), again.sim.history());
-        prop_assert!(world.sim.clients_finished(), "the final operations must complete");
+        prop_assert!(world.sim.clients().have_finished(), "the final operations must complete");
         prop_assert!(world.sim.members().iter().all(|host| !world.sim.is_paused(*host)));
     }
 }

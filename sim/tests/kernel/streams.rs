@@ -3,8 +3,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use seedbed_sim::Probability;
+use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Fault, LinkConfig, Probability, Shaping};
 
 use crate::puppet::{Event, N1, N2, N3, World, ms, spread, word};
 
@@ -34,7 +35,7 @@ fn arrivals(
         },
     );
     for shaping in shapings {
-        world.sim.inject(Fault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
+        world.sim.inject(KernelFault::Shape(vec![(N1, N2)].into(), shaping)).unwrap();
     }
     world.order_at(10, N1, 0).until(5000);
     let mut seen = seen.take();
@@ -234,7 +235,7 @@ fn host_stream_continues_after_a_restart() {
     let drawn = Rc::new(RefCell::new(Vec::new()));
     let out = drawn.clone();
     let mut world = World::new(1, move |_, ctx, _| out.borrow_mut().push(ctx.rng().next()));
-    world.stop_at(5).inject(Fault::Crash(N1, None)).unwrap();
+    world.stop_at(5).inject(KernelFault::Crash(N1, None)).unwrap();
     world.sim.restart(N1);
     world.until(9);
     let mut stream = Streams::new(7).open(Purpose::Host, 0);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use seedbed_sim::{Fault, HoldId};
+use seedbed_sim::control::{HoldId, KernelFault};
 
 use crate::puppet::{Event, N1, World, ms};
 
@@ -277,7 +277,7 @@ proptest! {
                 Planned::Order(order) => {
                     world.order_at(at, N1, encode(order));
                 }
-                Planned::Pause => hold = world.stop_at(at).inject(Fault::Pause(N1)),
+                Planned::Pause => hold = world.stop_at(at).inject(KernelFault::Pause(N1)),
                 Planned::Resume => {
                     let hold = hold.take().expect("a pause precedes each resume");
                     world.stop_at(at).release(hold);

@@ -15,9 +15,11 @@ use seedbed_interface::{
     NameAndAbout, OperationTally, OptionsError, Picture, ProtocolInfo, Setup, Snapshot, Status,
     TargetedOp, Verdict, Vocabulary, decode, encode,
 };
+use seedbed_sim::control::{Kernel, Simulation, Value};
+use seedbed_sim::runtime::Isolation;
 use seedbed_sim::{
-    ClientRecord, Invariant, InvariantResult, Isolation, Kernel, Message, NodeId, Observation,
-    Premise, Retry, Rng, Service, Sim, Target, Value, View, Watch, codec,
+    ClientRecord, Invariant, InvariantResult, Message, NodeId, Observation, Premise, Retry, Rng,
+    Service, Target, View, Watch, codec,
 };
 use serde_json::Value as Json;
 
@@ -125,7 +127,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn AnyRun> {
         let params = setup.host_params.iter().map(|params| typed::<P>(&**params).clone());
-        let mut sim = Sim::with_params(setup.config, params.collect());
+        let mut sim = Simulation::with_params(setup.config, params.collect());
         let Properties { mut invariants, milestones, selectors, measures, flows, observer } =
             Properties::<P>::of_protocol(typed::<P>(&*setup.params));
         invariants.retain(|invariant| (setup.is_checked)(invariant.name()));
@@ -236,7 +238,7 @@ impl<P: Protocol> Invariant<P> for MeasureObserver<P> {
 }
 
 struct TypedRun<P: Protocol> {
-    sim: Sim<P>,
+    sim: Simulation<P>,
     premises: Vec<(&'static str, Premise)>,
     selectors: Vec<NamedSelector<P>>,
     measures: Vec<SharedMeasure<P>>,

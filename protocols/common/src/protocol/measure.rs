@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use seedbed_sim::{MessageCounts, Node, Observation, SimTime, View, Watch};
+use seedbed_sim::control::MessageCounts;
+use seedbed_sim::{Node, Observation, SimTime, View, Watch};
 
 /// A protocol-specific metric of a run, such as the time without a leader. A measure observes
 /// events like an invariant. It runs only if the scenario names it in `measures` or `checks`, or if

@@ -20,7 +20,8 @@ use seedbed_common::filter::FILTER_FAILED;
 use seedbed_common::{Content, Picture, Tile, planted};
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{AttemptId, JobEvent, Task};
-use seedbed_sim::{NodeId, Obstacle, VecMap, VecSet, codec};
+use seedbed_sim::runtime::{Obstacle, Runtime};
+use seedbed_sim::{NodeId, VecMap, VecSet, codec};
 use serde::{Serialize, Serializer};
 
 use self::locations::KnownLocations;
@@ -268,7 +269,7 @@ impl Worker {
             // A real process has failed, which says nothing about the simulated system.
             TaskError::Command(why) => {
                 let message = format!("{task} failed: {why}");
-                ctx.give_up(Obstacle { property: FILTER_FAILED, message })
+                Runtime::of(ctx).give_up(Obstacle { property: FILTER_FAILED, message })
             }
         }
     }

@@ -5,10 +5,11 @@ use std::time::Duration;
 use seedbed_common::Protocol;
 use seedbed_raft::{Entry, Members, Payload, Raft, RaftParams, Role};
 use seedbed_services::log::{Command, LogOp};
-use seedbed_sim::{
-    Condition, Config, CrashModel, DiskFault, Distribution, FailureMode, Fault, HoldId,
-    MessageAction, MessageRule, NodeId, Sim, Stop,
+use seedbed_sim::control::{
+    Condition, Config, DiskFault, FailureMode, HoldId, KernelFault, MessageAction, MessageRule,
+    Simulation, Stop,
 };
+use seedbed_sim::{CrashModel, Distribution, NodeId};
 
 use serde_json::Value;
 
@@ -18,7 +19,7 @@ use super::transcript::{EventRecorder, Recorder, Requests, Transcript};
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Cluster {
-    sim: Sim<Raft>,
+    sim: Simulation<Raft>,
     transcript: Transcript,
     requests: Requests,
     hosts: Vec<NodeId>,
@@ -85,7 +86,7 @@ impl Cluster {
             transcript: transcript.clone(),
             requests: requests.clone(),
         }));
-        let mut sim = Sim::new(config, params.clone());
+        let mut sim = Simulation::new(config, params.clone());
         sim.set_invariants(invariants);
         sim.set_milestones(Raft::properties(&RaftParams::default()).milestones);
         sim.set_tracer(Box::new(EventRecorder(transcript.clone())));
@@ -134,11 +135,13 @@ impl Cluster {
 
     fn fault(&mut self, line: &str, words: &[&str]) {
         match *words {
-            ["cut", from, "->", to] => self.hold(Fault::Cut(vec![(host(from), host(to))].into())),
+            ["cut", from, "->", to] => {
+                self.hold(KernelFault::Cut(vec![(host(from), host(to))].into()))
+            }
             ["cut", ref names @ ..] => {
                 let group: Vec<NodeId> = names.iter().map(|name| host(name)).collect();
                 let links = self.links(|from, to| group.contains(&from) != group.contains(&to));
-                self.hold(Fault::Cut(links.into()));
+                self.hold(KernelFault::Cut(links.into()));
             }
             ["lose", kind, from, "->", to] => {
                 self.affect_next_message(kind, from, to, MessageAction::Lose)
@@ -152,7 +155,7 @@ impl Cluster {
             }
             ["slow", name, span] => {
                 let mode = FailureMode::Slow { percent: 100, by: time(span) };
-                self.hold(Fault::Disk(host(name), DiskFault::new(mode, 0)));
+                self.hold(KernelFault::Disk(host(name), DiskFault::new(mode, 0)));
             }
             ["heal"] => {
                 assert!(!self.faults.is_empty(), "`heal` needs an active fault");
@@ -160,15 +163,17 @@ impl Cluster {
                     self.sim.release(hold);
                 }
             }
-            ["crash", name] => self.inject(Fault::Crash(host(name), Some(CrashModel::Strict))),
+            ["crash", name] => {
+                self.inject(KernelFault::Crash(host(name), Some(CrashModel::Strict)))
+            }
             ["crash", name, "torn"] => {
-                self.inject(Fault::Crash(host(name), Some(CrashModel::Torn)));
+                self.inject(KernelFault::Crash(host(name), Some(CrashModel::Torn)));
             }
             ["restart" | "resume", name] => {
                 assert!(self.sim.restart(host(name)), "{name} is neither down nor paused");
             }
-            ["pause", name] => self.inject(Fault::Pause(host(name))),
-            ["join", name] => self.inject(Fault::Join(host(name))),
+            ["pause", name] => self.inject(KernelFault::Pause(host(name))),
+            ["join", name] => self.inject(KernelFault::Join(host(name))),
             _ => panic!("no such command: {line}"),
         }
     }
@@ -194,7 +199,7 @@ impl Cluster {
     }
 
     fn until_milestone(&mut self, milestone: &str) {
-        let index = self.sim.milestone_index(milestone).expect("a milestone");
+        let index = self.sim.milestones().index_of(milestone).expect("a milestone");
         let watch = self.sim.watch(Condition::Milestone(index));
         let end = self.sim.now().saturating_add(TIMEOUT);
         let stop = self.sim.run(end);
@@ -204,7 +209,8 @@ impl Cluster {
     fn elect(&mut self, chosen: NodeId) {
         let links = self.links(|from, _| from != chosen);
         let kinds = vec![self.kind("pre-vote"), self.kind("request-vote")];
-        let hold = self.sim.inject(Fault::CutKinds(links.into(), kinds)).expect("there are others");
+        let hold =
+            self.sim.inject(KernelFault::CutKinds(links.into(), kinds)).expect("there are others");
         self.until_leads(chosen);
         self.sim.release(hold);
     }
@@ -240,16 +246,16 @@ impl Cluster {
         let from = vec![host(from)];
         let to = vec![host(to)];
         let rule = MessageRule { from, to, kind: Some(self.kind(kind)), nth: 1, action };
-        self.inject(Fault::Message(rule));
+        self.inject(KernelFault::Message(rule));
     }
 
     /// Injects a fault that `heal` does not end.
-    fn inject(&mut self, fault: Fault) {
+    fn inject(&mut self, fault: KernelFault) {
         self.sim.inject(fault).expect("a fault that has an effect");
     }
 
     /// Injects a fault that lasts until `heal`.
-    fn hold(&mut self, fault: Fault) {
+    fn hold(&mut self, fault: KernelFault) {
         self.faults.push(self.sim.inject(fault).expect("a fault that has an effect"));
     }
 }

@@ -7,8 +7,9 @@ use seedbed_common::units::{Nanos, Probability, Size};
 use seedbed_common::{CLIENTS_FINISHED, CleanupOps, Protocol, TestableService};
 use seedbed_raft::{Bug, Raft, RaftParams};
 use seedbed_services::log::{Log, LogOptions, log_violations};
+use seedbed_sim::control::{Config, HoldId, KernelFault, Simulation, Stop};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Config, CrashModel, Fault, HoldId, Invariant, NodeId, Rng, Sim, SimTime, Stop};
+use seedbed_sim::{CrashModel, Invariant, NodeId, Rng, SimTime};
 use serde_json::json;
 
 /// The settings of a run, except for the seed.
@@ -117,7 +118,7 @@ pub fn run_with(plan: &Plan, seed: u64, further: Vec<Box<dyn Invariant<Raft>>>) 
 }
 
 struct Run {
-    sim: Sim<Raft>,
+    sim: Simulation<Raft>,
     rng: Rng,
     cleanup: Vec<CleanupOps<Log>>,
     holds: Vec<(SimTime, HoldId)>,
@@ -141,7 +142,7 @@ impl Run {
             link.duplicate = Probability::from_ratio(1, 20);
             link.reorder = Probability::from_ratio(1, 20);
         }
-        let mut sim = Sim::new(config, plan.params.clone());
+        let mut sim = Simulation::new(config, plan.params.clone());
         let mut invariants = Raft::properties(&plan.params).invariants;
         invariants.extend(further);
         sim.set_invariants(invariants);
@@ -199,22 +200,22 @@ impl Run {
         let fault = match self.rng.below(10) {
             0..=2 => {
                 let pick = self.rng.below(plan.crash_models.len() as u64) as usize;
-                Fault::Crash(target, Some(plan.crash_models[pick]))
+                KernelFault::Crash(target, Some(plan.crash_models[pick]))
             }
-            3 | 4 => Fault::Cut(links_around(&hosts, &[target]).into()),
+            3 | 4 => KernelFault::Cut(links_around(&hosts, &[target]).into()),
             5 | 6 => {
                 let mut mixed = hosts.clone();
                 self.rng.shuffle(&mut mixed);
                 mixed.truncate(1 + self.rng.below(hosts.len() as u64 - 1) as usize);
-                Fault::Cut(links_around(&hosts, &mixed).into())
+                KernelFault::Cut(links_around(&hosts, &mixed).into())
             }
             7 => {
                 let mut links = links_around(&hosts, &[target]);
                 links.retain(|(from, _)| *from == target);
-                Fault::Cut(links.into())
+                KernelFault::Cut(links.into())
             }
-            8 => Fault::Clog(links_around(&hosts, &[target]).into()),
-            _ => Fault::Pause(target),
+            8 => KernelFault::Clog(links_around(&hosts, &[target]).into()),
+            _ => KernelFault::Pause(target),
         };
         if let Some(hold) = self.sim.inject(fault) {
             self.holds.push((after(self.sim.now(), span), hold));
@@ -233,13 +234,13 @@ impl Run {
         // Pending operations must finish first, and clients detect lost messages only by timeout.
         bound += plan.client_timeout.duration() * (1 + plan.hosts);
         let end = after(self.sim.now(), bound);
-        while self.sim.now() < end && !self.sim.clients_finished() {
+        while self.sim.now() < end && !self.sim.clients().have_finished() {
             let until = after(self.sim.now(), Duration::from_millis(100)).min(end);
             if self.sim.run(until) == Stop::Violation {
                 return;
             }
         }
-        self.unfinished = !self.sim.clients_finished();
+        self.unfinished = !self.sim.clients().have_finished();
     }
 
     fn result(self) -> RunResult {
@@ -253,7 +254,7 @@ impl Run {
             }
             (None, None) => None,
         };
-        let reached = self.sim.milestones().filter(|times| times.first.is_some());
+        let reached = self.sim.milestones().times().filter(|times| times.first.is_some());
         RunResult {
             violation,
             clauses: clauses.into_iter().map(|found| found.clause).collect(),

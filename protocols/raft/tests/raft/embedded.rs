@@ -5,9 +5,9 @@ use std::time::Duration;
 use seedbed_common::Protocol;
 use seedbed_raft::{Bug, Message, Raft, RaftParams, Timer};
 use seedbed_services::log::{Command, Log, LogOp, LogRet};
+use seedbed_sim::control::{Config, KernelFault, Simulation};
 use seedbed_sim::{
-    Answer, Config, Context, CrashModel, Embedded, EmbeddedOutput, Embeds, Fault, Node, NodeId, Op,
-    OpId, Sim, lift,
+    Answer, Context, CrashModel, Embedded, EmbeddedOutput, Embeds, Node, NodeId, Op, OpId, lift,
 };
 use serde::{Deserialize, Serialize};
 
@@ -79,8 +79,8 @@ fn inner(wrapper: &Wrapper) -> &Raft {
     &wrapper.raft
 }
 
-fn cluster(params: RaftParams) -> Sim<Wrapper> {
-    let mut sim = Sim::new(Config::new(3, 3), params.clone());
+fn cluster(params: RaftParams) -> Simulation<Wrapper> {
+    let mut sim = Simulation::new(Config::new(3, 3), params.clone());
     let lifted = Raft::properties(&params)
         .invariants
         .into_iter()
@@ -96,12 +96,12 @@ fn cluster(params: RaftParams) -> Sim<Wrapper> {
     sim
 }
 
-fn leader(sim: &Sim<Wrapper>) -> Option<NodeId> {
+fn leader(sim: &Simulation<Wrapper>) -> Option<NodeId> {
     let selector = Raft::properties(&RaftParams::default()).selectors.remove(0).lift("raft", inner);
     selector.resolve(&sim.view()).first().copied()
 }
 
-fn run_for(sim: &mut Sim<Wrapper>, milliseconds: u64) {
+fn run_for(sim: &mut Simulation<Wrapper>, milliseconds: u64) {
     let until = sim.now().saturating_add(Duration::from_millis(milliseconds));
     sim.run(until);
 }
@@ -118,14 +118,14 @@ fn an_embedded_raft_elects_commits_and_recovers() {
     let submission = sim.submission(submitted);
     assert_eq!(submission.accepted, Some(2));
     assert_eq!(submission.answer, Some(Answer::Done(LogRet::Index(2))));
-    let hold = sim.inject(Fault::Crash(first, Some(CrashModel::Reorder))).expect("it was up");
+    let hold = sim.inject(KernelFault::Crash(first, Some(CrashModel::Reorder))).expect("it was up");
     run_for(&mut sim, 2000);
     let second = leader(&sim).expect("another leader");
     assert_ne!(first, second);
     sim.release(hold);
     run_for(&mut sim, 1000);
     assert_eq!(sim.view().node(first).map(|wrapper| wrapper.raft.commit()), Some(3));
-    let reached = sim.milestones().filter(|times| times.first.is_some());
+    let reached = sim.milestones().times().filter(|times| times.first.is_some());
     let reached: Vec<_> = reached.map(|times| times.name).collect();
     assert!(reached.contains(&"leader-elected") && reached.contains(&"commit-after-restart"));
     assert_eq!(sim.violations(), []);

@@ -7,9 +7,10 @@ use std::time::Duration;
 use seedbed_common::Protocol;
 use seedbed_raft::{Append, Entry, Message, Payload, Raft, RaftParams, Term};
 use seedbed_services::log::{Command, LogOp};
+use seedbed_sim::control::{Config, Simulation};
 use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::testing::{Effect, EffectOf, NodeHarness};
-use seedbed_sim::{Config, CrashModel, NodeId, Rng, Sim, SimTime};
+use seedbed_sim::{CrashModel, NodeId, Rng, SimTime};
 
 const MODELS: [CrashModel; 4] =
     [CrashModel::Strict, CrashModel::Ordered, CrashModel::Torn, CrashModel::Reorder];
@@ -298,7 +299,7 @@ fn a_flipped_bit_of_term_or_vote_is_damage() {
 fn every_checked_byte_is_noticed() {
     let mut config = Config::new(5, 3);
     config.boot_spread = Duration::from_millis(1);
-    let mut sim = Sim::<Raft>::new(config, RaftParams::default());
+    let mut sim = Simulation::<Raft>::new(config, RaftParams::default());
     sim.run(SimTime::from_nanos(3_000_000_000));
     for number in 0..6 {
         for host in sim.members().to_vec() {

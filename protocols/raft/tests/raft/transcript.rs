@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use seedbed_raft::{Message, Raft};
 use seedbed_services::log::{Command, LogRet};
+use seedbed_sim::control::{MessageFate, TraceEntry, TraceEvent, Tracer};
 use seedbed_sim::{
-    Answer, Invariant, InvariantResult, Message as _, MessageFate, NodeId, Observation, OpId,
-    TraceEntry, TraceEvent, Tracer, View, Watch,
+    Answer, Invariant, InvariantResult, Message as _, NodeId, Observation, OpId, View, Watch,
 };
 
 /// The lines since the last command.

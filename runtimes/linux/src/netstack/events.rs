@@ -101,7 +101,7 @@ impl Sockets {
         let known = self.by_connection.get(&connection).filter(|id| self.sockets.contains_key(id));
         let Some(&id) = known else { return };
         let Ok(stream) = self.stream_mut(id) else { return };
-        stream.room = ctx.room(connection);
+        stream.room = ctx.connections().room(connection);
         let is_accepted = stream.phase != StreamPhase::Unaccepted;
         match event {
             ConnectionEvent::Accepted { .. } | ConnectionEvent::Writable => {}
@@ -125,7 +125,7 @@ impl Sockets {
     }
 
     fn on_accepted<N: Node>(&mut self, ctx: &mut Context<'_, N>, connection: ConnectionId) {
-        let room = ctx.room(connection);
+        let room = ctx.connections().room(connection);
         let Some((local, remote)) = HostNetwork::of(ctx).addresses(connection) else { return };
         let Some(listener) = self.listener_for(remote, local) else { return };
         let mut stream = ByteStream::connecting(remote);
@@ -198,7 +198,7 @@ impl Sockets {
             Action::SetTimers { socket, timers, has_keepalive } => {
                 if let Some(&connection) = self.connections.get(&socket) {
                     HostNetwork::of(ctx).set_timers(connection, timers);
-                    ctx.set_keepalive(connection, has_keepalive);
+                    ctx.connections().set_keepalive(connection, has_keepalive);
                 }
             }
             Action::SetWindow { socket, bytes } => {
@@ -206,14 +206,14 @@ impl Sockets {
                     HostNetwork::of(ctx).set_window(connection, bytes);
                 }
             }
-            Action::Shutdown(socket) => ctx.shutdown(self.connections[&socket]),
+            Action::Shutdown(socket) => ctx.connections().shutdown(self.connections[&socket]),
             Action::Close(socket) | Action::Abort(socket) => {
                 let Some(connection) = self.connections.remove(&socket) else { return };
                 self.by_connection.remove(&connection);
                 if let Action::Close(_) = action {
-                    ctx.close(connection);
+                    ctx.connections().close(connection);
                 } else {
-                    ctx.abort(connection);
+                    ctx.connections().abort(connection);
                 }
             }
             Action::EnterTimeWait(claim) => {
@@ -251,9 +251,9 @@ impl Sockets {
         if len > 1 && ctx.buggify("split-tcp-write") {
             let at = ctx.rng().range(1..len) as usize;
             let first = Payload { bytes: payload.bytes.drain(..at).collect(), ..payload };
-            ctx.send_on(connection, wrap(SocketKind::Tcp, first));
+            ctx.connections().send_on(connection, wrap(SocketKind::Tcp, first));
         }
-        ctx.send_on(connection, wrap(SocketKind::Tcp, payload));
+        ctx.connections().send_on(connection, wrap(SocketKind::Tcp, payload));
     }
 
     /// The listener that gets a new connection. It has a full backlog only if all of them have.
@@ -281,11 +281,11 @@ impl Sockets {
             }
             (SocketState::Stream(stream), Some(&connection)) => {
                 // A message is larger than its payload, so the window fills a little sooner.
-                stream.room = stream.room.min(ctx.room(connection));
+                stream.room = stream.room.min(ctx.connections().room(connection));
                 let wants_input = stream.wants_input(socket.settings.receive_buffer);
                 if stream.is_reading != wants_input {
                     stream.is_reading = wants_input;
-                    ctx.set_reading(connection, stream.is_reading);
+                    ctx.connections().set_reading(connection, stream.is_reading);
                 }
                 HostNetwork::of(ctx).set_exit_effects(
                     connection,

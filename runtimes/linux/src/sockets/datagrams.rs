@@ -2,10 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 
+use crate::netstack::{GroupMembership, ReceivedDatagram, Sockets};
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, SOL_SOCKET};
-use seedbed_sim::sockets::{
-    DatagramHeader, GroupMembership, IPV6_LOOPBACK, Payload, ReceivedDatagram, Sockets, is_for_many,
-};
+use seedbed_sim::runtime::net::{DatagramHeader, IPV6_LOOPBACK, Payload, is_for_many};
 
 use super::addresses::parse_inet;
 use super::inet::{InetSocket, check_foreign_control, to_ipv6};

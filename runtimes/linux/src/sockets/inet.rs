@@ -4,10 +4,9 @@
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, SocketAddrV4};
 
+use crate::netstack::{Readiness, SocketError, SocketId, Sockets};
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
-use seedbed_sim::sockets::{
-    IPV6_LOOPBACK, IpVersions, NAME_SERVER, Readiness, SocketError, SocketId, SocketKind, Sockets,
-};
+use seedbed_sim::runtime::net::{IPV6_LOOPBACK, IpVersions, NAME_SERVER, SocketKind};
 
 use super::addresses::parse_inet;
 use super::datagrams::Departure;

@@ -2,8 +2,9 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use crate::netstack::Sockets;
 use libc::IFNAMSIZ;
-use seedbed_sim::sockets::{NETWORK_BROADCAST, Sockets};
+use seedbed_sim::runtime::net::NETWORK_BROADCAST;
 
 use super::{InetAddress, fail, not_simulated};
 use crate::errno::CallResult;

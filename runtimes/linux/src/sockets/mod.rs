@@ -31,7 +31,7 @@ mod requests;
 mod table;
 mod unix;
 
-use seedbed_sim::sockets::SocketError;
+use crate::netstack::SocketError;
 
 pub use self::addresses::{InetAddress, RawAddress, automatic_name};
 pub use self::calls::{Attempt, DESCRIPTOR_REQUESTS, Endpoint, SOCKET_CALLS, SocketCall};

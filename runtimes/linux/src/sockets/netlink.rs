@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::mem::offset_of;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
+use crate::netstack::Readiness;
 use libc::{AF_INET, AF_INET6, nlmsghdr};
-use seedbed_sim::sockets::Readiness;
 
 use super::addresses::family_bytes;
 use super::interfaces::{Interface, NETMASK, PREFIX_BITS};

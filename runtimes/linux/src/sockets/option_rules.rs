@@ -2,8 +2,9 @@
 
 use std::ops::RangeInclusive;
 
+use crate::netstack::DATAGRAM_BUFFER;
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPPROTO_UDP, SOL_SOCKET};
-use seedbed_sim::sockets::{DATAGRAM_BUFFER, DatagramHeader, TcpTimers};
+use seedbed_sim::runtime::net::{DatagramHeader, TcpTimers};
 
 use super::{Domain, SocketType, fail, not_simulated};
 use crate::errno::CallResult;

@@ -1,8 +1,9 @@
 //! The values of a socket's options.
 
+use crate::netstack::SocketSettings;
 use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use seedbed_sim::VecMap;
-use seedbed_sim::sockets::{SocketSettings, TcpTimers};
+use seedbed_sim::runtime::net::TcpTimers;
 
 use super::option_rules::{OptionRule, has_level, rule_of};
 use super::{Domain, SocketType, fail, not_simulated};

@@ -3,7 +3,7 @@
 //! These calls have the results of [`SocketCall`](super::SocketCall) with `O_NONBLOCK`, but they
 //! need no request and no copy of their arguments.
 
-use seedbed_sim::sockets::Sockets;
+use crate::netstack::Sockets;
 
 use super::addresses::store_address;
 use super::inet::InetSocket;

@@ -2,8 +2,8 @@
 
 use std::net::Shutdown;
 
+use crate::netstack::{Readiness, SocketId, Sockets};
 use seedbed_sim::VecMap;
-use seedbed_sim::sockets::{Readiness, SocketId, Sockets};
 
 use super::inet::InetSocket;
 use super::netlink::NetlinkSocket;

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Shutdown;
 
+use crate::netstack::Readiness;
 use libc::{EAGAIN, ECONNREFUSED, EINVAL, ENOTCONN, EOPNOTSUPP, SOL_SOCKET};
 use seedbed_sim::VecSet;
-use seedbed_sim::sockets::Readiness;
 
 use super::addresses::encode_unix;
 use super::options::Options;

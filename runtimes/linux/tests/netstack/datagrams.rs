@@ -2,14 +2,15 @@
 
 use std::net::Ipv4Addr;
 
-use seedbed_sim::Fault;
-use seedbed_sim::sockets::{GroupMembership, SocketError, SocketKind, SocketSettings};
+use seedbed_linux::netstack::{GroupMembership, SocketError, SocketSettings};
+use seedbed_sim::control::KernelFault;
+use seedbed_sim::runtime::net::SocketKind;
 
 use crate::machines::{Machines, address};
 use crate::world::{N1, N2};
 
 /// Sends from n1, and returns whether n1 and n2 receive the datagram.
-fn reached(to: &str, change: fn(&mut SocketSettings), fault: Option<Fault>) -> [bool; 2] {
+fn reached(to: &str, change: fn(&mut SocketSettings), fault: Option<KernelFault>) -> [bool; 2] {
     let mut machines = Machines::new();
     let ends = [N1, N2].map(|host| {
         machines.on(host, |sockets| {
@@ -33,7 +34,7 @@ fn a_broadcast_reaches_each_host_over_its_own_link() {
     assert_eq!(reached("255.255.255.255:7", allow, None), [true, true]);
     assert_eq!(reached("10.255.255.255:7", allow, None), [true, true]);
     assert_eq!(reached("127.255.255.255:7", allow, None), [true, false]);
-    let cut = Fault::Cut(vec![(N1, N2)].into());
+    let cut = KernelFault::Cut(vec![(N1, N2)].into());
     assert_eq!(reached("255.255.255.255:7", allow, Some(cut)), [true, false]);
 }
 

@@ -7,8 +7,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
+use seedbed_linux::netstack::SocketError;
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::sockets::{SocketError, SocketKind};
+use seedbed_sim::runtime::net::SocketKind;
 
 use crate::machines::{Machines, address};
 use crate::world::N1;

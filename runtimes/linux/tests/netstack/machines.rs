@@ -4,10 +4,12 @@ use std::cell::RefCell;
 use std::net::SocketAddrV4;
 use std::rc::Rc;
 
-use seedbed_sim::sockets::{Payload, SocketId, SocketKind, Sockets};
+use seedbed_linux::netstack::{SocketId, Sockets};
+use seedbed_sim::control::{Config, Simulation};
+use seedbed_sim::runtime::net::{Payload, SocketKind};
 use seedbed_sim::{
-    Config, ConnectionEvent, ConnectionId, Context, DiskError, Message, Never, Node, NodeId, OpId,
-    Sim, SimTime, TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, DiskError, Message, Never, Node, NodeId, OpId, SimTime,
+    TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -72,7 +74,7 @@ pub fn address(text: &str) -> SocketAddrV4 {
 }
 
 pub struct Machines {
-    pub sim: Sim<Process>,
+    pub sim: Simulation<Process>,
 }
 
 impl Machines {
@@ -81,7 +83,7 @@ impl Machines {
     }
 
     pub fn with(config: Config, syncs: bool) -> Machines {
-        let mut machines = Machines { sim: Sim::new(config, syncs) };
+        let mut machines = Machines { sim: Simulation::new(config, syncs) };
         machines.wait(0);
         machines
     }

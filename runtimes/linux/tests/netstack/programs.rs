@@ -4,10 +4,12 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use seedbed_sim::sockets::{Payload, SocketId, SocketKind, Sockets};
+use seedbed_linux::netstack::{SocketId, Sockets};
+use seedbed_sim::control::{Buggify, Config, Simulation};
+use seedbed_sim::runtime::net::{Payload, SocketKind};
 use seedbed_sim::{
-    Buggify, Config, ConnectionEvent, ConnectionId, Context, FileSystem, Message, Never, Node,
-    NodeId, Probability, Sim, SimTime, TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, FileSystem, Message, Never, Node, NodeId, Probability,
+    SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -81,7 +83,7 @@ impl Node for Runtime {
 
 fn reads(config: Config, serve: Serve) -> Vec<String> {
     let program = Rc::new(Program { serve, reads: RefCell::default() });
-    let mut sim = Sim::<Runtime>::new(config, program.clone());
+    let mut sim = Simulation::<Runtime>::new(config, program.clone());
     sim.run(SimTime::MAX);
     assert_eq!(sim.violations(), []);
     program.reads.take()

@@ -4,12 +4,10 @@
 use std::collections::BTreeMap;
 use std::net::{Shutdown, SocketAddrV4};
 
+use seedbed_linux::netstack::{SocketError, SocketId, Sockets};
+use seedbed_sim::control::{Capacity, DiskFault, FailureMode, HoldId, KernelFault, Rate, Shaping};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::sockets::{SocketError, SocketId, Sockets};
-use seedbed_sim::{
-    Capacity, CrashModel, DiskFault, Distribution, FailureMode, Fault, HoldId, NodeId, Probability,
-    Rate, Rng, Shaping,
-};
+use seedbed_sim::{CrashModel, Distribution, NodeId, Probability, Rng};
 
 use crate::machines::Machines;
 use crate::world::{N1, N2, config, ms};
@@ -156,33 +154,36 @@ impl Run<'_> {
         let link = vec![if host == N1 { (N1, N2) } else { (N2, N1) }].into();
         let often = Probability::from_ratio(1, 3);
         let fault = match self.rng.below(7) {
-            0 => Fault::Cut(link),
-            1 => Fault::Clog(link),
+            0 => KernelFault::Cut(link),
+            1 => KernelFault::Clog(link),
             2 => {
                 let (loss, duplicate, corrupt, reorder) = (often, often, often, often);
-                Fault::Shape(
+                KernelFault::Shape(
                     link,
                     Shaping { loss, duplicate, corrupt, reorder, ..Shaping::default() },
                 )
             }
             3 => {
                 let (bandwidth, queue) = (Some(4_000_000), Some(5_000));
-                Fault::Throttle(link, Capacity { bandwidth, queue, ..Capacity::default() })
+                KernelFault::Throttle(link, Capacity { bandwidth, queue, ..Capacity::default() })
             }
-            4 => Fault::Disk(host, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)),
+            4 => {
+                KernelFault::Disk(host, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0))
+            }
             5 => self.crash(host, CrashModel::Process),
             _ => self.crash(host, CrashModel::Strict),
         };
         self.holds.extend(self.machines.sim.inject(fault));
     }
 
-    fn crash(&mut self, host: NodeId, model: CrashModel) -> Fault {
+    fn crash(&mut self, host: NodeId, model: CrashModel) -> KernelFault {
         self.listeners.remove(&host);
         self.open.retain(|socket| socket.host != host);
         for (flow, progress) in &mut self.flows {
-            progress.has_writer_died |= *flow.from.ip() == seedbed_sim::sockets::address_of(host);
+            progress.has_writer_died |=
+                *flow.from.ip() == seedbed_sim::runtime::net::address_of(host);
         }
-        Fault::Crash(host, Some(model))
+        KernelFault::Crash(host, Some(model))
     }
 
     fn step(&mut self) {
@@ -205,7 +206,7 @@ impl Run<'_> {
             self.machines.on(host, |sockets| sockets.close(id));
         }
         self.machines.wait(60_000);
-        assert_eq!(self.machines.sim.connection_count(), 0);
+        assert_eq!(self.machines.sim.network().connection_count(), 0);
         let counts = self.machines.sim.messages();
         assert_eq!(counts.sent, counts.delivered + counts.lost + counts.cut + counts.host_down);
     }

@@ -1,13 +1,15 @@
 //! The timers of Linux's TCP: timeouts, backoff, keepalive and `TIME_WAIT`.
 
-use seedbed_sim::sockets::{SocketError, SocketId, SocketKind, TcpTimers};
-use seedbed_sim::{CrashModel, Fault};
+use seedbed_linux::netstack::{SocketError, SocketId};
+use seedbed_sim::CrashModel;
+use seedbed_sim::control::KernelFault;
+use seedbed_sim::runtime::net::{SocketKind, TcpTimers};
 
 use crate::machines::{Machines, address};
 use crate::world::{N1, N2, config, ms};
 
-fn cut() -> Fault {
-    Fault::Cut(vec![(N1, N2), (N2, N1)].into())
+fn cut() -> KernelFault {
+    KernelFault::Cut(vec![(N1, N2), (N2, N1)].into())
 }
 
 /// Asserts that a socket of n1 fails after this time, within 50 ms.
@@ -48,7 +50,7 @@ fn quick_keepalive() -> TcpTimers {
 #[test]
 fn a_sender_hangs_for_15_minutes_in_spite_of_keepalive_unless_it_has_a_user_timeout() {
     for (user_timeout_ms, after_ms) in [(None, 924_600), (Some(3_000), 3_400)] {
-        for fault in [cut(), Fault::Crash(N2, None)] {
+        for fault in [cut(), KernelFault::Crash(N2, None)] {
             let mut machines = Machines::new();
             let timers = TcpTimers { user_timeout_ms, ..quick_keepalive() };
             let client = client_with(&mut machines, timers);
@@ -80,7 +82,7 @@ fn keepalive_notices_a_power_failure_after_its_last_probe() {
         let mut machines = Machines::new();
         let client = client_with(&mut machines, timers);
         machines.wait(25_000);
-        machines.sim.inject(Fault::Crash(N2, None));
+        machines.sim.inject(KernelFault::Crash(N2, None));
         assert_fails(&mut machines, client, (at_s - 25) * 1_000, SocketError::TimedOut);
     }
 }
@@ -89,7 +91,7 @@ fn keepalive_notices_a_power_failure_after_its_last_probe() {
 fn a_rebooted_peer_resets_the_first_keepalive_probe() {
     let mut machines = Machines::new();
     let client = client_with(&mut machines, quick_keepalive());
-    let hold = machines.sim.inject(Fault::Crash(N2, None)).unwrap();
+    let hold = machines.sim.inject(KernelFault::Crash(N2, None)).unwrap();
     machines.sim.release(hold);
     assert_fails(&mut machines, client, 10_000, SocketError::ConnectionReset);
 }
@@ -118,7 +120,7 @@ fn time_wait_outlasts_a_process_for_a_minute_but_not_a_power_failure() {
     let can_bind_after = |model, pause_ms| {
         let mut machines = Machines::new();
         machines.pair();
-        let hold = machines.sim.inject(Fault::Crash(N2, Some(model))).unwrap();
+        let hold = machines.sim.inject(KernelFault::Crash(N2, Some(model))).unwrap();
         machines.sim.release(hold);
         machines.wait(pause_ms);
         let socket = machines.on(N2, |sockets| sockets.open(SocketKind::Tcp));

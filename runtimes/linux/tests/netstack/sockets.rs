@@ -2,8 +2,10 @@
 
 use std::net::Ipv4Addr;
 
-use seedbed_sim::sockets::{DatagramHeader, Payload, Readiness, SocketError, SocketKind};
-use seedbed_sim::{CONNECTION_WINDOW, CrashModel, Fault};
+use seedbed_linux::netstack::{Readiness, SocketError};
+use seedbed_sim::control::KernelFault;
+use seedbed_sim::runtime::net::{DatagramHeader, Payload, SocketKind};
+use seedbed_sim::{CONNECTION_WINDOW, CrashModel};
 
 use crate::machines::{Machines, address};
 use crate::world::{N1, N2};
@@ -148,7 +150,7 @@ fn a_killed_process_resets_a_socket_only_if_it_has_unread_bytes() {
         if reads {
             machines.on(N2, |sockets| sockets.read(server, &mut [0])).unwrap();
         }
-        machines.sim.inject(Fault::Crash(N2, Some(CrashModel::Process)));
+        machines.sim.inject(KernelFault::Crash(N2, Some(CrashModel::Process)));
         machines.wait(1);
         machines.on(N1, |sockets| sockets.read(client, &mut [0]))
     };

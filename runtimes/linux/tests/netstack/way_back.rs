@@ -1,7 +1,8 @@
 //! A socket whose acknowledgements cannot come back.
 
-use seedbed_sim::sockets::{PortFilter, SocketError, SocketId};
-use seedbed_sim::{Fault, Links, Probability, Shaping};
+use seedbed_linux::netstack::{SocketError, SocketId};
+use seedbed_sim::Probability;
+use seedbed_sim::control::{KernelFault, Links, PortFilter, Shaping};
 
 use crate::machines::Machines;
 use crate::world::{N1, N2, PORT};
@@ -19,12 +20,12 @@ fn port(number: u16) -> PortFilter {
 }
 
 /// The faults that drop every acknowledgement of a socket.
-fn socket_cuts() -> [Fault; 4] {
+fn socket_cuts() -> [KernelFault; 4] {
     [
-        Fault::Cut(back()),
-        Fault::Shape(back(), total_loss()),
-        Fault::CutPorts(back(), port(PORT)),
-        Fault::Shape(back(), Shaping { ports: Some(port(PORT)), ..total_loss() }),
+        KernelFault::Cut(back()),
+        KernelFault::Shape(back(), total_loss()),
+        KernelFault::CutPorts(back(), port(PORT)),
+        KernelFault::Shape(back(), Shaping { ports: Some(port(PORT)), ..total_loss() }),
     ]
 }
 
@@ -59,7 +60,7 @@ fn a_segment_of_the_peer_or_the_final_heal_ends_the_backoff() {
     for heals in [false, true] {
         let mut machines = Machines::new();
         let pair @ [_, server] = machines.pair();
-        let hold = machines.sim.inject(Fault::Cut(back())).unwrap();
+        let hold = machines.sim.inject(KernelFault::Cut(back())).unwrap();
         tick(&mut machines, pair, 20);
         machines.sim.release(hold);
         if heals {
@@ -75,7 +76,7 @@ fn a_segment_of_the_peer_or_the_final_heal_ends_the_backoff() {
 fn a_socket_resumes_as_soon_as_a_clog_ends() {
     let mut machines = Machines::new();
     let pair = machines.pair();
-    let hold = machines.sim.inject(Fault::Clog(back())).unwrap();
+    let hold = machines.sim.inject(KernelFault::Clog(back())).unwrap();
     assert_eq!(tick(&mut machines, pair, 20), 3);
     machines.sim.release(hold);
     assert_eq!(tick(&mut machines, pair, 1), 21);
@@ -101,10 +102,10 @@ fn the_timeout_of_a_socket_counts_from_its_first_unacknowledged_write() {
 #[test]
 fn faults_that_let_acknowledgements_pass_do_not_stop_the_sender() {
     let faults = [
-        Fault::CutPorts(back(), port(PORT + 1)),
-        Fault::CutKinds(back(), vec![0]),
-        Fault::Shape(back(), Shaping { kinds: vec![0], ..total_loss() }),
-        Fault::Shape(back(), Shaping { loss: Probability::from_ratio(1, 2), ..total_loss() }),
+        KernelFault::CutPorts(back(), port(PORT + 1)),
+        KernelFault::CutKinds(back(), vec![0]),
+        KernelFault::Shape(back(), Shaping { kinds: vec![0], ..total_loss() }),
+        KernelFault::Shape(back(), Shaping { loss: Probability::from_ratio(1, 2), ..total_loss() }),
     ];
     for fault in faults {
         let mut machines = Machines::new();

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{Config, Distribution, Never, Node, NodeId, Service, Sim, SimTime, Stop};
+use seedbed_sim::control::{Config, Simulation, Stop};
+use seedbed_sim::{Distribution, Never, Node, NodeId, Service, SimTime};
 
 pub const N1: NodeId = NodeId::host(0);
 
@@ -37,7 +38,7 @@ pub fn config() -> Config {
 }
 
 /// Handles all events up to `millis`.
-pub fn run_until<N: Node>(sim: &mut Sim<N>, millis: u64) {
+pub fn run_until<N: Node>(sim: &mut Simulation<N>, millis: u64) {
     let until = SimTime::ZERO + ms(millis);
     assert!(until >= sim.now(), "the test goes back in time");
     // The wake-up moves the clock even if no other event is left.

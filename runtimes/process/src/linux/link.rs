@@ -6,7 +6,7 @@ use std::process::{Child, Command};
 use std::rc::Rc;
 
 use seedbed_linux::exits::DiskTrouble;
-use seedbed_sim::sockets::{SocketId, Sockets};
+use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_sim::{DiskResult, FileSystem, SyncToken};
 
 use super::cannot;

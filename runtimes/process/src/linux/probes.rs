@@ -9,7 +9,7 @@ use nix::sys::utsname::uname;
 use nix::unistd::pause;
 use seccompiler::SeccompAction;
 use seedbed_interface::Probe;
-use seedbed_sim::Footprint;
+use seedbed_sim::runtime::Footprint;
 use syscalls::Sysno;
 
 use super::layout::Layout;

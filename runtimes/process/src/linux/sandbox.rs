@@ -25,7 +25,7 @@ use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{chdir, chroot, getegid, geteuid};
 use seedbed_linux::machine::USER_ID;
-use seedbed_sim::sockets::NAME_SERVER;
+use seedbed_sim::runtime::net::NAME_SERVER;
 
 use super::cannot;
 use super::layout::{HOME_FOLDER, Layout, MovedFolder, PARENT_MOUNT, PARENTS_FOLDER, is_root};

@@ -7,6 +7,7 @@ mod records;
 
 use std::collections::BTreeMap;
 
+use seedbed_sim::runtime::Runtime;
 use seedbed_sim::{Context, LogLevel, Node};
 use serde::de::IgnoredAny;
 
@@ -22,7 +23,7 @@ const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
 pub(crate) struct SdkReader {
     /// The start of a line, by the thread that has begun it.
     unfinished: BTreeMap<i32, Vec<u8>>,
-    /// The entry for those lines in [`Context::assertion_problems`].
+    /// The entry for those lines in `Runtime::assertion_problems`.
     unfinished_problem: Option<String>,
     /// Whether the scenario wants each line in the log, where its patterns may look for them.
     copies_to_log: bool,
@@ -51,7 +52,7 @@ impl SdkReader {
         output: &mut StepOutput,
     ) -> bool {
         if let Some(problem) = output.sdk_problem.take() {
-            ctx.assertion_problems().push(problem);
+            Runtime::of(ctx).assertion_problems().push(problem);
         }
         if output.sdk_writes.is_empty() {
             return false;
@@ -96,7 +97,7 @@ impl SdkReader {
 
     /// The program or the run may end before the next step, so the kernel must already know.
     fn report_unfinished<N: Node>(&mut self, ctx: &mut Context<'_, N>) {
-        let problems = ctx.assertion_problems();
+        let problems = Runtime::of(ctx).assertion_problems();
         if let Some(earlier) = &self.unfinished_problem
             && let Some(index) = problems.iter().rposition(|problem| problem == earlier)
         {
@@ -118,7 +119,7 @@ fn report_line<N: Node>(ctx: &mut Context<'_, N>, line: &str) -> bool {
     let record = match SdkRecord::parse(line) {
         Ok(record) => record,
         Err(problem) => {
-            ctx.assertion_problems().push(format!(
+            Runtime::of(ctx).assertion_problems().push(format!(
                 "has written an invalid line to its SDK output: {problem}\nline: {}",
                 quote_line(line)
             ));
@@ -126,7 +127,7 @@ fn report_line<N: Node>(ctx: &mut Context<'_, N>, line: &str) -> bool {
         }
     };
     if let Some(assertion) = record.assertion {
-        ctx.report_assertion(assertion);
+        Runtime::of(ctx).report_assertion(assertion);
     } else if record.is_setup_complete {
         ctx.log(LogLevel::Info, || "setup is complete".to_owned());
     } else if !record.is_internal {

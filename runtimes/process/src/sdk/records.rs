@@ -1,6 +1,6 @@
 //! The format of one line of an SDK's output.
 
-use seedbed_sim::{Assertion, AssertionKind, AssertionOutcome, SourceLocation};
+use seedbed_sim::runtime::{Assertion, AssertionKind, AssertionOutcome, SourceLocation};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;

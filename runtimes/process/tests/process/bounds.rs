@@ -19,7 +19,7 @@ use crate::host::{Cluster, say};
 #[track_caller]
 fn assert_unknown(cluster: &Cluster, property: &str, text: &str) {
     let run = cluster.run(0);
-    let obstacle = run.sim.obstacle().expect("an unknown run");
+    let obstacle = run.sim.programs().obstacle().expect("an unknown run");
     assert!(obstacle.property == property && obstacle.message.contains(text), "{obstacle:?}");
 }
 

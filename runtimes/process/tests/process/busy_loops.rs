@@ -51,7 +51,7 @@ fn an_endless_computation_is_unknown_and_names_its_thread() {
     });
     cluster.spec.options.cpu_limit = Nanos(100_000_000);
     let run = cluster.run(0);
-    let obstacle = run.sim.obstacle().unwrap();
+    let obstacle = run.sim.programs().obstacle().unwrap();
     assert_eq!(obstacle.property, "busy-loop");
     assert!(obstacle.message.contains("(`counter`) has computed for 100ms"), "{obstacle:?}");
 }

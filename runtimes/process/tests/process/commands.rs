@@ -52,7 +52,7 @@ fn each_command_has_its_own_output_and_end() {
     assert_eq!(ends(&run), [exit(3), exit(0), crash, CommandEnd::Killed]);
     assert_eq!(outputs(&run), ["red|/seedbed/data|rest", "", "", ""]);
     assert!(run.host().process.describe_log().contains("late"));
-    assert!(run.sim.footprint().files.keys().any(|name| name.ends_with("/sh")));
+    assert!(run.sim.programs().footprint().files.keys().any(|name| name.ends_with("/sh")));
     assert_eq!(run.sim.digest(), again.sim.digest());
 }
 

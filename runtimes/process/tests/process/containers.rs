@@ -83,7 +83,7 @@ pub fn lines_after_crash(cluster: &Cluster, model: CrashModel) -> Vec<String> {
 }
 
 pub fn obstacle_of(cluster: &Cluster) -> String {
-    cluster.run(1).sim.obstacle().expect("the run is unknown").message.clone()
+    cluster.run(1).sim.programs().obstacle().expect("the run is unknown").message.clone()
 }
 
 #[test]
@@ -229,7 +229,7 @@ fn a_run_repeats_with_another_copy_of_its_mounts() {
         let run = service(&on_host(mounts), script).run(1);
         run.lines();
         let file = project.path().join("c/d").display().to_string();
-        assert!(run.sim.footprint().program_files.contains(&file));
+        assert!(run.sim.programs().footprint().program_files.contains(&file));
         run.sim.digest()
     });
     assert_eq!(digests[0], digests[1]);
@@ -240,8 +240,11 @@ fn a_run_repeats_with_another_copy_of_its_mounts() {
 fn the_footprint_of_an_image_is_its_digest() {
     let folder = folder_with(&[]);
     let root = Root::Image { folder: folder.path().to_owned(), digest: "sha256:12".to_owned() };
-    let footprint =
-        service(&Container { root, ..as_root(folder.path()) }, "").run(1).sim.footprint();
+    let footprint = service(&Container { root, ..as_root(folder.path()) }, "")
+        .run(1)
+        .sim
+        .programs()
+        .footprint();
     assert_eq!(footprint.settings["the image of n1"], "sha256:12");
     assert!(footprint.files.is_empty(), "{:?}", footprint.files);
 }
@@ -259,7 +262,7 @@ fn a_setup_runs_once_and_each_run_has_its_own_copy() {
     assert_eq!(cluster.run(2).lines(), ["old"]);
     let mut again = cluster.run(1);
     assert_eq!(again.sim.digest(), first.sim.digest());
-    assert!(again.sim.footprint().files.keys().any(|name| name.ends_with("/input")));
+    assert!(again.sim.programs().footprint().files.keys().any(|name| name.ends_with("/input")));
     assert_eq!(lines_after_crash(&cluster, CrashModel::Strict), ["old"]);
     assert_eq!(lines_after_crash(&cluster, CrashModel::Process), ["old run"]);
 

@@ -7,7 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use memmap2::MmapMut;
-use seedbed_sim::{CrashModel, DiskFault, FailureMode, Fault, Rate, SpaceLimit};
+use seedbed_sim::CrashModel;
+use seedbed_sim::control::{DiskFault, FailureMode, KernelFault, Rate, SpaceLimit};
 
 use crate::guest::guest;
 use crate::host::{Cluster, HOST, Run, say};
@@ -36,7 +37,7 @@ fn a_copy_needs_no_refused_call() {
     });
     let run = cluster.run(0);
     assert_eq!(run.lines(), ["text"]);
-    assert!(run.sim.footprint().refused_calls.is_empty());
+    assert!(run.sim.programs().footprint().refused_calls.is_empty());
 }
 
 #[test]
@@ -129,7 +130,7 @@ fn use_the_disk() {
 fn run_with(cluster: &Cluster, trouble: FailureMode) -> Run {
     let mut run = cluster.start(0);
     run.until_ms(500);
-    run.sim.inject(Fault::Disk(HOST, DiskFault::new(trouble, 0)));
+    run.sim.inject(KernelFault::Disk(HOST, DiskFault::new(trouble, 0)));
     run.until_ms(5_500);
     run.sim.heal();
     run.until_ms(9_000);
@@ -173,6 +174,6 @@ fn a_mapped_write_to_a_failing_disk_makes_the_run_unknown() {
         thread::park();
     });
     let run = run_with(&cluster, FailureMode::WriteErrors(Rate::ALWAYS));
-    let message = &run.sim.obstacle().unwrap().message;
+    let message = &run.sim.programs().obstacle().unwrap().message;
     assert!(message.contains("`mmap` of `table` while its disk refuses writes"), "{message}");
 }

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use seedbed_linux::netstack::Sockets;
 use seedbed_process::{CommandEnd, CommandId, ExitReason, Process, ProcessSpec};
-use seedbed_sim::sockets::{Payload, Sockets};
+use seedbed_sim::control::{Config, KernelFault, Simulation, Stop};
+use seedbed_sim::runtime::net::Payload;
 use seedbed_sim::{
-    Config, ConnectionEvent, ConnectionId, Context, CrashModel, DiskResult, Fault, Message, Node,
-    NodeId, Sim, SimTime, Stop, SyncToken, TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, CrashModel, DiskResult, Message, Node, NodeId, SimTime,
+    SyncToken, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +57,7 @@ impl Cluster {
 
     pub fn start(&self, seed: u64) -> Run {
         let config = Config { boot_spread: Duration::ZERO, ..Config::new(seed, self.hosts) };
-        Run { sim: Sim::new(config, self.clone()) }
+        Run { sim: Simulation::new(config, self.clone()) }
     }
 
     /// Runs the program for a simulated day, or until it ends.
@@ -67,7 +69,7 @@ impl Cluster {
 }
 
 pub struct Run {
-    pub sim: Sim<Host>,
+    pub sim: Simulation<Host>,
 }
 
 impl Run {
@@ -81,12 +83,12 @@ impl Run {
     /// Crashes the host at this time, and restarts it at once.
     pub fn crash_at_ms(&mut self, time: u64, model: CrashModel) {
         self.until_ms(time);
-        let hold = self.sim.inject(Fault::Crash(HOST, Some(model))).expect("the host is up");
+        let hold = self.sim.inject(KernelFault::Crash(HOST, Some(model))).expect("the host is up");
         self.sim.release(hold);
     }
 
     pub fn host(&self) -> &Host {
-        assert_eq!(self.sim.obstacle().map(|obstacle| &obstacle.message), None);
+        assert_eq!(self.sim.programs().obstacle().map(|obstacle| &obstacle.message), None);
         self.sim.view().node(HOST).expect("the host is up")
     }
 

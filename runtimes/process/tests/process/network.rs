@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::utsname::uname;
-use seedbed_sim::{CrashModel, Fault, NodeId};
+use seedbed_sim::control::KernelFault;
+use seedbed_sim::{CrashModel, NodeId};
 
 use crate::guest::guest;
 use crate::host::{HOST, say, show};
@@ -43,7 +44,7 @@ fn a_partition_delays_a_stream_without_loss() {
     cluster.hosts = 2;
     let mut run = cluster.start(0);
     run.until_ms(1_500);
-    run.sim.inject(Fault::Cut(vec![(OTHER, HOST)].into()));
+    run.sim.inject(KernelFault::Cut(vec![(OTHER, HOST)].into()));
     run.until_ms(4_500);
     assert_eq!(run.lines(), ["1"]);
     run.sim.heal();
@@ -61,7 +62,7 @@ fn a_peer_notices_a_kill_but_not_a_power_failure() {
     {
         let mut run = cluster.start(0);
         run.until_ms(1_500);
-        run.sim.inject(Fault::Crash(OTHER, Some(model)));
+        run.sim.inject(KernelFault::Crash(OTHER, Some(model)));
         run.until_ms(9_500);
         assert_eq!(run.lines(), expected);
     }
@@ -118,7 +119,7 @@ fn only_its_options_save_a_socket_from_hanging_for_15_minutes() {
     cluster.hosts = 2;
     let mut run = cluster.start(0);
     run.until_ms(1_000);
-    run.sim.inject(Fault::Crash(OTHER, Some(CrashModel::Strict)));
+    run.sim.inject(KernelFault::Crash(OTHER, Some(CrashModel::Strict)));
     run.until_ms(1_000_000);
     assert_eq!(run.lines(), ["timed out at 5", "timed out at 16", "timed out at 927"]);
 }

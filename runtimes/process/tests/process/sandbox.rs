@@ -89,7 +89,7 @@ fn no_connection_reaches_the_real_machine() {
 fn the_footprint_has_the_program_and_the_files_that_it_reads() {
     const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
     let cluster = guest(|| say(fs::read(FILE).unwrap().len()));
-    let footprint = cluster.run(0).sim.footprint();
+    let footprint = cluster.run(0).sim.programs().footprint();
     assert!(footprint.files.contains_key(FILE), "{footprint:?}");
     assert!(footprint.files.contains_key(env::current_exe().unwrap().to_str().unwrap()));
     assert!(footprint.settings.contains_key("kernel"));

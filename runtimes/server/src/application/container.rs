@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use seedbed_process::{CommandEnd, CommandId, CommandProgress, ExitReason, LogTail, Process};
+use seedbed_sim::runtime::{RunView, Runtime};
 use seedbed_sim::{DiskResult, LogLevel, SyncToken};
 
 use super::health::HealthMonitor;
@@ -88,7 +89,7 @@ impl RunningContainer {
     }
 
     pub(super) fn check_health(&mut self, ctx: &mut ServiceContext<'_>) {
-        let now = ctx.simulated_time();
+        let now = RunView::of(ctx).simulated_time();
         if let Some(health) = &mut self.health
             && health.next_action().is_some_and(|at| at <= now)
         {
@@ -136,12 +137,12 @@ impl RunningContainer {
         tests: &mut TestPlan,
     ) {
         if let Some(health) = &mut self.health {
-            health.on_progress(progress, ctx.simulated_time());
+            health.on_progress(progress, RunView::of(ctx).simulated_time());
         }
         let Some(RunningTask { id, path, output, .. }) = self.tasks.get_mut(&progress.id) else {
             return;
         };
-        output.extend(&progress.lines, ctx.simulated_time());
+        output.extend(&progress.lines, RunView::of(ctx).simulated_time());
         for line in &progress.lines {
             ctx.log(LogLevel::Info, || line.clone());
         }
@@ -161,7 +162,8 @@ impl RunningContainer {
                     tests.on_kill(*id);
                 } else {
                     let end = output.describe_test_exit(reason) + &details;
-                    ctx.violate(DRIVERS_SUCCEED, format!("{host} ran `{path}`, which {end}"));
+                    Runtime::of(ctx)
+                        .violate(DRIVERS_SUCCEED, format!("{host} ran `{path}`, which {end}"));
                     tests.on_exit(*id);
                 }
             }

@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use seedbed_common::words::{count, duration};
 use seedbed_describe::Decoders;
+use seedbed_linux::netstack::Sockets;
 use seedbed_process::exits::{KEEPS_RUNNING, STOP_GRACE};
 use seedbed_process::{ExitReason, Process, ProcessSpec};
-use seedbed_sim::runtime::RuntimeSpec;
-use seedbed_sim::sockets::Sockets;
+use seedbed_sim::runtime::{Obstacle, RECOVERS, RunView, Runtime, RuntimeSpec};
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskResult, Node, NodeId, Obstacle, RECOVERS,
-    SyncToken, TransportNeeds,
+    ConnectionEvent, ConnectionId, Context, DiskResult, Node, NodeId, SyncToken, TransportNeeds,
 };
 use serde::Serialize;
 
@@ -75,7 +74,7 @@ pub(crate) enum ServiceTimer {
 
 /// Ends the run as unknown.
 pub(super) fn give_up(ctx: &mut ServiceContext<'_>, property: &'static str, message: String) -> ! {
-    ctx.give_up(Obstacle { property, message })
+    Runtime::of(ctx).give_up(Obstacle { property, message })
 }
 
 impl ServiceHost {
@@ -93,11 +92,11 @@ impl ServiceHost {
             give_up(ctx, UNTESTED, message);
         }
         state.is_up = false;
-        state.stage = Stage::Restarting { at: ctx.simulated_time() };
+        state.stage = Stage::Restarting { at: RunView::of(ctx).simulated_time() };
     }
 
     fn start(&mut self, ctx: &mut ServiceContext<'_>, state: &ServiceState) {
-        let now = ctx.simulated_time();
+        let now = RunView::of(ctx).simulated_time();
         ctx.note(|| "starts its program".to_owned());
         let process = Process::start(ctx, &self.spec, Some(&self.sockets), ServiceTimer::Program);
         let check = self.service.healthcheck.as_ref();
@@ -126,7 +125,7 @@ impl ServiceHost {
         let RunningContainer { process, started_at, .. } =
             self.container.take().expect("it has exited");
         self.sockets.close_all();
-        let (host, now) = (ctx.me(), ctx.simulated_time());
+        let (host, now) = (ctx.me(), RunView::of(ctx).simulated_time());
         let headline = match self.service.driver {
             true => process.log_tail().describe_test_exit(&reason),
             false => process.describe_exit(&reason),
@@ -136,24 +135,24 @@ impl ServiceHost {
         ctx.note(|| reason.to_string());
         // A restart policy would hide this bug.
         if reason.is_crash() && !self.service.driver {
-            ctx.violate(NO_CRASHES, message.clone());
+            Runtime::of(ctx).violate(NO_CRASHES, message.clone());
         }
         if self.is_stopping {
             return ctx.ready_to_stop();
         }
 
-        let follows_fault = ctx.has_had_faults();
+        let follows_fault = RunView::of(ctx).has_had_faults();
         let exit = Exit { reason, at: now, uptime: now - started_at, follows_fault, description };
         match orchestrator.update(&self.name).on_exit(&self.service, exit) {
             ExitVerdict::Completed => {}
             ExitVerdict::RestartsAfter(delay) => {
                 ctx.note(|| format!("restarts in {}", duration(delay)))
             }
-            ExitVerdict::DriverFailed => ctx.violate(DRIVERS_SUCCEED, message),
-            ExitVerdict::JobFailed => ctx.violate(JOBS_SUCCEED, message),
+            ExitVerdict::DriverFailed => Runtime::of(ctx).violate(DRIVERS_SUCCEED, message),
+            ExitVerdict::JobFailed => Runtime::of(ctx).violate(JOBS_SUCCEED, message),
             ExitVerdict::StaysDown => {
                 let help = "it stays down, because its `restart` policy allows no further start";
-                ctx.violate(KEEPS_RUNNING, format!("{message}\n{help}"));
+                Runtime::of(ctx).violate(KEEPS_RUNNING, format!("{message}\n{help}"));
             }
             ExitVerdict::Unclear => {
                 let help = "Otherwise this is a bug, or it needs `restart: always`";
@@ -179,8 +178,9 @@ impl ServiceHost {
         }
 
         let state = &orchestrator.services[name];
-        let works =
-            container.up_at(state, is_listening).is_some_and(|at| at <= ctx.simulated_time());
+        let works = container
+            .up_at(state, is_listening)
+            .is_some_and(|at| at <= RunView::of(ctx).simulated_time());
         if works && !state.is_up && !state.is_job && !self.is_stopping {
             ctx.note(|| if is_healthy { "is healthy" } else { "is up" }.to_owned());
             orchestrator.update(name).is_up = true;
@@ -196,7 +196,8 @@ impl ServiceHost {
             && !state.has_been_healthy
             && orchestrator.params.is_awaited(name, Dependency::Healthy)
         {
-            let (host, problem) = (ctx.me(), self.why_down(state, ctx.simulated_time()));
+            let (host, problem) =
+                (ctx.me(), self.why_down(state, RunView::of(ctx).simulated_time()));
             let message = format!("{host} is unhealthy, so its dependents cannot start: {problem}");
             give_up(ctx, NEVER_READY, message);
         }
@@ -228,7 +229,7 @@ impl ServiceHost {
 
     /// Gives the verdict on a phase that has outlasted its limit.
     fn check_deadline(&self, ctx: &mut ServiceContext<'_>, orchestrator: &mut Orchestrator) {
-        let now = ctx.simulated_time();
+        let now = RunView::of(ctx).simulated_time();
         let Some(deadline) = orchestrator.deadline().filter(|at| *at <= now) else { return };
         let Some(late) = orchestrator.awaited_service() else { return };
         if late == self.name {
@@ -243,7 +244,7 @@ impl ServiceHost {
     fn report_delay(&self, ctx: &mut ServiceContext<'_>, orchestrator: &Orchestrator) {
         let (host, state) = (ctx.me(), &orchestrator.services[&self.name]);
         let ApplicationParams { startup, driver_timeout, recovery, .. } = orchestrator.params;
-        let problem = self.why_down(state, ctx.simulated_time());
+        let problem = self.why_down(state, RunView::of(ctx).simulated_time());
         if orchestrator.phase == Phase::Starting {
             let message = format!("{host} is not up within {startup} (`startup`): {problem}");
             give_up(ctx, NEVER_READY, message);
@@ -253,10 +254,12 @@ impl ServiceHost {
         {
             let late = format!("{host} is not done within {driver_timeout} (`driver_timeout`)");
             if self.service.driver {
-                return ctx.violate(DRIVERS_FINISH, late + &container.process.describe_log());
+                return Runtime::of(ctx)
+                    .violate(DRIVERS_FINISH, late + &container.process.describe_log());
             }
             if let Some(task) = container.describe_running_task() {
-                return ctx.violate(DRIVERS_FINISH, format!("{late}: it still runs {task}"));
+                return Runtime::of(ctx)
+                    .violate(DRIVERS_FINISH, format!("{late}: it still runs {task}"));
             }
         }
         if state.stage == Stage::Waiting || state.has_ended() {
@@ -266,12 +269,12 @@ impl ServiceHost {
         if state.may_be_job() && !state.is_job {
             give_up(ctx, UNCLEAR_EXIT, format!("{message}\n{JOB_HELP}"));
         }
-        ctx.violate(RECOVERS, message);
+        Runtime::of(ctx).violate(RECOVERS, message);
     }
 
     /// Keeps a power failure from losing writes that Linux would have stored long before.
     fn write_back(&mut self, ctx: &mut ServiceContext<'_>, orchestrator: &mut Orchestrator) {
-        let now = ctx.simulated_time();
+        let now = RunView::of(ctx).simulated_time();
         if now >= orchestrator.services[&self.name].written_back_at + WRITEBACK_PERIOD {
             orchestrator.update(&self.name).written_back_at = now;
             self.writeback = Some(ctx.start_sync());
@@ -279,7 +282,7 @@ impl ServiceHost {
     }
 
     fn set_deadline(&mut self, ctx: &mut ServiceContext<'_>, orchestrator: &Orchestrator) {
-        let (now, state) = (ctx.simulated_time(), &orchestrator.services[&self.name]);
+        let (now, state) = (RunView::of(ctx).simulated_time(), &orchestrator.services[&self.name]);
         let container = self.container.as_ref();
         let starting = container.filter(|_| !state.is_up);
         let phase_end = orchestrator.deadline();
@@ -305,7 +308,7 @@ impl ServiceHost {
     fn finish_step(&mut self, ctx: &mut ServiceContext<'_>, mut has_work: bool) {
         let shared = self.orchestrator.clone();
         let orchestrator = &mut *shared.borrow_mut();
-        let now = ctx.simulated_time();
+        let now = RunView::of(ctx).simulated_time();
         while let Some(socket) = self.sockets.take_changed() {
             if let Some(container) = &mut self.container {
                 has_work |= container.process.on_socket_change(socket);
@@ -319,13 +322,13 @@ impl ServiceHost {
         }
         self.supervise(ctx, orchestrator);
         self.write_back(ctx, orchestrator);
-        orchestrator.advance(now, ctx.has_healed());
+        orchestrator.advance(now, RunView::of(ctx).has_healed());
         self.check_deadline(ctx, orchestrator);
         self.set_deadline(ctx, orchestrator);
         if std::mem::take(&mut orchestrator.has_news) {
             for (host, incarnation) in orchestrator.services.values().filter_map(|state| state.boot)
             {
-                ctx.wake(host, incarnation);
+                Runtime::of(ctx).wake(host, incarnation);
             }
         }
         let mut decoders = ctx.is_traced().then_some(&mut self.decoders);
@@ -367,8 +370,9 @@ impl Node for ServiceHost {
     });
 
     fn boot(ctx: &mut ServiceContext<'_>, params: &ApplicationParams) -> ServiceHost {
-        let name = ctx.host_name();
-        let orchestrator = ctx.orchestrator(|rng| RefCell::new(Orchestrator::new(params, rng)));
+        let name = RunView::of(ctx).host_name();
+        let orchestrator =
+            RunView::of(ctx).orchestrator(|rng| RefCell::new(Orchestrator::new(params, rng)));
         let is_known = orchestrator.borrow().services.contains_key(&name);
         let Some(service) = params.services.get(&name).filter(|_| is_known) else {
             let message = format!("no service has the name `{name}`: list the services in `names`");
@@ -427,7 +431,7 @@ impl Node for ServiceHost {
             return;
         }
         if let Some(container) = &mut self.container {
-            container.on_synced(token, result, ctx.simulated_time());
+            container.on_synced(token, result, RunView::of(ctx).simulated_time());
         }
         self.finish_step(ctx, true);
     }

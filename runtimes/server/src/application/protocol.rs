@@ -7,7 +7,8 @@ use seedbed_common::{
     ProtocolInfo, RoleKind, ShrinkPolicy, Status, Tile, Tolerance, default_contract,
 };
 use seedbed_process::exits::{CHILD_INVARIANT, KEEPS_RUNNING};
-use seedbed_sim::{ASSERTIONS_INVARIANT, Milestone, RECOVERS, TEST_COMPLETE};
+use seedbed_sim::Milestone;
+use seedbed_sim::runtime::{ASSERTIONS_INVARIANT, RECOVERS, TEST_COMPLETE};
 
 use super::host::ServiceHost;
 use super::orchestrator::{Orchestrator, Phase};

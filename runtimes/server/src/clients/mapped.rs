@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
+use seedbed_linux::netstack::{SocketError, SocketId, SocketResult, Sockets};
 use seedbed_maelstrom::service::{
     KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, TEMPORARILY_UNAVAILABLE, WorkloadName, answer_of,
 };
 use seedbed_process::quote_line;
-use seedbed_sim::sockets::{Payload, SocketError, SocketId, SocketKind, SocketResult, Sockets};
+use seedbed_sim::runtime::net::{Payload, SocketKind};
 use seedbed_sim::{Answer, Op, OpId, Ret};
 use serde_json::{Value, json};
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_linux::netstack::Sockets;
 use seedbed_maelstrom::service::{
     KEEPS_RUNNING, Misbehaviour, WELL_FORMED, WorkloadName, answer_of, read_body,
 };
 use seedbed_process::{Process, quote_line};
-use seedbed_sim::sockets::Sockets;
 use seedbed_sim::{Answer, Op, OpId};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::backtrace::Backtrace;
 
 use seedbed_linux::exits::{ExitReason, NOT_SIMULATED};
-use seedbed_sim::Obstacle;
+use seedbed_sim::runtime::Obstacle;
 
 /// The property of a run in which two processes use a value that only one of them can use.
 const SHARED_VALUE: &str = "shared-value";

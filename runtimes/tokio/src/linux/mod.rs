@@ -21,7 +21,7 @@ mod process;
 pub(crate) mod testing;
 mod thread;
 
-use seedbed_sim::Isolation;
+use seedbed_sim::runtime::Isolation;
 
 pub use self::native::traps::HARMLESS_CALLS;
 

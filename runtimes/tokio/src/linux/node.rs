@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use seedbed_describe::Decoders;
 use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
-use seedbed_sim::{ConnectionEvent, Context, NodeId, Obstacle, Op, OpId, VecMap};
+use seedbed_sim::runtime::{Obstacle, Runtime};
+use seedbed_sim::{ConnectionEvent, Context, NodeId, Op, OpId, VecMap};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
@@ -104,7 +105,7 @@ pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P
     }));
     INSTANCES.with_borrow_mut(|all| all.insert(ctx.me(), instance));
 
-    ctx.set_recovering(true);
+    Runtime::of(ctx).set_recovering(true);
     process.begin_step(ctx);
     process.spawn(STACK_BYTES, move || run_main(host));
     let mut state = P::default();
@@ -187,7 +188,7 @@ impl<P: Program> Instance<P> {
         let ending = self.run_threads(state, ctx);
         if !self.process.run.woken.borrow().is_empty() {
             for other in self.process.run.woken.take() {
-                ctx.wake(other.host, other.incarnation);
+                Runtime::of(ctx).wake(other.host, other.incarnation);
             }
         }
         if let Some(trouble) = self.process.take_disk_trouble() {
@@ -215,7 +216,7 @@ impl<P: Program> Instance<P> {
         let deadline = self.process.next_deadline();
         // tokio sleeps in the call with which it waits for input, so a timer extends a recovery.
         if (deadline.is_none() || self.has_had_input.get()) && self.process.is_idle() {
-            ctx.set_recovering(false);
+            Runtime::of(ctx).set_recovering(false);
         }
         if self.timer.replace(deadline) != deadline {
             match deadline {
@@ -238,7 +239,7 @@ impl<P: Program> Instance<P> {
         match ending {
             Ending::Obstacle(Obstacle { property, message }) => {
                 let message = format!("{} {message}", ctx.me());
-                ctx.give_up(Obstacle { property, message })
+                Runtime::of(ctx).give_up(Obstacle { property, message })
             }
             Ending::Failure(reason, text) => {
                 if !is_excused(ctx, &reason, &text) || is_unrelated_panic(&reason, &text) {
@@ -253,7 +254,7 @@ impl<P: Program> Instance<P> {
                 }
                 if !is_excused(ctx, &reason, &text) {
                     let message = format!("the program on {} {text}", ctx.me());
-                    ctx.violate(KEEPS_RUNNING, message);
+                    Runtime::of(ctx).violate(KEEPS_RUNNING, message);
                 }
             }
         }
@@ -275,7 +276,7 @@ impl<P: Program> Instance<P> {
                 }
             }
             if let Some(stall) = self.process.new_stall.take() {
-                ctx.note_stall(|| stall.to_string());
+                Runtime::of(ctx).note_stall(|| stall.to_string());
             }
             ending = self.process.take_ending();
             // A test's commands must reach the runner before the milestone that ends the run.

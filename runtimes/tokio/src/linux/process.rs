@@ -10,7 +10,8 @@ use std::time::Duration;
 use seedbed_linux::machine::{ClockKind, SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
 use seedbed_linux::time::Clocks;
-use seedbed_sim::{Context, LogLine, Node, NodeId, Obstacle, OpId, Rng};
+use seedbed_sim::runtime::{Obstacle, RunView, Runtime};
+use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
 
 use super::calls::signals::Signals;
 use super::calls::{FutexKey, Io};
@@ -91,7 +92,7 @@ impl Process {
     pub(super) fn new<N: Node>(run: &'static Run, ctx: &mut Context<'_, N>) -> &'static Process {
         let Some(statics) = Statics::fresh() else {
             let message = format!("this machine has no memory for the statics of {}", ctx.me());
-            ctx.give_up(Obstacle { property: "limits", message })
+            Runtime::of(ctx).give_up(Obstacle { property: "limits", message })
         };
         Box::leak(Box::new(Process {
             run,
@@ -131,7 +132,9 @@ impl Process {
         self.polls.set(0);
         self.is_woken.set(false);
         let monotonic_ns = UPTIME_AT_START_NS + ctx.monotonic_clock().as_nanos() as u64;
-        if self.step_time.replace(ctx.simulated_time()) != ctx.simulated_time() {
+        if self.step_time.replace(RunView::of(ctx).simulated_time())
+            != RunView::of(ctx).simulated_time()
+        {
             self.is_frozen.set(monotonic_ns == self.now());
         }
         if self.is_frozen.get() {

@@ -6,6 +6,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::runtime::{RunView, Runtime};
 use seedbed_sim::{Context, NodeId};
 
 use super::native::Mode;
@@ -71,8 +72,8 @@ pub(super) fn begin_step<P: Program>(
     is_stopping: bool,
 ) {
     let mut state = process.run.test.borrow_mut();
-    state.now = ctx.simulated_time();
-    for host in &ctx.hosts_gone_down()[state.downs_seen..] {
+    state.now = RunView::of(ctx).simulated_time();
+    for host in &RunView::of(ctx).hosts_gone_down()[state.downs_seen..] {
         state.on_down(*host);
         state.downs_seen += 1;
     }
@@ -81,7 +82,7 @@ pub(super) fn begin_step<P: Program>(
     host.boot.get_or_insert_with(Boot::default).is_stopping = is_stopping;
     state.has_changed |= is_boot || is_stopping;
     if is_boot && process.host == BODY_HOST {
-        ctx.watch_hosts();
+        Runtime::of(ctx).watch_hosts();
     }
     process.wake_all(Wait::NextStep);
     if state.waiters.iter().any(|waiter| waiter.is_due && waiter.host == process.host) {
@@ -105,20 +106,24 @@ pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>
 fn apply_changes<P: Program>(process: &Process, state: &mut TestState, ctx: &mut Context<'_, P>) {
     for effect in state.effects.drain(..) {
         match effect {
-            TestEffect::Command(command) => ctx.command(Rc::new(command)),
-            TestEffect::NextStep => ctx.wake(process.host, process.incarnation),
+            TestEffect::Command(command) => Runtime::of(ctx).command(Rc::new(command)),
+            TestEffect::NextStep => Runtime::of(ctx).wake(process.host, process.incarnation),
             // The copies free the hosted memory now, as in a run without a trace.
             TestEffect::Note(text) => ctx.note(|| text.clone()),
-            TestEffect::Violation { property, message } => ctx.violate(property, message.clone()),
-            TestEffect::Assertion(assertion) => ctx.report_assertion(assertion.clone()),
-            TestEffect::GiveUp(obstacle) => ctx.give_up(obstacle),
+            TestEffect::Violation { property, message } => {
+                Runtime::of(ctx).violate(property, message.clone())
+            }
+            TestEffect::Assertion(assertion) => {
+                Runtime::of(ctx).report_assertion(assertion.clone())
+            }
+            TestEffect::GiveUp(obstacle) => Runtime::of(ctx).give_up(obstacle),
         }
     }
     for host in state.mark_due_waiters() {
         if host == process.host {
             process.wake_all(Wait::DueWaiter);
         } else {
-            ctx.wake(host, state.host(host).boots);
+            Runtime::of(ctx).wake(host, state.host(host).boots);
         }
     }
 }
@@ -136,7 +141,7 @@ pub(super) fn end_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>) 
         state.has_changed = true;
     }
     for host in state.mark_due_waiters() {
-        ctx.wake(host, state.host(host).boots);
+        Runtime::of(ctx).wake(host, state.host(host).boots);
     }
 }
 

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use std::task::{Context, Poll};
 
 use seedbed_format::{RunnerCommand, Step, StepCommand};
-use seedbed_sim::{NodeId, Obstacle};
+use seedbed_sim::NodeId;
+use seedbed_sim::runtime::Obstacle;
 
 use super::state::{Awaited, TestEffect, TestState, Waiter};
 use crate::platform::testing as runtime;

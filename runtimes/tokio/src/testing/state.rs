@@ -11,7 +11,8 @@ use std::task::Waker;
 use std::time::Duration;
 
 use seedbed_format::RunnerCommand;
-use seedbed_sim::{Assertion, NodeId, Obstacle};
+use seedbed_sim::NodeId;
+use seedbed_sim::runtime::{Assertion, Obstacle};
 
 use super::fault::InjectedFault;
 use super::shortcuts::LinkSetting;
@@ -54,7 +55,7 @@ pub(crate) struct TestState {
     pub(crate) effects: Vec<TestEffect>,
     /// The simulated time, which no fault of a clock affects.
     pub(crate) now: Duration,
-    /// The number of entries of `Context::hosts_gone_down` that the state reflects.
+    /// The number of entries of `RunView::hosts_gone_down` that the state reflects.
     pub(crate) downs_seen: usize,
 }
 

@@ -1,7 +1,7 @@
 //! Link faults that affect each message independently: loss, duplication, delay and corruption.
 
 use seedbed_interface::FaultClass;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};

@@ -1,7 +1,7 @@
 //! Network faults between connected hosts: clogs, bandwidth limits and single-message faults.
 
 use schemars::JsonSchema;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::Serialize;
 use serde::de::{self, MapAccess};
 

@@ -1,7 +1,7 @@
 //! Network partitions.
 
 use schemars::JsonSchema;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::{Deserialize, Serialize};
 
 use super::RandomKind;

@@ -1,6 +1,7 @@
 //! Validates scripts: variables are bound before use, and every step can have an effect.
 
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, VecSet};
+use seedbed_sim::VecSet;
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde_json::Value;
 
 use crate::catalog::Entry;

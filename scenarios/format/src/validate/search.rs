@@ -85,7 +85,8 @@ fn check_goal(goal: &SearchGoal, requests: u64, at: &Cursor<'_>) {
     if let Some(kind) = &goal.sent {
         at.key("sent").require(NameKind::Kind, kind);
         let is_of_client =
-            [seedbed_sim::CLIENT_REQUEST, seedbed_sim::CLIENT_REPLY].contains(&&**kind);
+            [seedbed_sim::control::CLIENT_REQUEST, seedbed_sim::control::CLIENT_REPLY]
+                .contains(&&**kind);
         at.key("sent").error_if(is_of_client, "for replies to clients, use `answered`");
     }
     at.key("by").error_if(goal.by.is_some() && goal.sent.is_none(), "`by` requires `sent`");

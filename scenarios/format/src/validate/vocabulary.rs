@@ -3,7 +3,8 @@
 use std::cell::OnceCell;
 
 use seedbed_interface::Tolerance;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, TransportNeeds};
+use seedbed_sim::TransportNeeds;
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 
 use crate::catalog::{Catalog, Entry, ProtocolEntry, ServiceEntry};
 use crate::measure_names::measure_name;
@@ -78,7 +79,7 @@ impl<'a> Vocabulary<'a> {
         let all_need_streams = is_complete
             && protocols.iter().all(|(_, entry)| entry.transport.contains(TransportNeeds::STREAMS));
         if scenario.network.is_stream() || all_need_streams {
-            milestones.push(seedbed_sim::STREAM_BROKEN);
+            milestones.push(seedbed_sim::control::STREAM_BROKEN);
         }
         let mut reachable = service.map(|entry| entry.operation_kinds.clone()).unwrap_or_default();
         for (_, entry) in &protocols {

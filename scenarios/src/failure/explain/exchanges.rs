@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::OutcomeKind;
+use seedbed_sim::control::OutcomeKind;
 
 use super::graph::{EventGraph, Fate, Operation, Trigger};
 use crate::format::Nanos;

@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use seedbed_sim::{LogLevel, OutcomeKind};
+use seedbed_sim::LogLevel;
+use seedbed_sim::control::OutcomeKind;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::UsualValues;

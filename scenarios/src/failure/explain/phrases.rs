@@ -7,7 +7,7 @@ use super::graph::{Event, EventGraph, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
 use crate::run::RoleKind;
 use crate::util::text::{abridge_around, plain};
-use seedbed_sim::OutcomeKind;
+use seedbed_sim::control::OutcomeKind;
 
 /// The maximum number of characters of a message or value in a sentence.
 const CONTENT_MAX: usize = 100;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use seedbed_sim::{MessageFate, NodeId, OpId};
+use seedbed_sim::control::MessageFate;
+use seedbed_sim::{NodeId, OpId};
 
 use super::envelope::UsualValues;
 use super::graph::{

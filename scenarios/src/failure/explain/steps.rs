@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::CLIENT_REQUEST;
+use seedbed_sim::control::CLIENT_REQUEST;
 
 use super::ExplainedStep;
 use super::graph::{Message, Trigger};

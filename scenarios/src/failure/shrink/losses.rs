@@ -3,7 +3,8 @@
 //! The random choices for a message depend only on its sender and its sequence number. So the
 //! replacement does not affect other messages, and the run stays the same.
 
-use seedbed_sim::{MessageFate, NodeId, VecMap};
+use seedbed_sim::control::MessageFate;
+use seedbed_sim::{NodeId, VecMap};
 
 use super::Case;
 use super::noise::{LOSS, without_settings};

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use seedbed_sim::{NODE_PANICKED, VecMap, VecSet};
+use seedbed_sim::control::NODE_PANICKED;
+use seedbed_sim::{VecMap, VecSet};
 use serde_json::Value;
 
 use super::control::{Control, expectations, without_faults};

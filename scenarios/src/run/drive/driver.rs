@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{Condition, NODE_PANICKED, SimTime, Stop, VecMap};
+use seedbed_sim::control::{Condition, NODE_PANICKED, Stop};
+use seedbed_sim::{SimTime, VecMap};
 
 use super::progress::Stages;
 use super::property::{Alarm, Claim, Finding, Judgement, Property};
@@ -115,7 +116,7 @@ impl<'a> Driver<'a> {
     }
 
     fn watch_milestone(&mut self, name: &str) -> Option<(u64, String)> {
-        let index = self.world.milestone_index(name)?;
+        let index = self.world.milestones().index_of(name)?;
         Some((self.world.watch(Condition::Milestone(index)), name.to_owned()))
     }
 

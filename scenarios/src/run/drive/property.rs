@@ -1,6 +1,7 @@
 //! The interface between a run and the properties that judge it.
 
-use seedbed_sim::{SimTime, Subject, Violation};
+use seedbed_sim::control::Violation;
+use seedbed_sim::{SimTime, Subject};
 
 use super::FinishedRun;
 use super::driver::Driver;

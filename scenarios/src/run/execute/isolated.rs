@@ -6,7 +6,7 @@ use std::any::Any;
 use std::borrow::Cow;
 
 use seedbed_interface::{AnyProtocol, InputFile};
-use seedbed_sim::{IsolatedJob, Isolation, IsolationError};
+use seedbed_sim::runtime::{IsolatedJob, Isolation, IsolationError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ mod isolated;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use seedbed_sim::panic_message;
+use seedbed_sim::control::panic_message;
 
 use crate::run::measure::Measurements;
 use crate::run::outcome::{INVALID_SCENARIO, RUN_PANICKED, Reason, Verdict};

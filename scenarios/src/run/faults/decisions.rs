@@ -1,6 +1,7 @@
 //! Records random faults, so that shrinking can omit them or replace them by explicit faults.
 
-use seedbed_sim::{ClockFault, Fault, Links, NodeId};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{ClockFault, KernelFault, Links};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -96,7 +97,7 @@ impl ChosenFault {
     pub(super) fn partition(target: FaultTarget) -> ChosenFault {
         let body = match &target.holds[..] {
             [Hold { host: Some(host), .. }] => Some(json!({ "isolate": host.to_string() })),
-            [Hold { fault: Fault::Cut(links), groups, .. }] => cut(links, groups),
+            [Hold { fault: KernelFault::Cut(links), groups, .. }] => cut(links, groups),
             _ => None,
         };
         ChosenFault::new(target, Vec::from_iter(body))

@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_sim::{DiskFault, FailureMode, Fault, NodeId, Rate, Rng, SpaceLimit};
+use seedbed_sim::control::{DiskFault, FailureMode, KernelFault, Rate, SpaceLimit};
+use seedbed_sim::{NodeId, Rng};
 use serde_json::{Value, json};
 
 use super::decisions::ChosenFault;
@@ -240,7 +241,7 @@ impl Resolver<'_> {
                 }
             }
             disk_fault.salt = self.rng.next();
-            holds.push(Hold::of_host(*host, Fault::Disk(*host, disk_fault)));
+            holds.push(Hold::of_host(*host, KernelFault::Disk(*host, disk_fault)));
             taken.push(*host);
             if self.injector.topology.members.contains(host) {
                 for budget in budgets.iter_mut() {
@@ -310,7 +311,7 @@ impl Resolver<'_> {
     pub(super) fn hosts_with_disk_errors(&self) -> impl Iterator<Item = NodeId> {
         let holds = self.injector.active.values().flat_map(|active| active.holds.values());
         holds.filter_map(|(_, hold)| match &hold.fault {
-            Fault::Disk(host, disk_fault) if is_error(&disk_fault.trouble) => Some(*host),
+            KernelFault::Disk(host, disk_fault) if is_error(&disk_fault.trouble) => Some(*host),
             _ => None,
         })
     }
@@ -324,7 +325,7 @@ impl Resolver<'_> {
         let mut lost = BTreeSet::new();
         lost.extend(members.iter().filter(|host| self.world.disk(**host).has_lost_writes()));
         for (_, hold) in self.injector.active.values().flat_map(|active| active.holds.values()) {
-            if let Fault::Disk(host, disk_fault) = &hold.fault
+            if let KernelFault::Disk(host, disk_fault) = &hold.fault
                 && damage_of(&disk_fault.trouble) == Some(Damage::Lost)
                 && members.contains(host)
             {

@@ -1,6 +1,7 @@
 //! Counts the faults that take effect only if an operation, a message or a lookup meets them.
 
-use seedbed_sim::{Fault, HoldId, NodeId, Shaping};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{HoldId, KernelFault, Shaping};
 
 use super::FaultInjector;
 use crate::run::world::World;
@@ -16,12 +17,13 @@ pub(super) enum Evidence {
 }
 
 impl Evidence {
-    pub(super) fn of(hold: HoldId, fault: &Fault) -> Option<Evidence> {
+    pub(super) fn of(hold: HoldId, fault: &KernelFault) -> Option<Evidence> {
         match fault {
-            Fault::Disk(host, _) => Some(Evidence::Disk(*host, hold)),
-            Fault::Message(_) => Some(Evidence::Message(hold)),
-            Fault::Dns(..) => Some(Evidence::Lookup(hold)),
-            Fault::CutPorts(_, filter) | Fault::Shape(_, Shaping { ports: Some(filter), .. }) => {
+            KernelFault::Disk(host, _) => Some(Evidence::Disk(*host, hold)),
+            KernelFault::Message(_) => Some(Evidence::Message(hold)),
+            KernelFault::Dns(..) => Some(Evidence::Lookup(hold)),
+            KernelFault::CutPorts(_, filter)
+            | KernelFault::Shape(_, Shaping { ports: Some(filter), .. }) => {
                 Some(Evidence::Ports(filter.label))
             }
             _ => None,
@@ -31,9 +33,9 @@ impl Evidence {
     fn exists(self, world: &World) -> bool {
         match self {
             Evidence::Disk(host, hold) => world.disk_hits(host, hold) > 0,
-            Evidence::Message(hold) => world.rule_met(hold),
-            Evidence::Lookup(hold) => world.has_affected_lookup(hold),
-            Evidence::Ports(label) => world.has_matched_ports(label),
+            Evidence::Message(hold) => world.network().rule_met(hold),
+            Evidence::Lookup(hold) => world.network().has_affected_lookup(hold),
+            Evidence::Ports(label) => world.network().has_matched_ports(label),
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{KernelFault, Links};
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Links, NodeId};
 
 use super::holds::{hosts_of_links, list};
 use super::hosts::{
@@ -72,11 +73,11 @@ impl FaultInjector {
             }
             FaultSpec::Leave(f) => {
                 let hosts = resolver.hosts(&f.select)?;
-                return Some(once(firing.kind, "leave", &hosts, seedbed_sim::Fault::Leave, world));
+                return Some(once(firing.kind, "leave", &hosts, KernelFault::Leave, world));
             }
             FaultSpec::Join(f) => {
                 let hosts = resolver.hosts(&f.select)?;
-                return Some(once(firing.kind, "join", &hosts, seedbed_sim::Fault::Join, world));
+                return Some(once(firing.kind, "join", &hosts, KernelFault::Join, world));
             }
             FaultSpec::Heal(f) => return self.fire_heal(f, rng, world),
             FaultSpec::SwizzleClog(f) => {
@@ -130,7 +131,7 @@ impl FaultInjector {
             FaultKind::Unclog,
             &hosts.unwrap_or_default(),
             text,
-            self.free_links(links, |fault| matches!(fault, seedbed_sim::Fault::Clog(_)), world),
+            self.free_links(links, |fault| matches!(fault, KernelFault::Clog(_)), world),
             world,
         )
     }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use seedbed_sim::{Fault, HoldId, LinkFilter, Links, NodeId, NodeSet, Probability, SimTime};
+use seedbed_sim::control::{HoldId, KernelFault, LinkFilter, Links, NodeSet};
+use seedbed_sim::{NodeId, Probability, SimTime};
 
 use super::evidence::Evidence;
 use super::idle::Exposure;
@@ -25,7 +26,7 @@ const EXAMINED_LINKS_MAX: usize = 1 << 18;
 #[derive(Clone, Debug)]
 pub(super) struct Hold {
     /// The injected fault. Healed links are removed from it.
-    pub(super) fault: Fault,
+    pub(super) fault: KernelFault,
     /// The affected host. Healing it ends the hold. `None` for a hold on links, where healing
     /// either endpoint restores a link.
     pub(super) host: Option<NodeId>,
@@ -42,11 +43,11 @@ enum Freed {
 }
 
 impl Hold {
-    pub(super) fn of_host(host: NodeId, fault: Fault) -> Hold {
+    pub(super) fn of_host(host: NodeId, fault: KernelFault) -> Hold {
         Hold { fault, host: Some(host), groups: Vec::new() }
     }
 
-    pub(super) fn of_links(fault: Fault) -> Hold {
+    pub(super) fn of_links(fault: KernelFault) -> Hold {
         Hold { fault, host: None, groups: Vec::new() }
     }
 
@@ -65,7 +66,7 @@ impl Hold {
             return groups.concat();
         }
         let mut fault = self.fault.clone();
-        if let Fault::Message(rule) = fault {
+        if let KernelFault::Message(rule) = fault {
             return [rule.from, rule.to].concat();
         }
         fault.links_mut().map_or_else(Vec::new, |links| hosts_of_links(links, members))
@@ -73,14 +74,14 @@ impl Hold {
 
     /// Whether the hold is permanent disk damage, which a heal does not repair.
     fn is_damage(&self) -> bool {
-        matches!(&self.fault, Fault::Disk(_, disk_fault) if disk_fault.is_damage())
+        matches!(&self.fault, KernelFault::Disk(_, disk_fault) if disk_fault.is_damage())
     }
 
     /// Whether the hold degrades links, but lets some of their messages through.
     fn degrades_links(&self) -> bool {
         match &self.fault {
-            Fault::CutKinds(..) | Fault::Throttle(..) => true,
-            Fault::Shape(_, shaping) => {
+            KernelFault::CutKinds(..) | KernelFault::Throttle(..) => true,
+            KernelFault::Shape(_, shaping) => {
                 shaping.loss != Probability::ALWAYS || !shaping.kinds.is_empty()
             }
             _ => false,
@@ -114,7 +115,7 @@ impl Hold {
         }
         // The network can only release a shaping fault as a whole. Inject it again for the
         // remaining links.
-        if let Fault::Shape(..) = self.fault {
+        if let KernelFault::Shape(..) = self.fault {
             world.release(*id);
             match world.inject(self.fault.clone()) {
                 Some(again) => *id = again,
@@ -136,14 +137,14 @@ impl FaultTarget {
     pub(super) fn of_hosts(
         what: &str,
         hosts: &[NodeId],
-        mut fault: impl FnMut(NodeId) -> Fault,
+        mut fault: impl FnMut(NodeId) -> KernelFault,
     ) -> FaultTarget {
         let holds = hosts.iter().map(|host| Hold::of_host(*host, fault(*host)));
         FaultTarget { text: format!("{what} {}", list(hosts)), holds: holds.collect() }
     }
 
     /// Creates a single hold on links or on a message.
-    pub(super) fn of_links(text: String, fault: Fault) -> FaultTarget {
+    pub(super) fn of_links(text: String, fault: KernelFault) -> FaultTarget {
         FaultTarget { text, holds: vec![Hold::of_links(fault)] }
     }
 }
@@ -230,26 +231,28 @@ impl FaultInjector {
         }
         let Some((_, Hold { fault, .. })) = holds.first() else { return FireResult::Idle };
         let fired = match fault {
-            Fault::Slow(..) | Fault::CrashAt(..) => FireResult::Pending,
-            Fault::Message(_) | Fault::Dns(..) | Fault::CutPorts(..) => FireResult::Open,
-            Fault::Shape(_, shaping) if shaping.ports.is_some() => FireResult::Open,
-            Fault::Disk(_, disk_fault) if !disk_fault.is_damage() => FireResult::Open,
-            Fault::Cut(_)
-            | Fault::CutKinds(..)
-            | Fault::Clog(_)
-            | Fault::Shape(..)
-            | Fault::Throttle(..)
-            | Fault::Crash(..)
-            | Fault::Wipe(_)
-            | Fault::Stop(_)
-            | Fault::Leave(_)
-            | Fault::Join(_)
-            | Fault::Pause(_)
-            | Fault::Clock(..)
-            | Fault::Disk(..) => FireResult::Effective,
+            KernelFault::Slow(..) | KernelFault::CrashAt(..) => FireResult::Pending,
+            KernelFault::Message(_) | KernelFault::Dns(..) | KernelFault::CutPorts(..) => {
+                FireResult::Open
+            }
+            KernelFault::Shape(_, shaping) if shaping.ports.is_some() => FireResult::Open,
+            KernelFault::Disk(_, disk_fault) if !disk_fault.is_damage() => FireResult::Open,
+            KernelFault::Cut(_)
+            | KernelFault::CutKinds(..)
+            | KernelFault::Clog(_)
+            | KernelFault::Shape(..)
+            | KernelFault::Throttle(..)
+            | KernelFault::Crash(..)
+            | KernelFault::Wipe(_)
+            | KernelFault::Stop(_)
+            | KernelFault::Leave(_)
+            | KernelFault::Join(_)
+            | KernelFault::Pause(_)
+            | KernelFault::Clock(..)
+            | KernelFault::Disk(..) => FireResult::Effective,
         };
         // The duration of a pending crash starts when the host crashes.
-        let lasts = firing.lasts.filter(|_| !matches!(fault, Fault::CrashAt(..)));
+        let lasts = firing.lasts.filter(|_| !matches!(fault, KernelFault::CrashAt(..)));
         if fired == FireResult::Open {
             let mut awaited: Vec<_> =
                 holds.iter().filter_map(|(id, hold)| Evidence::of(*id, &hold.fault)).collect();
@@ -495,7 +498,7 @@ impl FaultInjector {
     pub(super) fn free_links(
         &mut self,
         links: Links,
-        is_chosen: fn(&Fault) -> bool,
+        is_chosen: fn(&KernelFault) -> bool,
         world: &mut World,
     ) -> bool {
         let mut any = false;
@@ -519,7 +522,7 @@ impl FaultInjector {
         let mut alone = Vec::new();
         let holding = self.active.values().filter(|active| !active.is_suspended());
         for (_, hold) in holding.flat_map(|active| active.holds.values()) {
-            if let Fault::Cut(_) = hold.fault {
+            if let KernelFault::Cut(_) = hold.fault {
                 alone.extend(hold.host);
                 alone.extend(hold.groups.iter().filter(|group| group.len() == 1).flatten());
             }
@@ -531,11 +534,15 @@ impl FaultInjector {
     /// restart them.
     pub(crate) fn describe_active(&self, world: &World) -> Vec<String> {
         let holds_now = |(id, hold): &(HoldId, Box<Hold>)| match &hold.fault {
-            Fault::Crash(host, _) | Fault::Wipe(host) | Fault::Stop(host) => !world.is_up(*host),
-            Fault::Pause(host) => world.is_paused(*host),
-            Fault::Cut(links) => links.iter().any(|(from, to)| world.is_cut(from, to)),
-            Fault::Message(_) => !world.rule_met(*id),
-            Fault::Disk(host, disk_fault) if disk_fault.is_damage() => {
+            KernelFault::Crash(host, _) | KernelFault::Wipe(host) | KernelFault::Stop(host) => {
+                !world.is_up(*host)
+            }
+            KernelFault::Pause(host) => world.is_paused(*host),
+            KernelFault::Cut(links) => {
+                links.iter().any(|(from, to)| world.network().is_cut(from, to))
+            }
+            KernelFault::Message(_) => !world.network().rule_met(*id),
+            KernelFault::Disk(host, disk_fault) if disk_fault.is_damage() => {
                 world.disk(*host).has_bit_rot()
             }
             _ => true,

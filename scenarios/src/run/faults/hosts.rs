@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
+use seedbed_sim::control::{ClockFault, CrashPoint, CrashTiming, KernelFault};
 use seedbed_sim::rng::{Rng, mix};
-use seedbed_sim::{ClockFault, CrashModel, CrashPoint, CrashTiming, Fault, NodeId};
+use seedbed_sim::{CrashModel, NodeId};
 
 use super::fire::repaired;
 use super::holds::{FaultTarget, Hold, list};
@@ -68,7 +69,7 @@ impl FaultInjector {
                 (at, what.to_owned())
             }
             (None, None, _) => {
-                let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, Fault::Wipe);
+                let wipe = || FaultTarget::of_hosts("crash and wipe", &hosts, KernelFault::Wipe);
                 let target = if blank { wipe() } else { target_crash(&hosts, model) };
                 return Some(self.take_down(firing, target, crash.address, world));
             }
@@ -128,7 +129,7 @@ impl FaultInjector {
             if let Some(params) = &params {
                 world.set_params(host, params);
             }
-            let target = FaultTarget::of_hosts("rolling restart", &[host], Fault::Stop);
+            let target = FaultTarget::of_hosts("rolling restart", &[host], KernelFault::Stop);
             fired = self.take_down(&firing, target, address, world);
         }
         if !hosts.is_empty() {
@@ -159,7 +160,7 @@ pub(super) fn once(
     kind: FaultKind,
     what: &str,
     hosts: &[NodeId],
-    fault: impl Fn(NodeId) -> Fault,
+    fault: impl Fn(NodeId) -> KernelFault,
     world: &mut World,
 ) -> FireResult {
     let mut struck = hosts.to_vec();
@@ -174,11 +175,17 @@ pub(super) fn once(
 /// Steps clocks by `by` nanoseconds, which may be negative.
 pub(super) fn step_clocks(by: i64, hosts: &[NodeId], world: &mut World) -> FireResult {
     let step = ClockFault::Step(by);
-    once(FaultKind::ClockStep, &describe_clock(step), hosts, |host| Fault::Clock(host, step), world)
+    once(
+        FaultKind::ClockStep,
+        &describe_clock(step),
+        hosts,
+        |host| KernelFault::Clock(host, step),
+        world,
+    )
 }
 
 pub(super) fn target_clocks(clock: ClockFault, hosts: &[NodeId]) -> FaultTarget {
-    FaultTarget::of_hosts(&describe_clock(clock), hosts, |host| Fault::Clock(host, clock))
+    FaultTarget::of_hosts(&describe_clock(clock), hosts, |host| KernelFault::Clock(host, clock))
 }
 
 pub(super) fn describe_clock(clock: ClockFault) -> String {
@@ -195,7 +202,7 @@ pub(super) fn describe_clock(clock: ClockFault) -> String {
 }
 
 pub(super) fn target_crash(hosts: &[NodeId], model: Option<CrashModel>) -> FaultTarget {
-    FaultTarget::of_hosts(crash_verb(model), hosts, |host| Fault::Crash(host, model))
+    FaultTarget::of_hosts(crash_verb(model), hosts, |host| KernelFault::Crash(host, model))
 }
 
 fn crash_verb(model: Option<CrashModel>) -> &'static str {
@@ -210,17 +217,17 @@ pub(super) fn target_crash_at(
     what: &str,
 ) -> FaultTarget {
     let point = CrashPoint { salt: mix(point.salt, number), ..point };
-    let hold = Hold::of_host(host, Fault::CrashAt(host, point));
+    let hold = Hold::of_host(host, KernelFault::CrashAt(host, point));
     FaultTarget { text: format!("{} {host} {what}", crash_verb(point.model)), holds: vec![hold] }
 }
 
 pub(super) fn target_pause(hosts: &[NodeId]) -> FaultTarget {
-    FaultTarget::of_hosts("pause", hosts, Fault::Pause)
+    FaultTarget::of_hosts("pause", hosts, KernelFault::Pause)
 }
 
 pub(super) fn target_slow(hosts: &[NodeId], slow: &Slow) -> FaultTarget {
     let cpu = cpu(Some(slow.factor), Some(slow.step));
-    let mut target = FaultTarget::of_hosts("slow", hosts, |host| Fault::Slow(host, cpu));
+    let mut target = FaultTarget::of_hosts("slow", hosts, |host| KernelFault::Slow(host, cpu));
     target.text.push_str(&format!(" to {}", slow.factor));
     if slow.step > Nanos::ZERO {
         target.text.push_str(&format!(", {} per step", slow.step));

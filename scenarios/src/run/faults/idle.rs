@@ -10,7 +10,8 @@
 
 use std::fmt;
 
-use seedbed_sim::{Fault, HistoryEvent, HoldId, NodeId, SimTime, VecMap};
+use seedbed_sim::control::{HoldId, KernelFault};
+use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap};
 
 use super::FaultInjector;
 use super::holds::{Hold, Span};
@@ -29,7 +30,7 @@ pub(super) struct Exposure {
 impl Exposure {
     /// Call this again if the hold gets a new id.
     pub(super) fn add(&mut self, id: HoldId, hold: &Hold) {
-        use Fault::{Clog, Cut, CutKinds, Shape, Throttle};
+        use KernelFault::{Clog, Cut, CutKinds, Shape, Throttle};
         if let Cut(_) | CutKinds(..) | Clog(_) | Shape(..) | Throttle(..) = hold.fault {
             self.link_holds.push(id);
         } else {
@@ -93,7 +94,7 @@ impl FaultInjector {
 fn why_idle(span: &Span, scenario: &Scenario, world: &World) -> Option<Idleness> {
     let Exposure { link_holds, hosts, .. } = &span.exposure;
     if !link_holds.is_empty() {
-        let has_met = link_holds.iter().any(|hold| world.has_met_traffic(*hold));
+        let has_met = link_holds.iter().any(|hold| world.network().has_met_traffic(*hold));
         return (!has_met).then_some(Idleness::NoMessage);
     }
     // Without workloads, the hosts' own activity is the work. A script judges its faults itself.
@@ -126,7 +127,7 @@ fn has_open_operation(world: &World) -> bool {
 
 /// Whether a final operation could show that these hosts have lost state.
 fn is_read_back(hosts: &[NodeId], world: &World) -> bool {
-    let answering = world.hosts_with_final_replies();
+    let answering = world.clients().hosts_with_final_replies();
     if world.service.final_operations_read_data() {
         // The host that answers may have read the data from any other host.
         return !answering.is_empty();

@@ -19,7 +19,7 @@ pub(super) struct KeptDown {
 
 impl Hold {
     pub(super) fn host_kept_down(&self) -> Option<NodeId> {
-        use seedbed_sim::Fault::{Crash, Stop, Wipe};
+        use seedbed_sim::control::KernelFault::{Crash, Stop, Wipe};
         self.host.filter(|_| matches!(self.fault, Crash(..) | Wipe(_) | Stop(_)))
     }
 }

@@ -33,8 +33,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_interface::Tolerance;
+use seedbed_sim::control::{Condition, HoldId};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Condition, HoldId, NodeId, SimTime, VecMap, VecSet};
+use seedbed_sim::{NodeId, SimTime, VecMap, VecSet};
 
 pub use self::decisions::Decision;
 use self::evidence::Evidence;
@@ -407,7 +408,9 @@ impl FaultInjector {
 /// Translates a trigger for the kernel. Returns `None` for an unknown milestone or message kind.
 fn condition_in(condition: &format::Condition, world: &World) -> Option<Condition> {
     Some(match condition {
-        format::Condition::Milestone(name) => Condition::Milestone(world.milestone_index(name)?),
+        format::Condition::Milestone(name) => {
+            Condition::Milestone(world.milestones().index_of(name)?)
+        }
         format::Condition::Operations(count) => Condition::Operations(*count),
         format::Condition::Sent(sent) => {
             Condition::Sent { kind: Some(world.kind_index(&sent.kind)?), count: sent.count }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use seedbed_sim::control::{Capacity, KernelFault, Links, MessageRule, NodeSet, Shaping};
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Capacity, Fault, Links, MessageRule, NodeId, NodeSet, Probability, Shaping};
+use seedbed_sim::{NodeId, Probability};
 
 use super::holds::{FaultTarget, links_of, list};
 use super::random_targets::draw_hosts;
@@ -86,7 +87,7 @@ impl Resolver<'_> {
         let shaping = Shaping { salt: self.rng.next(), kinds, ports, ..shaping };
         Some(FaultTarget::of_links(
             format!("{what}{details} {place}"),
-            Fault::Shape(links, shaping),
+            KernelFault::Shape(links, shaping),
         ))
     }
 
@@ -102,9 +103,9 @@ impl Resolver<'_> {
         let (from, to) = (self.targets(&message.from), self.targets(&message.to));
         let (from, to, kind) = (from?, to?, self.world.kind_index(&message.kind)?);
         let action = match message.action {
-            format::MessageAction::Lose => seedbed_sim::MessageAction::Lose,
-            format::MessageAction::Duplicate => seedbed_sim::MessageAction::Duplicate,
-            format::MessageAction::Delay(by) => seedbed_sim::MessageAction::Delay(by.0),
+            format::MessageAction::Lose => seedbed_sim::control::MessageAction::Lose,
+            format::MessageAction::Duplicate => seedbed_sim::control::MessageAction::Duplicate,
+            format::MessageAction::Delay(by) => seedbed_sim::control::MessageAction::Delay(by.0),
         };
         let MessageFault { nth, kind: name, .. } = message;
         let effect = match message.action {
@@ -118,7 +119,7 @@ impl Resolver<'_> {
             list(&to)
         );
         let rule = MessageRule { from, to, kind: Some(kind), nth: *nth, action };
-        Some(FaultTarget::of_links(text, Fault::Message(rule)))
+        Some(FaultTarget::of_links(text, KernelFault::Message(rule)))
     }
 }
 
@@ -128,7 +129,7 @@ pub(super) fn kind_indices(names: &[String], world: &World) -> Option<Vec<u16>> 
 }
 
 pub(super) fn target_clog(links: Links, text: &str) -> FaultTarget {
-    FaultTarget::of_links(format!("clog {text}"), Fault::Clog(links))
+    FaultTarget::of_links(format!("clog {text}"), KernelFault::Clog(links))
 }
 
 /// The name and probability of a shaping fault's effect. Each fault has only one effect. `None` for
@@ -158,5 +159,5 @@ pub(super) fn target_throttle(links: Links, limit: Capacity, place: &str) -> Fau
     let rate = limit.bandwidth.map_or("no limit".to_owned(), |rate| Bandwidth(rate).to_string());
     let queue = Size(limit.queue.unwrap_or_default());
     let text = format!("bandwidth of {rate} with a queue of {queue} {place}");
-    FaultTarget::of_links(text, Fault::Throttle(links, limit))
+    FaultTarget::of_links(text, KernelFault::Throttle(links, limit))
 }

@@ -1,6 +1,7 @@
 //! Starts and ends faults at the caller's demand, outside the schedule of `faults`.
 
-use seedbed_sim::{Links, NodeId, NodeSet};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{Links, NodeSet};
 
 use super::{Action, FaultInjector};
 use crate::format::{FaultKind, FaultSpec, Heal};
@@ -63,7 +64,7 @@ impl FaultInjector {
 
     /// Removes the links from `from` to `to` from all partitions. False if none was cut.
     pub(crate) fn end_cuts(&mut self, from: &[NodeId], to: &[NodeId], world: &mut World) -> bool {
-        use seedbed_sim::Fault::{Cut, CutKinds, CutPorts};
+        use seedbed_sim::control::KernelFault::{Cut, CutKinds, CutPorts};
         let links = Links::between(&NodeSet::new(from), &NodeSet::new(to));
         self.free_links(links, |fault| matches!(fault, Cut(_) | CutKinds(..) | CutPorts(..)), world)
     }

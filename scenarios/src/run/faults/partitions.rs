@@ -1,7 +1,8 @@
 //! Network partitions.
 
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{KernelFault, Links, NodeSet};
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Fault, Links, NodeId, NodeSet};
 
 use super::holds::{FaultTarget, Hold, join_cut, links_of, list};
 use super::network::kind_indices;
@@ -74,15 +75,15 @@ impl Resolver<'_> {
 /// Restricts a partition to some message kinds. Its hosts no longer count as isolated.
 fn only_kinds(mut target: FaultTarget, kinds: &[u16], names: &[String]) -> FaultTarget {
     for hold in &mut target.holds {
-        if let Fault::Cut(links) = &mut hold.fault {
-            *hold = Hold::of_links(Fault::CutKinds(std::mem::take(links), kinds.to_vec()));
+        if let KernelFault::Cut(links) = &mut hold.fault {
+            *hold = Hold::of_links(KernelFault::CutKinds(std::mem::take(links), kinds.to_vec()));
         }
     }
     FaultTarget { text: format!("{} (only {} messages)", target.text, names.join(", ")), ..target }
 }
 
 fn target_cut(text: String, links: Links, groups: Vec<Vec<NodeId>>) -> FaultTarget {
-    FaultTarget { text, holds: vec![Hold { groups, ..Hold::of_links(Fault::Cut(links)) }] }
+    FaultTarget { text, holds: vec![Hold { groups, ..Hold::of_links(KernelFault::Cut(links)) }] }
 }
 
 pub(super) fn target_groups(groups: &[Vec<NodeId>]) -> FaultTarget {
@@ -119,7 +120,7 @@ fn links_across(groups: &[Vec<NodeId>]) -> Links {
 
 /// Isolates each host with a separate hold, so that healing one leaves the others fully isolated.
 pub(super) fn target_isolation(hosts: &[NodeId], members: &NodeSet) -> FaultTarget {
-    let cut = |host: NodeId| Fault::Cut(links_of(&[host], members));
+    let cut = |host: NodeId| KernelFault::Cut(links_of(&[host], members));
     FaultTarget::of_hosts("isolate", hosts, cut)
 }
 
@@ -185,7 +186,7 @@ mod tests {
 
     fn cut_links(target: &FaultTarget) -> Vec<(NodeId, NodeId)> {
         match &target.holds[0].fault {
-            Fault::Cut(links) => links.iter().collect(),
+            KernelFault::Cut(links) => links.iter().collect(),
             other => panic!("{other:?}"),
         }
     }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use seedbed_sim::control::{HoldId, KernelFault, NodeSet};
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{Fault, HoldId, NodeId, NodeSet, SimTime};
+use seedbed_sim::{NodeId, SimTime};
 
 use super::holds::{Hold, links_of, list};
 use super::random::draw_between;
@@ -94,7 +95,7 @@ impl FaultInjector {
     }
 
     fn clog_host(&self, host: NodeId, world: &mut World) -> Option<(HoldId, Hold)> {
-        let hold = Hold::of_links(Fault::Clog(links_of(&[host], &self.topology.members)));
+        let hold = Hold::of_links(KernelFault::Clog(links_of(&[host], &self.topology.members)));
         Some((world.inject(hold.fault.clone())?, hold))
     }
 

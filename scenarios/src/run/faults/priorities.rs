@@ -4,8 +4,9 @@
 //! finding bugs*, ASPLOS 2010. Directed links take the place of threads, and a lower priority means
 //! a longer delay. At each change point, all links get new priorities.
 
+use seedbed_sim::Distribution;
+use seedbed_sim::control::{KernelFault, Links, Shaping};
 use seedbed_sim::rng::Purpose;
-use seedbed_sim::{Distribution, Fault, Links, Shaping};
 
 use super::holds::Hold;
 use super::settings::describe_delay;
@@ -53,7 +54,7 @@ impl FaultInjector {
             if !links.is_empty() {
                 let delay = Distribution::Constant(last_ns >> (CLASSES - 1 - class));
                 let shaping = Shaping { delay, salt: rng.next(), ..Shaping::default() };
-                let hold = Hold::of_links(Fault::Shape(links.into(), shaping));
+                let hold = Hold::of_links(KernelFault::Shape(links.into(), shaping));
                 holds.extend(world.inject(hold.fault.clone()).map(|id| (id, hold)));
             }
         }

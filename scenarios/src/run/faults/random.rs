@@ -4,8 +4,9 @@
 
 use std::time::Duration;
 
+use seedbed_sim::control::ClockFault;
 use seedbed_sim::rng::{Purpose, Rng, Streams};
-use seedbed_sim::{ClockFault, NodeId, SimTime};
+use seedbed_sim::{NodeId, SimTime};
 
 use super::decisions::{ChosenEffect, ChosenFault};
 use super::holds::list;

@@ -3,11 +3,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use seedbed_sim::rng::{Rng, mix};
-use seedbed_sim::{
-    ClockFault, Cpu, CrashPoint, Distribution, FailureMode, Fault, Links, NodeId, NodeSet,
-    Probability, Shaping,
+use seedbed_sim::control::{
+    ClockFault, Cpu, CrashPoint, FailureMode, KernelFault, Links, NodeSet, Shaping,
 };
+use seedbed_sim::rng::{Rng, mix};
+use seedbed_sim::{Distribution, NodeId, Probability};
 use serde_json::{Value, json};
 
 use super::decisions::{ChosenEffect, ChosenFault, clock_settings, on_links};
@@ -97,7 +97,8 @@ impl Resolver<'_> {
         // overloads most protocols.
         let step = Nanos::from_millis(1 << self.rng.below(6));
         let cpu = Cpu { step: duration(step), ..Cpu::PLAIN };
-        let mut target = FaultTarget::of_hosts("slow", &[host], |host| Fault::Slow(host, cpu));
+        let mut target =
+            FaultTarget::of_hosts("slow", &[host], |host| KernelFault::Slow(host, cpu));
         target.text.push_str(&format!(", {step} per step"));
         Some(ChosenFault::on_host(target, host, json!({ "step": step })))
     }
@@ -146,7 +147,8 @@ impl Resolver<'_> {
         let (links, place) = draw_links(self.rng, pool, &self.injector.topology.members)?;
         let shaping = Shaping { salt: self.rng.next(), ..shaping };
         let bodies = on_links(settings, &links, &self.injector.topology.members);
-        let target = FaultTarget::of_links(format!("{text} {place}"), Fault::Shape(links, shaping));
+        let target =
+            FaultTarget::of_links(format!("{text} {place}"), KernelFault::Shape(links, shaping));
         Some(ChosenFault::new(target, bodies))
     }
 

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_sim::NodeId;
+use seedbed_sim::control::StepEvent;
 use seedbed_sim::rng::{hash_name, mix};
-use seedbed_sim::{NodeId, StepEvent};
 
 use crate::format::TriggerEvent;
 

@@ -1,6 +1,7 @@
 //! Translates the settings of disk faults and message faults for the kernel.
 
-use seedbed_sim::{DiskFault, Distribution, FailureMode, Rate, Shaping, SpaceLimit};
+use seedbed_sim::Distribution;
+use seedbed_sim::control::{DiskFault, FailureMode, Rate, Shaping, SpaceLimit};
 
 use crate::format::{self, Latency, Nanos, Targets, Traffic};
 use crate::run::setup::build::duration;

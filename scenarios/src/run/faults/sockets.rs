@@ -1,7 +1,7 @@
 //! Faults of programs with sockets: lookups, resets, addresses and ports.
 
-use seedbed_sim::sockets::{DnsFault, PortFilter};
-use seedbed_sim::{CrashModel, Fault, Links, NodeId, NodeSet};
+use seedbed_sim::control::{DnsFault, KernelFault, Links, NodeSet, PortFilter};
+use seedbed_sim::{CrashModel, NodeId};
 use serde_json::json;
 
 use super::decisions::{ChosenEffect, ChosenFault};
@@ -56,12 +56,14 @@ pub(super) fn describe_ports(ports: &[u16]) -> String {
 }
 
 pub(super) fn target_dns_errors(hosts: &[NodeId]) -> FaultTarget {
-    FaultTarget::of_hosts("DNS errors on", hosts, |host| Fault::Dns(host, DnsFault::Errors))
+    FaultTarget::of_hosts("DNS errors on", hosts, |host| KernelFault::Dns(host, DnsFault::Errors))
 }
 
 pub(super) fn target_dns_slow(hosts: &[NodeId], by: Nanos) -> FaultTarget {
     let slow = DnsFault::Slow(duration(by));
-    FaultTarget::of_hosts(&format!("DNS delay by {by} on"), hosts, |host| Fault::Dns(host, slow))
+    FaultTarget::of_hosts(&format!("DNS delay by {by} on"), hosts, |host| {
+        KernelFault::Dns(host, slow)
+    })
 }
 
 impl FaultInjector {
@@ -114,8 +116,8 @@ impl Resolver<'_> {
     pub(super) fn only_ports(&self, mut target: FaultTarget, ports: &[u16]) -> FaultTarget {
         let Some(filter) = self.port_filter(ports) else { return target };
         for hold in &mut target.holds {
-            if let Fault::Cut(links) = &mut hold.fault {
-                hold.fault = Fault::CutPorts(std::mem::take(links), filter.clone());
+            if let KernelFault::Cut(links) = &mut hold.fault {
+                hold.fault = KernelFault::CutPorts(std::mem::take(links), filter.clone());
             }
         }
         target.text.push_str(&describe_ports(ports));
@@ -143,7 +145,9 @@ impl Resolver<'_> {
     pub(super) fn draw_reset(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let mut pairs = Vec::new();
         for &host in pool {
-            pairs.extend(self.world.connected_peers(host).into_iter().map(|peer| (host, peer)));
+            pairs.extend(
+                self.world.network().connected_peers(host).into_iter().map(|peer| (host, peer)),
+            );
         }
         let (from, to) = *self.rng.pick(&pairs)?;
         Some(ChosenFault {
@@ -166,7 +170,9 @@ impl Resolver<'_> {
     pub(super) fn draw_port_partition(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let mut listeners = Vec::new();
         for &host in pool {
-            listeners.extend(self.world.listening_ports(host).into_iter().map(|port| (host, port)));
+            listeners.extend(
+                self.world.network().listening_ports(host).into_iter().map(|port| (host, port)),
+            );
         }
         let (host, port) = *self.rng.pick(&listeners)?;
         let isolation = target_isolation(&[host], &self.injector.topology.members);

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{CLIENT_REPLY, StepEvent};
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{CLIENT_REPLY, NodeId, StepEvent};
 use serde::Deserialize;
 use serde_json::json;
 

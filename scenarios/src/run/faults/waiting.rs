@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use seedbed_sim::{CrashModel, CrashTiming, Fault, HoldId, NodeId, SimTime};
+use seedbed_sim::control::{CrashTiming, HoldId, KernelFault};
+use seedbed_sim::{CrashModel, NodeId, SimTime};
 
 use super::holds::Hold;
 use super::hosts::target_crash;
@@ -39,12 +40,12 @@ impl FaultInjector {
         let text = self.active[&active].text.clone();
         for (id, hold) in self.active[&active].holds.clone().into_values() {
             let (crashes, model) = match hold.fault {
-                Fault::CrashAt(host, point) => (Some(host), point.model),
+                KernelFault::CrashAt(host, point) => (Some(host), point.model),
                 _ => (None, None),
             };
             let is_numbered = matches!(
                 hold.fault,
-                Fault::CrashAt(_, point) if matches!(point.at, CrashTiming::Point(_))
+                KernelFault::CrashAt(_, point) if matches!(point.at, CrashTiming::Point(_))
             );
             let text = text.clone();
             let waiting =
@@ -79,7 +80,7 @@ impl FaultInjector {
         if let Some(active) = self.active.get_mut(&active) {
             active.since = world.now();
             active.holds.clear();
-            active.insert((hold, Hold::of_host(host, Fault::Crash(host, model))));
+            active.insert((hold, Hold::of_host(host, KernelFault::Crash(host, model))));
         }
         if let Some(time) = firing.lasts {
             self.schedule(world, world.now() + duration(time), Action::Release { active });

@@ -1,7 +1,7 @@
 //! Finds the time at which a growing history first violates a check.
 
 use seedbed_interface::{ClientHistory, Verdict};
-use seedbed_sim::Violation;
+use seedbed_sim::control::Violation;
 
 use super::{CheckResult, cites_result, planned_results, run_checkers, without_finals};
 use crate::run::world::World;

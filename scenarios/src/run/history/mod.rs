@@ -3,7 +3,8 @@
 pub(super) mod growing;
 
 use seedbed_interface::{ClientHistory, Verdict};
-use seedbed_sim::{ClientRecord, HistoryEvent, Subject, Value};
+use seedbed_sim::control::Value;
+use seedbed_sim::{ClientRecord, HistoryEvent, Subject};
 
 use crate::format::Named;
 use crate::run::checks::plan::{Origin, PlannedCheck};

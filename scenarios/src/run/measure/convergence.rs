@@ -4,7 +4,8 @@
 //! says nothing about the cost of the work.
 
 use seedbed_interface::{Circumstance, Vocabulary};
-use seedbed_sim::{HistoryEvent, LatestActivity, MilestoneTimes, SimTime, VecMap};
+use seedbed_sim::control::{LatestActivity, MilestoneTimes};
+use seedbed_sim::{HistoryEvent, SimTime, VecMap};
 
 use super::MeasuredRun;
 use super::standard::count_by_kind;
@@ -62,7 +63,8 @@ impl ConvergenceInterval {
     fn length_ns(self, world: &World, scenario: &Scenario) -> Option<f64> {
         let Vocabulary { convergence, convergence_after_heal, .. } = &world.vocabulary;
         let latest = |names: &[&str], time_of: fn(MilestoneTimes) -> Option<SimTime>| {
-            let times = world.milestones().filter(|times| names.contains(&times.name)).map(time_of);
+            let times =
+                world.milestones().times().filter(|times| names.contains(&times.name)).map(time_of);
             times
                 .map(|time| time.map_or(f64::INFINITY, |time| time.nanos() as f64))
                 .reduce(f64::max)
@@ -88,7 +90,7 @@ pub(super) fn convergence_time(run: &MeasuredRun<'_>) -> Option<(&'static str, f
 /// Whether the run was cut short, or did not converge in its own world after the heal.
 fn ends_busy(run: &MeasuredRun<'_>) -> bool {
     let has_converged = convergence_time(run).is_none_or(|(_, time)| time.is_finite());
-    let has_settled = has_converged && run.world.clients_finished() && !run.has_stalled;
+    let has_settled = has_converged && run.world.clients().have_finished() && !run.has_stalled;
     *run.end != RunEnd::End || (run.injector.healed && !has_settled)
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_interface::timing::{Ending, Latency, Timing, latencies, timings};
-use seedbed_sim::Kernel;
+use seedbed_sim::control::Kernel;
 
 use crate::format::{MeasurePart, Nanos};
 use crate::util::quantile::select_percentile;
@@ -52,9 +52,9 @@ impl Demand {
     fn selected(kernel: &Kernel, includes: &dyn Fn(&Timing) -> bool) -> Demand {
         let mut timings = timings(kernel.records(), kernel.now(), &|_| true);
         timings.retain(includes);
-        let timeouts = kernel.client_configs().map(|config| config.timeout.min(BACKLOG_MAX));
+        let timeouts = kernel.clients().configs().map(|config| config.timeout.min(BACKLOG_MAX));
         let mut demand = Demand { timings, backlog_max: timeouts.collect(), unsent: 0 };
-        for unsent in kernel.unsent_operations() {
+        for unsent in kernel.clients().unsent_operations() {
             let (client, due, ended) = (unsent.client, unsent.due, unsent.until);
             let timing = Timing { client, due, sent: ended, ended, ending: Ending::Unsent };
             if includes(&timing) && demand.is_overdue(&timing) {

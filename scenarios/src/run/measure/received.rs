@@ -1,6 +1,7 @@
 //! The message kinds that hosts have handled, by role and status, and the successful operations.
 
-use seedbed_sim::{Kernel, VecMap};
+use seedbed_sim::VecMap;
+use seedbed_sim::control::Kernel;
 use serde::{Deserialize, Serialize};
 
 use crate::run::world::World;
@@ -40,7 +41,7 @@ impl KindSet {
 pub(crate) fn received_in(sim: &Kernel) -> Received {
     let mut received = Received::new();
     for kind in 0..sim.kinds().len() {
-        for (role, status) in sim.receivers(kind) {
+        for (role, status) in sim.network().receivers(kind) {
             let status = if status.is_empty() { role } else { status };
             let statuses = received.entry(role.to_owned()).or_default();
             statuses.entry(status.to_owned()).or_default().insert(kind);

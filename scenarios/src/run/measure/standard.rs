@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts, VecMap};
+use seedbed_sim::VecMap;
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
 
 use super::convergence::{
     CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START, IDLE_MESSAGE_RATE, MESSAGES_PER_OPERATION,

@@ -153,8 +153,9 @@ impl ClientsDeadline {
 
     /// The first moment at which the deadline is missed. `None` once the clients have finished.
     fn missed_at(&self, world: &World, injector: &FaultInjector) -> Option<SimTime> {
-        let is_open =
-            injector.healed && world.finals.last_round.is_none() && !world.clients_finished();
+        let is_open = injector.healed
+            && world.finals.last_round.is_none()
+            && !world.clients().have_finished();
         let heal_at = injector.heal_at.filter(|_| is_open)?;
         Some(heal_at.saturating_add(self.longest).saturating_add_nanos(1))
     }
@@ -168,7 +169,7 @@ impl Property for ClientsDeadline {
     /// No other property waits for the clients if the protocol does not promise that they finish.
     fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
         let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
-        run.extend_while(deadline, |world| !world.clients_finished())
+        run.extend_while(deadline, |world| !world.clients().have_finished())
     }
 
     /// Even a run that is cut off can have missed the deadline.

@@ -4,7 +4,8 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use seedbed_interface::CLIENTS_FINISHED;
-use seedbed_sim::{Outstanding, SimTime};
+use seedbed_sim::SimTime;
+use seedbed_sim::control::Outstanding;
 
 use super::NO_HEAL;
 use crate::run::drive::progress::{Awaited, approximate};
@@ -35,7 +36,7 @@ impl ClientsFinished {
         if run.world.finals.last_round.is_none() {
             run.progress.suspicion = None;
         }
-        let Some(client) = run.world.unfinished_client() else { return Ok(()) };
+        let Some(client) = run.world.clients().unfinished_client() else { return Ok(()) };
         let (now, estimate) = (run.world.now(), run.estimate_for_clients());
         let wait = Awaited {
             property: CLIENTS_FINISHED,
@@ -107,7 +108,7 @@ fn heal_time(run: &Driver<'_>) -> SimTime {
 
 /// The time from the heal until the last client completed its final operations.
 fn time_to_finish(run: &Driver<'_>) -> Option<Duration> {
-    let has_finished = run.injector.healed && run.world.clients_finished();
+    let has_finished = run.injector.healed && run.world.clients().have_finished();
     let last = run.world.records().iter().rfind(|record| !record.op.client.is_operator())?;
     has_finished.then(|| last.time.max(heal_time(run)) - heal_time(run))
 }

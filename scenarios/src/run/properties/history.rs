@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use seedbed_interface::Verdict;
-use seedbed_sim::{Limit, NodeId, Target};
+use seedbed_sim::control::Limit;
+use seedbed_sim::{NodeId, Target};
 
 use crate::run::checks::plan::Origin;
 use crate::run::drive::progress::{Awaited, PATIENCE, approximate};
@@ -95,7 +96,7 @@ fn finding_of(result: CheckResult, is_unjudged: bool, run: &FinishedRun<'_>) -> 
     let name = result.name().to_owned();
     let is_default = matches!(result.origin, Origin::Default | Origin::WithoutCrashes);
     let lacks_final_reads =
-        result.is_eventual && result.has_found_nothing && !run.world.clients_finished();
+        result.is_eventual && result.has_found_nothing && !run.world.clients().have_finished();
     let is_needed = run.request.scenario.expects_work() && (is_unjudged || lacks_final_reads);
     let judgement = match result.verdict.expect("each history check has run") {
         Verdict::Pass => Judgement::Held,
@@ -126,7 +127,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
     let (Some(heal_at), Some(failed)) = (heal_at, unconverged(&results)) else {
         return Ok(results);
     };
-    if !run.world.clients_finished() {
+    if !run.world.clients().have_finished() {
         if !await_reads(run, failed.name())? {
             return Ok(results);
         }
@@ -183,5 +184,5 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
 /// Returns false if they never do.
 fn await_reads(run: &mut Driver<'_>, check: &str) -> Result<bool, RunEnd> {
     let description = format!("the final reads for `{check}` were not complete");
-    run.await_progress(check, &description, |world| !world.clients_finished())
+    run.await_progress(check, &description, |world| !world.clients().have_finished())
 }

@@ -1,6 +1,8 @@
 //! The invariants, which the kernel checks after every event.
 
-use seedbed_sim::{ASSERTIONS, NODE_PANICKED, Premise};
+use seedbed_sim::Premise;
+use seedbed_sim::control::NODE_PANICKED;
+use seedbed_sim::runtime::ASSERTIONS;
 
 use crate::run::drive::{Finding, FinishedRun, Judgement, Property, Scope};
 use crate::run::measure::Measurements;
@@ -24,7 +26,7 @@ impl Property for Invariants {
             let name = violation.property.clone();
             findings.push(Finding::of_run(&name, Judgement::Violated(violation)));
         }
-        if let Some(problem) = world.assertion_problem() {
+        if let Some(problem) = world.programs().assertion_problem() {
             findings.push(Finding::of_run(ASSERTIONS, Judgement::Undecided(problem)));
         }
 
@@ -61,7 +63,7 @@ fn judge(run: &FinishedRun<'_>, name: &str) -> Judgement {
 fn describe_if_missing(premise: Premise, world: &World) -> Option<String> {
     match premise {
         Premise::Milestone(name) | Premise::Result(name) => {
-            let times = world.milestones().find(|times| times.name == name)?;
+            let times = world.milestones().times().find(|times| times.name == name)?;
             times.first.is_none().then(|| format!("the run never reached `{name}`"))
         }
         Premise::Message(name) => {

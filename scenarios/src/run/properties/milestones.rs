@@ -27,7 +27,7 @@ fn milestone_checks(scenario: &Scenario) -> impl Iterator<Item = MilestoneCheck>
 }
 
 fn is_reached(check: &MilestoneCheck, world: &World) -> bool {
-    let found = world.milestones().find(|times| times.name == check.name);
+    let found = world.milestones().times().find(|times| times.name == check.name);
     found.is_some_and(|times| match check.after {
         Since::Start => times.first.is_some(),
         Since::Heal => times.after_heal.is_some(),

@@ -53,7 +53,7 @@ impl Property for OperationsResume {
 fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
     let scenario = run.scenario;
     let unjudged = |why| unwatched(scenario, OPERATIONS_RESUME, why);
-    if !run.world.finals.reach_all(run.world.members()) || !run.world.clients_finished() {
+    if !run.world.finals.reach_all(run.world.members()) || !run.world.clients().have_finished() {
         return Ok(unjudged("the run has no final heal that brings back all hosts"));
     }
     if !run.scenario.actions.is_empty() || run.world.operator.has_acted_after_heal {
@@ -102,9 +102,9 @@ fn run_round(run: &mut Driver<'_>, growth: u32, timeout: Duration) -> Result<(),
     let clients = run.world.finals.clients_without_cleanup();
     for &client in &clients {
         let steps = (STEPS_PER_ROUND / clients.len() as u32).max(STEPS_MIN);
-        run.world.resume_client(client, steps * growth, timeout);
+        run.world.clients_mut().resume(client, steps * growth, timeout);
     }
-    while run.world.has_resumed_clients() {
+    while run.world.clients().are_resuming() {
         run.extend(run.world.now().saturating_add(timeout.max(Duration::from_millis(1))))?;
     }
     Ok(())

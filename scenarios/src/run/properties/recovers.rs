@@ -2,7 +2,8 @@
 
 use std::cell::Cell;
 
-use seedbed_sim::{NodeId, RECOVERS, Startup};
+use seedbed_sim::NodeId;
+use seedbed_sim::runtime::{RECOVERS, Startup};
 
 use super::is_free_of_faults;
 use crate::run::drive::{Claim, Driver, Finding, FinishedRun, Judgement, Property};
@@ -64,12 +65,13 @@ impl Property for Recovers {
 
 /// Prefers a host that has been ready, because a violation counts even in an unknown run.
 fn first_starting_host(world: &World) -> Option<(NodeId, Startup)> {
-    let first = world.starting_hosts().min_by_key(|(_, startup)| !startup.has_been_ready);
+    let first =
+        world.programs().starting_hosts().min_by_key(|(_, startup)| !startup.has_been_ready);
     first.map(|(host, startup)| (host, startup.clone()))
 }
 
 /// The reason why a running host is not ready. `None` if it is.
 fn problem_of(host: NodeId, world: &World) -> Option<String> {
-    let (_, startup) = world.starting_hosts().find(|(starting, _)| *starting == host)?;
+    let (_, startup) = world.programs().starting_hosts().find(|(starting, _)| *starting == host)?;
     startup.problem.clone()
 }

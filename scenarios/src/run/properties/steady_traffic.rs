@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use seedbed_interface::STEADY_TRAFFIC;
-use seedbed_sim::Outstanding;
+use seedbed_sim::control::Outstanding;
 
 use super::{NO_HEAL, unwatched};
 use crate::format::Scenario;

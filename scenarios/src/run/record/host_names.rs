@@ -1,6 +1,6 @@
 //! Puts the names of hosts into the texts of a finished run. During the run, all texts use ids.
 
-use seedbed_sim::HostNames;
+use seedbed_sim::control::HostNames;
 use serde_json::{Value, json};
 
 use super::output::RunOutput;

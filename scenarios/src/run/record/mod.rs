@@ -8,7 +8,8 @@ pub(super) mod window;
 
 use std::time::Duration;
 
-use seedbed_sim::{MilestoneTimes, NodeId, Subject, VecMap, VecSet, Violation};
+use seedbed_sim::control::{MilestoneTimes, Violation};
+use seedbed_sim::{NodeId, Subject, VecMap, VecSet};
 use serde_json::Value;
 
 use self::digest::RunDigest;
@@ -78,7 +79,7 @@ pub(super) fn output_of(
         decisions: run.injector.decisions,
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
-        footprint: world.footprint(),
+        footprint: world.programs().footprint(),
         host_names: world.host_names().clone(),
     };
     use_names(&mut output);
@@ -120,8 +121,8 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         digest: RunDigest(world.digest()),
         events: world.events(),
         virtual_time_ns: world.now().nanos(),
-        milestones: world.milestones().filter_map(first).collect(),
-        milestones_after_heal: world.milestones().filter_map(after_heal).collect(),
+        milestones: world.milestones().times().filter_map(first).collect(),
+        milestones_after_heal: world.milestones().times().filter_map(after_heal).collect(),
         measures: measured.measures,
         unfinished: measured.unfinished,
         occurrences: measured.occurrences,
@@ -131,15 +132,16 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         operations: measured.operations,
         faults: count_faults(run),
         assertions: world
+            .programs()
             .assertions()
             .cloned()
             .chain(run.steps.commands.assertions(injector))
             .collect(),
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
-        refused_calls: world.footprint().refused_calls.into_iter().collect(),
+        refused_calls: world.programs().footprint().refused_calls.into_iter().collect(),
         reseeds: request.scenario.reseeds.clone(),
         series: None,
-        program_files: hash_program_files(&world.footprint()),
+        program_files: hash_program_files(&world.programs().footprint()),
     }
 }
 

@@ -1,6 +1,8 @@
 //! Everything that a run returns.
 
-use seedbed_sim::{Footprint, HostNames, PassedPoint, Subject};
+use seedbed_sim::Subject;
+use seedbed_sim::control::{HostNames, PassedPoint};
+use seedbed_sim::runtime::Footprint;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::run_record::RunRecord;

@@ -1,6 +1,7 @@
 //! The record of a run, as written by `run --format json` and to `results.jsonl`.
 
-use seedbed_sim::{Assertion, VecMap};
+use seedbed_sim::VecMap;
+use seedbed_sim::runtime::Assertion;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 

@@ -34,13 +34,19 @@ impl Program<'_, '_, '_> {
         }
         let before = self.answered_last.take();
         let parsed = self.parse_op(&op, path);
-        let number = self.shared().driver.world.ask(parsed, before.map(|(number, _)| number));
-        let op = abridge(&self.shared().driver.world.describe_request(number), BRIEF_MAX);
+        let number = self
+            .shared()
+            .driver
+            .world
+            .operators_mut()
+            .ask(parsed, before.map(|(number, _)| number));
+        let op =
+            abridge(&self.shared().driver.world.operators().describe_request(number), BRIEF_MAX);
         let first = before.map(|(_, host)| host).filter(|host| hosts.contains(host));
         let (host, ret) = match self.answer_of(&hosts, first, number, deadline).await {
             (host, Reply::Returned(ret)) => (host, ret),
             (host, last) => {
-                self.shared().driver.world.give_up(number);
+                self.shared().driver.world.operators_mut().give_up(number);
                 let within = step.within;
                 let message = match last {
                     Reply::Refused(_) => {
@@ -86,7 +92,7 @@ impl Program<'_, '_, '_> {
         let mut host = first.unwrap_or_else(&mut next);
         loop {
             self.shared().driver.world.operator.asked_hosts.insert(host);
-            let is_up = self.shared().driver.world.hand_over(number, host);
+            let is_up = self.shared().driver.world.operators_mut().hand_over(number, host);
             // Without retries, wait for this host until the deadline.
             let until = if repeats { self.now() + ATTEMPT_MAX } else { deadline };
             let reply =
@@ -108,7 +114,7 @@ impl Program<'_, '_, '_> {
             .poll(until, POLL_INTERVAL, |script| script.shared().driver.world.reply(number))
             .await;
         reply.unwrap_or_else(|| {
-            self.shared().driver.world.abandon_attempt(number);
+            self.shared().driver.world.operators_mut().abandon_attempt(number);
             Reply::Lost
         })
     }

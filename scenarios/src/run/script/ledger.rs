@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use seedbed_interface::AnyService;
-use seedbed_sim::{Kernel, NodeId, Observer, ObserverEvent, VecMap};
+use seedbed_sim::control::{Kernel, Observer, ObserverEvent};
+use seedbed_sim::{NodeId, VecMap};
 use serde_json::Value;
 
 use crate::format::{Scenario, Step};

@@ -1,6 +1,7 @@
 //! The `measure` step, which bounds the traffic of its nested steps.
 
-use seedbed_sim::{NodeSet, SimTime};
+use seedbed_sim::SimTime;
+use seedbed_sim::control::NodeSet;
 
 use super::program::{Program, StepResult};
 use crate::format::{Counted, MeasureSteps, Nanos, Per, Targets};

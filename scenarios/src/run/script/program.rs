@@ -7,8 +7,9 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
+use seedbed_sim::control::Limit;
 use seedbed_sim::rng::{Purpose, Rng, Streams};
-use seedbed_sim::{Limit, NodeId, SimTime, VecMap};
+use seedbed_sim::{NodeId, SimTime, VecMap};
 use serde_json::Value;
 
 use super::{SharedState, Spawn, WakeUp};

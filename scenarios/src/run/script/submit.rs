@@ -102,7 +102,7 @@ impl Program<'_, '_, '_> {
         self.shared().driver.world.service.op_json(&op)
     }
 
-    pub(super) fn parse_op(&self, op: &Value, path: &str) -> seedbed_sim::Value {
+    pub(super) fn parse_op(&self, op: &Value, path: &str) -> seedbed_sim::control::Value {
         match self.shared().driver.world.service.parse_op(op) {
             Ok(op) => op,
             Err(error) => panic!("{path}.op: {error}: scenarios are validated before they run"),
@@ -115,7 +115,7 @@ impl Program<'_, '_, '_> {
         let deadline = self.now() + ACCEPT_TIMEOUT;
         let look = |script: &mut Self| {
             let shared = script.shared();
-            let submitted = shared.driver.world.submission(number);
+            let submitted = shared.driver.world.operators().submission(number);
             let is_known = submitted.accepted.is_some() || submitted.answer.is_some();
             is_known.then_some(submitted.accepted)
         };

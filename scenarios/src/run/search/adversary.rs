@@ -7,7 +7,8 @@
 //! Two such schedules are the *witnesses*. Random walks find them. They use their own random
 //! words, so the adversary cannot foresee a host's coin flips.
 
-use seedbed_sim::{Input, InputEvent, Kernel, NodeId, Rng, Stop};
+use seedbed_sim::control::{Input, InputEvent, Kernel, Stop};
+use seedbed_sim::{NodeId, Rng};
 
 use super::explore::{Rules, explore};
 use super::moves::{EarlyEnd, ScheduleStep, Simulator};
@@ -57,8 +58,11 @@ impl Adversary {
         simulator: &mut Simulator<'_>,
     ) -> Result<Vec<ScheduleStep>, EarlyEnd> {
         let kernel = simulator.settled.kernel();
-        let oldest =
-            kernel.in_flight().map(|(input, _)| input).find(|input| self.rules.allows(*input));
+        let oldest = kernel
+            .schedule()
+            .in_flight()
+            .map(|(input, _)| input)
+            .find(|input| self.rules.allows(*input));
         let Some(next) = oldest.or_else(|| self.rng.pick(&self.timers(kernel, None)).copied())
         else {
             return Ok(Vec::new());
@@ -127,7 +131,7 @@ impl Adversary {
             let last = next.map(|next| self.rules.step(next, Some(self.rng.next())));
             let kernel = simulator.tried.kernel_mut();
             for step in detour.iter().chain(&last) {
-                if step.take(kernel).is_none() || !kernel.replies().is_empty() {
+                if step.take(kernel).is_none() || !kernel.schedule().replies().is_empty() {
                     return Ok(false);
                 }
             }
@@ -161,7 +165,7 @@ impl Adversary {
             let Some(step) = start.next().or_else(|| self.random_step(kernel, slow)) else { break };
             let Some(taken) = step.take(kernel) else { continue };
             steps.push(step);
-            if let Some(&(_, reply)) = kernel.replies().first() {
+            if let Some(&(_, reply)) = kernel.schedule().replies().first() {
                 return (Some(reply), steps);
             }
             if taken.stop != Stop::Idle {
@@ -177,7 +181,7 @@ impl Adversary {
                 && !matches!(input.event, InputEvent::Message { from, .. } if Some(from) == slow)
         };
         let mut inputs: Vec<Input> =
-            kernel.in_flight().map(|pending| pending.0).filter(is_timely).collect();
+            kernel.schedule().in_flight().map(|pending| pending.0).filter(is_timely).collect();
         if inputs.is_empty() || self.rng.below(3) == 0 {
             inputs.extend(self.timers(kernel, slow));
         }
@@ -188,6 +192,6 @@ impl Adversary {
     fn timers(&self, kernel: &Kernel, except: Option<NodeId>) -> Vec<Input> {
         let hosts = self.rules.timers.iter().filter(|host| Some(**host) != except);
         let hosts = hosts.filter(|_| self.rules.timeouts != Some(0));
-        hosts.flat_map(|host| kernel.armed_timers(*host)).collect()
+        hosts.flat_map(|host| kernel.schedule().armed_timers(*host)).collect()
     }
 }

@@ -12,9 +12,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
+use seedbed_sim::control::{Input, InputEvent, Stop, Taken};
 use seedbed_sim::digest::Digest;
 use seedbed_sim::rng::Draws;
-use seedbed_sim::{Input, InputEvent, NodeId, Stop, Taken, VecSet};
+use seedbed_sim::{NodeId, VecSet};
 
 use super::moves::{EarlyEnd, ScheduleStep, Simulator};
 
@@ -206,12 +207,13 @@ impl Explorer<'_, '_> {
     fn run(&mut self) -> Result<(), Interruption> {
         let (kernel, rules) = (self.simulator.settled.kernel(), self.rules);
         let hosts = rules.hosts.iter().map(|&host| HostFingerprint {
-            digest: kernel.state_digest(host),
-            timers: kernel.armed_timers(host).collect(),
+            digest: kernel.schedule().state_digest(host),
+            timers: kernel.schedule().armed_timers(host).collect(),
             timeouts: 0,
             restarts: 0,
         });
-        let inputs = kernel.in_flight().map(|(input, _)| input).chain(rules.requests.clone());
+        let inputs =
+            kernel.schedule().in_flight().map(|(input, _)| input).chain(rules.requests.clone());
         let mut pool = Vec::new();
         for input in inputs.filter(|input| rules.allows(*input)) {
             rules.add(&mut pool, input);
@@ -303,12 +305,13 @@ impl Explorer<'_, '_> {
         while let Some((digits, varied)) = choices.pop() {
             let (steps, taken) = self.replay(state, self.rules.step(input, Some(digits)))?;
             let kernel = self.simulator.tried.kernel();
-            let sent = kernel.in_flight().rev().take(taken.sent).map(|(input, _)| input);
-            let replies = kernel.replies().iter().map(|(number, ret)| ret.wrapping_add(*number));
+            let sent = kernel.schedule().in_flight().rev().take(taken.sent).map(|(input, _)| input);
+            let replies =
+                kernel.schedule().replies().iter().map(|(number, ret)| ret.wrapping_add(*number));
             let new = Transition {
                 digits,
-                digest: kernel.state_digest(input.host),
-                timers: kernel.armed_timers(input.host).collect(),
+                digest: kernel.schedule().state_digest(input.host),
+                timers: kernel.schedule().armed_timers(input.host).collect(),
                 sent: sent.filter(|input| self.rules.allows(*input)).collect(),
                 replies: replies.collect(),
             };

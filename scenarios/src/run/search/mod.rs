@@ -10,8 +10,9 @@ mod moves;
 mod stage;
 
 use seedbed_interface::AnyService;
+use seedbed_sim::control::{Input, InputEvent, Limit, Stop};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{Input, InputEvent, Limit, NodeId, Retry, Stop};
+use seedbed_sim::{NodeId, Retry};
 
 use self::explore::Rules;
 use self::moves::{EarlyEnd, Factory, Move, ScheduleStep, Simulator};
@@ -94,7 +95,7 @@ impl Search {
             Stop::Limit(limit) => Err(RunEnd::Limit(limit)),
             _ => Ok(()),
         };
-        check(driver.world.begin_schedule())?;
+        check(driver.world.schedule_mut().begin())?;
         let (is_printed, mut number) = (self.schedule.len() <= PRINTED_STEPS_MAX, 0);
         if is_printed && self.findings.is_sample {
             self.findings.lines.push("a sample schedule:".to_owned());
@@ -107,7 +108,7 @@ impl Search {
                 && is_printed
             {
                 number += 1;
-                let text = driver.world.describe_input(step.input);
+                let text = driver.world.schedule().describe_input(step.input);
                 self.findings.lines.push(format!("{number:>3}. {text}"));
             }
             next.perform(driver.world).map_or(Ok(()), |taken| check(taken.stop))?;
@@ -123,7 +124,7 @@ impl Search {
             }
         }
         if scenario.end.is_some() || !scenario.script.is_empty() {
-            driver.world.end_schedule();
+            driver.world.schedule_mut().end();
         }
         Ok(())
     }
@@ -151,7 +152,7 @@ impl Requests<'_> {
             let is_wanted =
                 |other: &Move| matches!(other, Move::Step(step) if step.input.event == input.event);
             let InputEvent::Request(number) = input.event else { return false };
-            (has_retries || !schedule.iter().any(is_wanted)) && kernel.is_open(number)
+            (has_retries || !schedule.iter().any(is_wanted)) && kernel.operators().is_open(number)
         });
         if given.lose {
             simulator.settle(Move::Lose)?;

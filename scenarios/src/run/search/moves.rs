@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_interface::AnyRun;
+use seedbed_sim::control::{Input, Kernel, Stop, Taken, Value};
 use seedbed_sim::rng::Draws;
-use seedbed_sim::{Input, Kernel, Stop, Taken, Value};
 
 use crate::format::{Limits, Size};
 use crate::run::request::Interrupt;
@@ -19,7 +19,7 @@ pub(super) enum Move {
     Step(ScheduleStep),
 }
 
-/// An input, with the arguments of [`Kernel::take`].
+/// An input, with the arguments of `ScheduleDriver::take`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ScheduleStep {
     pub(super) input: Input,
@@ -31,15 +31,15 @@ pub(super) struct ScheduleStep {
 impl ScheduleStep {
     pub(super) fn take(&self, kernel: &mut Kernel) -> Option<Taken> {
         let at = kernel.now().saturating_add(self.after);
-        kernel.take(self.input, at, self.keeps_copy, self.draws)
+        kernel.schedule_mut().take(self.input, at, self.keeps_copy, self.draws)
     }
 }
 
 impl Move {
     pub(super) fn perform(&self, kernel: &mut Kernel) -> Option<Taken> {
         match self {
-            Move::Ask(op) => _ = kernel.ask(op.clone(), None),
-            Move::Lose => kernel.lose_in_flight(),
+            Move::Ask(op) => _ = kernel.operators_mut().ask(op.clone(), None),
+            Move::Lose => kernel.schedule_mut().lose_in_flight(),
             Move::Step(step) => return step.take(kernel),
         }
         None
@@ -85,7 +85,7 @@ pub(super) struct Simulator<'a> {
 
 fn boot(factory: Factory<'_>, is_checking: bool) -> Box<dyn AnyRun> {
     let mut run = factory(is_checking);
-    run.kernel_mut().begin_schedule();
+    run.kernel_mut().schedule_mut().begin();
     run
 }
 
@@ -123,8 +123,8 @@ impl<'a> Simulator<'a> {
     /// Runs the schedule and then `steps` in [`Simulator::tried`]. Returns the result of the last
     /// step, or `None` if a step is not available.
     pub(super) fn attempt(&mut self, steps: &[ScheduleStep]) -> Result<Option<Taken>, EarlyEnd> {
-        let is_copied =
-            !self.is_checking && self.tried.kernel_mut().copy_from(self.settled.kernel());
+        let is_copied = !self.is_checking
+            && self.tried.kernel_mut().schedule_mut().copy_from(self.settled.kernel());
         if !is_copied {
             self.spend(self.schedule.len())?;
             self.tried = boot(self.factory, self.is_checking);

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use seedbed_interface::{AnyService, Verdict};
-use seedbed_sim::{Input, InputEvent, Kernel, NodeId, Rng, Taken};
+use seedbed_sim::control::{Input, InputEvent, Kernel, Taken};
+use seedbed_sim::{NodeId, Rng};
 
 use super::Findings;
 use super::adversary::Adversary;
@@ -75,7 +76,7 @@ impl Stage<'_> {
         let is_wrong = |verdict: &Option<Verdict>| matches!(verdict, Some(Verdict::Fail(..)));
         let meets =
             |goal: &Option<SearchGoal>| goal.iter().any(|goal| self.meets(goal, kernel, last));
-        if !kernel.replies().is_empty()
+        if !kernel.schedule().replies().is_empty()
             && !self.checks.is_empty()
             && self.service.check_history(kernel.records(), self.checks).iter().any(is_wrong)
         {
@@ -89,7 +90,10 @@ impl Stage<'_> {
 
     fn meets(&self, goal: &SearchGoal, kernel: &Kernel, last: Option<(NodeId, &Taken)>) -> bool {
         if let Some(name) = &goal.milestone {
-            return kernel.milestones().any(|times| times.name == name && times.first.is_some());
+            return kernel
+                .milestones()
+                .times()
+                .any(|times| times.name == name && times.first.is_some());
         }
         let (Some(name), Some((host, taken))) = (&goal.sent, last) else {
             return goal.answered.is_some_and(|count| kernel.operations().ok >= count);
@@ -98,7 +102,7 @@ impl Stage<'_> {
             matches!(input.event,
                 InputEvent::Message { kind, .. } if kernel.kinds()[usize::from(kind)] == *name)
         };
-        kernel.in_flight().rev().take(taken.sent).any(has_kind)
+        kernel.schedule().in_flight().rev().take(taken.sent).any(has_kind)
             && goal.by.iter().all(|by| self.topology.fixed_targets(by).contains(&host))
     }
 
@@ -178,7 +182,8 @@ impl Stage<'_> {
         findings.add(format!("one random schedule of at most {} steps", rules.depth));
         for _ in 0..rules.depth {
             let kernel = simulator.settled.kernel();
-            let messages = kernel.in_flight().map(|(input, _)| input).chain(requests.clone());
+            let messages =
+                kernel.schedule().in_flight().map(|(input, _)| input).chain(requests.clone());
             let mut inputs: Vec<Input> = messages.filter(|input| rules.allows(*input)).collect();
             for &host in &rules.hosts {
                 let events =
@@ -186,7 +191,7 @@ impl Stage<'_> {
                 let timeouts =
                     events().filter(|event| matches!(event, InputEvent::Timer(_))).count();
                 if rules.timers.contains(&host) && rules.timeouts != Some(timeouts as u32) {
-                    inputs.extend(kernel.armed_timers(host));
+                    inputs.extend(kernel.schedule().armed_timers(host));
                 }
                 // Early restarts would use up the budget before the hosts have any state.
                 let restarts =
@@ -229,7 +234,9 @@ impl Stage<'_> {
             }
             let Some(step) = (!steps.is_empty()).then(|| steps.remove(0)) else { break };
             let kernel = simulator.settled.kernel();
-            if let Some((_, sent_at)) = kernel.in_flight().find(|(input, _)| *input == step.input) {
+            if let Some((_, sent_at)) =
+                kernel.schedule().in_flight().find(|(input, _)| *input == step.input)
+            {
                 longest = longest.max(kernel.now() + step.after - sent_at);
                 deliveries += 1;
             }
@@ -247,7 +254,7 @@ impl Stage<'_> {
             "delivered {}, each after at most {}; {} still in flight; {state}",
             count_of(deliveries.into(), "message"),
             seconds(longest.as_nanos() as u64),
-            simulator.settled.kernel().in_flight().count(),
+            simulator.settled.kernel().schedule().in_flight().count(),
         ));
         ending
     }

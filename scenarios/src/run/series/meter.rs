@@ -5,9 +5,8 @@
 
 use seedbed_interface::timing::Latency;
 use seedbed_interface::{AnyRun, ClientHistory};
-use seedbed_sim::{
-    CLIENT_REPLY, CLIENT_REQUEST, HistoryEvent, MessageCounts, NodeId, SimTime, VecMap, VecSet,
-};
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
+use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap, VecSet};
 
 use super::{LatencyByBin, Series, SeriesOptions, bins_together};
 use crate::format::{EndShape, Scenario};
@@ -192,7 +191,7 @@ impl Meter {
         let mut sent: VecMap<String, Vec<u64>> = kinds.zip(self.rows).collect();
         sent.retain(|_, row| !row.is_empty());
         faults.retain(|(from_ns, ..)| *from_ns <= until_ns);
-        let host_times = sim.host_times();
+        let host_times = sim.milestones().host_times();
         // Include hosts that reached a milestone and then left.
         let mut hosts: VecSet<NodeId> = sim.members().iter().copied().collect();
         hosts.extend(host_times.iter().flat_map(|(_, times)| times).map(|(host, _)| *host));

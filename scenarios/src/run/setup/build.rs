@@ -8,10 +8,10 @@ use seedbed_interface::{
     AnyParams, AnyProtocol, AnyRun, ClientPlan, Contract, HostInfo, OptionsError, Setup,
 };
 use seedbed_sim::clock::Uncertainty;
-use seedbed_sim::{
-    Buggify, Config, Cpu, CrashModel, DiskConfig, FileSystemKind, HostConfig, NetworkConfig,
-    NodeId, SimTime,
+use seedbed_sim::control::{
+    Buggify, Config, Cpu, DiskConfig, FileSystemKind, HostConfig, NetworkConfig,
 };
+use seedbed_sim::{CrashModel, NodeId, SimTime};
 use serde_json::Value;
 
 use super::network::build_network;
@@ -82,7 +82,7 @@ pub(crate) fn build(
         restart_after: Duration::from_secs(1),
         crash_model: CrashModel::Torn,
         inbox: 10_000,
-        limits: seedbed_sim::Limits {
+        limits: seedbed_sim::control::Limits {
             events: scenario.limits.events,
             events_per_instant: scenario.limits.events_per_instant,
             memory: scenario.limits.memory.0,
@@ -100,7 +100,7 @@ fn count_clients(scenario: &Scenario, workloads: &[ClientPlan]) -> Result<u32, O
     // Unused host numbers below the highest one also take memory.
     let last = scenario.nodes.hosts().last().map_or(0, |host| host.number);
     let (hosts, limit) = (u64::from(last) + u64::from(scenario.spare), scenario.limits.memory);
-    let needed = seedbed_sim::Limits::initial_memory(hosts, clients);
+    let needed = seedbed_sim::control::Limits::initial_memory(hosts, clients);
     u32::try_from(clients).ok().filter(|_| needed <= limit.0).ok_or_else(|| {
         let needed =
             format::Size(needed.next_multiple_of(if needed < 1 << 20 { 1 << 10 } else { 1 << 20 }));
@@ -129,14 +129,20 @@ impl RunSetup {
         });
         for silence in &self.silences {
             let start = SimTime::from_nanos(silence.at.0);
-            run.kernel_mut().add_silence(start..start.saturating_add(silence.duration.duration()));
+            run.kernel_mut()
+                .clients_mut()
+                .add_silence(start..start.saturating_add(silence.duration.duration()));
         }
         // Clients begin when every host has booted.
         let start = SimTime::ZERO + self.config.boot_spread;
         let mut number = 0;
         for plan in &self.workloads {
             for _ in 0..plan.clients {
-                run.kernel_mut().add_client((plan.program)(number), plan.config.clone(), start);
+                run.kernel_mut().clients_mut().add(
+                    (plan.program)(number),
+                    plan.config.clone(),
+                    start,
+                );
                 number += 1;
             }
         }

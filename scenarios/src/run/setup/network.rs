@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use seedbed_sim::{
-    Capacity, ConnectionTimeouts, LinkConfig, Links, NetworkConfig, NodeId, NodeSet, PortsConfig,
-    Transport, VecMap, ZonesConfig,
+use seedbed_sim::control::{
+    Capacity, ConnectionTimeouts, LinkConfig, Links, NetworkConfig, NodeSet, SwitchPortsConfig,
+    Transport, ZonesConfig,
 };
+use seedbed_sim::{NodeId, VecMap};
 
 use super::build::duration;
 use super::topology::Topology;
@@ -51,7 +52,7 @@ pub(crate) fn build_network(scenario: &Scenario, topology: &Topology) -> Network
 }
 
 /// The total bandwidth of each host and zone.
-fn ports(scenario: &Scenario, topology: &Topology, zones: usize) -> PortsConfig {
+fn ports(scenario: &Scenario, topology: &Topology, zones: usize) -> SwitchPortsConfig {
     let rate = |bandwidth: Option<Bandwidth>| bandwidth.map(|rate| rate.0);
     let general = rate(scenario.network.port);
     let own = scenario.hosts.iter().filter(|settings| settings.port.is_some());
@@ -65,7 +66,7 @@ fn ports(scenario: &Scenario, topology: &Topology, zones: usize) -> PortsConfig 
         }
     }
     let uplink = rate(scenario.network.uplink);
-    PortsConfig { hosts, zones: uplink.map_or_else(Vec::new, |rate| vec![Some(rate); zones]) }
+    SwitchPortsConfig { hosts, zones: uplink.map_or_else(Vec::new, |rate| vec![Some(rate); zones]) }
 }
 
 fn timeouts(network: &NetworkSettings) -> ConnectionTimeouts {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_sim::{HostNames, NodeId, NodeSet, VecMap};
+use seedbed_sim::control::{HostNames, NodeSet};
+use seedbed_sim::{NodeId, VecMap};
 
 use crate::format::{Scenario, Selector, Targets};
 

@@ -111,7 +111,7 @@ impl ActionLog {
     pub(crate) fn with_replies(&self, world: &World) -> Vec<ActionReport> {
         let mut reports = self.reports.clone();
         for (index, number) in &self.requests {
-            let reply = world.describe_reply(*number);
+            let reply = world.operators().describe_reply(*number);
             reports[*index].reply = reply.map(|(at, text)| ManualReply { at_ns: at.nanos(), text });
         }
         reports

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::{Assertion, NodeSet, VecMap};
+use seedbed_sim::VecMap;
+use seedbed_sim::control::NodeSet;
+use seedbed_sim::runtime::Assertion;
 
 use super::{Performed, Performer, StepOrigin};
 use crate::format::{FaultSpec, RunnerCommand, Selector, Step, StepCommand, Targets};

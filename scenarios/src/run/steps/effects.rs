@@ -1,7 +1,8 @@
 //! The effect of each step that is not a fault.
 
+use seedbed_sim::control::PendingMessage;
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{NodeId, PendingMessage, VecMap};
+use seedbed_sim::{NodeId, VecMap};
 
 use super::{NoEffect, Performed};
 use crate::format::{ChosenMessage, FireTimer, Reconnect, Selector, SingleRequest, Step};
@@ -32,25 +33,25 @@ pub(super) struct Effects<'a> {
 impl Effects<'_> {
     pub(super) fn apply(mut self) -> Result<Performed, NoEffect> {
         match self.step {
-            Step::DropMessage(chosen) => {
-                self.move_message("drop", chosen, |world, message| world.drop_pending(message))
-            }
+            Step::DropMessage(chosen) => self.move_message("drop", chosen, |world, message| {
+                world.manual_mut().drop_pending(message)
+            }),
             Step::DelayMessage(chosen) => self.move_message("delay", chosen, |world, message| {
-                world.delay_pending(message, chosen.by.unwrap_or_default().duration());
+                world.manual_mut().delay_pending(message, chosen.by.unwrap_or_default().duration());
             }),
             Step::DeliverMessage(chosen) => {
                 self.move_message("deliver", chosen, |world, message| {
-                    world.deliver_pending(message)
+                    world.manual_mut().deliver_pending(message)
                 })
             }
             Step::FireTimer(chosen) => self.fire_timer(chosen),
             Step::HoldTimers(hold) => {
-                self.world.hold_timers(hold.timer.clone());
+                self.world.manual_mut().hold_timers(hold.timer.clone());
                 let timers = hold.timer.as_deref().unwrap_or("all");
                 Ok(self.record(&[], format!("hold {timers} timers")))
             }
             Step::ReleaseTimers(_) => {
-                if !self.world.release_timers() {
+                if !self.world.manual_mut().release_timers() {
                     return Err(NoEffect::Unchanged("no timer is held".to_owned()));
                 }
                 Ok(self.record(&[], "release all timers".to_owned()))
@@ -82,7 +83,7 @@ impl Effects<'_> {
     ) -> Result<Performed, NoEffect> {
         let message = self.find_message(chosen).ok_or_else(|| not_in_flight(chosen))?;
         let delay = chosen.by.map(|by| format!(" by {by}")).unwrap_or_default();
-        let text = format!("{verb} {}{delay}", self.world.describe_pending(message));
+        let text = format!("{verb} {}{delay}", self.world.manual().describe_pending(message));
         // The trace shows the step before its effect.
         let performed = self.record(&[message.to], text);
         effect(self.world, message);
@@ -96,7 +97,7 @@ impl Effects<'_> {
             Some(name) => Some(self.world.kind_index(name)?),
             None => None,
         };
-        self.world.pending_messages().into_iter().find(|message| {
+        self.world.manual().pending_messages().into_iter().find(|message| {
             senders.as_ref().is_none_or(|senders| senders.contains(&message.from))
                 && receivers.as_ref().is_none_or(|receivers| receivers.contains(&message.to))
                 && kind.is_none_or(|kind| kind == message.kind)
@@ -112,13 +113,13 @@ impl Effects<'_> {
 
     fn fire_timer(&mut self, chosen: &FireTimer) -> Result<Performed, NoEffect> {
         let (host, name) = (self.running_host(&chosen.host)?, &chosen.timer);
-        let timers = self.world.pending_timers(host);
+        let timers = self.world.manual().pending_timers(host);
         let Some((entry, _)) = timers.iter().find(|(_, text)| text == name) else {
             let names = Vec::from_iter(timers.iter().map(|(_, text)| text.as_str())).join(", ");
             let why = format!("{host} has not set the timer `{name}`; its timers are [{names}]");
             return Err(NoEffect::NoTarget(why));
         };
-        self.world.expire_timer(host, *entry);
+        self.world.manual_mut().expire_timer(host, *entry);
         Ok(self.record(&[host], format!("time out {host} ({name})")))
     }
 
@@ -148,10 +149,11 @@ impl Effects<'_> {
             self.world.operator.asked_hosts.insert(host);
         }
         let session = request.client.map_or(RequestSession::OfHost(host), RequestSession::Numbered);
-        let number = self.world.ask_once(host, op, self.sessions.get(&session).copied());
+        let number =
+            self.world.operators_mut().ask_once(host, op, self.sessions.get(&session).copied());
         self.world.operator.has_single_requests = true;
         self.sessions.insert(session, number);
-        let text = format!("ask {host}: {}", self.world.describe_request(number));
+        let text = format!("ask {host}: {}", self.world.operators().describe_request(number));
         Ok(Performed { text, request: Some(number), fault_id: None })
     }
 }

@@ -1,6 +1,6 @@
 //! Turns an entry of the kernel's trace into a line, without its links to other lines.
 
-use seedbed_sim::{TraceEntry, TraceEvent};
+use seedbed_sim::control::{TraceEntry, TraceEvent};
 
 use super::recording::{TraceKind, TraceLine};
 use crate::util::text::{count_of, shorten_durations};

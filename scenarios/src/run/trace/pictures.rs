@@ -8,7 +8,8 @@ use std::mem::take;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use seedbed_interface::{AnyProtocol, Picture, Shape, Tile};
-use seedbed_sim::{NodeId, ObserverEvent, panic_message};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{ObserverEvent, panic_message};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 

@@ -5,7 +5,8 @@ use std::fmt;
 use std::ops::Range;
 
 use seedbed_interface::Status;
-use seedbed_sim::{HostNames, MessageFate, NodeId, OpId, OutcomeKind};
+use seedbed_sim::control::{HostNames, MessageFate, OutcomeKind};
+use seedbed_sim::{NodeId, OpId};
 use serde::{Deserialize, Serialize};
 use serde_with::{As, DisplayFromStr};
 

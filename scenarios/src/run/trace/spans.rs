@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_sim::{Kernel, NodeId, TraceEntry, TraceEvent};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{Kernel, TraceEntry, TraceEvent};
 use serde::{Deserialize, Serialize};
 
 /// Finding the cut links examines every pair of hosts, so larger clusters record none.
@@ -85,7 +86,8 @@ impl SpanRecorder {
         }
         let mut links = Vec::new();
         for from in hosts {
-            let cut_off = hosts.iter().filter(|to| from != *to && kernel.is_cut(*from, **to));
+            let cut_off =
+                hosts.iter().filter(|to| from != *to && kernel.network().is_cut(*from, **to));
             links.extend(cut_off.map(|to| [from.index(), to.index()]));
         }
         if links != self.cuts.last().map_or(&[][..], |last| &last.links) {

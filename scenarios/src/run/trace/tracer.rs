@@ -7,9 +7,8 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use seedbed_interface::{AnyProtocol, Snapshot, Status};
-use seedbed_sim::{
-    NodeId, Observer, ObserverEvent, OutcomeKind, SimTime, TraceEntry, TraceEvent, Tracer, VecMap,
-};
+use seedbed_sim::control::{Observer, ObserverEvent, OutcomeKind, TraceEntry, TraceEvent, Tracer};
+use seedbed_sim::{NodeId, SimTime, VecMap};
 
 use super::changes::{ITEMS_MAX, diff};
 use super::line::line_of;

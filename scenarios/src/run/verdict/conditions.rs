@@ -90,7 +90,7 @@ impl FailedRun<'_> {
             return None;
         }
         let round_trips = |from: NodeId| {
-            let one_way = |from, to| self.world.mean_latency_ns(from, to);
+            let one_way = |from, to| self.world.network().mean_latency_ns(from, to);
             let others = hosts.iter().filter(|to| **to != from);
             let times = others.map(|to| one_way(from, *to).saturating_add(one_way(*to, from)));
             let mut times: Vec<Nanos> = times.map(Nanos).collect();

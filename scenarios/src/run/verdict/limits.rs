@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt::Display;
 
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST, Kernel, Limit, MessageCounts};
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, Kernel, Limit, MessageCounts};
 
 use crate::format::{Limits, Nanos, Size};
 use crate::run::outcome::{INTERRUPTED, LIMITS};
@@ -17,7 +17,7 @@ const EVENTS_MIN: u64 = 5000;
 const GROWTH_MIN: u128 = 3;
 
 pub(crate) fn property_of(limit: Limit, kernel: &Kernel) -> &'static str {
-    match kernel.obstacle() {
+    match kernel.programs().obstacle() {
         Some(obstacle) => obstacle.property,
         None if limit == Limit::Interrupt => INTERRUPTED,
         None => LIMITS,
@@ -48,7 +48,7 @@ pub(crate) fn describe(limit: Limit, limits: &Limits, kernel: &Kernel) -> String
             );
         }
         Limit::Obstacle => {
-            let reason = kernel.obstacle().map_or("", |obstacle| &obstacle.message);
+            let reason = kernel.programs().obstacle().map_or("", |obstacle| &obstacle.message);
             return format!("at {time}, {reason}");
         }
         Limit::Interrupt => format!("the run was interrupted at {time}"),

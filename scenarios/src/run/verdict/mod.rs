@@ -3,7 +3,8 @@
 mod conditions;
 pub(super) mod limits;
 
-use seedbed_sim::{VecMap, VecSet, Violation};
+use seedbed_sim::control::Violation;
+use seedbed_sim::{VecMap, VecSet};
 
 pub(super) use self::conditions::FailedRun;
 use crate::run::checks::report::CheckReport;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use seedbed_interface::{AnyService, ClientPlan};
-use seedbed_sim::{Kernel, NodeId};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::Kernel;
 
 pub(crate) struct FinalOperations {
     service: &'static dyn AnyService,
@@ -46,7 +47,7 @@ impl FinalOperations {
         let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
         let mut finals = self.service.final_operations(hosts);
         finals.extend(self.workloads.iter().flat_map(|plan| (plan.final_operations)(hosts)));
-        kernel.finish_clients(cleanup, wait, finals);
+        kernel.clients_mut().finish(cleanup, wait, finals);
     }
 
     /// Whether the final operations have begun, and each of these hosts can answer them.

@@ -10,10 +10,10 @@ use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 
 use seedbed_interface::{AnyProtocol, AnyRun, AnyService, Vocabulary};
-use seedbed_sim::{
-    Answer, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, ClientRecord,
-    HistoryEvent, Kernel, NodeId, OpId, SimTime, Stop,
+use seedbed_sim::control::{
+    CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, Stop,
 };
+use seedbed_sim::{Answer, ClientRecord, HistoryEvent, NodeId, OpId, SimTime};
 use serde_json::Value;
 
 use self::finals::FinalOperations;
@@ -196,9 +196,9 @@ impl World {
         self.protocol.status(self.any_node(host)?).epoch
     }
 
-    /// Like [`Kernel::submit`], but keeps the operation for the history checks.
-    pub(crate) fn submit(&mut self, host: NodeId, op: seedbed_sim::Value) -> Option<u64> {
-        let number = self.run.kernel_mut().submit(host, op.clone())?;
+    /// Like `OperatorDriver::submit`, but keeps the operation for the history checks.
+    pub(crate) fn submit(&mut self, host: NodeId, op: seedbed_sim::control::Value) -> Option<u64> {
+        let number = self.run.kernel_mut().operators_mut().submit(host, op.clone())?;
         let time = self.now();
         self.operator.submissions.push(ClientRecord {
             time,
@@ -213,7 +213,7 @@ impl World {
 
     /// The latest reply to a submission, if any.
     pub(crate) fn reply(&self, number: u64) -> Option<Reply> {
-        Some(match self.submission(number).answer.as_ref()? {
+        Some(match self.operators().submission(number).answer.as_ref()? {
             Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
                 Reply::Returned(self.service.ret_json(ret))
             }

@@ -8,7 +8,8 @@ pub(crate) struct OperatorState {
     /// The hosts that each selector `$name` matches.
     pub(crate) variables: VecMap<String, Vec<NodeId>>,
     /// The invocations of the steps `submit` and `agree`, which are not part of the history.
-    pub(crate) submissions: Vec<ClientRecord<seedbed_sim::Value, seedbed_sim::Value>>,
+    pub(crate) submissions:
+        Vec<ClientRecord<seedbed_sim::control::Value, seedbed_sim::control::Value>>,
     /// The hosts that the step `ask` has tried.
     pub(crate) asked_hosts: VecSet<NodeId>,
     /// Whether the step `request` has happened. It has no retries, so it may never succeed.

@@ -3,7 +3,7 @@
 use seedbed_reports::align_columns;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::util::text::format_measure;
-use seedbed_sim::{CLIENT_REPLY, CLIENT_REQUEST};
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 
 /// The rows that are measures of a run, each with its title.
 const MEASURES: [(&str, &str); 8] = [

@@ -14,7 +14,7 @@ use seedbed_scenarios::run::{
 };
 use seedbed_scenarios::sweep::{Description, trace_failure, unclaimed_path, write_failure};
 use seedbed_scenarios::util::canonical;
-use seedbed_sim::NODE_PANICKED;
+use seedbed_sim::control::NODE_PANICKED;
 use serde_json::json;
 
 use super::crash_points::CrashPointArgs;

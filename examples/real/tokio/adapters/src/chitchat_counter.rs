@@ -12,7 +12,7 @@ use chitchat::{
 };
 use seedbed::prelude::*;
 use seedbed::services::counter::{Counter, CounterOp, CounterRet};
-use seedbed::sim::sockets::Payload;
+use seedbed::sim::runtime::net::Payload;
 use seedbed_tokio::{Host, Program, Result, hosted};
 
 const PORT: u16 = 7280;

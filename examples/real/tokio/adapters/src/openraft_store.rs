@@ -2,7 +2,7 @@
 
 use seedbed::prelude::*;
 use seedbed::services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
-use seedbed::sim::sockets::Payload;
+use seedbed::sim::runtime::net::Payload;
 use seedbed_tokio::{Decoder, Host, Program, Result, hosted};
 use serde_json::{Value, from_str, to_string};
 use servers::raft::{Machine, Options, Reply, Server, ServerState};

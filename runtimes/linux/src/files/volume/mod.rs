@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
+use seedbed_sim::FileSystem;
 use seedbed_sim::disk::{Attributes, FileOwner, FileTime, SECTOR_BYTES};
-use seedbed_sim::{FileSystem, Inodes};
+use seedbed_sim::runtime::Inodes;
 
 use self::spelling::{from_disk, to_disk};
 use super::file_calls::{Operation, round_to_pages};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_linux::sockets::{Reply, SocketHandle, SocketStatus, SocketTable};
-use seedbed_sim::sockets::{SocketId, Sockets};
 
 use crate::linux::queries::{SocketQuery, SocketResponse};
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use seedbed_linux::netstack::Sockets;
 use seedbed_linux::sockets::{PlainUdp, SocketHandle, SocketTable};
-use seedbed_sim::sockets::Sockets;
 use seedbed_sim::{Context, DiskResult, Node, VecMap};
 
 use super::disk::DiskState;

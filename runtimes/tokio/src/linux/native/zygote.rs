@@ -16,7 +16,7 @@ use std::process::{Child, Command};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use seedbed_sim::{IsolatedJob, IsolationError};
+use seedbed_sim::runtime::{IsolatedJob, IsolationError};
 
 use super::overrides::original;
 use super::{executable, fiber, heap, redirects, startup_heap, statics, traps};

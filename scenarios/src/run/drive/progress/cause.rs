@@ -6,7 +6,8 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use seedbed_interface::Contract;
-use seedbed_sim::{BusyPeriod, Config, Cpu, LinkConfig, NodeId, Outstanding, Probability};
+use seedbed_sim::control::{BusyPeriod, Config, Cpu, LinkConfig, Outstanding};
+use seedbed_sim::{NodeId, Probability};
 
 use super::{TIMER_HORIZON, approximate};
 use crate::format::{Bandwidth, Nanos, Size};
@@ -74,7 +75,7 @@ impl Cause {
     }
 }
 
-fn hosts_of(config: &Config) -> impl Iterator<Item = (NodeId, &seedbed_sim::HostConfig)> {
+fn hosts_of(config: &Config) -> impl Iterator<Item = (NodeId, &seedbed_sim::control::HostConfig)> {
     (0..).map(NodeId::host).zip(&config.hosts).filter(|(_, host)| host.present)
 }
 
@@ -188,7 +189,9 @@ fn longest_delay(world: &World, least: Duration) -> Option<Cause> {
             delays.push((time, Cause { setting: "the speed of a processor", evidence }));
         }
     }
-    for ((from, to), busy) in world.busy_periods().filter(|(_, busy)| busy.end > world.now()) {
+    for ((from, to), busy) in
+        world.network().busy_periods().filter(|(_, busy)| busy.end > world.now())
+    {
         let time = busy.length() / u32::try_from(busy.messages).unwrap_or(u32::MAX);
         let evidence = format!("{from} -> {to} needs {} for one message", approximate(time));
         delays.push((time, Cause { setting: "the network's `bandwidth`", evidence }));
@@ -201,10 +204,13 @@ fn longest_delay(world: &World, least: Duration) -> Option<Cause> {
 /// take quadratic time.
 pub(super) fn slowest_round_trip(world: &World) -> Duration {
     let round_trip = |one: NodeId, other: NodeId| {
-        world.mean_latency_ns(one, other).saturating_add(world.mean_latency_ns(other, one))
+        world
+            .network()
+            .mean_latency_ns(one, other)
+            .saturating_add(world.network().mean_latency_ns(other, one))
     };
     let clients: Vec<NodeId> =
-        (0..).map(NodeId::client).take(world.client_configs().count()).collect();
+        (0..).map(NodeId::client).take(world.clients().configs().count()).collect();
     let hosts = world.members();
     let mut slowest = 0;
     for &from in hosts.first().into_iter().chain(clients.first()) {
@@ -227,8 +233,8 @@ pub(super) fn slowest_sync(world: &World) -> Option<(NodeId, Duration)> {
 pub(crate) fn saturated_link(world: &World) -> Option<String> {
     let length_of =
         |busy: &BusyPeriod| Nanos(busy.end.min(world.now()).nanos() - busy.start.nanos());
-    let saturated = world.busy_periods().filter(|((from, to), busy)| {
-        let latency = world.mean_latency_ns(*from, *to).max(1);
+    let saturated = world.network().busy_periods().filter(|((from, to), busy)| {
+        let latency = world.network().mean_latency_ns(*from, *to).max(1);
         busy.messages >= SATURATION && length_of(busy).0 / SATURATION >= latency
     });
     let ((from, to), busy) = saturated.max_by_key(|(_, busy)| length_of(busy))?;

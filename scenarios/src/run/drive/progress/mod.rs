@@ -13,7 +13,8 @@ mod cause;
 use std::time::Duration;
 
 use seedbed_interface::Contract;
-use seedbed_sim::{FastWorld, NodeId, Outstanding, SimTime};
+use seedbed_sim::control::{FastWorld, Outstanding};
+use seedbed_sim::{NodeId, SimTime};
 
 use self::backlogs::BacklogTracker;
 pub(crate) use self::cause::saturated_link;
@@ -211,7 +212,7 @@ impl Driver<'_> {
     /// The time that a client may need for an operation after the heal.
     pub(crate) fn estimate_for_clients(&self) -> Duration {
         // One lost message costs a client its attempt timeout.
-        let timeouts = self.world.client_configs().map(|config| config.attempt_timeout);
+        let timeouts = self.world.clients().configs().map(|config| config.attempt_timeout);
         self.allowing_for_hardware(timeouts.fold(self.progress.estimate, Duration::max))
     }
 
