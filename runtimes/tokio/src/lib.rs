@@ -8,7 +8,7 @@
 //! | to | see |
 //! |---|---|
 //! | start servers and clients, and crash or partition them | [`Sim`], [`Client`] |
-//! | inject any other fault, or let the seed choose | [`TestFault`], [`RandomFaults`] |
+//! | inject any other fault, or let the seed choose | [`Fault`], [`RandomFaults`] |
 //! | set the seeds, the latency or the runtime | [`TestOptions`] |
 //! | assert on any host, or over all seeds | [`always!`], [`sometimes!`] |
 //! | check operations for linearizability | [`History`], [`models`] |
@@ -59,7 +59,7 @@ use crate::linux as platform;
 pub use crate::packet::Packet;
 pub use crate::program::{Error, Program, Result};
 pub use crate::testing::client::Client;
-pub use crate::testing::fault::{InjectedFault, TestFault};
+pub use crate::testing::fault::{Fault, InjectedFault};
 pub use crate::testing::history::{History, Invocation};
 pub use crate::testing::options::TestOptions;
 pub use crate::testing::random::RandomFaults;

@@ -84,11 +84,11 @@ async fn the_body_watches_a_cluster(sim: Sim) -> Result {
 
 #[seedbed::test(seeds = 20)]
 async fn a_full_disk_keeps_the_old_value(sim: Sim) -> Result {
-    use seedbed_tokio::TestFault;
+    use seedbed_tokio::Fault;
 
     sim.host("server", serve).await;
     sim.client("alice", put(1)).await?;
-    let full = sim.inject(TestFault::disk_full("server", 0));
+    let full = sim.inject(Fault::disk_full("server", 0));
     assert!(sim.client("alice", put(2)).await.is_err());
     full.end();
     assert_eq!(sim.client("alice", get()).await?, 1);

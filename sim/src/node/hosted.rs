@@ -11,9 +11,6 @@ use crate::util::id::NodeId;
 
 /// The property that a host which has been ready is ready again after the heal.
 pub const RECOVERS: &str = "recovers";
-/// If a protocol has this milestone, a healed run goes on until it is reached. The protocol must
-/// limit that time itself.
-pub const TEST_COMPLETE: &str = "test-complete";
 
 /// The declarations of a node that hosts a program. See [`Node::RUNTIME`].
 pub struct RuntimeSpec<N: Node> {

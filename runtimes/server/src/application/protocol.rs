@@ -8,13 +8,16 @@ use seedbed_common::{
 };
 use seedbed_process::exits::{CHILD_INVARIANT, KEEPS_RUNNING};
 use seedbed_sim::Milestone;
-use seedbed_sim::runtime::{ASSERTIONS_INVARIANT, RECOVERS, TEST_COMPLETE};
+use seedbed_sim::runtime::{ASSERTIONS_INVARIANT, RECOVERS};
 
 use super::host::ServiceHost;
 use super::orchestrator::{Orchestrator, Phase};
 use super::params::ApplicationParams;
 use super::service::Stage;
 use super::validate;
+
+/// A healed run goes on until it reaches this milestone.
+const TEST_COMPLETE: &str = "test-complete";
 
 pub(super) const DRIVERS_SUCCEED: &str = "drivers-succeed";
 pub(super) const DRIVERS_FINISH: &str = "drivers-finish";

@@ -6,7 +6,7 @@ use std::time::Duration;
 use seedbed_format::{CrashLoss, CrashMoment, RandomKind};
 
 use super::arguments::{positive, time_range, victims};
-use super::fault::{InjectedFault, TestFault};
+use super::fault::{Fault, InjectedFault};
 use super::sim::{Hosts, Sim};
 
 /// Faults whose kinds, times and hosts each seed chooses. Pass them to [`Sim::inject`].
@@ -44,7 +44,7 @@ impl RandomFaults {
         let losses = Vec::from_iter(losses);
         assert!(!losses.is_empty(), "`losing` must name at least one loss");
         let erases = losses.contains(&CrashLoss::Everything);
-        assert!(!erases, "a random crash cannot erase the disk: use `TestFault::crash`");
+        assert!(!erases, "a random crash cannot erase the disk: use `Fault::crash`");
         self.0.lose = Some(losses);
         self
     }
@@ -92,9 +92,9 @@ impl Default for RandomFaults {
     }
 }
 
-impl From<RandomFaults> for TestFault {
-    fn from(random: RandomFaults) -> TestFault {
-        TestFault::new(random.0)
+impl From<RandomFaults> for Fault {
+    fn from(random: RandomFaults) -> Fault {
+        Fault::new(random.0)
     }
 }
 

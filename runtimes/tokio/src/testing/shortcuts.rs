@@ -8,7 +8,7 @@ use seedbed_format::{
 
 use super::arguments::{selectors, victims};
 use super::calls::{self, with_state};
-use super::fault::TestFault;
+use super::fault::Fault;
 use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, name_of, resolve_all};
 
 /// A property of links whose new value replaces the old one.
@@ -23,19 +23,19 @@ impl Sim {
     /// Drops all packets between two sets of hosts. TCP sends them again after the repair.
     #[track_caller]
     pub fn partition(self, one: impl Hosts, other: impl Hosts) {
-        self.inject(TestFault::partition(one, other));
+        self.inject(Fault::partition(one, other));
     }
 
     /// Drops the packets in one direction.
     #[track_caller]
     pub fn partition_oneway(self, from: impl Hosts, to: impl Hosts) {
-        self.inject(TestFault::partition_oneway(from, to));
+        self.inject(Fault::partition_oneway(from, to));
     }
 
     /// Cuts each of these hosts off from all others, including hosts that start later.
     #[track_caller]
     pub fn isolate(self, hosts: impl Hosts) {
-        self.inject(TestFault::isolate(hosts));
+        self.inject(Fault::isolate(hosts));
     }
 
     /// Removes the links between two sets of hosts from all partitions.
@@ -55,13 +55,13 @@ impl Sim {
     /// Holds back the packets that two sets of hosts send to each other from now on.
     #[track_caller]
     pub fn hold(self, one: impl Hosts, other: impl Hosts) {
-        self.inject_both_ways(TestFault::clog(), &one, &other);
+        self.inject_both_ways(Fault::clog(), &one, &other);
     }
 
     /// Ends a [`Sim::hold`], and delivers its packets.
     #[track_caller]
     pub fn release(self, one: impl Hosts, other: impl Hosts) {
-        self.inject_both_ways(TestFault::new(Unclog::default()), &one, &other);
+        self.inject_both_ways(Fault::new(Unclog::default()), &one, &other);
     }
 
     /// Loses each packet with this probability. The value replaces that of the previous call.
@@ -80,12 +80,12 @@ impl Sim {
     /// [`latency`](crate::TestOptions::latency). The value replaces that of the previous call.
     #[track_caller]
     pub fn set_link_latency(self, one: impl Hosts, other: impl Hosts, latency: Duration) {
-        let delay = if latency.is_zero() { None } else { Some(TestFault::delay(latency)) };
+        let delay = if latency.is_zero() { None } else { Some(Fault::delay(latency)) };
         self.set_links(LinkSetting::Latency, &one, &other, delay);
     }
 
     #[track_caller]
-    fn inject_both_ways(self, fault: TestFault, one: &dyn Hosts, other: &dyn Hosts) {
+    fn inject_both_ways(self, fault: Fault, one: &dyn Hosts, other: &dyn Hosts) {
         self.inject(fault.clone().from(one).to(other));
         self.inject(fault.from(other).to(one));
     }
@@ -97,7 +97,7 @@ impl Sim {
         setting: LinkSetting,
         one: &dyn Hosts,
         other: &dyn Hosts,
-        new: Option<TestFault>,
+        new: Option<Fault>,
     ) {
         for one in resolve_all(one) {
             for other in resolve_all(other) {
@@ -110,7 +110,7 @@ impl Sim {
     }
 
     #[track_caller]
-    fn replace(self, setting: LinkSetting, link: String, new: Option<TestFault>) {
+    fn replace(self, setting: LinkSetting, link: String, new: Option<Fault>) {
         let key = (setting, link);
         if let Some(old) = with_state(|state| state.link_settings.remove(&key)) {
             old.end();
@@ -123,8 +123,8 @@ impl Sim {
 }
 
 #[track_caller]
-fn loss_unless_zero(probability: f64) -> Option<TestFault> {
-    if probability == 0.0 { None } else { Some(TestFault::loss(probability)) }
+fn loss_unless_zero(probability: f64) -> Option<Fault> {
+    if probability == 0.0 { None } else { Some(Fault::loss(probability)) }
 }
 
 /// Hosts.
@@ -132,13 +132,13 @@ impl Sim {
     /// Cuts the power. Memory and some unsynced writes are lost, and peers see only silence.
     #[track_caller]
     pub fn crash(self, hosts: impl Hosts) {
-        self.inject(TestFault::crash(hosts));
+        self.inject(Fault::crash(hosts));
     }
 
     /// Kills the process. Unsynced writes stay in the page cache, and peers see connections end.
     #[track_caller]
     pub fn kill(self, hosts: impl Hosts) {
-        self.inject(TestFault::crash(hosts).losing(CrashLoss::Nothing));
+        self.inject(Fault::crash(hosts).losing(CrashLoss::Nothing));
     }
 
     /// Sends SIGTERM, and SIGKILL after 10 s. Only [`Sim::restart`] starts the hosts again.
@@ -151,7 +151,7 @@ impl Sim {
             with_state(|state| state.host(host).is_stopped = true);
         }
         self.resume(&hosts);
-        self.inject(TestFault::new(Leave { select: victims(&hosts), ..Default::default() }));
+        self.inject(Fault::new(Leave { select: victims(&hosts), ..Default::default() }));
         transition
     }
 
@@ -178,12 +178,12 @@ impl Sim {
         let ids = resolve_all(hosts);
         assert!(
             !ids.contains(&calls::me()),
-            "a host cannot restart itself: inject `TestFault::crash(host).lasting(duration)`"
+            "a host cannot restart itself: inject `Fault::crash(host).lasting(duration)`"
         );
         calls::boot_with(&ids, {
-            let crash = TestFault::crash(hosts).losing(loss).optional();
+            let crash = Fault::crash(hosts).losing(loss).optional();
             let restart =
-                TestFault::new(Restart { select: victims(hosts), address, ..Default::default() });
+                Fault::new(Restart { select: victims(hosts), address, ..Default::default() });
             move || {
                 self.inject(crash);
                 self.inject(restart);
@@ -198,13 +198,13 @@ impl Sim {
     /// Suspends the process, as SIGSTOP does.
     #[track_caller]
     pub fn pause(self, hosts: impl Hosts) {
-        self.inject(TestFault::pause(hosts));
+        self.inject(Fault::pause(hosts));
     }
 
     /// Ends a [`Sim::pause`].
     #[track_caller]
     pub fn resume(self, hosts: impl Hosts) {
-        self.inject(TestFault::new(Heal {
+        self.inject(Fault::new(Heal {
             select: Some(victims(&hosts)),
             kinds: Some(vec![RandomKind::Pause]),
             ..Default::default()
@@ -218,7 +218,7 @@ impl Sim {
         let transition = Transition::to_ready(&hosts);
         hosts.retain(|host| !is_up(*host));
         calls::boot_with(&hosts, || {
-            self.inject(TestFault::new(Heal::default()));
+            self.inject(Fault::new(Heal::default()));
         });
         transition
     }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use seedbed_tokio::models::{Register, RegisterOp, RegisterRet};
-use seedbed_tokio::{Sim, TestFault, always, sometimes};
+use seedbed_tokio::{Fault, Sim, always, sometimes};
 
 use crate::support::ms;
 
@@ -20,7 +20,7 @@ async fn write_and_read(sim: Sim, write: fn(&Cell<u8>) -> seedbed_tokio::Result)
     sim.client("reader", async move {
         history.invoke(RegisterOp::Read).ok(RegisterRet::Value(register.get()));
     });
-    sim.inject(TestFault::clock_back("reader", ms(5000)));
+    sim.inject(Fault::clock_back("reader", ms(5000)));
 }
 
 #[seedbed::test(seeds = 1)]

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{ErrorKind, Result, Write};
 
-use seedbed_tokio::{CrashLoss, CrashMoment, RandomFaults, RandomKind, Sim, TestFault, sometimes};
+use seedbed_tokio::{CrashLoss, CrashMoment, Fault, RandomFaults, RandomKind, Sim, sometimes};
 
 use crate::support::{add_hosts, ms};
 
@@ -25,10 +25,10 @@ async fn load() -> Result<Vec<u8>> {
 async fn acknowledged_writes_are_damaged(sim: Sim) -> Result<()> {
     add_hosts(sim, &["lost", "torn", "misdirected", "spared"]);
     for (host, fault) in [
-        ("lost", TestFault::lost_writes("lost", 1.0).files(FILE)),
-        ("torn", TestFault::torn_writes("torn", 1.0)),
-        ("misdirected", TestFault::misdirected_writes("misdirected", 1.0)),
-        ("spared", TestFault::lost_writes("spared", 1.0).files("/other").optional()),
+        ("lost", Fault::lost_writes("lost", 1.0).files(FILE)),
+        ("torn", Fault::torn_writes("torn", 1.0)),
+        ("misdirected", Fault::misdirected_writes("misdirected", 1.0)),
+        ("spared", Fault::lost_writes("spared", 1.0).files("/other").optional()),
     ] {
         sim.client(host, store(1)).await?;
         sim.inject(fault);
@@ -42,16 +42,16 @@ async fn acknowledged_writes_are_damaged(sim: Sim) -> Result<()> {
 #[seedbed::test(seeds = 2)]
 async fn calls_fail(sim: Sim) -> Result<()> {
     add_hosts(sim, &["a"]);
-    let full = sim.inject(TestFault::disk_full("a", 100));
+    let full = sim.inject(Fault::disk_full("a", 100));
     assert_eq!(sim.client("a", store(1)).await.unwrap_err().kind(), ErrorKind::StorageFull);
     full.end();
-    for fault in [TestFault::write_errors("a", 1.0), TestFault::failed_sync("a", 1.0)] {
+    for fault in [Fault::write_errors("a", 1.0), Fault::failed_sync("a", 1.0)] {
         sim.inject(fault.times(1));
         assert!(sim.client("a", store(1)).await.is_err());
         sim.client("a", store(1)).await?;
     }
     sim.bounce("a");
-    sim.inject(TestFault::read_errors("a", 1.0).times(1).sticky());
+    sim.inject(Fault::read_errors("a", 1.0).times(1).sticky());
     assert!(sim.client("a", load()).await.is_err() && sim.client("a", load()).await.is_err());
     Ok(())
 }
@@ -59,7 +59,7 @@ async fn calls_fail(sim: Sim) -> Result<()> {
 #[seedbed::test(seeds = 2)]
 async fn bits_rot(sim: Sim) -> Result<()> {
     sim.client("a", store(0)).await?;
-    sim.inject(TestFault::bit_rot("a", 1).files(FILE));
+    sim.inject(Fault::bit_rot("a", 1).files(FILE));
     sim.bounce("a");
     assert_eq!(sim.client("a", load()).await?.into_iter().map(u8::count_ones).sum::<u32>(), 1);
     Ok(())
@@ -68,7 +68,7 @@ async fn bits_rot(sim: Sim) -> Result<()> {
 #[seedbed::test(seeds = 2)]
 async fn syncs_take_longer(sim: Sim) -> Result<()> {
     add_hosts(sim, &["a"]);
-    for fault in [TestFault::disk_stuck("a").lasting(ms(700)), TestFault::disk_slow("a", ms(700))] {
+    for fault in [Fault::disk_stuck("a").lasting(ms(700)), Fault::disk_slow("a", ms(700))] {
         let start = sim.elapsed();
         sim.inject(fault);
         sim.client("a", store(1)).await?;
@@ -84,7 +84,7 @@ async fn a_crash_loses_the_chosen_data(sim: Sim) -> Result<()> {
     for (loss, first_byte) in
         [(CrashLoss::Nothing, Some(2)), (CrashLoss::Strict, Some(1)), (CrashLoss::Everything, None)]
     {
-        sim.inject(TestFault::crash("a").losing(loss));
+        sim.inject(Fault::crash("a").losing(loss));
         sim.restart("a");
         assert_eq!(sim.client("a", load()).await.ok().map(|bytes| bytes[0]), first_byte);
     }
@@ -94,7 +94,7 @@ async fn a_crash_loses_the_chosen_data(sim: Sim) -> Result<()> {
 #[seedbed::test(seeds = 5)]
 async fn a_crash_waits_for_a_write(sim: Sim) {
     add_hosts(sim, &["a"]);
-    sim.inject(TestFault::crash("a").at(CrashMoment::Write).lasting(ms(10)));
+    sim.inject(Fault::crash("a").at(CrashMoment::Write).lasting(ms(10)));
     sim.sleep(ms(100)).await;
     assert!(sim.is_up("a"));
     assert!(sim.client("a", store(1)).unless_crashed().await.is_none());
@@ -105,7 +105,7 @@ async fn a_crash_waits_for_a_write(sim: Sim) {
 async fn options_configure_the_disks(sim: Sim) -> Result<()> {
     sim.client("a", async { File::create(FILE)?.sync_all() }).await?;
     assert!(sim.elapsed() >= ms(40));
-    sim.inject(TestFault::crash("a").losing(CrashLoss::Strict).lasting(ms(1)));
+    sim.inject(Fault::crash("a").losing(CrashLoss::Strict).lasting(ms(1)));
     sim.client("a", load()).await?;
     assert!(sim.client("a", async { fs::write(FILE, [1; 100_000]) }).await.is_err());
     Ok(())
@@ -114,7 +114,7 @@ async fn options_configure_the_disks(sim: Sim) -> Result<()> {
 #[seedbed::test(seeds = 2)]
 async fn a_server_may_exit_after_a_disk_error(sim: Sim) -> Result<()> {
     sim.host("a", || async { Ok(store(1).await?) });
-    sim.inject(TestFault::write_errors("a", 1.0).times(1));
+    sim.inject(Fault::write_errors("a", 1.0).times(1));
     sim.sleep(ms(3000)).await;
     assert_eq!(sim.client("a", load()).await?, [1; SIZE]);
     Ok(())
@@ -124,7 +124,7 @@ async fn a_server_may_exit_after_a_disk_error(sim: Sim) -> Result<()> {
 #[should_panic(expected = "Input/output error")]
 async fn a_client_may_not(sim: Sim) {
     sim.client("a", async { store(1).await.unwrap() });
-    sim.inject(TestFault::write_errors("a", 1.0));
+    sim.inject(Fault::write_errors("a", 1.0));
 }
 
 #[seedbed::test(seeds = 3)]
@@ -135,8 +135,8 @@ async fn faults_hit_the_chosen_bytes(sim: Sim) -> Result<()> {
         (1..=3).try_for_each(|byte| file.write_all(&[byte; SIZE]))
     };
     sim.client("a", three_writes).await?;
-    sim.inject(TestFault::crash("a").losing_only(&[2])).end();
-    sim.inject(TestFault::bit_rot("a", 1).bytes(7..8));
+    sim.inject(Fault::crash("a").losing_only(&[2])).end();
+    sim.inject(Fault::bit_rot("a", 1).bytes(7..8));
     sim.bounce("a");
     let bytes = sim.client("a", load()).await?;
     assert_eq!([bytes[0], bytes[SIZE], bytes[2 * SIZE]], [0, 2, 3]);
@@ -147,7 +147,7 @@ async fn faults_hit_the_chosen_bytes(sim: Sim) -> Result<()> {
 #[seedbed::test(seeds = 1, disk_latency = "10ms")]
 async fn a_factor_multiplies_the_latency(sim: Sim) -> Result<()> {
     add_hosts(sim, &["a"]);
-    sim.inject(TestFault::disk_slow_by_factor("a", 100.0));
+    sim.inject(Fault::disk_slow_by_factor("a", 100.0));
     sim.client("a", store(1)).await?;
     assert!(sim.elapsed() >= ms(1000));
     Ok(())

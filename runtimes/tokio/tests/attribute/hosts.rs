@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use seedbed_tokio::{RandomFaults, RandomKind, Result, Sim, TestFault, sometimes};
+use seedbed_tokio::{Fault, RandomFaults, RandomKind, Result, Sim, sometimes};
 
 use crate::support::{add_hosts, counter, ms, next_number};
 
@@ -35,7 +35,7 @@ async fn a_paused_or_slow_host_answers_late(sim: Sim) -> Result {
     assert!(!request.is_finished());
     sim.resume("server");
     assert_eq!(request.await?, 1);
-    sim.inject(TestFault::slow("server", ms(600)));
+    sim.inject(Fault::slow("server", ms(600)));
     assert!(sim.client("alice", next_number()).await.is_err());
     Ok(())
 }
@@ -69,7 +69,7 @@ async fn a_stop_runs_the_shutdown_code(sim: Sim) {
         };
         sim.host(name, program).await;
     }
-    sim.inject(TestFault::rolling_restart(["a", "b"], ms(100), ms(100)));
+    sim.inject(Fault::rolling_restart(["a", "b"], ms(100), ms(100)));
     sim.sleep(ms(500)).await;
     sim.stop("a").await;
     sim.heal().await;
@@ -89,12 +89,12 @@ async fn lead(sim: Sim, host: &str) -> i64 {
 async fn clocks_go_wrong(sim: Sim) {
     let hosts = ["ahead", "behind", "fast", "strobe", "frozen", "wall"];
     add_hosts(sim, &hosts);
-    sim.inject(TestFault::clock_forward("ahead", ms(70)));
-    sim.inject(TestFault::clock_back("behind", ms(70)));
-    sim.inject(TestFault::clock_drift("fast", 100_000));
-    sim.inject(TestFault::clock_strobe("strobe", ms(30), ms(1500)));
-    sim.inject(TestFault::clock_freeze("frozen"));
-    sim.inject(TestFault::wall_clock_freeze("wall"));
+    sim.inject(Fault::clock_forward("ahead", ms(70)));
+    sim.inject(Fault::clock_back("behind", ms(70)));
+    sim.inject(Fault::clock_drift("fast", 100_000));
+    sim.inject(Fault::clock_strobe("strobe", ms(30), ms(1500)));
+    sim.inject(Fault::clock_freeze("frozen"));
+    sim.inject(Fault::wall_clock_freeze("wall"));
     let timers = ["frozen", "wall"].map(|host| sim.client(host, sim.sleep(ms(10))));
     std::thread::sleep(Duration::from_secs(1));
     for (host, expected) in hosts.into_iter().zip([70, -70, 100, 30, -1000, -1000]) {
@@ -197,8 +197,8 @@ async fn an_ordinary_test_runs_beside_them() {
 #[seedbed::test(seeds = 5)]
 async fn the_end_of_a_crash_boots_the_host_at_once(sim: Sim) -> Result {
     sim.host("server", counter).await;
-    sim.inject(TestFault::crash("server")).end();
-    let second = sim.inject(TestFault::crash("server"));
+    sim.inject(Fault::crash("server")).end();
+    let second = sim.inject(Fault::crash("server"));
     sim.sleep(ms(50)).await;
     assert!(!sim.is_up("server"));
     second.end().await;
@@ -216,7 +216,7 @@ async fn a_paused_host_stops(sim: Sim) {
 #[seedbed::test(seeds = 10, worker_threads = 2)]
 async fn a_frozen_clock_does_not_prolong_a_stall(sim: Sim) -> Result {
     sim.host("server", counter).await;
-    sim.inject(TestFault::clock_freeze("server"));
+    sim.inject(Fault::clock_freeze("server"));
     for number in 1..10 {
         assert_eq!(sim.client("alice", next_number()).await?, number);
     }
@@ -228,7 +228,7 @@ async fn overlapping_crashes_last_until_the_later_end(sim: Sim) {
     sim.host("server", counter).await;
     for durations in [[100, 300], [300, 100]] {
         for duration in durations {
-            sim.inject(TestFault::crash("server").lasting(ms(duration)));
+            sim.inject(Fault::crash("server").lasting(ms(duration)));
         }
         sim.sleep(ms(200)).await;
         assert!(!sim.is_up("server"));
@@ -260,7 +260,7 @@ async fn a_crash_and_a_stop_outlast_random_crashes(sim: Sim) {
 #[seedbed::test(seeds = 1)]
 async fn a_pause_outlasts_an_earlier_one(sim: Sim) {
     sim.host("server", counter).await;
-    sim.inject(TestFault::pause("server").lasting(ms(100)));
+    sim.inject(Fault::pause("server").lasting(ms(100)));
     sim.pause("server");
     assert!(next_number().await.is_err());
 }
@@ -268,7 +268,7 @@ async fn a_pause_outlasts_an_earlier_one(sim: Sim) {
 #[seedbed::test(seeds = 3, stall_max = "0s")]
 async fn a_crash_at_the_end_of_another_keeps_the_host_down(sim: Sim) {
     sim.host("server", counter).await;
-    sim.inject(TestFault::crash("server").lasting(ms(100)));
+    sim.inject(Fault::crash("server").lasting(ms(100)));
     // Unlike the timers of tokio, this is exact to the nanosecond.
     std::thread::sleep(ms(100));
     sim.crash("server");

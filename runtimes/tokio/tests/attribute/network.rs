@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_tokio::{Client, Sim, TestFault};
+use seedbed_tokio::{Client, Fault, Sim};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
@@ -38,7 +38,7 @@ async fn reaches(sim: Sim, from: &str, to: &str) -> bool {
 }
 
 /// The numbers of the datagrams that arrive under a fault.
-async fn numbers_under(sim: Sim, fault: TestFault, count: u8) -> Vec<u8> {
+async fn numbers_under(sim: Sim, fault: Fault, count: u8) -> Vec<u8> {
     let injected = sim.inject(fault);
     let arrivals = send(sim, "a", "b", count).await;
     injected.end();
@@ -69,11 +69,11 @@ async fn each_shape_cuts_its_number_of_links(sim: Sim) {
     let hosts = ["a", "b", "c", "d"];
     add_hosts(sim, &hosts);
     for (shape, expected) in [
-        (TestFault::partition_groups([vec!["a"], vec!["b"], vec!["c", "d"]]), 5),
-        (TestFault::partition_halves(hosts), 4),
-        (TestFault::partition_minority(hosts), 3),
-        (TestFault::partition_ring(hosts), 2),
-        (TestFault::partition_bridge("a", ["b", "c"]), 1),
+        (Fault::partition_groups([vec!["a"], vec!["b"], vec!["c", "d"]]), 5),
+        (Fault::partition_halves(hosts), 4),
+        (Fault::partition_minority(hosts), 3),
+        (Fault::partition_ring(hosts), 2),
+        (Fault::partition_bridge("a", ["b", "c"]), 1),
     ] {
         let (injected, mut cut) = (sim.inject(shape), Vec::new());
         for (index, from) in hosts.iter().enumerate() {
@@ -91,7 +91,7 @@ async fn each_shape_cuts_its_number_of_links(sim: Sim) {
 #[seedbed::test(seeds = 1, stall_max = "0s")]
 async fn a_partition_flaps_and_expires(sim: Sim) {
     add_hosts(sim, &["a", "b"]);
-    sim.inject(TestFault::partition("a", "b").flapping(ms(900), ms(900)).lasting(ms(3500)));
+    sim.inject(Fault::partition("a", "b").flapping(ms(900), ms(900)).lasting(ms(3500)));
     for expected in [false, true, false, true, true] {
         assert_eq!(reaches(sim, "a", "b").await, expected, "at {:?}", sim.elapsed());
     }
@@ -105,37 +105,37 @@ async fn held_packets_arrive_late(sim: Sim) {
     sim.sleep(ms(300)).await;
     sim.release("a", "b");
     assert!(arrivals.await[0].1 >= ms(300));
-    sim.inject(TestFault::swizzle_clog(["a", "b"], ms(600)));
+    sim.inject(Fault::swizzle_clog(["a", "b"], ms(600)));
     assert!(send(sim, "a", "b", 1).await[0].1 >= ms(600));
 }
 
 #[seedbed::test(seeds = 2, latency = "1ms", stall_max = "0s")]
 async fn packets_are_lost_duplicated_and_reordered(sim: Sim) {
     add_hosts(sim, &["a", "b"]);
-    assert!(numbers_under(sim, TestFault::loss(1.0).from("a"), 2).await.is_empty());
-    assert_eq!(numbers_under(sim, TestFault::loss(1.0).to("a"), 2).await, [0, 1]);
-    let survivors = numbers_under(sim, TestFault::loss(0.5).correlation(0.95), 100).await;
+    assert!(numbers_under(sim, Fault::loss(1.0).from("a"), 2).await.is_empty());
+    assert_eq!(numbers_under(sim, Fault::loss(1.0).to("a"), 2).await, [0, 1]);
+    let survivors = numbers_under(sim, Fault::loss(0.5).correlation(0.95), 100).await;
     assert!(survivors.chunk_by(|one, next| one + 1 == *next).count() < 10, "{survivors:?}");
-    assert_eq!(numbers_under(sim, TestFault::duplicate(1.0), 1).await, [0, 0]);
-    assert!(!numbers_under(sim, TestFault::reorder(0.5, ms(50)), 20).await.is_sorted());
-    assert!(!numbers_under(sim, TestFault::delay_between(ms(0)..=ms(50)), 20).await.is_sorted());
-    assert_eq!(numbers_under(sim, TestFault::lose_message("a", "b", 2), 3).await, [0, 2]);
-    assert_eq!(numbers_under(sim, TestFault::duplicate_message("a", "b", 2), 3).await.len(), 4);
-    assert_eq!(numbers_under(sim, TestFault::delay_message("a", "b", 1, ms(9)), 2).await, [1, 0]);
+    assert_eq!(numbers_under(sim, Fault::duplicate(1.0), 1).await, [0, 0]);
+    assert!(!numbers_under(sim, Fault::reorder(0.5, ms(50)), 20).await.is_sorted());
+    assert!(!numbers_under(sim, Fault::delay_between(ms(0)..=ms(50)), 20).await.is_sorted());
+    assert_eq!(numbers_under(sim, Fault::lose_message("a", "b", 2), 3).await, [0, 2]);
+    assert_eq!(numbers_under(sim, Fault::duplicate_message("a", "b", 2), 3).await.len(), 4);
+    assert_eq!(numbers_under(sim, Fault::delay_message("a", "b", 1, ms(9)), 2).await, [1, 0]);
 }
 
 #[seedbed::test(seeds = 2, stall_max = "0s")]
 async fn packets_are_corrupted_and_misdirected(sim: Sim) {
-    let corruption = sim.inject(TestFault::corrupt(1.0));
+    let corruption = sim.inject(Fault::corrupt(1.0));
     let arrivals = send(sim, "a", "b", 10).await;
     assert!(arrivals.iter().any(|(bytes, _)| *bytes != [bytes[0]; 100]));
     corruption.end();
-    assert!(numbers_under(sim, TestFault::misdirect(1.0), 10).await.is_empty());
+    assert!(numbers_under(sim, Fault::misdirect(1.0), 10).await.is_empty());
 }
 
 #[seedbed::test(seeds = 2, latency = "1ms", stall_max = "0s")]
 async fn a_narrow_link_queues_and_drops(sim: Sim) {
-    sim.inject(TestFault::bandwidth(8_000).queue(1_000));
+    sim.inject(Fault::bandwidth(8_000).queue(1_000));
     let arrivals = send(sim, "a", "b", 20).await;
     assert!(arrivals.len() < 20 && arrivals[2].1 >= ms(300), "{arrivals:?}");
 }

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use seedbed_tokio::{RandomFaults, RandomKind, Result, Sim, TestFault};
+use seedbed_tokio::{Fault, RandomFaults, RandomKind, Result, Sim};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket, lookup_host};
 use tokio::time::timeout;
@@ -50,7 +50,7 @@ async fn finds(name: &str) -> bool {
 #[seedbed::test(seeds = 2)]
 async fn lookups_fail_only_on_the_chosen_host(sim: Sim) {
     sim.host("server", echo).await;
-    let errors = sim.inject(TestFault::dns_errors("test"));
+    let errors = sim.inject(Fault::dns_errors("test"));
     let error = TcpStream::connect("server:80").await.unwrap_err();
     assert!(error.to_string().contains("Temporary failure"), "{error}");
     assert!(finds("test").await && finds("localhost").await);
@@ -65,7 +65,7 @@ async fn a_slow_lookup_has_two_attempts_of_five_seconds(sim: Sim) {
     for (delay_s, lasts_s, expected) in
         [(3, 9, (true, 3)), (7, 9, (true, 7)), (30, 1, (true, 5)), (30, 9, (false, 10))]
     {
-        let slow = TestFault::dns_slow("test", Duration::from_secs(delay_s));
+        let slow = Fault::dns_slow("test", Duration::from_secs(delay_s));
         let slow = sim.inject(slow.lasting(Duration::from_secs(lasts_s)));
         let start = sim.elapsed();
         assert_eq!((finds("server").await, (sim.elapsed() - start).as_secs()), expected);
@@ -83,7 +83,7 @@ async fn only_a_new_lookup_finds_a_new_address(sim: Sim) -> Result {
     assert_eq!(next_number().await?, 1);
 
     let second = sim.lookup("server");
-    sim.inject(TestFault::rolling_restart("server", ms(10), ms(0)).with_new_address());
+    sim.inject(Fault::rolling_restart("server", ms(10), ms(0)).with_new_address());
     sim.sleep(ms(1000)).await;
     assert!(![old, second].contains(&sim.lookup("server")));
     assert_eq!(next_number().await?, 1);
@@ -95,7 +95,7 @@ async fn a_connection_to_an_old_address_gets_no_reset(sim: Sim) -> Result {
     sim.host("server", echo).await;
     let mut stream = TcpStream::connect("server:80").await?;
     ping(&mut stream).await?;
-    sim.inject(TestFault::crash("server").with_new_address()).end().await;
+    sim.inject(Fault::crash("server").with_new_address()).end().await;
     assert_eq!(ping(&mut stream).await.unwrap_err().kind(), ErrorKind::TimedOut);
     assert_eq!(answers(80).await?, [true; 2]);
     Ok(())
@@ -106,7 +106,7 @@ async fn a_reset_ends_only_the_connections_of_its_port(sim: Sim) -> Result {
     sim.host("server", echo).await;
     let mut first = TcpStream::connect("server:80").await?;
     let mut second = TcpStream::connect("server:81").await?;
-    sim.inject(TestFault::reset("server", "test").ports([80]));
+    sim.inject(Fault::reset("server", "test").ports([80]));
     assert_eq!(first.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
     ping(&mut second).await?;
     assert_eq!(answers(80).await?, [true; 2]);
@@ -116,9 +116,9 @@ async fn a_reset_ends_only_the_connections_of_its_port(sim: Sim) -> Result {
 #[seedbed::test(seeds = 2)]
 async fn a_fault_on_one_port_spares_the_other(sim: Sim) -> Result {
     sim.host("server", echo).await;
-    let flapping = TestFault::isolate("server").flapping(ms(5000), ms(10));
-    let cut_replies = TestFault::partition_oneway("server", "test");
-    for fault in [flapping, cut_replies, TestFault::loss(1.0), TestFault::delay(ms(600))] {
+    let flapping = Fault::isolate("server").flapping(ms(5000), ms(10));
+    let cut_replies = Fault::partition_oneway("server", "test");
+    for fault in [flapping, cut_replies, Fault::loss(1.0), Fault::delay(ms(600))] {
         let mut stream = TcpStream::connect("server:80").await?;
         let injected = sim.inject(fault.ports([80]));
         assert!(ping(&mut stream).await.is_err());
@@ -133,7 +133,7 @@ async fn a_fault_on_one_port_spares_the_other(sim: Sim) -> Result {
 #[should_panic(expected = "takes effect before the test ends")]
 async fn a_fault_on_an_unused_port_proves_nothing(sim: Sim) {
     sim.host("server", counter).await;
-    sim.inject(TestFault::isolate("server").ports([8080]));
+    sim.inject(Fault::isolate("server").ports([8080]));
     next_number().await.unwrap();
 }
 

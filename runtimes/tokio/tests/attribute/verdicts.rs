@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use seedbed_tokio::{Result, Sim, TestFault};
+use seedbed_tokio::{Fault, Result, Sim};
 
 use crate::support::{add_hosts, counter, ms};
 
@@ -109,7 +109,7 @@ async fn random_faults_never_strike(sim: Sim) {
 #[should_panic(expected = "no seed shows that the fault `failed_sync`")]
 async fn a_fault_has_no_effect(sim: Sim) {
     sim.host("server", counter).await;
-    sim.inject(TestFault::failed_sync("server", 1.0));
+    sim.inject(Fault::failed_sync("server", 1.0));
 }
 
 #[seedbed::test(seeds = 1)]
@@ -128,7 +128,7 @@ async fn an_error_names_the_callers_line(sim: Sim) {
 #[seedbed::test(seeds = 1)]
 #[should_panic(expected = "invalid fault `loss`: unknown")]
 async fn a_setting_belongs_to_another_kind(sim: Sim) {
-    sim.inject(TestFault::loss(0.5).sticky());
+    sim.inject(Fault::loss(0.5).sticky());
 }
 
 #[seedbed::test(seeds = 1)]

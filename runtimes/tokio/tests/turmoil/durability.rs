@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 
-use seedbed_tokio::{CrashLoss, Result, Sim, TestFault, sometimes};
+use seedbed_tokio::{CrashLoss, Fault, Result, Sim, sometimes};
 
 use crate::error_of;
 
@@ -34,7 +34,7 @@ async fn survivor(sim: Sim, calls: &'static [Call], loss: CrashLoss) -> Result<O
         Ok(())
     };
     sim.try_client("server", write).await?;
-    sim.inject(TestFault::crash("server").losing(loss));
+    sim.inject(Fault::crash("server").losing(loss));
     sim.restart("server").await;
     Ok(sim.client("server", read).await.ok().map(|bytes| bytes.len()))
 }
@@ -77,7 +77,7 @@ async fn writes_fail_at_the_given_rate(sim: Sim) -> Result {
         let mut file = File::create("/file")?;
         let mut count_errors = || (0..200).filter(|_| file.write_all(&[1]).is_err()).count();
         for (chance, expected) in [(0.5, 70..=130), (1.0, 200..=200)] {
-            let fault = sim.inject(TestFault::write_errors("server", chance));
+            let fault = sim.inject(Fault::write_errors("server", chance));
             assert!(expected.contains(&count_errors()));
             fault.end();
             assert_eq!(count_errors(), 0);
@@ -98,7 +98,7 @@ async fn bit_rot_changes_a_read(sim: Sim) -> Result {
     sim.client("server", write).await?;
     let rots = rand::random_bool(0.5);
     if rots {
-        sim.inject(TestFault::bit_rot("server", 1));
+        sim.inject(Fault::bit_rot("server", 1));
     }
     assert_eq!(sim.client("server", tokio::fs::read("/data/file")).await? != [0; 64], rots);
     sometimes!(rots, "a bit flips");
