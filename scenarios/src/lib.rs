@@ -1,10 +1,11 @@
 //! Runs scenarios: single runs and sweeps, and the replay, shrinking and explanation of failures.
 //!
+//! The package [`run`] simulates one seed. This package works before and after that, so the profile
+//! `dev` does not optimise it.
+//!
 //! Each folder imports only the ones above it in this list, which `xtask/tests/layers.rs` checks.
 //!
 //! ```text
-//! util/      text, canonical JSON, statistics and a parallel loop
-//! run/       one scenario and one seed -> a record
 //! generate/  the declarations of a protocol and a seed -> a scenario
 //! load/      files and protocols -> units that are ready to run
 //! failure/   a failing seed -> its file, replay, smallest scenario and explanation
@@ -14,10 +15,9 @@
 pub mod failure;
 mod generate;
 pub mod load;
-pub mod run;
 pub mod sweep;
-pub mod util;
 
 pub use load::{Registry, RunPlan};
 pub use seedbed_format as format;
+pub use seedbed_run::{self as run, util};
 pub use seedbed_sim::{VecMap, VecSet};

@@ -29,6 +29,7 @@
 //! | `pages` | a failed test writes its page, in place of a trace for `seedbed report` |
 //! | `cli` | also the function `main`, with the commands and the plots |
 //! | `play` | also the command `play`, which shows your protocol in the browser |
+//! | `search` | scenarios with a `search` over schedules |
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
 //! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
 //! | `transactions` | also the service `transactions`, with the checker of isolation levels |

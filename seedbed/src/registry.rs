@@ -28,7 +28,10 @@ impl Registry {
     #[must_use]
     pub fn new() -> Registry {
         let library = Library::new(seedbed_library::files());
-        Registry(seedbed_scenarios::Registry::new().with_library(library))
+        let registry = seedbed_scenarios::Registry::new().with_library(library);
+        #[cfg(feature = "search")]
+        let registry = registry.with_search(seedbed_search::plan);
+        Registry(registry)
     }
 
     /// All protocols that seedbed comes with. This needs the feature `standard`.

@@ -62,9 +62,12 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "protocols/common" => &["checkers", "protocols/interface", "sim"],
         "protocols/services" => &["checkers", "protocols/common", "protocols/interface", "sim"],
         "protocols/all" => return Some(is_family(to) || to == "protocols/interface"),
-        "protocols/testing" => &["protocols/interface", "scenarios"],
+        "protocols/testing" => &["protocols/interface", "scenarios", "scenarios/search"],
         "scenarios/format" => &["protocols/interface", "sim"],
-        "scenarios" => &["protocols/interface", "scenarios/format", "sim"],
+        "scenarios/run" => &["protocols/interface", "scenarios/format", "sim"],
+        "scenarios" | "scenarios/search" => {
+            &["protocols/interface", "scenarios/format", "scenarios/run", "sim"]
+        }
         "reports" => &["checkers", "scenarios"],
         "seedbed/harness" => &["protocols/interface", "scenarios", "sim"],
         "seedbed/commands" => {
@@ -232,7 +235,7 @@ fn name_in(line: &str) -> &str {
 }
 
 /// The packages that every user needs, without `seedbed-`.
-const ENGINE: [&str; 10] = [
+const ENGINE: [&str; 11] = [
     "checkers",
     "common",
     "derive",
@@ -241,6 +244,7 @@ const ENGINE: [&str; 10] = [
     "interface",
     "library",
     "outcome",
+    "run",
     "scenarios",
     "sim",
 ];

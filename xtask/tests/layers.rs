@@ -12,7 +12,8 @@ struct Layers {
     shared: &'static [&'static str],
 }
 
-const PACKAGES: [Layers; 2] = [
+const PACKAGES: [Layers; 3] = [
+    Layers { source: "scenarios/run/src", folders: RUN_MODULES, shared: &[] },
     Layers {
         source: "sim/src",
         folders: &[
@@ -22,13 +23,14 @@ const PACKAGES: [Layers; 2] = [
     },
     Layers {
         source: "scenarios/src",
-        folders: &["util", "run", "generate", "load", "failure", "sweep"],
-        shared: &["format"],
+        folders: &["generate", "load", "failure", "sweep"],
+        shared: &["format", "run", "util"],
     },
 ];
 
-/// The modules of `scenarios/src/run`. Each imports only the ones before it.
+/// The modules of `scenarios/run/src`. Each imports only the ones before it.
 const RUN_MODULES: &[&str] = &[
+    "util",
     "seed",
     "panics",
     "programs",
@@ -45,7 +47,7 @@ const RUN_MODULES: &[&str] = &[
     "measure",
     "drive",
     "script",
-    "search",
+    "schedule",
     "prepare",
     "properties",
     "verdict",
@@ -80,12 +82,6 @@ fn breaks_layers(line: &str, allowed: &[&str]) -> bool {
     line.contains("super::super") || !line.split("crate::").skip(1).all(is_allowed)
 }
 
-/// Like [`breaks_layers`], for the modules of `run`. Other folders have their own test.
-fn breaks_run_layers(line: &str, allowed: &[&str]) -> bool {
-    let mut paths = line.split("crate::run::").skip(1);
-    paths.any(|path| breaks_layers(&format!("crate::{path}"), allowed))
-}
-
 /// The lines of code below `path` that are wrong, with their places.
 fn wrong_lines(path: PathBuf, is_wrong: impl Fn(&str) -> bool) -> Vec<String> {
     let mut wrong = Vec::new();
@@ -105,8 +101,8 @@ fn wrong_lines(path: PathBuf, is_wrong: impl Fn(&str) -> bool) -> Vec<String> {
 fn every_file_belongs_to_a_layer() {
     for Layers { source, folders, .. } in PACKAGES {
         for path in entries(&in_repository(source)) {
-            let name = path.file_name().expect("a name").to_string_lossy();
-            assert!(name == "lib.rs" || folders.contains(&&*name), "move `{name}` into a layer");
+            let name = path.file_stem().expect("a name").to_string_lossy();
+            assert!(name == "lib" || folders.contains(&&*name), "move `{name}` into a layer");
         }
     }
 }
@@ -116,12 +112,15 @@ fn folders_import_only_lower_layers() {
     for Layers { source, folders, shared } in PACKAGES {
         let mut wrong = Vec::new();
         for (level, name) in folders.iter().enumerate() {
-            let folder = in_repository(source).join(name);
+            let mut module = in_repository(source).join(name);
+            if !module.is_dir() {
+                module.set_extension("rs");
+            }
+            let root = if module.is_dir() { module.join("mod.rs") } else { module.clone() };
             let allowed = [&folders[..=level], shared].concat();
-            wrong
-                .extend(wrong_lines(folder.join("mod.rs"), |line| line.starts_with("use super::")));
+            wrong.extend(wrong_lines(root, |line| line.starts_with("use super::")));
             // An exported macro can name items only from the root.
-            wrong.extend(wrong_lines(folder, |line| {
+            wrong.extend(wrong_lines(module, |line| {
                 !line.contains("$crate::") && breaks_layers(line, &allowed)
             }));
         }
@@ -131,31 +130,7 @@ fn folders_import_only_lower_layers() {
 }
 
 #[test]
-fn the_modules_of_a_run_import_only_lower_ones() {
-    let mut wrong = Vec::new();
-    for path in entries(&in_repository("scenarios/src/run")) {
-        let name = path.file_stem().expect("a name").to_string_lossy();
-        if name == "mod" {
-            continue;
-        }
-        let Some(level) = RUN_MODULES.iter().position(|module| *module == name) else {
-            panic!("add `{name}` to `RUN_MODULES`, and to the list in `run/mod.rs`")
-        };
-        let root = if path.is_dir() { path.join("mod.rs") } else { path.clone() };
-        wrong.extend(wrong_lines(root, |line| line.starts_with("use super::")));
-        wrong.extend(wrong_lines(path, |line| breaks_run_layers(line, &RUN_MODULES[..=level])));
-    }
-    let wrong = wrong.join("\n");
-    assert!(wrong.is_empty(), "import `crate::run::MODULE` in the order {RUN_MODULES:?}:\n{wrong}");
-}
-
-#[test]
 fn upward_and_hidden_imports_are_detected() {
-    assert!(!breaks_run_layers("use crate::run::trace::recording::Recording;", &["trace"]));
-    assert!(breaks_run_layers("use crate::run::verdict::decide;", &["trace"]));
-    assert!(breaks_run_layers("use crate::run::{record, trace};", &["trace"]));
-    assert!(breaks_run_layers("use crate::run::RunOutput;", &["trace"]));
-
     let allowed = ["util", "network"];
     assert!(!breaks_layers("use crate::util::time::SimTime;", &allowed));
     assert!(breaks_layers("use crate::kernel::Kernel;", &allowed));

@@ -31,7 +31,7 @@ const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 /// - The trace of each quickstart must be free of `Debug` output.
 /// - Each quickstart and storm must have a defect in `quickstarts.rs`, and must not pass with it.
 pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
-    let registry: Registry = protocols.into_iter().collect();
+    let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
     let names = scenario_names(&registry);
     let mut trials = scenario_trials(&registry, &names);
     let coverage = move || every_bug_has_a_scenario(&registry, &names);
@@ -41,7 +41,7 @@ pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
 
 /// Like [`test_library`], for a family whose planted bugs all belong to another one.
 pub fn test_scenarios(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
-    let registry: Registry = protocols.into_iter().collect();
+    let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
     let trials = scenario_trials(&registry, &scenario_names(&registry));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
@@ -80,7 +80,7 @@ pub fn assert_seeds_pass_with_power_failures(
     name: &str,
     seeds: &[u64],
 ) {
-    let registry: Registry = protocols.into_iter().collect();
+    let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
     let mut settings = Vec::new();
     for (index, fault) in scenario(&registry, name, &[]).faults.iter().enumerate() {
         if matches!(fault, FaultSpec::Random(random) if random.kinds.contains(&RandomKind::Crash)) {

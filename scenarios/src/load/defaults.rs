@@ -1,9 +1,9 @@
 //! The general rules for the fields that neither a scenario nor its protocol supplies.
 
+use crate::run::NO_ROLE;
+
 use seedbed_interface::{AnyProtocol, AnyService, Contract, ScenarioDefaults, ScenarioOutline};
 use serde_json::{Value, json};
-
-use crate::run::setup::topology::NO_ROLE;
 
 /// At this rate, these clients keep up until an operation takes about half a second.
 const CLIENTS: u32 = 10;

@@ -1,6 +1,8 @@
 //! Pairs scenarios with the protocols of a program, so that they are ready to run.
 
 mod defaults;
+mod isolated;
+mod launcher;
 pub mod library;
 mod loader;
 pub mod reference;

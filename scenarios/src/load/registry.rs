@@ -23,12 +23,13 @@ use crate::format::{
 use crate::generate::Generator;
 use crate::load::Reachable;
 use crate::load::defaults::defaults_of;
+use crate::load::launcher::Launcher;
 use crate::load::library::{DiskAndLibrary, Library};
 use crate::run::programs::AllowedPrograms;
-use crate::run::setup::build::build;
-use crate::run::setup::topology::NO_ROLE;
+use crate::run::schedule::SearchFn;
 use crate::run::{
-    PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, RunRequest, execute, measure_names,
+    NO_ROLE, PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, RunRequest, measure_names,
+    programs_of,
 };
 
 type Protocol = &'static dyn AnyProtocol;
@@ -40,7 +41,7 @@ pub struct Registry {
     library: Library,
     missing: Option<format::MissingProtocols>,
     constructor: Option<fn() -> Box<dyn Any>>,
-    allowed: AllowedPrograms,
+    launcher: Launcher,
 }
 
 /// A scenario with one of its protocols selected. It can run with any seed, on any thread.
@@ -51,7 +52,7 @@ pub struct RunPlan {
     /// The external programs that its hosts start.
     pub programs: Vec<String>,
     protocol: Protocol,
-    allowed: AllowedPrograms,
+    launcher: Launcher,
 }
 
 impl fmt::Debug for Registry {
@@ -64,10 +65,9 @@ impl RunPlan {
     /// Runs the scenario. The same seed gives the same run, whatever `options` records.
     #[must_use]
     pub fn run(&self, seed: u64, options: &RunOptions) -> RunOutput {
-        execute::run(
-            RunRequest { protocol: self.protocol, scenario: &self.scenario, seed, options },
-            &self.allowed,
-        )
+        let request =
+            RunRequest { protocol: self.protocol, scenario: &self.scenario, seed, options };
+        self.launcher.run(request)
     }
 
     /// The scenario's options for this protocol.
@@ -96,6 +96,13 @@ impl Registry {
         self
     }
 
+    /// Lets scenarios have a `search`. The package `seedbed-search` has the function.
+    #[must_use]
+    pub fn with_search(mut self, search: SearchFn) -> Registry {
+        self.launcher.search = Some(search);
+        self
+    }
+
     /// Sets the built-in scenarios.
     #[must_use]
     pub fn with_library(mut self, library: Library) -> Registry {
@@ -119,21 +126,21 @@ impl Registry {
     /// Lets scenarios start this external program. Without consent, their runs are unknown.
     #[must_use]
     pub fn allowing_program(mut self, program: impl Into<String>) -> Registry {
-        self.allowed.names.push(program.into());
+        self.launcher.allowed.names.push(program.into());
         self
     }
 
     /// Lets scenarios start any program, and mount any file.
     #[must_use]
     pub fn trusting_all(mut self) -> Registry {
-        self.allowed.is_unlimited = true;
+        self.launcher.allowed.is_unlimited = true;
         self
     }
 
     /// The external programs that scenarios may start.
     #[must_use]
     pub fn allowed_programs(&self) -> &AllowedPrograms {
-        &self.allowed
+        &self.launcher.allowed
     }
 
     /// The disk and the built-in scenarios. Scenarios may read inputs from the `allowed` folders.
@@ -209,10 +216,12 @@ impl Registry {
         options: &RunOptions,
     ) -> Option<RunOutput> {
         let options = &RunOptions { constructor: self.constructor, ..options.clone() };
-        Some(execute::run(
-            RunRequest { protocol: *self.known.get(protocol)?, scenario, seed, options },
-            &self.allowed,
-        ))
+        Some(self.launcher.run(RunRequest {
+            protocol: *self.known.get(protocol)?,
+            scenario,
+            seed,
+            options,
+        }))
     }
 
     /// One plan for each protocol of a validated scenario, in the order of the file.
@@ -220,15 +229,19 @@ impl Registry {
     /// # Errors
     /// Fails if a protocol is unknown or rejects its options.
     pub fn plans(&self, scenario: &Scenario) -> Result<Vec<RunPlan>, OptionsError> {
+        if !scenario.search.is_empty() && self.launcher.search.is_none() {
+            let help = self.missing_help().unwrap_or("enable the feature `search` of seedbed");
+            return Err(OptionsError::new("search", format!("this build cannot search: {help}")));
+        }
         let scenario = Arc::new(scenario.clone());
         let mut plans = Vec::new();
         for name in scenario.protocol.names() {
             let Some(&protocol) = self.known.get(name) else {
                 return Err(OptionsError::new("protocol", format!("unknown protocol `{name}`")));
             };
-            let programs = build(protocol, &scenario, 0)?.programs.into_iter().collect();
-            let allowed = self.allowed.clone();
-            plans.push(RunPlan { scenario: scenario.clone(), programs, protocol, allowed });
+            let programs = programs_of(protocol, &scenario)?;
+            let launcher = self.launcher.clone();
+            plans.push(RunPlan { scenario: scenario.clone(), programs, protocol, launcher });
         }
         Ok(plans)
     }

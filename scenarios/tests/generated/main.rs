@@ -158,7 +158,8 @@ struct Batch {
 /// Generates and runs one scenario per number, and stops early once `wanted` is covered. Each
 /// scenario prefers choices that lead to uncovered forms.
 fn run_batch(numbers: impl Iterator<Item = u64>, mut wanted: coverage::Forms) -> Batch {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry =
+        Registry::from_iter(seedbed_protocols_all::standard()).with_search(seedbed_search::plan);
     let catalog = registry.catalog();
     let schema = schema_without_sockets();
     let names = Names::new(&catalog, "raft");
@@ -253,7 +254,9 @@ fn check_report(mistake: &Mistake, catalog: &Catalog) -> Result<(), String> {
 
 #[test]
 fn mistakes_are_reported_at_their_location() {
-    let catalog = Registry::from_iter(seedbed_protocols_all::standard()).catalog();
+    let catalog = Registry::from_iter(seedbed_protocols_all::standard())
+        .with_search(seedbed_search::plan)
+        .catalog();
     let schema = schema_without_sockets();
     let names = Names::new(&catalog, "raft");
     let mut made: Tally<MistakeKind> = Tally::new();

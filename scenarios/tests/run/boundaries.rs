@@ -8,7 +8,6 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Catalog, FaultSpec, load_text, schema};
 use seedbed_scenarios::run::RunOptions;
 use serde_json::{Value, json};
@@ -91,7 +90,7 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
 
 /// Runs every valid scenario. More than half of the scenarios must be valid.
 fn try_all(make: fn(&Catalog) -> Vec<Value>) {
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = crate::standard_registry();
     let catalog = registry.catalog();
     let (scenarios, mut ran, mut panics) = (make(&catalog), 0, Vec::new());
     for scenario in &scenarios {

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Errors, load};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, Verdict};
 use serde_json::{Value, json};
@@ -11,7 +10,7 @@ const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Runs a library scenario. `settings` maps paths to new values.
 pub fn try_run(name: &str, settings: Value, seed: u64) -> Result<RunOutput, Errors> {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let settings = settings.as_object().expect("an object").iter();
     let settings: Vec<String> = settings.map(|(path, value)| format!("{path}={value}")).collect();
     let path = Path::new(LIBRARY).join(format!("{name}.json"));

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
-use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::{Value, json};
 
 use super::{fault_lines, run, ticks, traced};
@@ -100,7 +100,7 @@ fn an_insufficient_core_fails_the_run() {
 }
 
 fn raft_plan(text: &str) -> RunPlan {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     match load_text(Path::new("raft.json"), text, &[], &registry.catalog()) {
         Ok(loaded) => registry.plans(&loaded.scenario).expect("a plan").remove(0),
         Err(errors) => panic!("{errors}\n{text}"),
@@ -212,7 +212,7 @@ fn the_contract_limits_permanent_crashes() {
         )
     };
     let accepted = |over: &str| {
-        let catalog = Registry::from_iter(seedbed_protocols_all::standard()).catalog();
+        let catalog = crate::standard_registry().catalog();
         load_text(Path::new("x.json"), &scenario(over), &[], &catalog).is_ok()
     };
     let crash = |hosts: &str, lasts: &str| {
@@ -233,7 +233,7 @@ fn standard(protocol: &str, fields: Value) -> Result<RunPlan, String> {
     for (key, value) in fields.as_object().expect("an object") {
         scenario[key] = value.clone();
     }
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = crate::standard_registry();
     let loaded = load_text(Path::new("x.json"), &scenario.to_string(), &[], &registry.catalog());
     let scenario = loaded.map_err(|errors| errors.to_string())?.scenario;
     Ok(registry.plans(&scenario).expect("a plan").remove(0))

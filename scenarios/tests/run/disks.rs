@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 
@@ -13,7 +12,7 @@ fn raft(fields: &str, seed: u64) -> (RunRecord, Vec<String>) {
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ],
             "end": {{ "heal_at": "6s", "settle": "5s" }}, {fields} }}"#
     );
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let loaded = load_text(Path::new("disks.json"), &text, &[], &registry.catalog());
     let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}\n{text}"));
     let plan = registry.plans(&loaded.scenario).expect("a plan").remove(0);

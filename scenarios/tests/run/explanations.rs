@@ -2,14 +2,13 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::explain::{ExplainedRun, Explanation, Fate, explain};
 use seedbed_scenarios::format::load;
 use seedbed_scenarios::load::{RegistryRunner, ScenarioLoader};
 
 /// Explains a library scenario, and checks the structure that every explanation has.
 fn explain_seed(name: &str, seed: u64) -> ExplainedRun {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("library/{name}.json"));
     let loaded = load(&path, &[], &runner.catalog).expect("the library is valid");
     let scenario = loaded.document.value();
@@ -55,7 +54,7 @@ fn the_likely_cause_is_the_first_mistake_and_not_a_coincidence() {
 
 #[test]
 fn the_middle_of_a_long_idle_stretch_is_omitted() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let scenario = serde_json::json!({ "format_version": 1, "name": "stuck", "protocol": "raft",
         "nodes": 5, "contract": "beyond",
         "network": { "latency": { "uniform": ["1ms", "90ms"] }, "loss": "5%", "duplicate": "5%" },

@@ -171,7 +171,7 @@ fn a_rolling_restart_changes_params_host_by_host() {
 fn invalid_restart_params_are_refused() {
     use seedbed_scenarios::Registry;
     use seedbed_scenarios::format::load_text;
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let text = r#"{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 3,
         "hosts": [ { "select": "n2", "params": { "election_timeout": ["1s", "2s"] } } ],
         "faults": [ { "sequence": { "at": "1s", "steps": [ { "rolling_restart": { "select": "all",
@@ -319,8 +319,7 @@ fn buggify_is_off_by_default_and_recorded_when_it_fires() {
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ],
             "end": {{ "heal_at": "3s", "settle": "5s" }} }}"#
         );
-        let registry =
-            seedbed_protocols_all::standard().into_iter().collect::<seedbed_scenarios::Registry>();
+        let registry = crate::standard_registry();
         let path = std::path::Path::new("x.json");
         let loaded = seedbed_scenarios::format::load_text(path, &text, &[], &registry.catalog());
         let scenario = loaded.unwrap_or_else(|errors| panic!("{errors}")).scenario;

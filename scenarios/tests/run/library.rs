@@ -4,7 +4,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Expect, FileKind, Measure, Scenario, load, load_text};
 use seedbed_scenarios::load::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
@@ -25,7 +24,7 @@ const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 /// the labs and papers. The step `library` sweeps all of them.
 #[test]
 fn comparisons_labs_and_papers_pass() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let slow = ["labs", "papers"].map(json_files).concat();
     let sample: Vec<&PathBuf> = slow.iter().step_by(8).collect();
     let mut plans = Vec::new();
@@ -58,7 +57,7 @@ fn comparisons_labs_and_papers_pass() {
 /// A run in a process of its own gets its scenario in this way.
 #[test]
 fn every_scenario_survives_encoding() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let catalog = registry.catalog();
     let mut paths = json_files("");
     paths.retain(|path| FileKind::of_file(path) == Some(FileKind::Scenario));
@@ -86,7 +85,7 @@ fn every_scenario_survives_encoding() {
 /// A scenario that repeats a published measurement must fail if its result changes.
 #[test]
 fn each_paper_scenario_bounds_a_number() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let mut unbounded = Vec::new();
     for path in json_files("papers") {
         if FileKind::of_file(&path) != Some(FileKind::Scenario) {
@@ -105,7 +104,7 @@ fn each_paper_scenario_bounds_a_number() {
 
 #[test]
 fn wrong_host_counts_are_rejected() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let path = Path::new(LIBRARY).join("colossus/quickstart.json");
     for (nodes, expected) in [
         (r#"{"gfs-master": 2, "node": 5}"#, "exactly one host"),
@@ -121,7 +120,7 @@ fn wrong_host_counts_are_rejected() {
 /// the same, so the invariants missed the step and read an outdated disk.
 #[test]
 fn a_new_term_changes_the_fingerprint_of_raft() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let path = Path::new(LIBRARY).join("kafka/quickstart.json");
     let loaded = load(&path, &["swarm=true".to_owned()], &registry.catalog()).expect("valid");
     let output = registry.run(&loaded.scenario, "kafka", 76, &RunOptions::default());
@@ -131,7 +130,7 @@ fn a_new_term_changes_the_fingerprint_of_raft() {
 /// These are too slow to run here. Sweeps of the library run the labs and papers.
 #[test]
 fn labs_papers_and_studies_load() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let found = ["labs", "papers", "studies"].map(json_files).concat();
     let (studies, found): (Vec<PathBuf>, Vec<PathBuf>) =
         found.into_iter().partition(|path| FileKind::of_file(path) == Some(FileKind::Study));
@@ -150,7 +149,7 @@ fn labs_papers_and_studies_load() {
 /// Figure 16 of the Raft paper is about elections in which two of four hosts cannot win.
 #[test]
 fn two_logs_are_too_short_to_win() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/library/papers/raft/figure-16.json");
     // The timeouts exceed the length of an election. Otherwise a short-lived leader could replicate
     // its log to the hosts with short logs.
@@ -175,7 +174,7 @@ fn two_logs_are_too_short_to_win() {
 /// broadcast, so the traffic grew without bound.
 #[test]
 fn many_readers_do_not_flood_the_network() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let text = r#"{ "format_version": 1, "name": "readers", "protocol": "raft", "nodes": 5,
         "workloads": [ { "log": { "clients": 14, "rate": "300/s" } } ],
         "limits": { "events": 100000 },
@@ -193,7 +192,7 @@ fn many_readers_do_not_flood_the_network() {
 /// An operation that names an unknown host would panic during the run.
 #[test]
 fn operations_with_unknown_hosts_are_refused() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     for (op, wrong) in [("{ \"lead\": \"n4\" }", "n4"), ("{ \"members\": [\"n1\", \"n7\"] }", "n7")]
     {
         let text = format!(
@@ -210,7 +209,7 @@ fn operations_with_unknown_hosts_are_refused() {
 /// Host n3 boots on a disk that is 2,048 times slower. Its reads must finish when the fault ends.
 #[test]
 fn a_slow_read_does_not_outlast_its_fault() {
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = crate::standard_registry();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library/raft/faults/disk-storm.json");
     let scenario = load(&path, &[], &registry.catalog()).expect("a valid scenario").scenario;
     let output = registry.run(&scenario, "raft", 196, &RunOptions::default()).expect("a run");
@@ -220,7 +219,7 @@ fn a_slow_read_does_not_outlast_its_fault() {
 /// A write to Dynamo carries a version vector, whose keys are structs. JSON has no such keys.
 #[test]
 fn every_quickstart_writes_its_history() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let options =
         RunOptions { history: true, until_ns: Some(2_000_000_000), ..RunOptions::default() };
     for path in json_files("").iter().filter(|path| path.ends_with("quickstart.json")) {
@@ -234,7 +233,7 @@ fn every_quickstart_writes_its_history() {
 
 #[test]
 fn each_protocol_passes_with_nothing_but_a_number_of_hosts() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let catalog = registry.catalog();
     for protocol in seedbed_protocols_all::standard() {
         let name = protocol.info().name;

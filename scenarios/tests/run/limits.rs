@@ -3,17 +3,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::format::load;
 use seedbed_scenarios::load::trial;
 use seedbed_scenarios::run::{Interrupt, RunOptions, RunRecord, TraceLevel, Verdict};
-use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::json;
 
 use super::run;
 
 /// Plans a family's storm with space-separated settings, or returns the error.
 fn storm(family: &str, settings: &str) -> Result<RunPlan, String> {
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = crate::standard_registry();
     let path =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("storm.json");
     let path = if path.exists() { path } else { path.with_file_name("quickstart.json") };

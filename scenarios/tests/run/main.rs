@@ -116,3 +116,8 @@ fn ticks(output: &RunOutput, from: &str, to: &str, ms: std::ops::Range<u64>) -> 
     });
     handled.count()
 }
+
+/// All built-in protocols, and the search.
+fn standard_registry() -> Registry {
+    Registry::from_iter(seedbed_protocols_all::standard()).with_search(seedbed_search::plan)
+}

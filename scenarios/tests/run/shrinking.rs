@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::explain::explain;
 use seedbed_scenarios::failure::shrink::{ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
@@ -40,7 +39,7 @@ fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutc
 /// Most of the hosts, faults and clients in these scenarios are irrelevant to the failure.
 #[test]
 fn a_failure_shrinks_to_a_short_scenario() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let cases = [
         ("raft/bugs/vote-not-persisted.json", "raft", 20),
         ("crdt/bugs/answers-before-disk.json", "g-counter", 20),
@@ -72,7 +71,7 @@ fn shrunk_briefly(runner: &RegistryRunner, failure: &Failure) -> ShrinkOutcome {
 /// scenario fails even without the bug.
 #[test]
 fn a_shrunk_scenario_passes_without_its_bug() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let cases = [
         // Only the first partition lets correct Raft overcome the second.
         ("raft/bugs/stale-append-resets-timer.json", "raft"),
@@ -98,7 +97,7 @@ fn a_shrunk_scenario_passes_without_its_bug() {
 /// Without `by`, even a correct store loses updates, and violates the same property.
 #[test]
 fn an_option_that_decides_a_guarantee_stays() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let scenario = json!({
         "format_version": 1, "name": "cart", "protocol": "kv", "nodes": 3,
         "params": { "bug": "reads-own-state" },
@@ -115,7 +114,7 @@ fn an_option_that_decides_a_guarantee_stays() {
 
 #[test]
 fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
     let [step, three] = [1, 3].map(|jobs| shrunk(&runner, &failure, jobs).after);
     assert_eq!((&step.scenario, step.seed), (&three.scenario, three.seed));
@@ -129,7 +128,7 @@ fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
 
 #[test]
 fn a_failure_that_does_not_reproduce_is_not_shrunk() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let mut failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
     failure.scenario["params"]["bug"] = Value::Null;
     let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
@@ -171,7 +170,7 @@ fn faults_that_replace_each_other_are_still_needed() {
 }
 
 fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let seed = first_failure(&runner, scenario, protocol).seed;
     let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
     explain(&runner, &unit, seed).expect("a failure").explanation.faults
@@ -180,7 +179,7 @@ fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {
 /// Without the partition, every host would delete the withdrawn value.
 #[test]
 fn an_explanation_identifies_the_required_fault() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
     let unit = runner.prepare(&failure.scenario, "epidemic").expect("a valid scenario");
     let explained = explain(&runner, &unit, failure.seed).expect("a failure");
@@ -192,7 +191,7 @@ fn an_explanation_identifies_the_required_fault() {
 /// Beyond the contract, only `expect` turns the check on, so the result must keep it for any seed.
 #[test]
 fn a_failure_beyond_the_contract_with_a_high_seed_still_reproduces() {
-    let runner = RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()));
+    let runner = RegistryRunner::new(crate::standard_registry());
     let file = "multi-paxos/bugs/votes-with-blank-disk.json";
     let failure = failure(&runner, file, "multi-paxos");
     let verdict = |scenario, seed| {

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{load, load_text};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
@@ -11,7 +10,7 @@ use super::{fault_lines, run, ticks, traced};
 
 #[test]
 fn a_candidate_survives_one_lost_vote_but_not_two() {
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = crate::standard_registry();
     let file = Path::new("library/raft/lost-vote.json");
     let one = load(file, &[], &registry.catalog()).unwrap().scenario;
     let mut two = one.clone();
@@ -98,7 +97,7 @@ fn a_step_must_have_an_effect_in_some_round() {
 
 #[test]
 fn a_script_must_respect_the_contract() {
-    let catalog = Registry::from_iter(seedbed_protocols_all::standard()).catalog();
+    let catalog = crate::standard_registry().catalog();
     let error = |protocol: &str, params: Value, step: Value| {
         let file = json!({ "protocol": protocol, "params": params, "script": [step] });
         load_text(Path::new("test.json"), &file.to_string(), &[], &catalog).unwrap_err().to_string()

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 use serde_json::{Value, json};
@@ -15,7 +14,7 @@ pub(super) fn run_with(over: Value, options: &RunOptions) -> RunRecord {
     let mut scenario = json!({ "format_version": 1, "name": "test", "nodes": 2 });
     let fields = scenario.as_object_mut().expect("an object");
     fields.extend(over.as_object().expect("an object").clone());
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let text = scenario.to_string();
     match load_text(Path::new("test.json"), &text, &[], &registry.catalog()) {
         Ok(loaded) => {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, FailureReport};
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
@@ -11,7 +10,7 @@ use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
 
 pub fn runner() -> RegistryRunner {
-    RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard()))
+    RegistryRunner::new(crate::standard_registry())
 }
 
 fn scenario(protocol: &str, mut fields: Value) -> Value {

@@ -60,7 +60,8 @@ fn run(fields: &Value) -> Result<RunOutput, String> {
     for (key, value) in fields.as_object().expect("an object") {
         scenario[key] = value.clone();
     }
-    let registry = Registry::new().with(seedbed_common::entry::<Greeter>());
+    let registry =
+        Registry::new().with(seedbed_common::entry::<Greeter>()).with_search(seedbed_search::plan);
     let loaded = load_text(Path::new("test.json"), &scenario.to_string(), &[], &registry.catalog())
         .map_err(|errors| errors.to_string())?;
     let plan = registry.plans(&loaded.scenario).expect("a plan").remove(0);

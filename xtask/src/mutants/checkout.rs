@@ -179,6 +179,7 @@ fn add_program(shell: &Shell, family: &str) -> Result<()> {
         seedbed-commands.workspace = true
         seedbed-library.workspace = true
         seedbed-scenarios.workspace = true
+        seedbed-search.workspace = true
         "#
     );
     let main = "
@@ -189,7 +190,9 @@ fn add_program(shell: &Shell, family: &str) -> Result<()> {
 
         fn main() -> std::process::ExitCode {
             let library = Library::new(seedbed_library::files());
-            let registry = Registry::from_iter(family::protocols()).with_library(library);
+            let registry = Registry::from_iter(family::protocols())
+                .with_library(library)
+                .with_search(seedbed_search::plan);
             seedbed_commands::main::<seedbed_commands::Command>(registry, Default::default())
         }";
     shell.write_file(format!("examples/sweep-{family}/Cargo.toml"), manifest)?;

@@ -1,7 +1,7 @@
 //! Steps: the one vocabulary with which scripts, `actions` and tests direct a run.
 //!
 //! To add a built-in verb, declare a struct in this module and add it to [`Step`]. Implement it in
-//! `scenarios/src/run/steps/` if it takes no time, and otherwise in `scenarios/src/run/script/`.
+//! `scenarios/run/src/steps/` if it takes no time, and otherwise in `scenarios/run/src/script/`.
 
 mod assertions;
 mod flow;

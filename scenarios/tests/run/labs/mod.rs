@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{FaultSpec, Step, load};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::Value;
@@ -255,7 +254,7 @@ fn page(lab: &Lab) -> String {
 
 /// Tries up to 20 seeds, and returns the violated property of the first failure.
 fn violated(path: &Path, settings: &[String]) -> Option<String> {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let loaded = load(path, settings, &registry.catalog()).expect("a valid scenario");
     let plans = registry.plans(&loaded.scenario).expect("plans");
     let run = |seed| plans[0].run(seed, &RunOptions::default()).record;
@@ -290,7 +289,7 @@ fn every_lab_scenario_is_on_a_page() {
 
 #[test]
 fn lab_pages_use_only_known_names() {
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry = crate::standard_registry();
     let catalog = registry.catalog();
     let invariants = catalog.protocols.values().flat_map(|protocol| &protocol.invariants);
     let checkers = catalog.services.values().flat_map(|service| &service.checks);

@@ -1,6 +1,5 @@
 //! MIT's Raft lab.
 
-use seedbed_scenarios::Registry;
 use serde_json::json;
 
 use super::{Lab, Part, scenario_of, violated};
@@ -151,7 +150,7 @@ const BROKEN: &[(&str, &str, bool, &str)] = &[
 
 #[test]
 fn the_labs_detect_a_broken_raft() {
-    let catalog = Registry::from_iter(seedbed_protocols_all::standard()).catalog();
+    let catalog = crate::standard_registry().catalog();
     let invariants = catalog.protocols["raft"].invariants.iter();
     let names: Vec<&str> = invariants.map(|entry| entry.name.as_str()).collect();
     let no_invariants = format!("checks={}", json!([{ "without": names }]));

@@ -1,0 +1,214 @@
+//! Decides before a run which checks it makes.
+
+use seedbed_format::{Check, Named, PROMISED, Scenario};
+use seedbed_interface::{
+    AnyProtocol, Circumstance, Contract, Guarantee, NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER,
+    STEADY_TRAFFIC, Vocabulary,
+};
+use seedbed_sim::VecMap;
+use serde_json::{Value, json};
+
+use super::terms::Terms;
+
+/// The name and summary of each check that a scenario must name to get it.
+pub const QUALITY_CHECKS: &[NameAndAbout] = &[
+    (STABLE_LEADER, "the leader at the first fault keeps its term; for faults of followers only"),
+    (STEADY_TRAFFIC, "after the heal and the final operations, traffic does not keep growing"),
+    (OPERATIONS_RESUME, "after the final operations, each kind of operation succeeds again"),
+];
+
+/// The name under which reports list the milestones that some seed of a sweep must reach.
+pub const SOMETIMES: &str = "sometimes-milestones";
+/// The name under which reports list the bounds on the measures of a whole sweep.
+pub const MEASURES: &str = "measure-bounds";
+
+const NEEDS_SWEEP: &str = "needs a full sweep of the scenario's `seeds`";
+const NOT_NAMED: &str = "not named in `checks`";
+pub(super) const OPTIONAL: &str = "optional, and not named in `checks`";
+const NOT_STICKY: &str =
+    "the protocol promises its checks only to sticky clients: set `sticky` in the workload";
+const NO_PROMISE: &str = "with these options, the protocol promises no check: name the checks";
+const INVARIANT_OFF: &str = "this invariant is off: set the option that enables it, and do not \
+     name it in `without`";
+
+/// The reason why a run makes a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// The scenario asks for it. With nothing to examine, the run is unknown.
+    Requested,
+    /// Like `Requested`, but the scenario asks for it through `promised`.
+    Promised,
+    /// The scenario has no `checks`. With nothing to examine, the check is skipped.
+    Default,
+    /// Like `Default`, but it is also skipped once a host has gone down.
+    WithoutCrashes,
+    /// The scenario asks for it, but the run cannot check it. The text says why.
+    Impossible(&'static str),
+}
+
+/// A history check, a bound or a quality that a run will check.
+#[derive(Clone, Debug)]
+pub(crate) struct PlannedCheck {
+    pub(crate) check: Named,
+    pub(crate) origin: Origin,
+}
+
+/// The checks of a run, and the promises and invariants that it leaves out.
+#[derive(Debug, Default)]
+pub(crate) struct CheckPlan {
+    /// In the order of the scenario's `checks`.
+    pub(crate) checks: Vec<PlannedCheck>,
+    /// The names of the invariants that the kernel checks.
+    pub(crate) invariants: Vec<String>,
+    /// The reason for each property that is left out.
+    pub(crate) skipped: VecMap<String, String>,
+    /// Whether the promises hold only for clients that stay with one host.
+    pub(crate) needs_sticky_clients: bool,
+}
+
+impl CheckPlan {
+    /// `has_sticky_clients` says whether each client stays with one host.
+    pub(crate) fn new(
+        terms: &Terms<'_>,
+        protocol: &dyn AnyProtocol,
+        has_sticky_clients: bool,
+    ) -> CheckPlan {
+        let (scenario, contract) = (terms.scenario, &terms.contract);
+        let guarantees = history_guarantees(protocol, contract);
+        let needs_sticky_clients = guarantees.iter().any(|promise| promise.needs_sticky_clients);
+
+        let mut plan = CheckPlan { needs_sticky_clients, ..CheckPlan::default() };
+        for check in scenario.named_checks() {
+            let Check::Checker(check) = check else { continue };
+            if check.name != PROMISED {
+                plan.checks.push(PlannedCheck { check: check.clone(), origin: Origin::Requested });
+            } else if needs_sticky_clients && !has_sticky_clients {
+                plan.add(PROMISED, Origin::Impossible(NOT_STICKY));
+            } else {
+                plan.add_promised(terms, &guarantees);
+            }
+        }
+
+        // Each remaining promise is either checked by default, or listed as skipped.
+        let wants_promises = scenario.checks_promises();
+        let is_core_only = scenario.has_circumstance(Circumstance::CoreOnly);
+        for Guarantee { name, needs_no_crashes, needs_sticky_clients } in guarantees {
+            if plan.has(name) {
+                continue;
+            }
+            if !wants_promises {
+                plan.skip(name, NOT_NAMED);
+            } else if needs_sticky_clients && !has_sticky_clients {
+                plan.skip(name, NOT_STICKY);
+            } else if let Some(reason) = terms.why_unpromised(name) {
+                plan.skip(name, reason);
+            } else if !needs_no_crashes {
+                plan.add(name, Origin::Default);
+            } else if is_core_only {
+                plan.skip(name, "promised only if the heal reaches all hosts");
+            } else {
+                plan.add(name, Origin::WithoutCrashes);
+            }
+        }
+        // One of these holds only for some faults, and the others make the run longer.
+        for Guarantee { name, .. } in &contract.guarantees {
+            if QUALITY_CHECKS.iter().any(|(quality, _)| quality == name) && !plan.has(name) {
+                plan.skip(name, OPTIONAL);
+            }
+        }
+        plan.skip_forfeited_promises(protocol, scenario.nodes.count() as usize);
+        plan.skip_sweep_criteria(scenario);
+        plan
+    }
+
+    /// Adds the checks that `promised` stands for.
+    fn add_promised(&mut self, terms: &Terms<'_>, guarantees: &[Guarantee]) {
+        let mut why_none = Some(NO_PROMISE);
+        for guarantee in guarantees {
+            if let Some(reason) = terms.why_waived(guarantee.name) {
+                why_none = why_none.and(Some(reason));
+                continue;
+            }
+            why_none = None;
+            if !guarantee.needs_no_crashes {
+                self.add(guarantee.name, Origin::Promised);
+            }
+        }
+        if let Some(reason) = why_none {
+            self.add(PROMISED, Origin::Impossible(reason));
+        }
+    }
+
+    /// Lists the checks that the protocol promises with its default options, but not with these.
+    fn skip_forfeited_promises(&mut self, protocol: &dyn AnyProtocol, hosts: usize) {
+        let Ok(defaults) = protocol.params(&json!({})) else { return };
+        for Guarantee { name, .. } in history_guarantees(protocol, &defaults.contract(hosts)) {
+            if !self.has(name) && !self.skipped.contains_key(name) {
+                self.skip(name, "not promised with these options");
+            }
+        }
+    }
+
+    fn skip_sweep_criteria(&mut self, scenario: &Scenario) {
+        if !scenario.sometimes.is_empty() {
+            self.skip(SOMETIMES, NEEDS_SWEEP);
+        }
+        if scenario.measures.iter().any(|measure| measure.bounds().next().is_some()) {
+            self.skip(MEASURES, NEEDS_SWEEP);
+        }
+    }
+
+    /// Counts an invariant of the protocol, and returns whether the run checks it.
+    pub(crate) fn add_invariant(&mut self, terms: &Terms<'_>, name: &str) -> bool {
+        let reason = terms.why_unchecked(name);
+        match reason {
+            Some(reason) => self.skip(name, reason),
+            None => self.invariants.push(name.to_owned()),
+        }
+        reason.is_none()
+    }
+
+    /// Makes the run unknown if it asks for an invariant that is off. Call this after the last
+    /// [`CheckPlan::add_invariant`].
+    pub(crate) fn reject_unchecked_invariants(&mut self, vocabulary: &Vocabulary) {
+        for PlannedCheck { check, origin } in &mut self.checks {
+            let is_invariant = vocabulary.invariants.iter().any(|(name, _)| *name == check.name);
+            if is_invariant && !self.invariants.contains(&check.name) {
+                *origin = Origin::Impossible(INVARIANT_OFF);
+            }
+        }
+    }
+
+    /// The checks that a search can make in each state.
+    pub(crate) fn unconditional_names(&self) -> Vec<&str> {
+        let checks = self.checks.iter().filter(|planned| planned.origin != Origin::WithoutCrashes);
+        checks.map(|planned| planned.check.name.as_str()).collect()
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.checks.iter().any(|planned| planned.check.name == name)
+    }
+
+    fn add(&mut self, name: &str, origin: Origin) {
+        let check = Named { name: name.to_owned(), options: Value::Null };
+        self.checks.push(PlannedCheck { check, origin });
+    }
+
+    pub(crate) fn skip(&mut self, name: &str, reason: &str) {
+        self.skipped.insert(name.to_owned(), reason.to_owned());
+    }
+}
+
+/// The guarantees that are history checks.
+fn history_guarantees(protocol: &dyn AnyProtocol, contract: &Contract) -> Vec<Guarantee> {
+    let checks = protocol.service().checks();
+    let mut guarantees = contract.guarantees.clone();
+    guarantees.retain(|guarantee| checks.iter().any(|(name, _)| *name == guarantee.name));
+    guarantees
+}
+
+/// The checks that `promised` stands for in every run.
+pub fn promised_checks(protocol: &dyn AnyProtocol, contract: &Contract) -> Vec<&'static str> {
+    let guarantees = history_guarantees(protocol, contract).into_iter();
+    guarantees.filter(|promise| !promise.needs_no_crashes).map(|promise| promise.name).collect()
+}

@@ -1,0 +1,136 @@
+//! Finds the faults that took effect, but met no message, no work and no stored data.
+//!
+//! Such a fault is *idle*. It tests nothing, but the run is still valid, so it gets a warning.
+//!
+//! | fault | must meet |
+//! |---|---|
+//! | of links | a message that it applies to |
+//! | of hosts or clocks | work after its start, or a final operation that could show its harm |
+//! | any other | nothing more: it takes effect only if it meets an operation, a message or data |
+
+use std::fmt;
+
+use seedbed_format::{FaultKind, Nanos, Scenario};
+use seedbed_sim::control::{HoldId, KernelFault};
+use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap};
+
+use super::FaultInjector;
+use super::holds::{Hold, Span};
+use crate::world::World;
+
+/// The links and hosts that one firing of a fault has held.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Exposure {
+    /// The fault that has fired. `None` for link priorities and for the final heal.
+    pub(super) fault_id: Option<usize>,
+    link_holds: Vec<HoldId>,
+    hosts: Vec<NodeId>,
+}
+
+impl Exposure {
+    /// Call this again if the hold gets a new id.
+    pub(super) fn add(&mut self, id: HoldId, hold: &Hold) {
+        use KernelFault::{Clog, Cut, CutKinds, Shape, Throttle};
+        if let Cut(_) | CutKinds(..) | Clog(_) | Shape(..) | Throttle(..) = hold.fault {
+            self.link_holds.push(id);
+        } else {
+            self.hosts.extend(hold.host);
+        }
+    }
+}
+
+/// The reason why a fault is idle.
+#[derive(Clone, Copy)]
+enum Idleness {
+    NoMessage,
+    AfterWork { start: SimTime, work_end: SimTime },
+}
+
+impl fmt::Display for Idleness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rounded = |time: SimTime| Nanos(time.nanos()).approximate();
+        match *self {
+            Idleness::NoMessage => {
+                f.write_str("met no message: change its time, links or kinds")?
+            }
+            Idleness::AfterWork { start, work_end } => write!(
+                f,
+                "began at {}, but the work ended at {}: start it earlier, add work",
+                rounded(start),
+                rounded(work_end)
+            )?,
+        }
+        f.write_str(", or give a reason in `optional`")
+    }
+}
+
+impl FaultInjector {
+    /// Explains each required fault that was idle in all its firings, by its path in the scenario.
+    pub(crate) fn idle_faults(&self, scenario: &Scenario, world: &World) -> VecMap<String, String> {
+        let mut first_reasons = vec![None; self.faults.len()];
+        let mut has_met = vec![false; self.faults.len()];
+        for span in &self.spans {
+            let Some(fault_id) = span.exposure.fault_id else { continue };
+            let fault = &self.faults[fault_id];
+            if has_met[fault_id] || fault.optional || fault.source.in_actions {
+                continue;
+            }
+            match why_idle(span, scenario, world) {
+                Some(reason) => first_reasons[fault_id] = first_reasons[fault_id].or(Some(reason)),
+                None => {
+                    first_reasons[fault_id] = None;
+                    has_met[fault_id] = true;
+                }
+            }
+        }
+        let explained = self.faults.iter().zip(first_reasons).filter_map(|(fault, reason)| {
+            let reason: Idleness = reason?;
+            Some((fault.path.clone(), format!("{} {reason}", fault.path)))
+        });
+        explained.collect()
+    }
+}
+
+fn why_idle(span: &Span, scenario: &Scenario, world: &World) -> Option<Idleness> {
+    let Exposure { link_holds, hosts, .. } = &span.exposure;
+    if !link_holds.is_empty() {
+        let has_met = link_holds.iter().any(|hold| world.network().has_met_traffic(*hold));
+        return (!has_met).then_some(Idleness::NoMessage);
+    }
+    // Without workloads, the hosts' own activity is the work. A script judges its faults itself.
+    if !affects_hosts(span.kind) || scenario.workloads.is_empty() || !scenario.script.is_empty() {
+        return None;
+    }
+    let work_end = world.latest_activity()?.time;
+    let has_met = work_end >= span.from || has_open_operation(world) || is_read_back(hosts, world);
+    (!has_met).then_some(Idleness::AfterWork { start: span.from, work_end })
+}
+
+fn affects_hosts(kind: FaultKind) -> bool {
+    use FaultKind::{
+        ClockDrift, ClockFreeze, ClockStep, ClockStrobe, Crash, Join, Leave, NewAddress, Pause,
+        RollingRestart, Slow,
+    };
+    let is_of_clocks = matches!(kind, ClockDrift | ClockFreeze | ClockStep | ClockStrobe);
+    is_of_clocks
+        || matches!(kind, Crash | Join | Leave | NewAddress | Pause | RollingRestart | Slow)
+}
+
+/// Whether an operation of a workload has not ended.
+fn has_open_operation(world: &World) -> bool {
+    let of_workloads = || world.records().iter().filter(|record| !record.last);
+    let invoked =
+        of_workloads().filter(|record| matches!(record.event, HistoryEvent::Invoke { .. })).count();
+    let ended = of_workloads().count() - invoked;
+    invoked > ended
+}
+
+/// Whether a final operation could show that these hosts have lost state.
+fn is_read_back(hosts: &[NodeId], world: &World) -> bool {
+    let answering = world.clients().hosts_with_final_replies();
+    if world.service.final_operations_read_data() {
+        // The host that answers may have read the data from any other host.
+        return !answering.is_empty();
+    }
+    hosts.iter().any(|host| answering.contains(host))
+}

@@ -1,0 +1,159 @@
+//! The faults of a scenario: their random streams, and whether each has taken effect.
+
+use seedbed_format::{FaultKind, FaultSpec};
+use seedbed_sim::rng::{Purpose, Rng, Streams};
+use seedbed_sim::{SimTime, VecSet};
+
+use super::{FaultInjector, Span};
+use crate::outcome::Reason;
+use crate::trace::recording::FaultSource;
+
+/// The state of one fault of the scenario, across all its firings.
+#[derive(Clone, Debug)]
+pub(super) struct FaultState {
+    pub(super) fault: FaultSpec,
+    /// The path in the scenario, such as `faults[0].partition`.
+    pub(super) path: String,
+    /// The entry of `faults` or `script` that contains it.
+    pub(super) source: FaultSource,
+    pub(super) rng: Rng,
+    /// Whether the run can pass even if the fault never takes effect.
+    pub(super) optional: bool,
+    /// Whether swarm testing disabled its kind, or it has a neutral value.
+    pub(super) switched_off: bool,
+    /// Whether its trigger has yet to fire.
+    pub(super) awaits_condition: bool,
+    /// The number of attempts to fire it.
+    pub(super) reached: u64,
+    /// The number of times it took effect. Invariant: 0 while `reached` is 0.
+    pub(super) took: u64,
+    /// For a `random` with `stable`: the earliest time of its next fault.
+    pub(super) quiet_until: SimTime,
+}
+
+impl FaultState {
+    /// The reason why this fault makes the run vacuous, if it does.
+    fn vacuous(&self) -> Option<&'static str> {
+        if self.optional || self.switched_off {
+            return None;
+        }
+        if self.awaits_condition {
+            return Some("waited for a condition that was never met");
+        }
+        match self.fault {
+            // The steps of a sequence are checked separately.
+            FaultSpec::Sequence(_) => None,
+            FaultSpec::Random(ref random) if self.took == 0 && random.trigger.is_some() => Some(
+                "generated no fault that took effect: add a workload, or events to `trigger.on`",
+            ),
+            FaultSpec::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
+            _ if self.reached > 0 && self.took == 0 => Some("never took effect"),
+            _ => None,
+        }
+    }
+}
+
+impl FaultInjector {
+    /// Registers a fault and returns its id. The steps of a sequence get the following ids.
+    pub(super) fn add_fault(
+        &mut self,
+        fault: &FaultSpec,
+        path: String,
+        source: FaultSource,
+        optional: bool,
+    ) -> usize {
+        let optional = optional || fault.optional().is_some();
+        let fault_id = self.faults.len();
+        self.faults.push(FaultState {
+            rng: self.streams.open_named(Purpose::Fault, 0, fault.name().unwrap_or(&path)),
+            fault: fault.clone(),
+            path: path.clone(),
+            source,
+            optional,
+            switched_off: fault.is_neutral() || is_off(fault, &self.swarm_off),
+            awaits_condition: false,
+            reached: 0,
+            took: 0,
+            quiet_until: SimTime::ZERO,
+        });
+        for (index, inner) in fault.inner() {
+            let path = format!("{path}.steps[{index}].{}", inner.key());
+            self.add_fault(inner, path, source, optional);
+        }
+        fault_id
+    }
+
+    /// The start, the end and the label of each fault, for time series. The label is the kind, with
+    /// the name that the scenario gives to an explicit fault.
+    pub(crate) fn intervals(&self, end: SimTime) -> Vec<(u64, u64, String)> {
+        let interval = |span: &Span| {
+            let fault = span.exposure.fault_id.map(|id| &self.faults[id].fault);
+            let label =
+                match fault.filter(|fault| fault.kind() == span.kind).and_then(FaultSpec::name) {
+                    Some(name) => format!("{}: {name}", span.kind),
+                    None => span.kind.to_string(),
+                };
+            (span.from.nanos(), span.until(end).nanos(), label)
+        };
+        self.spans.iter().map(interval).collect()
+    }
+
+    /// Explains a required fault that `end.heal_when` has prevented.
+    fn why_too_late(&self, fault: &FaultState) -> Option<String> {
+        let milestone = self.healed_by.as_ref()?;
+        if fault.reached > 0 || fault.optional || fault.switched_off || fault.source.in_script {
+            return None;
+        }
+        let window = self.offset_of(self.heal_at?).approximate();
+        Some(format!(
+            "never fired, because `{milestone}` ended the faults after {window}: let the faults \
+             begin sooner, or the test last longer"
+        ))
+    }
+
+    /// Finds the first required fault that never took effect. The property is its path.
+    pub(crate) fn vacuous(&self) -> Option<Reason> {
+        self.faults.iter().find_map(|fault| {
+            let why = self.why_too_late(fault).or_else(|| fault.vacuous().map(str::to_owned))?;
+            Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
+        })
+    }
+}
+
+/// Collects the kinds that swarm testing may disable. Repairs are never disabled.
+fn kinds_of(fault: &FaultSpec, kinds: &mut VecSet<FaultKind>) {
+    match fault {
+        FaultSpec::Sequence(_) => {
+            for (_, inner) in fault.inner() {
+                kinds_of(inner, kinds);
+            }
+        }
+        FaultSpec::Random(random) => {
+            kinds.extend(random.kinds.iter().copied().map(FaultKind::from))
+        }
+        other if other.kind().is_repair() => {}
+        other => {
+            kinds.insert(other.kind());
+        }
+    }
+}
+
+/// Whether swarm testing disabled the fault's kind, or the kinds of all its nested faults.
+fn is_off(fault: &FaultSpec, off: &VecSet<FaultKind>) -> bool {
+    let mut kinds = VecSet::new();
+    kinds_of(fault, &mut kinds);
+    !kinds.is_empty() && kinds.iter().all(|kind| off.contains(kind))
+}
+
+/// Chooses the kinds to disable: each with probability 1/2, except one that always stays enabled.
+pub(super) fn draw_swarm(streams: &Streams, faults: &[FaultSpec]) -> VecSet<FaultKind> {
+    let mut kinds = VecSet::new();
+    for fault in faults.iter() {
+        kinds_of(fault, &mut kinds);
+    }
+    // No fault shares this stream, because faults use smaller stream numbers.
+    let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "swarm");
+    let kinds: Vec<FaultKind> = kinds.into_iter().collect();
+    let kept = rng.pick(&kinds).copied();
+    kinds.into_iter().filter(|kind| rng.next() >> 63 == 0 && Some(*kind) != kept).collect()
+}

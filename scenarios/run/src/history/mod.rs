@@ -1,0 +1,168 @@
+//! Runs the history checkers.
+
+pub(super) mod growing;
+
+use seedbed_format::Named;
+use seedbed_interface::{ClientHistory, Verdict};
+use seedbed_sim::control::Value;
+use seedbed_sim::{ClientRecord, HistoryEvent, Subject};
+
+use crate::checks::plan::{Origin, PlannedCheck};
+use crate::outcome::Reason;
+use crate::world::World;
+
+/// The result of one history check.
+pub(crate) struct CheckResult {
+    check: Named,
+    pub(crate) origin: Origin,
+    /// `None` until the checker has run.
+    pub(crate) verdict: Option<Verdict>,
+    /// Whether a violation may go away if the final operations run later.
+    pub(crate) is_eventual: bool,
+    /// Whether the checker has run, and has found nothing to examine.
+    pub(crate) has_found_nothing: bool,
+}
+
+impl CheckResult {
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.verdict, Some(Verdict::Fail(..)))
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.check.name
+    }
+}
+
+/// The planned checks that judge the history, in the order of `checks`.
+pub(crate) fn history_checks(world: &World) -> impl Iterator<Item = &PlannedCheck> {
+    let checkers = world.service.checks();
+    world
+        .check_plan
+        .checks
+        .iter()
+        .filter(move |planned| checkers.iter().any(|(checker, _)| *checker == planned.check.name))
+}
+
+/// One result per property, in the order of `checks`. Only the skipped checks have a verdict.
+fn planned_results(world: &World) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    for PlannedCheck { check, origin } in history_checks(world).cloned() {
+        let skipped = |why: &str| Some(Verdict::Vacuous(why.to_owned()));
+        let verdict = match origin {
+            Origin::Requested => None,
+            Origin::Impossible(why) => Some(Verdict::Unknown(why.to_owned())),
+            _ if world.check_plan.needs_sticky_clients && world.operator.asked_hosts.len() > 1 => {
+                skipped("promised only to sticky clients, but the script asks several hosts")
+            }
+            Origin::Promised => None,
+            _ if world.records().is_empty() => skipped("the run has no client operations"),
+            Origin::WithoutCrashes if has_lost_a_host(world) => {
+                skipped("promised only if no host goes down")
+            }
+            Origin::WithoutCrashes | Origin::Default => None,
+        };
+        results.push(CheckResult {
+            check,
+            origin,
+            verdict,
+            is_eventual: false,
+            has_found_nothing: false,
+        });
+    }
+    if results.is_empty() {
+        return results;
+    }
+
+    let eventual = world.service.eventual_checks();
+    for result in &mut results {
+        result.is_eventual = eventual.contains(&result.check.name.as_str());
+    }
+    results
+}
+
+/// A history in which the final operations count as ordinary ones.
+fn without_finals(history: &ClientHistory) -> Vec<ClientRecord<Value, Value>> {
+    history.iter().map(|record| ClientRecord { last: false, ..record.clone() }).collect()
+}
+
+/// Checks the history. Returns one result per property, in the order of `checks`.
+pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
+    let mut results = planned_results(world);
+    if results.is_empty() {
+        return results;
+    }
+    if world.operator.has_acted_after_heal {
+        for result in results.iter_mut().filter(|result| result.is_eventual) {
+            result.verdict = Some(Verdict::Vacuous("an action followed the final heal".to_owned()));
+        }
+        run_checkers(world, &without_finals(world.records()), results.iter_mut().collect());
+        return results;
+    }
+    let Some(last_round) = world.finals.last_round else {
+        run_checkers(world, world.records(), results.iter_mut().collect());
+        return results;
+    };
+    // An eventual check must not see the final reads that came too early.
+    let (earlier, latest) = world.records().split_at(last_round);
+    let kept = earlier.iter().filter(|record| !record.last).chain(latest);
+    let (eventual, others) = results.iter_mut().partition(|result| result.is_eventual);
+    run_checkers(world, &kept.cloned().collect::<Vec<_>>(), eventual);
+    run_checkers(world, world.records(), others);
+    results
+}
+
+/// Whether a host that has booted is down, or has restarted.
+fn has_lost_a_host(world: &World) -> bool {
+    world.hosts.iter().any(|host| match world.incarnation(*host) {
+        0 => false,
+        1 => !world.is_up(*host),
+        _ => true,
+    })
+}
+
+/// Fills in the verdicts of the history checkers among `results`.
+fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut CheckResult>) {
+    results.retain(|result| result.verdict.is_none());
+    let names: Vec<&str> = results.iter().map(|result| result.check.name.as_str()).collect();
+    let verdicts = world.service.check_history(history, &names);
+    assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
+    for (result, verdict) in results.into_iter().zip(verdicts) {
+        result.has_found_nothing = matches!(verdict, Some(Verdict::Vacuous(_)));
+        result.verdict = verdict;
+        if result.has_failed() && !world.operator.submissions.is_empty() {
+            recheck_with_submissions(world, history, result);
+        }
+        if let Some(Verdict::Fail(message, subject)) = &result.verdict
+            && is_excused(world, history, subject)
+        {
+            result.verdict =
+                Some(Verdict::Unknown(Reason::excused(result.name(), message).message));
+        }
+    }
+}
+
+/// Whether a violation cites a successful operation. If not, the check may only miss a reply.
+fn cites_result(history: &ClientHistory, subject: &Subject) -> bool {
+    let mut successes = history.iter().filter(|record| matches!(record.event, HistoryEvent::Ok(_)));
+    successes.any(|record| subject.items.contains(&record.op.to_string()))
+}
+
+/// Whether a check may have failed only because an action has left an operation without a result.
+fn is_excused(world: &World, history: &ClientHistory, subject: &Subject) -> bool {
+    let mut by_hand = history.iter().filter(|record| record.op.client.is_operator());
+    let cites_request = world.operator.has_single_requests
+        && by_hand.any(|record| subject.items.contains(&record.op.to_string()));
+    (world.operator.has_acted_after_heal || cites_request) && !cites_result(history, subject)
+}
+
+/// A client may have read a value that the script has submitted. So a violation counts only if it
+/// remains when each submission is an operation with an unknown outcome.
+fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut CheckResult) {
+    let mut complete = [&world.operator.submissions[..], history].concat();
+    complete.sort_by_key(|record| record.time);
+    match world.service.check_history(&complete, &[result.name()]).pop().flatten() {
+        Some(Verdict::Fail(..)) | None => {}
+        Some(Verdict::Vacuous(why)) => result.verdict = Some(Verdict::Unknown(why)),
+        verdict => result.verdict = verdict,
+    }
+}

@@ -1,0 +1,117 @@
+//! The ways in which a run can end, and the names of the reasons.
+
+use std::fmt;
+
+use seedbed_sim::SimTime;
+use seedbed_sim::control::Limit;
+use serde::{Deserialize, Serialize};
+
+/// The property that a run violates if it panics outside the handlers of nodes.
+pub const RUN_PANICKED: &str = "run-panicked";
+
+/// The property of a run whose seed has generated an invalid scenario. Its verdict is unknown.
+pub const INVALID_SCENARIO: &str = "invalid-scenario";
+
+/// The property of a vacuous run whose workloads completed no operation.
+pub const IDLE_WORKLOADS: &str = "workloads";
+
+/// The property of a run that has reached a limit.
+pub const LIMITS: &str = "limits";
+
+/// The property of a run that an [`Interrupt`](crate::Interrupt) has ended.
+pub const INTERRUPTED: &str = "interrupted";
+
+/// The verdict of a run. In order of precedence: fail, unknown, vacuous, pass.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// Every property held, and every required fault that was due took effect.
+    #[default]
+    Pass,
+    /// Every property held, but a required fault never took effect, or the workloads completed
+    /// nothing.
+    Vacuous,
+    /// A limit or a budget ran out before a verdict, or the system is too slow for its world.
+    Unknown,
+    /// A property was violated.
+    Fail,
+}
+
+/// A finding that does not change the verdict of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Warning {
+    /// The clients finished later than the protocol's bounds expect.
+    SlowRecovery,
+    /// The hosts converged later than the protocol's bound expects.
+    SlowConvergence,
+    /// Fewer than a tenth of the operations succeeded.
+    FewSuccesses,
+    /// A fault took effect, but met no message, no work and no stored data.
+    IdleFault,
+    /// A host has joined, but the checks of convergence read only the initial members.
+    UnreadHost,
+    /// The clients cannot keep up with their rate, so latencies show their queues.
+    OverloadedClients,
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Warning::SlowRecovery => "slow recovery",
+            Warning::SlowConvergence => "slow convergence",
+            Warning::FewSuccesses => "few successes",
+            Warning::IdleFault => "idle fault",
+            Warning::UnreadHost => "unread host",
+            Warning::OverloadedClients => "overloaded clients",
+        })
+    }
+}
+
+/// The reason why a run did not pass.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reason {
+    /// The violated property, or the limit or fault in question.
+    pub(super) property: String,
+    pub(super) message: String,
+}
+
+impl Reason {
+    /// A reason with the name of a property, and its explanation.
+    pub fn new(property: &str, message: String) -> Reason {
+        Reason { property: property.to_owned(), message }
+    }
+
+    /// A missed deadline or expectation that the scenario's `actions` may have caused.
+    pub(super) fn excused(property: &str, message: &str) -> Reason {
+        Reason::new(property, format!("{message}\nthe actions by hand may have caused this"))
+    }
+}
+
+/// The reason why a run ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RunEnd {
+    /// It ended normally.
+    End,
+    /// A property was violated.
+    Violation,
+    /// It has reached a limit of the kernel.
+    Limit(Limit),
+    /// It stopped in the middle of its work, so its history cannot be judged.
+    CutOff(Reason),
+    /// Its time was over before its script or search. Its history can still be judged.
+    Unfinished(Reason),
+}
+
+impl RunEnd {
+    /// The run has reached `--until`.
+    pub(crate) fn stopped_at(time: SimTime) -> RunEnd {
+        RunEnd::CutOff(Reason::new("until", format!("the run was stopped at {time}")))
+    }
+
+    /// The run has not reached a milestone without which it tests nothing.
+    pub(crate) fn before_milestone(name: &str, time: SimTime) -> RunEnd {
+        let why = format!("the run ended at {time}, before the milestone `{name}`");
+        RunEnd::CutOff(Reason::new(name, why))
+    }
+}

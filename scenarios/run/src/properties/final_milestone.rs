@@ -1,0 +1,33 @@
+//! A protocol that tests itself decides when the run is over.
+
+use seedbed_interface::Contract;
+
+use crate::drive::{Driver, Finding, FinishedRun, Judgement, Property};
+use crate::measure::Measurements;
+use crate::outcome::RunEnd;
+
+pub(super) struct FinalMilestone {
+    name: &'static str,
+}
+
+impl FinalMilestone {
+    pub(super) fn of(contract: &Contract) -> Option<FinalMilestone> {
+        contract.final_milestone.map(|name| FinalMilestone { name })
+    }
+}
+
+impl Property for FinalMilestone {
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        if run.injector.healed {
+            run.extend_to_milestone(self.name)?;
+            if !run.awaits_milestone() {
+                return Ok(());
+            }
+        }
+        Err(RunEnd::before_milestone(self.name, run.world.now()))
+    }
+
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        vec![Finding::of_check(self.name, run.if_complete(Judgement::Held))]
+    }
+}

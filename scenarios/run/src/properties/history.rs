@@ -1,0 +1,188 @@
+//! The history checks. While only checks of convergence fail, the clients read again later.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use seedbed_interface::Verdict;
+use seedbed_sim::control::Limit;
+use seedbed_sim::{NodeId, Target};
+
+use crate::checks::plan::Origin;
+use crate::drive::progress::{Awaited, PATIENCE, approximate};
+use crate::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
+use crate::faults::list;
+use crate::history::growing::earliest_violation;
+use crate::history::{CheckResult, check_history, history_checks};
+use crate::measure::Measurements;
+use crate::outcome::{RunEnd, Warning};
+
+#[derive(Default)]
+pub(super) struct HistoryChecks {
+    /// `None` if the history must still be checked.
+    results: RefCell<Option<Vec<CheckResult>>>,
+}
+
+impl Property for HistoryChecks {
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let results = check_until_converged(run)?;
+        let has_failed = results.iter().any(CheckResult::has_failed);
+        if run.injector.healed && results.iter().any(|result| result.is_eventual) {
+            warn_of_unread_hosts(run);
+        }
+        // Later actions add to the history.
+        if has_failed || run.scenario.actions.is_empty() {
+            self.results.replace(Some(results));
+        }
+        // The verdict is known, so no other property needs to extend the run.
+        if has_failed { Err(RunEnd::End) } else { Ok(()) }
+    }
+
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        let early = judges_prefixes(run).then(|| earliest_violation(&run.world));
+        let early = early.flatten().map(|violation| {
+            let name = violation.property.clone();
+            Finding::of_check(&name, Judgement::Violated(Box::new(violation)))
+        });
+        if early.is_some() || !run.has_whole_history() {
+            let skipped = history_checks(&run.world).map(|planned| {
+                Finding::of_check(&planned.check.name, Judgement::skipped(ENDED_EARLY))
+            });
+            return early.into_iter().chain(skipped).collect();
+        }
+
+        let results = self.results.take().unwrap_or_else(|| check_history(&run.world));
+        // A default check may be meant for another workload. But one must judge this workload.
+        let is_unjudged =
+            run.world.operations().ok > 0 && results.iter().all(|result| result.has_found_nothing);
+        results.into_iter().map(|result| finding_of(result, is_unjudged, run)).collect()
+    }
+}
+
+/// Only the protocol knows whether a spare host has become a replica, so no final read asks one.
+fn warn_of_unread_hosts(run: &mut Driver<'_>) {
+    let world = &*run.world;
+    let has_joined =
+        |host: &NodeId| world.is_up(*host) && world.members().binary_search(host).is_err();
+    let joined: Vec<NodeId> = world.hosts.iter().copied().filter(has_joined).collect();
+    if joined.is_empty() {
+        return;
+    }
+    let reads = world.service.final_operations(&joined);
+    if reads.iter().any(|(_, target)| matches!(target, Target::Host(_))) {
+        let message = format!(
+            "the final reads asked only the initial members, and not {}; to check a late host, \
+             list it in `nodes` and crash it at 0s",
+            list(&joined)
+        );
+        run.warnings.insert(Warning::UnreadHost, message);
+    }
+}
+
+/// Whether to look for a wrong result in the history so far. No later event can make it right, so
+/// a run that cannot go on still fails by it.
+fn judges_prefixes(run: &FinishedRun<'_>) -> bool {
+    let options = run.request.options;
+    let cannot_go_on = match run.end {
+        // These two can depend on real time, so a replay might end elsewhere.
+        RunEnd::Limit(Limit::Interrupt | Limit::Obstacle) => false,
+        RunEnd::Limit(_) => true,
+        RunEnd::CutOff(_) => options.until_ns.is_none_or(|until| run.world.now().nanos() < until),
+        RunEnd::End | RunEnd::Violation | RunEnd::Unfinished(_) => false,
+    };
+    cannot_go_on || options.checks_growing_history
+}
+
+fn finding_of(result: CheckResult, is_unjudged: bool, run: &FinishedRun<'_>) -> Finding {
+    let name = result.name().to_owned();
+    let is_default = matches!(result.origin, Origin::Default | Origin::WithoutCrashes);
+    let lacks_final_reads =
+        result.is_eventual && result.has_found_nothing && !run.world.clients().have_finished();
+    let is_needed = run.request.scenario.expects_work() && (is_unjudged || lacks_final_reads);
+    let judgement = match result.verdict.expect("each history check has run") {
+        Verdict::Pass => Judgement::Held,
+        Verdict::Fail(message, subject) => {
+            return Finding::violation(&name, message, subject, &run.world);
+        }
+        Verdict::Vacuous(why) if is_default && is_needed => Judgement::Vacuous(why),
+        Verdict::Vacuous(why) if is_default => Judgement::Skipped(why),
+        Verdict::Unknown(why) if is_default => {
+            Judgement::Undecided(format!("{why}\nthis check runs by default; `checks` replaces it"))
+        }
+        Verdict::Vacuous(why) | Verdict::Unknown(why) => Judgement::Undecided(why),
+    };
+    Finding::of_check(&name, judgement)
+}
+
+/// The first failed check, if each failed one may still pass after more time.
+fn unconverged(results: &[CheckResult]) -> Option<&CheckResult> {
+    let mut failed = results.iter().filter(|result| result.has_failed());
+    failed.clone().next().filter(|_| failed.all(|result| result.is_eventual))
+}
+
+/// Checks the history. While only eventual checks fail, lets the hosts converge further and repeats
+/// the final operations.
+fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEnd> {
+    let mut results = check_history(run.world);
+    let heal_at = run.injector.heal_at.filter(|_| run.injector.healed);
+    let (Some(heal_at), Some(failed)) = (heal_at, unconverged(&results)) else {
+        return Ok(results);
+    };
+    if !run.world.clients().have_finished() {
+        if !await_reads(run, failed.name())? {
+            return Ok(results);
+        }
+        results = check_history(run.world);
+    }
+
+    // Many protocols state no time to converge, although they need some.
+    let expected = run.world.finals.convergence;
+    let estimate = if expected.is_zero() { run.progress.estimate } else { expected };
+    let mut waited = expected;
+    while let Some(failed) = unconverged(&results) {
+        let description = format!(
+            "the final reads violated `{}` {} after the heal",
+            failed.name(),
+            approximate(waited)
+        );
+        run.progress.suspicion = None;
+        let wait = Awaited {
+            property: failed.name(),
+            description: &description,
+            since: heal_at,
+            missing_at: heal_at.saturating_add(waited),
+            estimate,
+        };
+        let Some(deadline) = run.deadline_for(&wait)? else { return Ok(results) };
+        // The fast world gets one round soon, and one at the end of its budget.
+        let elapsed = run.world.now() - heal_at;
+        let next = match run.time_in_fast_world() {
+            None => waited.saturating_mul(2),
+            Some(Duration::ZERO) => elapsed.saturating_add(estimate.saturating_mul(PATIENCE)),
+            Some(_) => Duration::MAX,
+        };
+        waited = next.min(deadline - heal_at).max(elapsed);
+        run.repeat_final_operations(waited - elapsed)?;
+        // An incomplete round cannot clear the hosts, so the previous one decides.
+        if !await_reads(run, failed.name())? {
+            return Ok(results);
+        }
+        results = check_history(run.world);
+    }
+
+    if !results.iter().any(CheckResult::has_failed) && run.progress.stall.is_none() {
+        let (waited, expected) = (approximate(waited), approximate(expected));
+        let message = format!(
+            "the final reads were correct only {waited} after the heal; the protocol expects \
+             {expected}"
+        );
+        run.warnings.insert(Warning::SlowConvergence, message);
+    }
+    Ok(results)
+}
+
+/// Waits for a round of final reads, even if the protocol does not promise that clients finish.
+/// Returns false if they never do.
+fn await_reads(run: &mut Driver<'_>, check: &str) -> Result<bool, RunEnd> {
+    let description = format!("the final reads for `{check}` were not complete");
+    run.await_progress(check, &description, |world| !world.clients().have_finished())
+}

@@ -1,0 +1,93 @@
+//! `stable-leader`: the leader at the first fault keeps its term.
+
+use std::cell::Cell;
+
+use seedbed_format::Scenario;
+use seedbed_interface::STABLE_LEADER;
+use seedbed_sim::{NodeId, SimTime};
+
+use super::unwatched;
+use crate::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
+use crate::measure::Measurements;
+use crate::outcome::RunEnd;
+use crate::world::World;
+
+#[derive(Default)]
+pub(super) struct StableLeader {
+    first: Cell<Option<Leadership>>,
+    /// The leader at the kernel's latest stop, before any fault of that moment.
+    latest: Cell<Option<(SimTime, Leadership)>>,
+}
+
+/// A leader and its term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Leadership {
+    host: NodeId,
+    term: Option<u64>,
+}
+
+impl StableLeader {
+    pub(super) fn of(scenario: &Scenario) -> Option<StableLeader> {
+        scenario.has_check(STABLE_LEADER).then(StableLeader::default)
+    }
+
+    /// The first leader that has met a fault. One that appears after the faults has met none.
+    fn find_first(&self, run: &Driver<'_>) -> Option<Leadership> {
+        if let (None, Some((time, leadership))) = (self.first.get(), self.latest.get())
+            && run.injector.spans.iter().any(|span| span.covers(time))
+        {
+            self.first.set(Some(leadership));
+        }
+        self.first.get()
+    }
+
+    fn look(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        let Some(first) = self.find_first(run) else { return Ok(()) };
+        let current = leadership_in(run.world);
+        let change = match current {
+            Some(current) if current == first => return Ok(()),
+            Some(current) if current.host == first.host => "it was elected again".to_owned(),
+            Some(current) => format!("{} has replaced it", current.host),
+            None if !run.world.is_up(first.host) => "it is down".to_owned(),
+            None => "it has stepped down".to_owned(),
+        };
+        let term = first.term.map(|term| format!(" in term {term}")).unwrap_or_default();
+        let message =
+            format!("{} was the leader{term} at the first fault, but {change}", first.host);
+        run.miss(Claim::Expectation, STABLE_LEADER, message)
+    }
+}
+
+impl Property for StableLeader {
+    fn on_stop(&self, run: &Driver<'_>) {
+        if self.find_first(run).is_none() {
+            self.latest.set(leadership_in(run.world).map(|leader| (run.world.now(), leader)));
+            // An active fault may end at this stop.
+            self.find_first(run);
+        }
+    }
+
+    fn on_wake(&self, run: &mut Driver<'_>, _: Alarm) -> Result<(), RunEnd> {
+        self.look(run)
+    }
+
+    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+        self.look(run)
+    }
+
+    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+        let judgement = match self.first.get() {
+            Some(_) => Judgement::Held,
+            None => unwatched(
+                run.request.scenario,
+                STABLE_LEADER,
+                "no fault began while there was a leader",
+            ),
+        };
+        vec![Finding::of_check(STABLE_LEADER, run.if_complete(judgement))]
+    }
+}
+
+fn leadership_in(world: &World) -> Option<Leadership> {
+    world.leader().map(|host| Leadership { host, term: world.term(host) })
+}

@@ -1,0 +1,204 @@
+//! Formatting of values for people.
+
+use std::collections::BTreeSet;
+
+use seedbed_format::Nanos;
+use seedbed_sim::Probability;
+
+/// Whether a measure is in nanoseconds.
+#[must_use]
+pub fn is_time_measure(name: &str) -> bool {
+    name.ends_with("_ns") || name.starts_with("milestones")
+}
+
+/// Rounds a value of the measure `name`. Times get a unit.
+#[must_use]
+pub fn format_measure(name: &str, value: f64) -> String {
+    match is_time_measure(name) {
+        true => Nanos(value as u64).approximate(),
+        false if value.abs() >= 1e4 => value.round().to_string(),
+        false => ((value * 1e4).round() / 1e4).to_string(),
+    }
+}
+
+/// A count with its noun: `1 run`, `2 runs`.
+#[must_use]
+pub fn count_of(count: u64, noun: &str) -> String {
+    format!("{count} {}", pluralize(count, noun))
+}
+
+/// The form of `noun` that follows `count`: `run` or `runs`.
+#[must_use]
+pub fn pluralize(count: u64, noun: &str) -> String {
+    format!("{noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// A probability as `12.5%`.
+pub(crate) fn percent(chance: Probability) -> String {
+    format!("{}%", (chance.ratio() * 1e8).round() / 1e6)
+}
+
+/// A text for a medium without a font for code. A name such as `pre_vote` loses its backticks.
+/// Ordinary words get single quotes in their place.
+#[must_use]
+pub fn plain(text: &str) -> String {
+    let mut plain = String::new();
+    let mut rest = text;
+    while let Some((before, opened)) = rest.split_once('`')
+        && let Some((code, after)) = opened.split_once('`')
+    {
+        let is_name = !code.contains(' ') && !code.chars().all(char::is_alphabetic);
+        let quote = if is_name { "" } else { "'" };
+        plain.extend([before, quote, code, quote]);
+        rest = after;
+    }
+    plain + rest
+}
+
+/// Virtual time: `3.412s`.
+#[must_use]
+pub fn seconds(time_ns: u64) -> String {
+    let text = format!("{}.{:09}", time_ns / 1_000_000_000, time_ns % 1_000_000_000);
+    // Less than a millisecond is shown to the nanosecond.
+    let kept = if (1..1_000_000).contains(&time_ns) { text.len() } else { text.len() - 6 };
+    format!("{}s", &text[..kept])
+}
+
+/// Replaces the middle of a text by ` ... ` if it has more than `room` characters. The end stays,
+/// because logs and appended values change there.
+#[must_use]
+pub fn abridge(text: &str, room: usize) -> String {
+    let count = text.chars().count();
+    if count <= room {
+        return text.to_owned();
+    }
+    let tail = room / 3;
+    let letters: Vec<char> = text.chars().collect();
+    // A part of a number would read as another number.
+    let splits_number = |at: &usize| {
+        letters
+            .get(at.wrapping_sub(1)..=*at)
+            .is_some_and(|pair| pair.iter().all(char::is_ascii_digit))
+    };
+    let (head_end, tail_start) = (room.saturating_sub(tail + 5), count - tail);
+    let head_end = (1..=head_end).rfind(|at| !splits_number(at)).unwrap_or(head_end);
+    let tail_start = (tail_start..count).find(|at| !splits_number(at)).unwrap_or(tail_start);
+    let [head, tail] = [&letters[..head_end], &letters[tail_start..]].map(String::from_iter);
+    format!("{head} ... {tail}")
+}
+
+/// Shortens a text to about `room` characters, and keeps the words that are `wanted`. Replaces
+/// each gap by `...`.
+#[must_use]
+pub fn abridge_around(text: &str, room: usize, wanted: impl Fn(&str) -> bool) -> String {
+    if text.len() <= room {
+        return text.to_owned();
+    }
+    let words: Vec<&str> = text.split(' ').collect();
+    let wanted: Vec<usize> = (0..words.len()).filter(|at| wanted(words[*at])).collect();
+    keep_words(&words, room, &wanted)
+}
+
+/// Shortens `text` to about `room` characters, and keeps the part in which it differs from `other`.
+#[must_use]
+pub fn abridge_difference(text: &str, other: &str, room: usize) -> String {
+    if text.len() <= room {
+        return text.to_owned();
+    }
+    let words: Vec<&str> = text.split(' ').collect();
+    let others: Vec<&str> = other.split(' ').collect();
+    let first = words.iter().zip(&others).take_while(|(one, other)| one == other).count();
+    let first = first.min(words.len() - 1);
+    if words[first].len() > room / 2 {
+        // Words do not help here, so cut between characters.
+        let common =
+            text.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
+        let skipped = common.saturating_sub(room / 4);
+        let rest: String = text.chars().skip(skipped).collect();
+        return format!("{}{}", if skipped > 0 { "... " } else { "" }, abridge(&rest, room));
+    }
+    let known: BTreeSet<&str> = others.iter().map(|word| word.trim_matches(['[', ']'])).collect();
+    let is_new = |at: &usize| !known.contains(words[*at].trim_matches(['[', ']']));
+    let wanted: Vec<usize> = (0..words.len()).filter(is_new).chain([first]).collect();
+    keep_words(&words, room, &wanted)
+}
+
+/// Keeps the words at the positions `wanted`, then the first and the last word, then the neighbours
+/// of all those, as long as they fit.
+fn keep_words(words: &[&str], room: usize, wanted: &[usize]) -> String {
+    if wanted.is_empty() {
+        return abridge(&words.join(" "), room);
+    }
+    let neighbours = wanted.iter().flat_map(|at| [at.saturating_sub(1), at + 1]);
+    let order = wanted.iter().copied().chain([0, words.len() - 1]).chain(neighbours);
+    let (mut kept, mut used) = (BTreeSet::new(), 0);
+    for at in order.filter(|at| *at < words.len()) {
+        if (kept.is_empty() || used + words[at].len() < room) && kept.insert(at) {
+            used += words[at].len() + 1;
+        }
+    }
+    let mut parts: Vec<String> = Vec::new();
+    for (at, word) in words.iter().enumerate() {
+        if kept.contains(&at) {
+            parts.push(abridge(word, room));
+        } else if at == 0 || kept.contains(&(at - 1)) {
+            parts.push("...".to_owned());
+        }
+    }
+    parts.join(" ")
+}
+
+/// Truncates the durations in `Debug` output to three decimals. `Duration` prints up to nine.
+pub(crate) fn shorten_durations(text: String) -> String {
+    // This fast path matters because every trace line passes through here. Few lines contain a
+    // decimal number.
+    let ends_with_digit = |start: &str| start.ends_with(|letter: char| letter.is_ascii_digit());
+    if !text.match_indices('.').any(|(at, _)| ends_with_digit(&text[..at])) {
+        return text;
+    }
+    let mut short = String::with_capacity(text.len());
+    for (index, part) in text.split_inclusive('.').enumerate() {
+        let rest = part.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        let unit = rest.split(|letter: char| !letter.is_alphanumeric()).next();
+        if index > 0 && part.len() - rest.len() > 3 && matches!(unit, Some("s" | "ms")) {
+            short.extend([&part[..3], rest]);
+        } else {
+            short.push_str(part);
+        }
+    }
+    short
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_pairs_of_backticks_are_replaced() {
+        assert_eq!(plain("`get x` missed `k1`, ` alone"), "'get x' missed k1, ` alone");
+    }
+
+    #[test]
+    fn short_times_are_shown_to_the_nanosecond() {
+        assert_eq!(seconds(3_412_345_678), "3.412s");
+        assert_eq!(seconds(0), "0.000s");
+        assert_eq!(seconds(999), "0.000000999s");
+        assert_eq!(seconds(60_000_000_000), "60.000s");
+    }
+
+    #[test]
+    fn a_shortened_value_keeps_the_part_that_differs() {
+        let all: Vec<String> = (100..140).map(|item| item.to_string()).collect();
+        let (before, after) = (all.join(" "), all.join(" ").replace("120 ", ""));
+        assert_eq!(abridge_difference(&before, &after, 24), "100 ... 119 120 121 ... 139");
+        assert_eq!(abridge_difference(&after, &before, 24), "100 ... 119 121 122 ... 139");
+        let [one, other] = ["a", "b"].map(|middle| format!("{middle:-^400}"));
+        assert!(abridge_difference(&one, &other, 24).contains("-a-"));
+    }
+
+    #[test]
+    fn only_durations_are_shortened() {
+        let short = shorten_durations("Grant(2.852980745s, 1.234567ms, 1.5s, n1#1.12345)".into());
+        assert_eq!(short, "Grant(2.852s, 1.234ms, 1.5s, n1#1.12345)");
+    }
+}

@@ -1,0 +1,125 @@
+//! The third stage of a run: folds the findings of its properties into a verdict.
+
+mod conditions;
+pub(super) mod limits;
+
+use seedbed_sim::control::Violation;
+use seedbed_sim::{VecMap, VecSet};
+
+pub(super) use self::conditions::FailedRun;
+use crate::checks::report::CheckReport;
+use crate::drive::{Finding, FinishedRun, Judgement, Property, Scope};
+use crate::measure::Measurements;
+use crate::outcome::{Reason, RunEnd, Verdict, Warning};
+
+/// A verdict and its evidence.
+pub(super) struct Conclusion {
+    pub(super) verdict: Verdict,
+    /// Invariant: only a pass has no reason.
+    pub(super) reason: Option<Reason>,
+    /// In order. Invariant: only a failure has any.
+    pub(super) violations: Vec<Violation>,
+    pub(super) checks: CheckReport,
+    pub(super) warnings: VecMap<Warning, String>,
+}
+
+pub(super) fn decide(
+    run: &FinishedRun<'_>,
+    properties: &[Box<dyn Property>],
+    measured: &Measurements,
+) -> Conclusion {
+    let mut findings = Vec::from_iter(finding_of_end(run));
+    findings.extend(run.misses.iter().cloned());
+    for property in properties {
+        findings.extend(property.report(run, measured));
+    }
+    let checks = report_of(&findings);
+
+    let mut violations = Vec::new();
+    let mut undecided = None;
+    let mut vacuous = None;
+    for Finding { property, judgement, .. } in findings {
+        match judgement {
+            Judgement::Held | Judgement::Skipped(_) => {}
+            Judgement::Vacuous(message) => vacuous = vacuous.or(Some(Reason { property, message })),
+            Judgement::Undecided(message) => {
+                undecided = undecided.or(Some(Reason { property, message }));
+            }
+            Judgement::Violated(violation) => violations.push(*violation),
+        }
+    }
+    // The sort is stable, so the violations of one event keep the order of their properties.
+    violations.sort_by_key(|violation| (violation.time, violation.event));
+    assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
+
+    // A violation counts even in an incomplete run. Only a complete run shows that it has tested
+    // nothing.
+    let (verdict, reason) = if let Some(first) = violations.first() {
+        (Verdict::Fail, Some(Reason::new(&first.property, first.message.clone())))
+    } else if undecided.is_some() {
+        (Verdict::Unknown, undecided)
+    } else if vacuous.is_some() {
+        (Verdict::Vacuous, vacuous)
+    } else {
+        assert_eq!(run.end, RunEnd::End, "only a complete run can pass");
+        (Verdict::Pass, None)
+    };
+    let mut warnings = run.warnings.clone();
+    if verdict == Verdict::Pass {
+        if let Some(message) = measured.demand.describe_few_successes() {
+            warnings.insert(Warning::FewSuccesses, message);
+        } else if let Some(message) = measured.demand.describe_overload() {
+            warnings.insert(Warning::OverloadedClients, message);
+        }
+    }
+    Conclusion { verdict, reason, violations, checks, warnings }
+}
+
+/// The reason why the run did not reach its end, unless that was a violation.
+fn finding_of_end(run: &FinishedRun<'_>) -> Option<Finding> {
+    let Reason { property, message } = match &run.end {
+        RunEnd::End | RunEnd::Violation => return None,
+        RunEnd::CutOff(reason) | RunEnd::Unfinished(reason) => reason.clone(),
+        RunEnd::Limit(limit) => {
+            let mut message = limits::describe(*limit, &run.request.scenario.limits, &run.world);
+            if let Some(suspicion) = &run.progress.suspicion {
+                message += &format!("\nthe run went on because {suspicion}");
+            }
+            Reason::new(limits::property_of(*limit, &run.world), message)
+        }
+    };
+    Some(Finding::of_run(&property, Judgement::Undecided(message)))
+}
+
+/// Lists the findings as checked or skipped. If a property has several, a violation counts most,
+/// and then the first reason why it has no verdict.
+fn report_of(findings: &[Finding]) -> CheckReport {
+    let violations = findings.iter().filter(|finding| finding.is_violation());
+    let violated: VecSet<&str> = violations.map(|finding| finding.property.as_str()).collect();
+    let listed = findings.iter().filter(|finding| finding.scope != Scope::Run);
+
+    let mut report = CheckReport::default();
+    for Finding { property, judgement, .. } in listed.clone() {
+        let (Judgement::Skipped(why) | Judgement::Vacuous(why) | Judgement::Undecided(why)) =
+            judgement
+        else {
+            continue;
+        };
+        if !violated.contains(&property.as_str()) {
+            let why = why.lines().next().unwrap_or_default();
+            let why = why.strip_prefix(&format!("{property}: ")).unwrap_or(why);
+            report.skipped.entry(property.clone()).or_insert_with(|| why.to_owned());
+        }
+    }
+    for finding in listed {
+        if report.skipped.contains_key(&finding.property) {
+            continue;
+        }
+        if finding.scope == Scope::Invariant {
+            report.invariants += 1;
+        } else {
+            report.checked.insert(finding.property.clone());
+        }
+    }
+    report
+}
