@@ -1,4 +1,7 @@
 //! The first stage of a run: builds a simulation from a scenario and a seed.
+//!
+//! `setup/` computes the hosts, links and clients. This file starts the kernel with them, and
+//! attaches the invariants, the recordings and the fault injector.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -23,12 +26,16 @@ use crate::world::{World, is_measured};
 /// A simulation before its first event.
 pub(super) struct ReadyRun<'a> {
     pub(super) request: RunRequest<'a>,
+    /// The kernel with the protocol on its hosts.
     pub(super) world: World,
     pub(super) injector: FaultInjector,
+    /// The state of the steps that a script, a click or a test gives.
     pub(super) steps: StepLog,
     /// The planned schedule, if the scenario has a search.
-    pub(super) search: Option<PlannedSchedule>,
+    pub(super) schedule: Option<PlannedSchedule>,
+    /// The operations that hosts have applied, for a script's expectations.
     pub(super) ledger: Rc<RefCell<Ledger>>,
+    /// The promises that the options of all hosts share.
     pub(super) contract: Contract,
     /// Whether the protocol promises that the clients finish.
     pub(super) checks_liveness: bool,
@@ -40,76 +47,109 @@ pub(super) fn prepare<'a>(
     allowed: &AllowedPrograms,
     search: Option<SearchFn>,
 ) -> Result<ReadyRun<'a>, Reason> {
-    let built = match build(request.protocol, request.scenario, request.seed) {
-        Ok(built) => built,
+    let setup = match build(request.protocol, request.scenario, request.seed) {
+        Ok(setup) => setup,
         Err(error) => panic!("{error}: scenarios are validated before they run"),
     };
     // Every run passes this place, and a seed may have generated the program.
-    allowed.check(&built.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
-    if search.is_none() && !request.scenario.search.is_empty() {
-        return Err(Reason::new(INVALID_SCENARIO, "this run cannot search".to_owned()));
-    }
-    Ok(assemble(request, built, search))
-}
+    allowed.check(&setup.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
 
-fn assemble(request: RunRequest<'_>, built: RunSetup, search: Option<SearchFn>) -> ReadyRun<'_> {
+    // The terms say which promises apply to this scenario. The plan lists the resulting checks.
     let RunRequest { protocol, scenario, seed, options } = request;
-    let terms = Terms::new(scenario, protocol, &built);
-    let is_sticky = built.workloads.iter().all(|workload| workload.is_sticky);
+    let terms = Terms::new(scenario, protocol, &setup);
+    let is_sticky = setup.workloads.iter().all(|workload| workload.is_sticky);
     let plan = CheckPlan::new(&terms, protocol, is_sticky);
-    let is_checked = |name: &str| terms.why_unchecked(name).is_none();
-    let factory =
-        |checks| built.simulation(protocol, &|name| checks && is_checked(name), &|_| false);
-    let search = search.filter(|_| !scenario.search.is_empty()).map(|search| {
-        search(&SearchTask {
-            request,
-            members: &built.topology.members,
-            select: &|targets| built.topology.fixed_targets(targets),
-            checks: &plan.unconditional_names(),
-            factory: &factory,
-        })
-    });
-    let plan = RefCell::new(plan);
-    let is_checked = |name: &str| plan.borrow_mut().add_invariant(&terms, name);
+    let schedule = plan_schedule(request, &setup, &terms, &plan, search)?;
 
-    let vocabulary = protocol.vocabulary();
-    let mut run =
-        built.simulation(protocol, &is_checked, &|name| is_measured(&vocabulary, scenario, name));
-    let mut plan = plan.into_inner();
-    plan.reject_unchecked_invariants(&vocabulary);
-    let ledger = attach_ledger(run.kernel_mut(), scenario, protocol.service());
-    apply_options(run.kernel_mut(), options);
+    let injector = FaultInjector::new(scenario, seed, &setup);
+    let steps = StepLog::new(&setup.contract);
+    let mut world = start_world(request, setup, &terms, plan);
+    let ledger = attach_ledger(&mut world, scenario, protocol.service());
+    apply_options(&mut world, options);
     if needs_manual_control(scenario) {
-        run.kernel_mut().manual_mut().enable();
+        world.manual_mut().enable();
     }
-    let recorder = (options.trace != TraceLevel::Off).then(|| {
-        let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
-        run.kernel_mut().set_tracer(Box::new(SharedRecorder(recorder.clone())));
-        if options.trace == TraceLevel::Full && !options.states.is_empty() {
-            run.kernel_mut().add_observer(Box::new(SharedRecorder(recorder.clone())));
-        }
-        recorder
-    });
-    let meter = options.series.map(|series| {
-        run.keep_host_times();
-        Box::new(Meter::new(scenario, series, &*run))
-    });
+    attach_recordings(&mut world, request);
 
-    let injector = FaultInjector::new(scenario, seed, &built);
-    let steps = StepLog::new(&built.contract);
-    let mut world = World::new(protocol, run, built, vocabulary, scenario.protocol.is_list());
-    world.meter = meter;
-    world.tracing.fault_hosts = (options.trace == TraceLevel::Full).then(Vec::new);
-    world.tracing.recorder = recorder;
-    world.check_plan = plan;
-    let without_liveness = terms.why_unchecked(CLIENTS_FINISHED);
-    if let Some(reason) = without_liveness {
-        world.check_plan.skip(CLIENTS_FINISHED, reason);
-    }
-    let checks_liveness = without_liveness.is_none();
     let contract = terms.common_contract();
     world.finals.convergence = contract.convergence_time;
-    ReadyRun { request, world, injector, steps, search, ledger, contract, checks_liveness }
+    let checks_liveness = terms.why_unchecked(CLIENTS_FINISHED).is_none();
+    Ok(ReadyRun { request, world, injector, steps, schedule, ledger, contract, checks_liveness })
+}
+
+/// Runs the scenario's search, if it has one. The search has simulations of its own.
+fn plan_schedule(
+    request: RunRequest<'_>,
+    setup: &RunSetup,
+    terms: &Terms<'_>,
+    plan: &CheckPlan,
+    search: Option<SearchFn>,
+) -> Result<Option<PlannedSchedule>, Reason> {
+    if request.scenario.search.is_empty() {
+        return Ok(None);
+    }
+    let Some(search) = search else {
+        return Err(Reason::new(INVALID_SCENARIO, "this run cannot search".to_owned()));
+    };
+    let factory = |with_invariants: bool| {
+        let is_checked = |name: &str| with_invariants && terms.why_unchecked(name).is_none();
+        let is_measured = |_: &str| false;
+        setup.simulation(request.protocol, &is_checked, &is_measured)
+    };
+    Ok(Some(search(&SearchTask {
+        request,
+        members: &setup.topology.members,
+        select: &|targets| setup.topology.fixed_targets(targets),
+        checks: &plan.unconditional_names(),
+        factory: &factory,
+    })))
+}
+
+/// Starts the protocol with the invariants and measures that apply, and completes the plan.
+fn start_world(
+    request: RunRequest<'_>,
+    setup: RunSetup,
+    terms: &Terms<'_>,
+    plan: CheckPlan,
+) -> World {
+    let RunRequest { protocol, scenario, .. } = request;
+    let vocabulary = protocol.vocabulary();
+
+    // The protocol offers each of its invariants. The plan notes it as checked or as skipped.
+    let plan = RefCell::new(plan);
+    let register_invariant = |name: &str| plan.borrow_mut().add_invariant(terms, name);
+    let wants_measure = |name: &str| is_measured(&vocabulary, scenario, name);
+    let simulation = setup.simulation(protocol, &register_invariant, &wants_measure);
+
+    let mut plan = plan.into_inner();
+    plan.reject_unchecked_invariants(&vocabulary);
+    if let Some(reason) = terms.why_unchecked(CLIENTS_FINISHED) {
+        plan.skip(CLIENTS_FINISHED, reason);
+    }
+    let mut world =
+        World::new(protocol, simulation, setup, vocabulary, scenario.protocol.is_list());
+    world.check_plan = plan;
+    world
+}
+
+/// Attaches the trace and the time series, if the caller wants them. Neither changes the run.
+fn attach_recordings(world: &mut World, request: RunRequest<'_>) {
+    let RunRequest { protocol, scenario, options, .. } = request;
+    if options.trace != TraceLevel::Off {
+        let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
+        let is_full = options.trace == TraceLevel::Full;
+        world.set_tracer(Box::new(SharedRecorder(recorder.clone())));
+        // Only an observer sees the state of a node, which is expensive to record.
+        if is_full && !options.states.is_empty() {
+            world.add_observer(Box::new(SharedRecorder(recorder.clone())));
+        }
+        world.tracing.fault_hosts = is_full.then(Vec::new);
+        world.tracing.recorder = Some(recorder);
+    }
+    if let Some(series) = options.series {
+        world.run.keep_host_times();
+        world.meter = Some(Box::new(Meter::new(scenario, series, &*world.run)));
+    }
 }
 
 fn apply_options(kernel: &mut Kernel, options: &RunOptions) {

@@ -49,7 +49,7 @@
 //! builds a `FaultTarget`: faults of the kernel, and a text for traces. The runner counts and ends
 //! it. Healing a host releases all of an `of_hosts`, but only the host's links of an `of_links`.
 //!
-//! If the kernel lacks the effect, add a variant to its `Fault` in `sim`. Add it at the end,
+//! If the kernel lacks the effect, add a variant to `KernelFault` in `sim`. Add it at the end,
 //! because digests include its number.
 //!
 //! ## 3. Let seeds choose it (optional)

@@ -1,12 +1,22 @@
-//! The main loop of a run: passes wake-ups to the fault injector and the properties, and detects
-//! the end.
+//! The main loop of a run.
+//!
+//! `execute/direct.rs` calls `start`, lets the script call `advance`, and then calls `finish`. The
+//! kernel runs events by itself, and returns to the driver mainly for two reasons:
+//!
+//! - A *wake-up* is a time that the injector, a property or the driver has asked for. Each knows
+//!   its own wake-ups by their tags. A property holds its tag as an [`Alarm`].
+//! - A *watch* is a condition, such as a milestone, that has become true.
+//!
+//! `Err(RunEnd)` means that the run is over, for any reason, so that `?` leaves all callers.
+//! `RunEnd::End` is the planned end, and `ending.rs` decides when that is.
 
 use std::time::Duration;
 
-use seedbed_format::{Nanos, Scenario};
+use seedbed_format::Scenario;
 use seedbed_sim::control::{Condition, NODE_PANICKED, Stop};
 use seedbed_sim::{SimTime, VecMap};
 
+use super::ending::{Ending, MILESTONE_PATIENCE};
 use super::progress::Stages;
 use super::property::{Alarm, Claim, Finding, Judgement, Property};
 use crate::faults::FaultInjector;
@@ -14,13 +24,6 @@ use crate::outcome::{RunEnd, Warning};
 use crate::request::RunOptions;
 use crate::steps::StepLog;
 use crate::world::World;
-
-/// A run that waits for a condition continues for this long, then for twice as long, and so on.
-const FIRST_EXTENSION: Duration = Duration::from_millis(100);
-/// A run waits this long for a milestone that has no deadline. It is then unknown.
-const MILESTONE_PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
-/// A run lasts at least this long after its last action.
-const TIME_AFTER_ACTIONS: Duration = Duration::from_secs(5);
 
 /// A run in progress.
 pub(crate) struct Driver<'a> {
@@ -38,25 +41,21 @@ pub(crate) struct Driver<'a> {
     agenda: Agenda,
 }
 
-/// Decides when the run ends.
-pub(crate) struct Ending {
-    at: SimTime,
-    /// The watch id of the milestone that ends the run sooner.
-    watch: Option<u64>,
-    has_reached_milestone: bool,
-    /// While this is set, reaching the milestone does not end the run.
-    pub(crate) awaits_script: bool,
-}
-
 /// The wake-ups and milestones at which the driver itself must act.
 #[derive(Default)]
 struct Agenda {
     /// By the tag of their wake-up.
     reminders: VecMap<u64, Reminder>,
-    /// The watch id and the name of the milestone of `faults_after`, until the run reaches it.
-    faults_watch: Option<(u64, String)>,
+    /// The milestone of `faults_after`, until the run reaches it.
+    faults_watch: Option<MilestoneWatch>,
     /// The same for `end.heal_when`.
-    heal_watch: Option<(u64, String)>,
+    heal_watch: Option<MilestoneWatch>,
+}
+
+/// A milestone at which the kernel will return.
+pub(super) struct MilestoneWatch {
+    pub(super) id: u64,
+    name: String,
 }
 
 /// Work that the driver must do at a wake-up.
@@ -115,79 +114,9 @@ impl<'a> Driver<'a> {
         }
     }
 
-    fn watch_milestone(&mut self, name: &str) -> Option<(u64, String)> {
-        let index = self.world.milestones().index_of(name)?;
-        Some((self.world.watch(Condition::Milestone(index)), name.to_owned()))
-    }
-
-    fn start_faults(&mut self) {
-        self.injector.start(self.scenario, self.world);
-        self.ending.at = self.settled_at();
-        if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
-            self.agenda.heal_watch = self.watch_milestone(name);
-        }
-    }
-
-    /// The end of `end.settle`. `SimTime::MAX` in a run without a heal.
-    pub(super) fn settled_at(&self) -> SimTime {
-        let settle = self.scenario.end.as_ref().and_then(|end| end.settle);
-        let settle = settle.map_or(self.progress.estimate, Nanos::duration);
-        self.injector.heal_at.unwrap_or(SimTime::MAX).saturating_add(settle)
-    }
-
-    fn on_condition(&mut self, watch: u64) {
-        if self.ending.watch == Some(watch) {
-            self.ending.has_reached_milestone = true;
-        } else if self.agenda.faults_watch.take_if(|(known, _)| *known == watch).is_some() {
-            self.start_faults();
-        } else if let Some((_, name)) = self.agenda.heal_watch.take_if(|(known, _)| *known == watch)
-        {
-            if !self.injector.healed {
-                self.injector.heal_early(&name, self.world);
-                self.ending.at = self.settled_at();
-            }
-        } else {
-            self.injector.on_condition(watch, self.world);
-        }
-    }
-
-    fn remind(&mut self, at: SimTime, due: Reminder) {
-        self.agenda.reminders.insert(self.world.schedule_wake(at), due);
-    }
-
-    /// Makes the driver call [`Property::on_wake`] with the returned alarm at the time `at`.
-    pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
-        Alarm(self.world.schedule_wake(at))
-    }
-
-    /// Like [`Driver::set_alarm`], but the run also lasts at least until then.
-    pub(crate) fn stay_until(&mut self, at: SimTime) -> Alarm {
-        self.ending.at = self.ending.at.max(at);
-        self.set_alarm(at)
-    }
-
-    /// Whether the run ends now, unless a property extends it.
-    pub(crate) fn is_at_end(&self) -> bool {
-        self.world.now() >= self.ending.at
-    }
-
-    pub(crate) fn is_past_until(&self) -> bool {
-        self.options.until_ns.is_some_and(|until| self.world.now().nanos() >= until)
-    }
-
     /// Advances to `until`. Returns an error if the run ends first.
     pub(crate) fn advance(&mut self, until: SimTime) -> Result<(), RunEnd> {
         self.advance_watching(until, None)
-    }
-
-    /// Like [`Driver::advance`], but stops after an event that sends a message. Returns whether
-    /// that has happened.
-    pub(crate) fn advance_to_send(&mut self, until: SimTime) -> Result<bool, RunEnd> {
-        let count = self.world.counts().sent + 1;
-        let watch = self.world.watch(Condition::Sent { kind: None, count });
-        let result = self.advance_watching(until, Some(watch));
-        self.world.unwatch(watch);
-        result.map(|()| self.world.counts().sent >= count)
     }
 
     /// The main loop. It returns at the time `until`, or when the watch `awaited` fires.
@@ -196,19 +125,17 @@ impl<'a> Driver<'a> {
             if self.ending.has_reached_milestone && !self.ending.awaits_script {
                 return Err(RunEnd::End);
             }
-            let early = self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos);
-            let stop_at = until.min(self.ending.at).min(early);
-            // An action is scheduled only when its time has come. So it cannot change an earlier
-            // event, not even that event's digest.
-            let action = self.steps.actions.upcoming(&self.scenario.actions);
-            let action_at = action.map(|next| SimTime::from_nanos(next.at.0));
-            // At the time `stop_at` itself, the script goes first.
-            let pause_at = action_at.map_or(stop_at, |at| at.min(stop_at));
+            // The user may cut the run off with `--until`.
+            let cut_off = self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos);
+            let stop_at = until.min(self.ending.at).min(cut_off);
+            let pause_at = stop_at.min(self.next_action_time());
             let stop = self.world.run(pause_at);
             for property in self.properties {
                 property.on_stop(self);
             }
             match stop {
+                // An action is scheduled only now, so it cannot change an earlier event or digest.
+                // At the time `stop_at` itself, the script goes first.
                 Stop::Until | Stop::Idle if pause_at < stop_at => {
                     self.remind(pause_at, Reminder::Action)
                 }
@@ -217,7 +144,7 @@ impl<'a> Driver<'a> {
                     self.world.schedule_wake(stop_at);
                 }
                 Stop::Until | Stop::Idle => match self.world.now() {
-                    now if now >= early => return Err(RunEnd::stopped_at(now)),
+                    now if now >= cut_off => return Err(RunEnd::stopped_at(now)),
                     now if now >= self.ending.at => return Err(RunEnd::End),
                     now if now >= until => return Ok(()),
                     _ => {}
@@ -225,7 +152,9 @@ impl<'a> Driver<'a> {
                 Stop::Wake(tag) => self.on_wake(tag)?,
                 Stop::Condition(watch) if awaited == Some(watch) => return Ok(()),
                 Stop::Condition(watch) => self.on_condition(watch),
+                // A waiting fault has struck, such as a crash at the next write.
                 Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
+                // A hosted program has sent steps, as the body of a test does.
                 Stop::Command => {
                     let StepLog { performer, commands, .. } = &mut self.steps;
                     commands.execute(performer, &mut self.injector, self.world);
@@ -242,6 +171,21 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// Advances to the end of the scenario, and then lets each property conclude.
+    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
+        if self.scenario.end.is_some() {
+            self.run_to_end()?;
+        }
+        if let Some(MilestoneWatch { name, .. }) = self.agenda.faults_watch.take() {
+            return Err(RunEnd::before_milestone(&name, self.world.now()));
+        }
+        for property in self.properties {
+            property.conclude(self)?;
+        }
+        self.outlast_actions()
+    }
+
+    /// Offers a wake-up to the injector, then to the properties, and then to the agenda.
     fn on_wake(&mut self, tag: u64) -> Result<(), RunEnd> {
         let was_healed = self.injector.healed;
         self.injector.on_wake(tag, self.world);
@@ -267,12 +211,72 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
+    /// A watch belongs to the end, to the start of the faults, to the heal, or to the injector.
+    fn on_condition(&mut self, watch: u64) {
+        if self.ending.watch == Some(watch) {
+            self.ending.has_reached_milestone = true;
+        } else if self.agenda.faults_watch.take_if(|known| known.id == watch).is_some() {
+            self.start_faults();
+        } else if let Some(reached) = self.agenda.heal_watch.take_if(|known| known.id == watch) {
+            if !self.injector.healed {
+                self.injector.heal_early(&reached.name, self.world);
+                self.ending.at = self.settled_at();
+            }
+        } else {
+            self.injector.on_condition(watch, self.world);
+        }
+    }
+
+    /// All faults have ended, so the deadlines for progress begin.
     fn on_heal(&mut self) {
         let due = self.world.now().saturating_add(self.progress.estimate);
         self.announce_final_operations(due.min(self.ending.at));
         for property in self.properties {
             property.on_heal(self);
         }
+    }
+
+    /// `SimTime::MAX` if no action is left.
+    fn next_action_time(&self) -> SimTime {
+        let action = self.steps.actions.upcoming(&self.scenario.actions);
+        action.map_or(SimTime::MAX, |next| SimTime::from_nanos(next.at.0))
+    }
+
+    pub(super) fn watch_milestone(&mut self, name: &str) -> Option<MilestoneWatch> {
+        let index = self.world.milestones().index_of(name)?;
+        let id = self.world.watch(Condition::Milestone(index));
+        Some(MilestoneWatch { id, name: name.to_owned() })
+    }
+
+    fn start_faults(&mut self) {
+        self.injector.start(self.scenario, self.world);
+        self.ending.at = self.settled_at();
+        if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
+            self.agenda.heal_watch = self.watch_milestone(name);
+        }
+    }
+
+    fn remind(&mut self, at: SimTime, due: Reminder) {
+        self.agenda.reminders.insert(self.world.schedule_wake(at), due);
+    }
+
+    /// Makes the driver call [`Property::on_wake`] with the returned alarm at the time `at`.
+    pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
+        Alarm(self.world.schedule_wake(at))
+    }
+
+    pub(crate) fn is_past_until(&self) -> bool {
+        self.options.until_ns.is_some_and(|until| self.world.now().nanos() >= until)
+    }
+
+    /// Like [`Driver::advance`], but stops after an event that sends a message. Returns whether
+    /// that has happened.
+    pub(crate) fn advance_to_send(&mut self, until: SimTime) -> Result<bool, RunEnd> {
+        let count = self.world.counts().sent + 1;
+        let watch = self.world.watch(Condition::Sent { kind: None, count });
+        let result = self.advance_watching(until, Some(watch));
+        self.world.unwatch(watch);
+        result.map(|()| self.world.counts().sent >= count)
     }
 
     fn announce_final_operations(&mut self, due: SimTime) {
@@ -306,71 +310,5 @@ impl<'a> Driver<'a> {
             self.misses.push(finding);
         }
         if ends_run { Err(RunEnd::Violation) } else { Ok(()) }
-    }
-
-    /// Advances to the end of the scenario, and then lets each property conclude.
-    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
-        if self.scenario.end.is_some() {
-            self.run_to_end()?;
-        }
-        if let Some((_, name)) = self.agenda.faults_watch.take() {
-            return Err(RunEnd::before_milestone(&name, self.world.now()));
-        }
-        for property in self.properties {
-            property.conclude(self)?;
-        }
-        let Some(last) = self.scenario.actions.last() else { return Ok(()) };
-        let until = SimTime::from_nanos(last.at.0).saturating_add(TIME_AFTER_ACTIONS);
-        if self.world.now() < until { self.extend(until) } else { Ok(()) }
-    }
-
-    /// Ends the run when it reaches this milestone, or when its script is over after that.
-    pub(crate) fn end_at_milestone(&mut self, name: &str) {
-        self.ending.watch = self.watch_milestone(name).map(|(watch, _)| watch);
-        self.ending.has_reached_milestone = false;
-    }
-
-    /// Whether the run still waits for the milestone of [`Driver::end_at_milestone`].
-    pub(crate) fn awaits_milestone(&self) -> bool {
-        self.ending.watch.is_some() && !self.ending.has_reached_milestone
-    }
-
-    /// Continues a run that has ended, until it reaches this milestone. It gives up after a day.
-    pub(crate) fn extend_to_milestone(&mut self, name: &str) -> Result<(), RunEnd> {
-        self.end_at_milestone(name);
-        self.ending.at = self.world.now().saturating_add(MILESTONE_PATIENCE);
-        self.run_to_end()
-    }
-
-    /// Continues a run that has ended, while `is_waiting` holds and at most until `deadline`.
-    pub(crate) fn extend_while(
-        &mut self,
-        deadline: SimTime,
-        is_waiting: impl Fn(&World) -> bool,
-    ) -> Result<(), RunEnd> {
-        let mut step = FIRST_EXTENSION;
-        while self.world.now() < deadline && is_waiting(self.world) {
-            self.extend(self.world.now().saturating_add(step).min(deadline))?;
-            step = step.saturating_mul(2);
-        }
-        Ok(())
-    }
-
-    /// Continues a run that has ended, at least until this time.
-    pub(crate) fn extend(&mut self, until: SimTime) -> Result<(), RunEnd> {
-        self.ending.at = until;
-        self.ending.watch = None;
-        self.ending.has_reached_milestone = false;
-        self.run_to_end()
-    }
-
-    fn run_to_end(&mut self) -> Result<(), RunEnd> {
-        loop {
-            match self.advance(SimTime::MAX) {
-                Ok(()) => {}
-                Err(RunEnd::End) => return Ok(()),
-                Err(over) => return Err(over),
-            }
-        }
     }
 }

@@ -4,6 +4,7 @@
 //! `property.rs`. Those that wait for progress share the two stages in `progress/`.
 
 mod driver;
+mod ending;
 pub(super) mod progress;
 mod property;
 

@@ -18,14 +18,14 @@ pub(super) fn run_to_end<'a>(
     ready: ReadyRun<'a>,
     properties: &[Box<dyn Property>],
 ) -> FinishedRun<'a> {
-    let ReadyRun { request, mut world, injector, steps, mut search, ledger, .. } = ready;
+    let ReadyRun { request, mut world, injector, steps, mut schedule, ledger, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
     let progress = Stages::new(ready.contract);
     let mut driver =
         Driver::new(&mut world, injector, steps, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach
     // a kernel limit.
-    let driven = AssertUnwindSafe(|| drive(&mut driver, search.as_mut(), &ledger));
+    let driven = AssertUnwindSafe(|| drive(&mut driver, schedule.as_mut(), &ledger));
     let end = match catch_unwind(driven) {
         Ok(result) => result.err().unwrap_or(RunEnd::End),
         Err(payload) => match payload.downcast_ref() {
@@ -37,7 +37,7 @@ pub(super) fn run_to_end<'a>(
     let Driver { mut injector, steps, misses, warnings, progress, .. } = driver;
     injector.count_open(&world);
     let Findings { states, deliveries, lines: searched, .. } =
-        search.map(|search| search.findings).unwrap_or_default();
+        schedule.map(|schedule| schedule.findings).unwrap_or_default();
     let mut counted = vec![(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)];
     counted.retain(|(_, count)| *count > 0);
     if !scenario.script.is_empty() {
@@ -60,11 +60,11 @@ pub(super) fn run_to_end<'a>(
 /// Runs the search, the script, and then the rest of the run. Fails if the run ends early.
 fn drive(
     driver: &mut Driver<'_>,
-    search: Option<&mut PlannedSchedule>,
+    schedule: Option<&mut PlannedSchedule>,
     ledger: &Rc<RefCell<Ledger>>,
 ) -> Result<(), RunEnd> {
-    if let Some(search) = search {
-        search.follow(driver)?;
+    if let Some(schedule) = schedule {
+        schedule.follow(driver)?;
     }
     driver.start();
     if driver.ending.awaits_script {

@@ -45,7 +45,7 @@ impl FaultInjector {
     pub(crate) fn count_open(&mut self, world: &World) {
         for (evidence, firing) in std::mem::take(&mut self.open) {
             if evidence.exists(world) {
-                self.count(&firing);
+                self.count_effect(&firing);
             } else {
                 // The fault may stay active, as a disk fault outside a core does at the heal.
                 self.open.push((evidence, firing));

@@ -1,4 +1,12 @@
 //! Fires a fault: resolves its hosts and links, and records whether it took effect.
+//!
+//! ```text
+//! FaultSpec  --Resolver-->  FaultTarget  --hold_target-->  holds in the kernel, until the fault ends
+//! "pause the leader"        "pause n2"
+//! ```
+//!
+//! A fault that changes nothing, such as the restart of a running host, is *idle*. The injector
+//! counts only the others, so that a run cannot pass for a fault that it never had.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +17,8 @@ use seedbed_sim::rng::Rng;
 
 use super::holds::{hosts_of_links, list};
 use super::hosts::{
-    once, step_clocks, target_drift, target_freeze, target_pause, target_slow, target_strobe,
+    fire_once, step_clocks, target_drift, target_freeze, target_pause, target_slow, target_strobe,
 };
-use super::plan::FaultState;
 use super::select::Resolver;
 use super::sockets::{target_dns_errors, target_dns_slow};
 use super::{FaultInjector, FireResult, Firing};
@@ -22,91 +29,61 @@ impl FaultInjector {
         Resolver { injector: self, world, rng, taken: BTreeSet::new() }
     }
 
-    /// Fires a fault; false if one of its selectors matches no host now.
+    /// Fires a fault. Returns `false` if one of its selectors matches no host now, so that the
+    /// caller can try again later.
     pub(crate) fn fire(&mut self, fault_id: usize, world: &mut World) -> bool {
-        self.faults[fault_id].reached += 1;
-        let mut own = self.faults[fault_id].clone();
-        if own.switched_off {
+        let state = &mut self.faults[fault_id];
+        state.reached += 1;
+        if state.switched_off {
             return true;
         }
-        let (kind, lasts) = (own.fault.kind(), own.fault.duration());
-        let firing = Firing { fault_id, number: own.reached, kind, lasts, is_random: false };
-        let (activated, spans) = (self.activated, self.spans.len());
-        let fired = self.fire_fault(&mut own, &firing, world);
-        self.faults[fault_id].rng = own.rng;
-        // Make the repair optional, because the fault to repair may be switched off.
-        if own.fault.kind().is_repair()
-            && (!self.swarm_off.is_empty() || self.faults.iter().any(|other| other.switched_off))
-        {
-            self.faults[fault_id].optional = true;
-        }
-        if let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = own.fault
-            && self.activated > activated
-        {
+        // Firing needs the whole injector, so it works on copies of the fault and of its stream.
+        let fault = state.fault.clone();
+        let mut rng = state.rng.clone();
+        let (kind, lasts) = (fault.kind(), fault.duration());
+        let firing = Firing { fault_id, number: state.reached, kind, lasts, is_random: false };
+
+        let activated_before = self.activated;
+        let first_new_span = self.spans.len();
+        let result = self.fire_fault(&fault, &firing, &mut rng, world);
+        self.faults[fault_id].rng = rng;
+        let is_lasting = self.activated > activated_before;
+
+        if is_lasting && let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = fault {
             self.begin_flapping(flap, &firing, world);
         }
-        if fired == Some(FireResult::Effective) {
-            self.count(&firing);
-            if self.activated == activated {
-                self.mark(kind, world);
+        // A repair may be idle if the fault that it repairs is switched off.
+        if kind.is_repair() && self.has_switched_off_any() {
+            self.faults[fault_id].optional = true;
+        }
+        // The timeline shows each fault as a span. A lasting fault has opened its own.
+        if result == Some(FireResult::Effective) {
+            self.count_effect(&firing);
+            if !is_lasting {
+                self.add_instant_span(kind, world);
             }
         }
-        self.attribute(spans, fault_id, None);
-        fired.is_some()
+        self.attribute_spans(first_new_span, fault_id, None);
+        result.is_some()
     }
 
-    /// Injects one fault. Returns `None` if one of its selectors matches no host.
+    fn has_switched_off_any(&self) -> bool {
+        !self.swarm_off.is_empty() || self.faults.iter().any(|state| state.switched_off)
+    }
+
+    /// The effect of each kind of fault. Returns `None` if a selector matches no host.
     fn fire_fault(
         &mut self,
-        own: &mut FaultState,
+        fault: &FaultSpec,
         firing: &Firing,
+        rng: &mut Rng,
         world: &mut World,
     ) -> Option<FireResult> {
-        let FaultState { fault, rng, .. } = own;
         let mut resolver = self.resolver(world, rng);
-        let target = match &*fault {
+        let target = match fault {
+            // Faults that hold links or name lookups.
             FaultSpec::Partition(f) => resolver.target_partition(f)?,
-            FaultSpec::Crash(f) => return self.fire_crash(f, firing, rng, world),
-            FaultSpec::Restart(f) => return self.fire_restart(f, rng, world),
-            FaultSpec::RollingRestart(f) => {
-                return Some(self.roll(*firing, resolver.hosts(&f.select)?.into(), world));
-            }
-            FaultSpec::Leave(f) => {
-                let hosts = resolver.hosts(&f.select)?;
-                return Some(once(firing.kind, "leave", &hosts, KernelFault::Leave, world));
-            }
-            FaultSpec::Join(f) => {
-                let hosts = resolver.hosts(&f.select)?;
-                return Some(once(firing.kind, "join", &hosts, KernelFault::Join, world));
-            }
-            FaultSpec::Heal(f) => return self.fire_heal(f, rng, world),
-            FaultSpec::SwizzleClog(f) => {
-                let hosts = resolver.swizzled(f.select.as_ref())?;
-                return Some(self.swizzle(&hosts, f.duration, rng, world));
-            }
-            FaultSpec::Unclog(f) => {
-                let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
-                return Some(self.fire_unclog(links, &text, world));
-            }
             FaultSpec::Clog(f) => resolver.target_clog(f)?,
-            FaultSpec::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
-            FaultSpec::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
-            FaultSpec::ClockStep(f) => {
-                return Some(step_clocks(f.by.0, &resolver.hosts(&f.select)?, world));
-            }
-            FaultSpec::ClockDrift(f) => target_drift(&resolver.hosts(&f.select)?, f),
-            FaultSpec::ClockStrobe(f) => target_strobe(&resolver.hosts(&f.select)?, f),
-            FaultSpec::ClockFreeze(f) => target_freeze(&resolver.hosts(&f.select)?, f),
-            FaultSpec::LostWrites(f) => resolver.target_disks(f.into())?,
-            FaultSpec::TornWrites(f) => resolver.target_disks(f.into())?,
-            FaultSpec::MisdirectedWrites(f) => resolver.target_disks(f.into())?,
-            FaultSpec::BitRot(f) => resolver.target_disks(f.into())?,
-            FaultSpec::ReadErrors(f) => resolver.target_disks(f.into())?,
-            FaultSpec::WriteErrors(f) => resolver.target_disks(f.into())?,
-            FaultSpec::FailedSync(f) => resolver.target_disks(f.into())?,
-            FaultSpec::DiskFull(f) => resolver.target_disks(f.into())?,
-            FaultSpec::DiskSlow(f) => resolver.target_disks(f.into())?,
-            FaultSpec::DiskStuck(f) => resolver.target_disks(f.into())?,
             FaultSpec::Loss(f) => resolver.target_shaping(f.into())?,
             FaultSpec::Duplicate(f) => resolver.target_shaping(f.into())?,
             FaultSpec::Reorder(f) => resolver.target_shaping(f.into())?,
@@ -117,23 +94,69 @@ impl FaultInjector {
             FaultSpec::Message(f) => resolver.target_rule(f)?,
             FaultSpec::DnsErrors(f) => target_dns_errors(&resolver.hosts(&f.select)?),
             FaultSpec::DnsSlow(f) => target_dns_slow(&resolver.hosts(&f.select)?, f.by),
+
+            // Faults that hold hosts or their clocks.
+            FaultSpec::Pause(f) => target_pause(&resolver.hosts(&f.select)?),
+            FaultSpec::Slow(f) => target_slow(&resolver.hosts(&f.select)?, f),
+            FaultSpec::ClockDrift(f) => target_drift(&resolver.hosts(&f.select)?, f),
+            FaultSpec::ClockStrobe(f) => target_strobe(&resolver.hosts(&f.select)?, f),
+            FaultSpec::ClockFreeze(f) => target_freeze(&resolver.hosts(&f.select)?, f),
+
+            // Faults that hold disks.
+            FaultSpec::LostWrites(f) => resolver.target_disks(f.into())?,
+            FaultSpec::TornWrites(f) => resolver.target_disks(f.into())?,
+            FaultSpec::MisdirectedWrites(f) => resolver.target_disks(f.into())?,
+            FaultSpec::BitRot(f) => resolver.target_disks(f.into())?,
+            FaultSpec::ReadErrors(f) => resolver.target_disks(f.into())?,
+            FaultSpec::WriteErrors(f) => resolver.target_disks(f.into())?,
+            FaultSpec::FailedSync(f) => resolver.target_disks(f.into())?,
+            FaultSpec::DiskFull(f) => resolver.target_disks(f.into())?,
+            FaultSpec::DiskSlow(f) => resolver.target_disks(f.into())?,
+            FaultSpec::DiskStuck(f) => resolver.target_disks(f.into())?,
+
+            // The others happen once, have several phases, or repair. They have no single target.
+            FaultSpec::Crash(f) => return self.fire_crash(f, firing, rng, world),
+            FaultSpec::Restart(f) => return self.fire_restart(f, rng, world),
+            FaultSpec::RollingRestart(f) => {
+                return Some(self.restart_in_turn(
+                    *firing,
+                    resolver.hosts(&f.select)?.into(),
+                    world,
+                ));
+            }
+            FaultSpec::Leave(f) => {
+                let hosts = resolver.hosts(&f.select)?;
+                return Some(fire_once(firing.kind, "leave", &hosts, KernelFault::Leave, world));
+            }
+            FaultSpec::Join(f) => {
+                let hosts = resolver.hosts(&f.select)?;
+                return Some(fire_once(firing.kind, "join", &hosts, KernelFault::Join, world));
+            }
+            FaultSpec::Heal(f) => return self.fire_heal(f, rng, world),
+            FaultSpec::SwizzleClog(f) => {
+                let hosts = resolver.swizzled(f.select.as_ref())?;
+                return Some(self.swizzle(&hosts, f.duration, rng, world));
+            }
+            FaultSpec::Unclog(f) => {
+                let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
+                return Some(self.fire_unclog(links, &text, world));
+            }
+            FaultSpec::ClockStep(f) => {
+                return Some(step_clocks(f.by.0, &resolver.hosts(&f.select)?, world));
+            }
             FaultSpec::Reset(f) => return Some(resolver.target_reset(f)?.fire(world)),
             // The faults inside these two kinds fire individually.
             FaultSpec::Sequence(_) | FaultSpec::Random(_) => return Some(FireResult::Idle),
         };
-        Some(self.take(firing, target, world))
+        Some(self.hold_target(firing, target, world))
     }
 
     fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {
         let is_traced = world.tracing.fault_hosts.is_some();
         let hosts = is_traced.then(|| hosts_of_links(&links, &self.topology.members));
-        repaired(
-            FaultKind::Unclog,
-            &hosts.unwrap_or_default(),
-            text,
-            self.free_links(links, |fault| matches!(fault, KernelFault::Clog(_)), world),
-            world,
-        )
+        let has_freed =
+            self.free_links(links, |fault| matches!(fault, KernelFault::Clog(_)), world);
+        trace_repair(FaultKind::Unclog, &hosts.unwrap_or_default(), text, has_freed, world)
     }
 
     fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<FireResult> {
@@ -141,20 +164,21 @@ impl FaultInjector {
             Some(select) => Some(self.resolver(world, rng).targets(select)?),
             None => None,
         };
-        let any = self.heal(hosts.as_deref(), &|kind| heal.ends(kind), world);
+        let has_freed = self.heal(hosts.as_deref(), &|kind| heal.ends(kind), world);
         let text = hosts.as_deref().map_or("all".to_owned(), list);
-        Some(repaired(FaultKind::Heal, &hosts.unwrap_or_default(), &text, any, world))
+        Some(trace_repair(FaultKind::Heal, &hosts.unwrap_or_default(), &text, has_freed, world))
     }
 }
 
-pub(super) fn repaired(
+/// Traces a repair. It is idle unless it has freed a host or a link.
+pub(super) fn trace_repair(
     kind: FaultKind,
     hosts: &[NodeId],
     text: &str,
-    any: bool,
+    has_freed: bool,
     world: &mut World,
 ) -> FireResult {
-    if !any {
+    if !has_freed {
         return FireResult::Idle;
     }
     world.trace_fault(kind, hosts, &format!("{kind} {text}"));

@@ -219,7 +219,7 @@ impl Span {
 
 impl FaultInjector {
     /// Injects a fault. It becomes active if the kernel accepts any of its holds.
-    pub(super) fn take(
+    pub(super) fn hold_target(
         &mut self,
         firing: &Firing,
         target: FaultTarget,
@@ -269,7 +269,7 @@ impl FaultInjector {
     }
 
     /// Counts a fault that took effect.
-    pub(super) fn count(&mut self, firing: &Firing) {
+    pub(super) fn count_effect(&mut self, firing: &Firing) {
         let fault = &mut self.faults[firing.fault_id];
         assert!(fault.reached > 0, "{} took effect without firing", fault.path);
         fault.took += 1;
@@ -309,12 +309,12 @@ impl FaultInjector {
     }
 
     /// Records an instantaneous fault.
-    pub(super) fn mark(&mut self, kind: FaultKind, world: &World) {
+    pub(super) fn add_instant_span(&mut self, kind: FaultKind, world: &World) {
         self.spans.push(Span::new(kind, Some(world.now()), world));
     }
 
     /// Records the scenario's fault `fault_id` as the source of `spans[first..]`.
-    pub(super) fn attribute(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
+    pub(super) fn attribute_spans(&mut self, first: usize, fault_id: usize, draw: Option<u32>) {
         for span in &mut self.spans[first..] {
             span.source = Some(FaultSource { draw, ..self.faults[fault_id].source });
             span.exposure.fault_id = Some(fault_id);

@@ -10,7 +10,7 @@ use seedbed_sim::control::{ClockFault, CrashPoint, CrashTiming, KernelFault};
 use seedbed_sim::rng::{Rng, mix};
 use seedbed_sim::{CrashModel, NodeId};
 
-use super::fire::repaired;
+use super::fire::trace_repair;
 use super::holds::{FaultTarget, Hold, list};
 use super::sockets::NEW_ADDRESS;
 use super::{Action, FaultInjector, FireResult, Firing};
@@ -78,7 +78,7 @@ impl FaultInjector {
         let mut fired = FireResult::Idle;
         for (number, host) in (0..).zip(hosts) {
             let target = target_crash_at(host, number, point, &what);
-            if self.take(firing, target, world) == FireResult::Pending {
+            if self.hold_target(firing, target, world) == FireResult::Pending {
                 fired = FireResult::Pending;
             }
         }
@@ -106,11 +106,17 @@ impl FaultInjector {
                 world.blank_disk(*host);
             }
         }
-        Some(repaired(FaultKind::Restart, &hosts, &text, self.restart_hosts(&hosts, world), world))
+        Some(trace_repair(
+            FaultKind::Restart,
+            &hosts,
+            &text,
+            self.restart_hosts(&hosts, world),
+            world,
+        ))
     }
 
     /// Restarts the next host and schedules the rest. A host that is down only gets its new params.
-    pub(super) fn roll(
+    pub(super) fn restart_in_turn(
         &mut self,
         firing: Firing,
         mut hosts: VecDeque<NodeId>,
@@ -156,7 +162,7 @@ pub(super) fn target_freeze(hosts: &[NodeId], fault: &ClockFreeze) -> FaultTarge
 }
 
 /// Injects an instantaneous fault on each host.
-pub(super) fn once(
+pub(super) fn fire_once(
     kind: FaultKind,
     what: &str,
     hosts: &[NodeId],
@@ -175,7 +181,7 @@ pub(super) fn once(
 /// Steps clocks by `by` nanoseconds, which may be negative.
 pub(super) fn step_clocks(by: i64, hosts: &[NodeId], world: &mut World) -> FireResult {
     let step = ClockFault::Step(by);
-    once(
+    fire_once(
         FaultKind::ClockStep,
         &describe_clock(step),
         hosts,

@@ -46,9 +46,9 @@ impl FaultInjector {
             _ => {}
         }
         if self.spans.len() > spans && own.took == 0 {
-            self.count(&firing);
+            self.count_effect(&firing);
         }
-        self.attribute(spans, fault_id, None);
+        self.attribute_spans(spans, fault_id, None);
     }
 
     /// Whether a stop, the new fault, or an earlier one without a duration keeps the host down.
@@ -87,7 +87,7 @@ impl FaultInjector {
             }
             self.forget_crashes(&hosts, world.now());
             world.trace_fault(FaultKind::Leave, &hosts, &format!("leave {}", list(&hosts)));
-            self.mark(FaultKind::Leave, world);
+            self.add_instant_span(FaultKind::Leave, world);
         }
     }
 }

@@ -290,13 +290,17 @@ impl FaultInjector {
             Some(Action::Draw { draw, deadline }) => {
                 let spans = self.spans.len();
                 self.draw_or_wait(draw, deadline, world);
-                self.attribute(spans, self.draws[draw].fault_id, Some(self.draws[draw].number));
+                self.attribute_spans(
+                    spans,
+                    self.draws[draw].fault_id,
+                    Some(self.draws[draw].number),
+                );
             }
             Some(Action::Strike(strike)) => self.strike(strike, world),
             Some(Action::Roll { firing, hosts }) => {
                 let spans = self.spans.len();
-                self.roll(firing, hosts, world);
-                self.attribute(spans, firing.fault_id, None);
+                self.restart_in_turn(firing, hosts, world);
+                self.attribute_spans(spans, firing.fault_id, None);
             }
         }
     }
@@ -402,7 +406,7 @@ impl FaultInjector {
             }
         }
         world.trace_cuts();
-        self.mark(FaultKind::Heal, world);
+        self.add_instant_span(FaultKind::Heal, world);
     }
 }
 

@@ -76,7 +76,7 @@ impl FaultInjector {
         source: Option<FaultSource>,
         world: &World,
     ) {
-        self.mark(kind, world);
+        self.add_instant_span(kind, world);
         self.spans.last_mut().expect("it was just marked").source = source;
         *self.effects.entry(kind).or_default() += 1;
     }

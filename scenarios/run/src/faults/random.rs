@@ -215,9 +215,9 @@ impl FaultInjector {
             None => FireResult::Idle,
         };
         if fired == FireResult::Effective {
-            self.count(&firing);
+            self.count_effect(&firing);
             if firing.lasts.is_none() {
-                self.mark(firing.kind, world);
+                self.add_instant_span(firing.kind, world);
             }
         }
         if fired != FireResult::Idle
@@ -250,7 +250,9 @@ impl FaultInjector {
         world: &mut World,
     ) -> FireResult {
         let (text, fired) = match effect {
-            ChosenEffect::Holds(target) => (target.text.clone(), self.take(firing, target, world)),
+            ChosenEffect::Holds(target) => {
+                (target.text.clone(), self.hold_target(firing, target, world))
+            }
             ChosenEffect::ClockStep { host, by_ns } => {
                 let text = format!("{} {host}", describe_clock(ClockFault::Step(by_ns)));
                 (text, step_clocks(by_ns, &[host], world))

@@ -76,11 +76,11 @@ impl FaultInjector {
         world: &mut World,
     ) -> FireResult {
         if address == RestartAddress::Kept {
-            return self.take(firing, target, world);
+            return self.hold_target(firing, target, world);
         }
         target.text.push_str(NEW_ADDRESS);
         let hosts = Vec::from_iter(target.holds.iter().filter_map(|hold| hold.host));
-        let fired = self.take(firing, target, world);
+        let fired = self.hold_target(firing, target, world);
         if fired != FireResult::Idle {
             for host in hosts {
                 world.renew_address(host);

@@ -106,7 +106,7 @@ impl FaultInjector {
             if is_quiet || self.fire_draw(draw, Some(strike), world) == FireResult::Idle {
                 return self.await_rare_event(draw);
             }
-            self.attribute(spans, fault_id, Some(number));
+            self.attribute_spans(spans, fault_id, Some(number));
         }
         if let Some(next) = self.draws.get_mut(draw + 1).filter(|next| next.follows_previous) {
             let interest = match next.rng.below(3) {

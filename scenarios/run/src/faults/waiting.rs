@@ -70,7 +70,7 @@ impl FaultInjector {
         let number = Some((firing.fault_id, firing.number));
         if self.counted != number {
             self.counted = number;
-            self.count(&firing);
+            self.count_effect(&firing);
         }
         self.report_random(&firing, &text, world);
         let Some(host) = crashes else { return };
@@ -106,9 +106,9 @@ impl FaultInjector {
         }
         let target = target_crash(crashes.as_slice(), model);
         let text = target.text.clone();
-        if self.take(&firing, target, world) == FireResult::Effective {
+        if self.hold_target(&firing, target, world) == FireResult::Effective {
             self.inherit_source(&replaced);
-            self.count(&firing);
+            self.count_effect(&firing);
             self.report_random(&firing, &text, world);
         }
     }

@@ -1,15 +1,17 @@
 //! The last stage of a run: builds its record, and the other output that the caller asked for.
+//!
+//! A [`RunRecord`] is small, and a sweep keeps one for each seed. A [`RunOutput`] adds the trace,
+//! the history and the other details that only a look at one run needs.
 
 pub(super) mod digest;
 mod host_names;
 pub(super) mod output;
 pub(super) mod run_record;
+mod stall;
 pub(super) mod window;
 
-use std::time::Duration;
-
 use seedbed_sim::control::{MilestoneTimes, Violation};
-use seedbed_sim::{NodeId, Subject, VecMap, VecSet};
+use seedbed_sim::{NodeId, VecMap, VecSet};
 use serde_json::Value;
 
 use self::digest::RunDigest;
@@ -22,10 +24,11 @@ use crate::measure::convergence::series_end;
 use crate::measure::received::{received_in, succeeded_in};
 use crate::outcome::{Verdict, Warning};
 use crate::programs::hash_program_files;
-use crate::util::text::is_time_measure;
+use crate::trace::recording::Recording;
 use crate::verdict::{Conclusion, FailedRun};
 use crate::world::World;
 
+/// The record, and the details that the options have asked for.
 pub(super) fn output_of(
     mut run: FinishedRun<'_>,
     measured: Measurements,
@@ -33,19 +36,9 @@ pub(super) fn output_of(
 ) -> RunOutput {
     let backlog = measured.demand.describe_backlog();
     let latencies = measured.demand.latencies();
-    let first = conclusion.violations.first().cloned();
+    let violation = conclusion.violations.first().cloned();
     let mut record = record_of(&run, measured, conclusion);
-    let stall = run.progress.stall.as_ref().filter(|_| record.is_too_slow());
-    if let (Some(stall), Some(heal_at)) = (stall, run.injector.heal_at) {
-        leave_unfinished(&mut record, stall.time - heal_at);
-    }
-    let stalled_at = stall.map(|stall| ViolationPoint {
-        event: stall.event,
-        time_ns: stall.time.nanos(),
-        host: None,
-        subject: Subject::default(),
-        is_invariant: false,
-    });
+    let stalled_at = stall::cut_at_stall(&run, &mut record);
     if let Some(meter) = run.world.meter.take() {
         let end = series_end(&run.for_measures());
         let faults = run.injector.intervals(run.world.now());
@@ -54,18 +47,14 @@ pub(super) fn output_of(
 
     let (world, options) = (&run.world, run.request.options);
     let faults_active = run.injector.describe_active(world);
-    let conditions = match &first {
-        Some(first) => conditions_of(&run, &record, first, !faults_active.is_empty()),
+    let conditions = match &violation {
+        Some(violation) => conditions_of(&run, &record, violation, !faults_active.is_empty()),
         None => Vec::new(),
     };
-    let mut recording =
-        world.tracing.recorder.as_ref().map(|recorder| recorder.borrow_mut().finish());
-    if let Some(recording) = &mut recording {
-        run.injector.annotate(&mut recording.lines, world);
-    }
+    let recording = finish_recording(&run);
     let mut output = RunOutput {
         record,
-        violation: first.map(|first| locate(world, first)).or(stalled_at),
+        violation: violation.map(|violation| locate(world, violation)).or(stalled_at),
         recording,
         history: options.history.then(|| world.service.history_text(world.records())),
         faults_active,
@@ -82,6 +71,7 @@ pub(super) fn output_of(
         footprint: world.programs().footprint(),
         host_names: world.host_names().clone(),
     };
+    // Until here, all texts name hosts by their ids.
     use_names(&mut output);
     output
 }
@@ -92,7 +82,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
     let (property, message) =
         conclusion.reason.map(|reason| (reason.property, reason.message)).unzip();
     let heal_at = injector.heal_at.filter(|at| *at <= world.now());
-    let first = |times: MilestoneTimes| Some((times.name.to_owned(), times.first?.nanos()));
+    let first_time = |times: MilestoneTimes| Some((times.name.to_owned(), times.first?.nanos()));
     let after_heal = |times: MilestoneTimes| {
         Some((times.name.to_owned(), times.after_heal?.nanos() - heal_at?.nanos()))
     };
@@ -106,11 +96,16 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         let explanations: Vec<&str> = idle_faults.values().map(String::as_str).collect();
         warnings.insert(Warning::IdleFault, explanations.join("\n"));
     }
+    let of_programs = world.programs().assertions().cloned();
+    let assertions = of_programs.chain(run.steps.commands.assertions(injector)).collect();
+
     RunRecord {
         format_version: RECORD_VERSION,
         scenario: request.scenario.name.clone(),
         protocol: request.protocol.name().to_owned(),
         seed: request.seed,
+
+        // The verdict.
         verdict: conclusion.verdict,
         property,
         message,
@@ -118,10 +113,14 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         checks: Some(conclusion.checks),
         warnings,
         idle_faults,
+
+        // A replay must repeat these.
         digest: RunDigest(world.digest()),
         events: world.events(),
         virtual_time_ns: world.now().nanos(),
-        milestones: world.milestones().times().filter_map(first).collect(),
+
+        // The times and counts that a sweep plots.
+        milestones: world.milestones().times().filter_map(first_time).collect(),
         milestones_after_heal: world.milestones().times().filter_map(after_heal).collect(),
         measures: measured.measures,
         unfinished: measured.unfinished,
@@ -130,13 +129,10 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         received: received_in(world),
         succeeded: succeeded_in(world),
         operations: measured.operations,
+
+        // The faults and other influences that the run has had.
         faults: count_faults(run),
-        assertions: world
-            .programs()
-            .assertions()
-            .cloned()
-            .chain(run.steps.commands.assertions(injector))
-            .collect(),
+        assertions,
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
         refused_calls: world.programs().footprint().refused_calls.into_iter().collect(),
         reseeds: request.scenario.reseeds.clone(),
@@ -145,24 +141,11 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
     }
 }
 
-/// Removes the times that end in the fast world, because they describe neither of the two worlds.
-/// `stalled_for` is the time from the heal until the world became fast.
-fn leave_unfinished(record: &mut RunRecord, stalled_for: Duration) {
-    let stalled_ns = stalled_for.as_nanos() as u64;
-    record.milestones_after_heal.retain(|_, time_ns| *time_ns < stalled_ns);
-    for (_, values) in record.occurrences.iter_mut().filter(|(name, _)| is_time_measure(name)) {
-        for value in values {
-            *value = value.filter(|time_ns| *time_ns < stalled_ns as f64);
-        }
-    }
-    let unfinished = &mut record.unfinished;
-    record.measures.retain(|name, value| {
-        let ends_later = is_time_measure(name) && *value >= stalled_ns as f64;
-        if ends_later {
-            unfinished.push(name.clone());
-        }
-        !ends_later
-    });
+/// The trace, with the source of each fault. `None` if the run was not traced.
+fn finish_recording(run: &FinishedRun<'_>) -> Option<Recording> {
+    let mut recording = run.world.tracing.recorder.as_ref()?.borrow_mut().finish();
+    run.injector.annotate(&mut recording.lines, &run.world);
+    Some(recording)
 }
 
 /// How often each kind of fault took effect. Buggify points that fired count as faults.
@@ -196,6 +179,7 @@ fn conditions_of(
     conditions
 }
 
+/// The event of a violation. Only an invariant fails at a particular host.
 fn locate(world: &World, violation: Violation) -> ViolationPoint {
     let Violation { property, subject, time, event, .. } = violation;
     let is_invariant =

@@ -23,6 +23,7 @@ pub(super) struct Conclusion {
     pub(super) warnings: VecMap<Warning, String>,
 }
 
+/// Asks each property for its findings. A run passes only if none of them objects.
 pub(super) fn decide(
     run: &FinishedRun<'_>,
     properties: &[Box<dyn Property>],

@@ -1,0 +1,249 @@
+//! The top-level type of a scenario file.
+//!
+//! Most files need only `protocol`, `nodes`, `workloads`, `faults`, `end` and `checks`. The
+//! comments of the fields become the schema and the reference. serde checks the type of each field,
+//! and `validate/` then checks that the fields agree with each other and with the protocol.
+
+mod params;
+mod protocols;
+mod queries;
+mod template;
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use seedbed_sim::VecMap;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_with::skip_serializing_none;
+
+pub use self::protocols::Protocols;
+pub use self::template::{GeneratedScenario, Template};
+use crate::buggify::BuggifySettings;
+use crate::end::{End, Limits};
+use crate::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, read_measures};
+use crate::faults::{FaultSpec, RandomKind};
+use crate::generate::GeneratedFields;
+use crate::host_names::NamedHost;
+use crate::hosts::{HostSet, HostSettings, Nodes};
+use crate::inputs::{Input, LoadedInputs};
+use crate::known::KnownBug;
+use crate::named::Named;
+use crate::network::NetworkSettings;
+use crate::notation::{is_default, one};
+use crate::ranges::Ranges;
+use crate::script::{Step, TimedAction};
+use crate::search::SearchStage;
+use crate::selector::Targets;
+use crate::units::{Nanos, Probability, ProbabilitySchema};
+use crate::vary::VariedFields;
+
+/// The version of the format that this build reads.
+pub const FORMAT_VERSION: u32 = 1;
+
+/// A scenario: the system to simulate, its workload, its faults, and the checks.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Scenario {
+    /// The location of the JSON schema, for editors.
+    #[serde(rename = "$schema")]
+    pub schema: Option<String>,
+    /// The version of the format: 1.
+    #[schemars(range(min = 1, max = 1))]
+    #[serde(default = "one::<u32>")]
+    pub format_version: u32,
+    /// A base file that supplies the top-level fields missing here. The path is absolute or
+    /// relative to this file. Loading merges the base and removes this field.
+    pub extends: Option<String>,
+    /// The scenario's name, such as `kv/cut-leader`. Defaults to the name of its file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub name: String,
+    /// A description in one or two sentences.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub about: String,
+
+    // --- The system under test ---
+    /// The protocol, or a list of protocols that offer the same service. Each protocol runs
+    /// separately.
+    pub protocol: Protocols,
+    /// The fields that each seed generates from the declarations of the protocol. Values that the
+    /// file gives for them stay. Loading removes this field.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub generate: GeneratedFields,
+    /// The kinds of faults that `generate` leaves out.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub generate_without: Vec<RandomKind>,
+    /// The protocol's options. With several protocols, an object keyed by protocol name.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub params: Value,
+    /// The hosts: a number, a list of names, or an object that maps roles to hosts. If the protocol
+    /// needs roles, it divides a number among them.
+    #[serde(default = "default_nodes")]
+    pub nodes: Nodes,
+    /// Names for the hosts `n1`, `n2` and so on: `["db", "web"]`. Selectors, name lookups and
+    /// reports use them. Select a host with a name such as `all` or `n2` as `host:all`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub names: Vec<NamedHost>,
+    /// The number of extra hosts, which stay off until a `join` fault boots them.
+    #[schemars(extend("range" = Ranges { valid: "0..1000000", usual: "0..1000" }))]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spare: u32,
+    /// Named sets of hosts (by host name or role): `{"east": ["n1", "n2"]}`. Clients in a zone
+    /// use its network settings. A fault on a zone affects only its hosts.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, Targets>")]
+    pub zones: VecMap<String, Targets>,
+    /// Clock, disk, CPU and `params` settings for specific hosts. Later entries win.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hosts: Vec<HostSettings>,
+    /// The network's latency, loss, bandwidth and transport.
+    #[serde(default)]
+    pub network: NetworkSettings,
+    /// Each host boots at a random time between 0 and this value. `"0"` boots all hosts at
+    /// once, in order.
+    #[serde(default = "default_boot_spread")]
+    pub boot_spread: Nanos,
+
+    // --- Its load ---
+    /// Files to place on the hosts before the first boot, for protocols that store files.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inputs: Vec<Input>,
+    /// The client workloads. Each entry maps a workload name to its options. A scenario without
+    /// `script`, `search` and `end` gets a light workload by default.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub workloads: Vec<Named>,
+    /// Periods in which no workload starts an operation. A burst follows each of them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub silences: Vec<Silence>,
+    /// Allows the workloads to complete no operation without making the run vacuous. The text gives
+    /// the reason.
+    pub optional_workloads: Option<String>,
+
+    // --- The course of a run ---
+    /// The faults to inject.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub faults: Vec<FaultSpec>,
+    /// A milestone before which no entry of `faults` fires. Their times and `end.heal_at` then
+    /// count from that milestone, and not from the start of the run.
+    pub faults_after: Option<String>,
+    /// The stages of a search over schedules. The search starts when the hosts have booted. A
+    /// `script` or an `end` continues the run afterwards, in simulated time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub search: Vec<SearchStage>,
+    /// A sequence of operator actions and assertions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub script: Vec<Step>,
+    /// Actions by hand, in order of time. The playground writes one for each click. An action never
+    /// changes an earlier event, and the run lasts at least 5 s beyond the last one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub actions: Vec<TimedAction>,
+    /// How a run ends. By default, it ends with its script or search. Without those, the heal
+    /// follows the last fault by the time that the protocol needs to recover.
+    pub end: Option<End>,
+    /// Resource limits. A run that exceeds one ends with the verdict `unknown`.
+    #[serde(default)]
+    pub limits: Limits,
+
+    // --- Checks and measures ---
+    /// Checks on each run, in addition to the invariants. The default is each history check that
+    /// the protocol promises. A list replaces the default, so `[]` leaves only the invariants.
+    /// A list that has only `without` keeps the default.
+    pub checks: Option<Vec<Check>>,
+    /// Maps milestones to the minimum share of seeds that must reach them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, ProbabilitySchema>")]
+    pub sometimes: VecMap<String, Probability>,
+    /// Milestones, message kinds and operations that this scenario need not reach. A sweep exempts
+    /// a name only if all of the protocol's scenarios list it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unreachable: Vec<String>,
+    /// Numbers to measure in each run. A sweep shows them first, and checks their bounds, if any.
+    #[serde(default, skip_serializing_if = "is_default", deserialize_with = "read_measures")]
+    #[schemars(with = "Vec<MeasureOrName>")]
+    pub measures: Vec<Measure>,
+
+    // --- Sweeps ---
+    /// The fields that `sweep` varies, like `--vary`: `{"nodes": [3, 5, 7]}`. Other commands take
+    /// a field's first value, unless the file or `--set` gives one. Loading removes this field.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vary: VariedFields,
+    /// The seed that `run`, `explain` and `export` use without `--seed`. `shrink` writes this
+    /// field. `sweep` ignores it.
+    pub default_seed: Option<u64>,
+    /// How many seeds `sweep` runs by default.
+    #[serde(default = "default_seeds")]
+    #[schemars(range(min = 1))]
+    pub seeds: u64,
+    /// The expected result of a sweep: `"pass"`, or a specific violation.
+    #[serde(default)]
+    pub expect: Expect,
+    /// Known bugs. A sweep counts their failures, or avoids them, and fails only on new ones.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub known: Vec<KnownBug>,
+    /// Whether the faults stay `within` the protocol's stated tolerance, or go `beyond` it.
+    #[serde(default)]
+    pub contract: ContractMode,
+
+    // --- More variety between seeds ---
+    /// Enables swarm testing: each seed disables a random subset of the fault kinds.
+    #[serde(default)]
+    pub swarm: bool,
+    /// Enables unusual but legal protocol behaviour, such as sending late or giving up early.
+    /// `true` enables each buggify point in 25% of the seeds. An enabled point fires 25% of the
+    /// time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub buggify: BuggifySettings,
+    /// Times at which the run switches to another seed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub reseeds: Vec<Reseed>,
+
+    // --- Set by the loader ---
+    /// The loaded contents of `inputs`.
+    #[serde(skip)]
+    pub given: LoadedInputs,
+    /// Those of `nodes`, `inputs`, `workloads` and `end` that loading has completed.
+    #[serde(skip)]
+    pub defaulted: Vec<&'static str>,
+    /// Set if the file leaves fields to the seed. The other fields are then those of seed 0.
+    #[serde(skip)]
+    pub template: Option<Template>,
+}
+
+fn default_nodes() -> Nodes {
+    Nodes::Plain(HostSet::Count(5))
+}
+
+fn default_boot_spread() -> Nanos {
+    Nanos::from_millis(10)
+}
+
+fn default_seeds() -> u64 {
+    200
+}
+
+/// A period in which no workload starts an operation. Clients with a `rate` then send the
+/// operations that were due meanwhile, as fast as they can. Pending and final operations go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Silence {
+    /// The start, counted from the start of the run.
+    pub at: Nanos,
+    /// The length.
+    #[serde(rename = "for")]
+    pub duration: Nanos,
+}
+
+/// Switches to another seed during a run. The new seed determines all later random choices:
+/// latencies, losses, choices of hosts and clients, and pending `random` faults. Earlier events
+/// do not change.
+///
+/// Use it to estimate how likely an outcome was, or to explore from an interesting state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Reseed {
+    /// The time of the switch.
+    pub at: Nanos,
+    /// The new seed.
+    pub seed: u32,
+}

@@ -1,0 +1,105 @@
+//! Decides when a run ends, and lets properties continue it.
+
+use std::time::Duration;
+
+use seedbed_format::Nanos;
+use seedbed_sim::SimTime;
+
+use super::Driver;
+use super::property::Alarm;
+use crate::outcome::RunEnd;
+use crate::world::World;
+
+/// A run that waits for a condition continues for this long, then for twice as long, and so on.
+const FIRST_EXTENSION: Duration = Duration::from_millis(100);
+/// A run waits this long for a milestone that has no deadline. It is then unknown.
+pub(super) const MILESTONE_PATIENCE: Duration = Duration::from_secs(24 * 60 * 60);
+/// A run lasts at least this long after its last action.
+const TIME_AFTER_ACTIONS: Duration = Duration::from_secs(5);
+
+/// Decides when the run ends.
+pub(crate) struct Ending {
+    pub(super) at: SimTime,
+    /// The watch id of the milestone that ends the run sooner.
+    pub(super) watch: Option<u64>,
+    pub(super) has_reached_milestone: bool,
+    /// While this is set, reaching the milestone does not end the run.
+    pub(crate) awaits_script: bool,
+}
+
+impl Driver<'_> {
+    /// The end of `end.settle`. `SimTime::MAX` in a run without a heal.
+    pub(super) fn settled_at(&self) -> SimTime {
+        let settle = self.scenario.end.as_ref().and_then(|end| end.settle);
+        let settle = settle.map_or(self.progress.estimate, Nanos::duration);
+        self.injector.heal_at.unwrap_or(SimTime::MAX).saturating_add(settle)
+    }
+
+    /// Like [`Driver::set_alarm`], but the run also lasts at least until then.
+    pub(crate) fn stay_until(&mut self, at: SimTime) -> Alarm {
+        self.ending.at = self.ending.at.max(at);
+        self.set_alarm(at)
+    }
+
+    /// Whether the run ends now, unless a property extends it.
+    pub(crate) fn is_at_end(&self) -> bool {
+        self.world.now() >= self.ending.at
+    }
+
+    /// Ends the run when it reaches this milestone, or when its script is over after that.
+    pub(crate) fn end_at_milestone(&mut self, name: &str) {
+        self.ending.watch = self.watch_milestone(name).map(|watch| watch.id);
+        self.ending.has_reached_milestone = false;
+    }
+
+    /// Whether the run still waits for the milestone of [`Driver::end_at_milestone`].
+    pub(crate) fn awaits_milestone(&self) -> bool {
+        self.ending.watch.is_some() && !self.ending.has_reached_milestone
+    }
+
+    /// Continues a run that has ended, until it reaches this milestone. It gives up after a day.
+    pub(crate) fn extend_to_milestone(&mut self, name: &str) -> Result<(), RunEnd> {
+        self.end_at_milestone(name);
+        self.ending.at = self.world.now().saturating_add(MILESTONE_PATIENCE);
+        self.run_to_end()
+    }
+
+    /// Continues a run that has ended, while `is_waiting` holds and at most until `deadline`.
+    pub(crate) fn extend_while(
+        &mut self,
+        deadline: SimTime,
+        is_waiting: impl Fn(&World) -> bool,
+    ) -> Result<(), RunEnd> {
+        let mut step = FIRST_EXTENSION;
+        while self.world.now() < deadline && is_waiting(self.world) {
+            self.extend(self.world.now().saturating_add(step).min(deadline))?;
+            step = step.saturating_mul(2);
+        }
+        Ok(())
+    }
+
+    /// Continues a run that has ended, at least until this time.
+    pub(crate) fn extend(&mut self, until: SimTime) -> Result<(), RunEnd> {
+        self.ending.at = until;
+        self.ending.watch = None;
+        self.ending.has_reached_milestone = false;
+        self.run_to_end()
+    }
+
+    /// Gives the last action time to show its effect.
+    pub(super) fn outlast_actions(&mut self) -> Result<(), RunEnd> {
+        let Some(last) = self.scenario.actions.last() else { return Ok(()) };
+        let until = SimTime::from_nanos(last.at.0).saturating_add(TIME_AFTER_ACTIONS);
+        if self.world.now() < until { self.extend(until) } else { Ok(()) }
+    }
+
+    pub(super) fn run_to_end(&mut self) -> Result<(), RunEnd> {
+        loop {
+            match self.advance(SimTime::MAX) {
+                Ok(()) => {}
+                Err(RunEnd::End) => return Ok(()),
+                Err(over) => return Err(over),
+            }
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! `run`: one run of a scenario.
+//!
+//! `execute` loads the scenario, and `run_one` runs it, prints the result and writes the files. A
+//! *unit* is a scenario with one of its protocols. `testbed.run` passes a unit and a seed to
+//! `seedbed_run::simulate`.
+
+mod failure;
+mod files;
+mod summary;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use clap::Args;
+use seedbed_scenarios::format::{FileKind, Nanos, Scenario};
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::{Interrupt, RunOptions, TraceLevel, Verdict};
+use serde_json::json;
+
+use self::failure::{confirm_failure, is_plain};
+use self::files::RunFiles;
+use super::crash_points::CrashPointArgs;
+use super::run_text;
+use crate::flags::{
+    DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag,
+    with_note,
+};
+use crate::pages::{draw_pages, save_pages, write_outline};
+use crate::signals::{self, STOP};
+use crate::text::{conclude_with_defaults, describe_generated, push_field, shell_path};
+use crate::{CommandError, Console, Exit, Format, Testbed, filters};
+
+/// One run has at most one failure to draw.
+const PAGE_THREADS: usize = 1;
+
+/// The arguments of `run`.
+#[derive(Debug, Args)]
+#[command(mut_arg("series", with_note("Needs --format json")))]
+#[command(mut_arg(
+    "out",
+    with_note(
+        "PATH is a folder for run.json, run.html, the timeline, trace.jsonl, history.jsonl, \
+         failures/ and the output files"
+    )
+))]
+pub struct RunArgs {
+    #[command(flatten)]
+    pub(super) run: OneRunArgs,
+    /// Ends the run at this virtual time: `3.2s`.
+    #[arg(long, value_name = "TIME", value_parser = Nanos::parse)]
+    until: Option<Nanos>,
+    /// Shows a host's state at the end of the run.
+    #[arg(long, value_name = "HOST")]
+    show: Vec<String>,
+    /// Continues after the first violation.
+    #[arg(long)]
+    keep_going: bool,
+    #[command(flatten)]
+    verbose: VerboseFlag,
+    #[command(flatten)]
+    output: OutputFlags,
+    #[command(flatten)]
+    trace: TraceFlags,
+    /// Writes the history of client operations to this file, as JSON Lines.
+    #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
+    history: Option<PathBuf>,
+    #[command(flatten)]
+    series: SeriesFlags,
+    #[command(flatten)]
+    crash_points: CrashPointArgs,
+}
+
+impl RunArgs {
+    pub(super) fn execute(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+    ) -> Result<Exit, CommandError> {
+        self.verbose.check(console)?;
+        if self.series.is_requested && console.format != Format::Json {
+            return Err(CommandError::usage("--series needs --format json"));
+        }
+        // A scenario that lists several protocols gives one run for each.
+        let runs = self.run.load_all(testbed, console, FileKind::Scenario)?;
+        let has_several = runs.len() > 1;
+
+        // Reject wrong flags and existing files before the first run.
+        if let Some(folder) = &self.output.out {
+            self.output.claim_folder(folder)?;
+        }
+        for run in &runs {
+            self.check_shown(&run.unit.scenario)?;
+            let RunFiles { trace, history, .. } = self.files_of(run, has_several);
+            self.output.claim_files(trace.iter().chain(&history))?;
+        }
+
+        signals::catch_ctrl_c().map_err(CommandError::disk(Path::new("signal handlers")))?;
+        let mut exit = Exit::Success;
+        for run in &runs {
+            if run.is_generated && self.verbose.is_set {
+                console.print(&describe_generated(&run.unit.json));
+            }
+            exit = exit.or(if self.crash_points.is_requested {
+                self.crash_points.execute(testbed, console, &run.unit, run.seed)?
+            } else {
+                self.run_one(testbed, console, run, has_several)?
+            });
+        }
+        conclude_with_defaults(console, std::slice::from_ref(&runs[0].unit));
+        Ok(exit)
+    }
+
+    /// Runs one protocol, and prints its result. The files come later, so that an error in writing
+    /// them cannot hide the result.
+    fn run_one(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        run: &NamedRun,
+        has_several: bool,
+    ) -> Result<Exit, CommandError> {
+        let files = self.files_of(run, has_several);
+        let options = self.options(&files);
+        let output = testbed.run(&run.unit, run.seed, &options);
+        let record = &output.record;
+        filters::reject_failed(record)?;
+        let (failure, repeated) = confirm_failure(testbed, console, run, &files, &options, record)?;
+        let exit =
+            if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
+        let exit = exit.or(repeated);
+
+        // A page takes more runs, so it comes last. But the failure of an external program quotes
+        // its log, which those runs collect.
+        let to_draw = failure.as_ref().map(|failure| (failure.path.as_path(), &failure.report));
+        let draw = || draw_pages(testbed, console, to_draw.as_slice(), PAGE_THREADS);
+        let early_pages = if output.programs.is_empty() { None } else { Some(draw()) };
+
+        // Print the result.
+        let mut text = self.describe(console, run, &output, failure.as_ref(), has_several);
+        if let Some(stored) = &run.stored
+            && is_plain(&options)
+            && stored.failure.digest != record.digest
+        {
+            push_field(&mut text, "warning", "this run differs from the one in the failure file");
+        }
+        console.print_result(|| json!(record), || text);
+        console.conclude(run_text::conclusion(record, has_several));
+
+        // Write the files.
+        if let Some(failure) = &failure {
+            failure.save(run, &files)?;
+        }
+        let mut written = files.write(&output)?;
+        let page = files.prepare_page(&output);
+        if let Some(page) = &page {
+            written.extend([shell_path(page), shell_path(&page.with_file_name("timeline.svg"))]);
+        }
+        let next = self.next_command(testbed, console, run, failure.as_ref(), exit);
+        self.print_next_steps(console, run, &written, &next);
+        console.print_aside(&run_text::shown_states(&output));
+
+        // Write the page of the failure, or else the outline of the run.
+        save_pages(console, early_pages.unwrap_or_else(draw));
+        if let Some(page) = page {
+            write_outline(testbed, &page, &run.unit, output, options.until_ns)?;
+        }
+        Ok(exit)
+    }
+
+    /// Rejects a `--show` that names no host.
+    fn check_shown(&self, scenario: &Scenario) -> Result<(), CommandError> {
+        let members = scenario.nodes.hosts().into_iter().map(|host| host.number);
+        let numbers = members.chain(scenario.spare_hosts());
+        let hosts: Vec<String> = numbers.map(|number| format!("n{number}")).collect();
+        for name in &self.show {
+            if !hosts.contains(name) {
+                // A valid scenario has at least one host.
+                let (first, last) = (&hosts[0], &hosts[hosts.len() - 1]);
+                let message = format!("--show {name}: unknown host; use {first} to {last}");
+                return Err(CommandError::usage(message));
+            }
+        }
+        Ok(())
+    }
+
+    fn options(&self, RunFiles { folder, trace, history }: &RunFiles) -> RunOptions {
+        RunOptions {
+            checks_growing_history: false,
+            trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
+            states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
+            omitted: 0..0,
+            expected_events: 0,
+            calls: self.trace.calls,
+            keep_going: self.keep_going,
+            until_ns: self.until.map(|until| until.0),
+            history: history.is_some(),
+            series: self.series.options(),
+            show: self.show.clone(),
+            files: folder.is_some(),
+            interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
+            constructor: None,
+        }
+    }
+}
+
+/// The exit code for a verdict.
+pub fn exit_of(verdict: Verdict) -> Exit {
+    match verdict {
+        Verdict::Pass => Exit::Success,
+        Verdict::Unknown | Verdict::Vacuous => Exit::Unproven,
+        Verdict::Fail => Exit::Violated,
+    }
+}
