@@ -1,13 +1,10 @@
 //! The moves of a schedule, and simulations that replay them.
 
-use std::time::Duration;
-
 use seedbed_format::{Limits, Size};
 use seedbed_interface::AnyRun;
 use seedbed_run::Interrupt;
 use seedbed_run::schedule::{EarlyEnd, Factory, Move, ScheduleStep};
-use seedbed_sim::control::{Input, Kernel, Stop, Taken, Value};
-use seedbed_sim::rng::Draws;
+use seedbed_sim::control::{Input, Stop, Taken};
 
 /// Tries out continuations of a schedule.
 ///

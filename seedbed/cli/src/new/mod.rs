@@ -296,6 +296,14 @@ impl NewArgs {
 
     fn manifest(&self, name: &str, source: &Source) -> String {
         let mut features = BTreeSet::from_iter(self.with.iter().map(|family| feature_for(family)));
+        // The library has searches for these families.
+        if self
+            .families()
+            .iter()
+            .any(|family| ["commit", "flp", "multi-paxos", "paxos"].contains(family))
+        {
+            features.insert("search");
+        }
         if !self.tokio {
             features.insert("cli");
         }
