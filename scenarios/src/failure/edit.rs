@@ -46,8 +46,9 @@ pub(super) struct Entry<'a> {
 }
 
 impl Entry<'_> {
+    /// Steps on timers do not count, because a correct protocol may need them to make progress.
     pub(super) fn is_fault(&self) -> bool {
-        self.fault.is_some()
+        self.fault.is_some() || matches!(self.kind, StepKind::DropMessage | StepKind::DelayMessage)
     }
 
     pub(super) fn is(&self, kind: FaultKind) -> bool {

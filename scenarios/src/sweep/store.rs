@@ -70,7 +70,7 @@ impl Row {
     /// The row's line.
     #[must_use]
     pub fn line(&self) -> String {
-        let mut value = to_json(&self.record);
+        let mut value = self.record.to_json();
         value["point"] = to_json(&self.point);
         value["signature"] = to_json(&self.signature);
         canonical::line(&value)

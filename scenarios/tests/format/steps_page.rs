@@ -95,7 +95,11 @@ vote, and expects `n1` to win:
   move a message that uses a connection, or waits for bandwidth or in an inbox.
 - `fire_timer` waits until its host has set the timer, and `request` until its host is up.
 - After 5 s of waiting, the run ends as *unknown*. The message names the step and the cause.
-- For the contract, `fire_timer` and `hold_timers` count as clocks that stop.
+- For the contract, `fire_timer` and `hold_timers` count as clocks that stop. Beyond the contract,
+  a run checks only the invariants that `checks` names.
+- `fire_timer` and `request` take the first running host that matches. `request` awaits no reply.
+- In a `repeat` without `times`, a step waits for its message until the script finishes.
+- After the final heal, these steps have no effect, and the run is vacuous.
 
 The steps that take no time can also be [actions](actions.md), which have fixed times.
 [The playground](../guides/playground.md#keep-it) saves its clicks as a script.

@@ -113,3 +113,34 @@ fn the_former_notation_of_a_waiting_action_still_loads() {
     let digest = |wait| run(json!({ "actions": [{ "at": "3s", "do": { "wait": wait } }] })).digest;
     assert_eq!(digest(json!({})), digest(json!("0")));
 }
+
+#[test]
+fn a_late_step_and_a_misspelt_timer_make_the_run_vacuous() {
+    let end = json!({ "heal_at": "1s", "settle": "4s" });
+    for (script, cause) in [
+        (json!([{ "wait": "2s" }, { "hold_timers": {} }]), "follows the final heal"),
+        (json!([{ "hold_timers": { "timer": "Tock" } }]), "check the name `Tock`"),
+    ] {
+        let record = run(json!({ "script": script, "end": end }));
+        assert_eq!(record.verdict, Verdict::Vacuous);
+        assert!(record.message.unwrap().contains(cause));
+    }
+}
+
+#[test]
+fn a_fired_timer_is_handled_before_the_next_step() {
+    let fire = json!({ "fire_timer": { "host": "n1", "timer": "Tick" } });
+    let script = json!([{ "hold_timers": {} }, { "wait": "50ms" }, fire, fire]);
+    assert_eq!(ticks(&traced(json!({ "script": script })), "n1", "n2", 0..500), 2);
+}
+
+#[test]
+fn an_endless_loop_waits_for_messages_until_the_script_finishes() {
+    let drops = json!({ "repeat": { "steps": [{ "drop_message": { "from": "n1" } }] } });
+    let script = json!([
+        { "beside": { "steps": [drops] } }, { "wait": "200ms" }, { "hold_timers": {} },
+        { "wait": "7s" },
+    ]);
+    let record = run(json!({ "script": script, "end": null }));
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+}

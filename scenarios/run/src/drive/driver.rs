@@ -130,6 +130,7 @@ impl<'a> Driver<'a> {
             let stop_at = until.min(self.ending.at).min(cut_off);
             let pause_at = stop_at.min(self.next_action_time());
             let stop = self.world.run(pause_at);
+            self.steps.performer.look_for_held_timers(self.world);
             for property in self.properties {
                 property.on_stop(self);
             }

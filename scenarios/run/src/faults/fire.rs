@@ -1,7 +1,7 @@
 //! Fires a fault: resolves its hosts and links, and records whether it took effect.
 //!
 //! ```text
-//! FaultSpec  --Resolver-->  FaultTarget  --hold_target-->  holds in the kernel, until the fault ends
+//! FaultSpec  --Resolver-->  FaultTarget  --hold_target-->  holds in the kernel
 //! "pause the leader"        "pause n2"
 //! ```
 //!

@@ -1,4 +1,10 @@
 //! The properties that judge a run. Each has its own file, and one line in [`properties_of`].
+//!
+//! # Adding a property
+//!
+//! 1. Implement `Property` in a new file. `steady_traffic.rs` is a model that watches the run.
+//! 2. Add it to `properties_of`.
+//! 3. If scenarios turn it on in `checks`, add its name to `QUALITY_CHECKS` in `checks/plan.rs`.
 
 pub(super) mod bounds;
 mod clients_finished;

@@ -101,6 +101,13 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    /// The record as JSON. A sweep needs this for each seed, so this optimised package compiles it.
+    #[inline(never)]
+    #[must_use]
+    pub fn to_json(&self) -> serde_json::Value {
+        crate::util::canonical::to_json(self)
+    }
+
     /// The record of a run that panicked or never returned. Such a run has no counters.
     pub fn aborted(
         scenario: &str,

@@ -1,6 +1,8 @@
 //! The steps that a script shares with `actions` and tests. A script does not know the times of a
 //! run, so each step waits for its host, message or timer.
 
+use std::time::Duration;
+
 use seedbed_format::{FaultSpec, SequenceStep, Step};
 use seedbed_sim::SimTime;
 
@@ -43,11 +45,24 @@ impl Program<'_, '_, '_> {
 
     /// A message may arrive at once, so this tries again after each event that sends one.
     pub(super) async fn move_message(&self, step: &Step, path: &str) -> StepResult {
-        let deadline = self.now() + SELECTOR_TIMEOUT;
+        // A loop without `times` means "every such message", so it waits until the script finishes.
+        let deadline =
+            if self.is_in_endless_loop { SimTime::MAX } else { self.now() + SELECTOR_TIMEOUT };
         while !self.shared().attempt_before(deadline, step, path)? {
-            self.until_send(deadline).await;
+            if self.is_in_endless_loop && self.shared().is_finishing {
+                break;
+            }
+            self.until_send(deadline.min(self.now() + SELECTOR_TIMEOUT)).await;
         }
+        self.await_handler(step).await;
         Ok(())
+    }
+
+    /// These steps only make an event due. The next step must find it handled.
+    async fn await_handler(&self, step: &Step) {
+        if matches!(step, Step::DeliverMessage(_) | Step::FireTimer(_)) {
+            self.sleep(Duration::ZERO).await;
+        }
     }
 
     pub(super) async fn perform_when_possible(&self, step: &Step, path: &str) -> StepResult {
@@ -55,6 +70,7 @@ impl Program<'_, '_, '_> {
         while !self.shared().attempt_before(deadline, step, path)? {
             self.sleep(POLL).await;
         }
+        self.await_handler(step).await;
         Ok(())
     }
 }

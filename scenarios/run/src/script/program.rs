@@ -79,6 +79,8 @@ pub(super) struct Program<'s, 'd, 'w> {
     streams: Streams,
     /// The round of the innermost repetition.
     round: u64,
+    /// Whether that repetition has no `times`.
+    pub(super) is_in_endless_loop: bool,
     /// Inside `in_one_term`: the highest term at the start of the current try.
     term: Option<Option<u64>>,
 }
@@ -102,6 +104,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             number,
             streams,
             round: 0,
+            is_in_endless_loop: false,
             term: None,
         }
     }
@@ -204,6 +207,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     async fn repeat(&mut self, step: &Repeat, path: &str) -> StepResult {
         let times = step.times.map(|times| self.draw_times(times));
         let outer = self.round;
+        let is_outer_endless = std::mem::replace(&mut self.is_in_endless_loop, times.is_none());
         let mut round = 0;
         while times.map_or(!self.shared().is_finishing, |times| round < times) {
             round += 1;
@@ -215,6 +219,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             }
         }
         self.round = outer;
+        self.is_in_endless_loop = is_outer_endless;
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use seedbed_format::{ChosenMessage, FireTimer, Reconnect, Selector, SingleRequest, Step};
 use seedbed_sim::control::PendingMessage;
 use seedbed_sim::rng::Rng;
-use seedbed_sim::{NodeId, VecMap};
+use seedbed_sim::{NodeId, VecMap, VecSet};
 
 use super::{NoEffect, Performed};
 use crate::faults::{FaultInjector, list};
@@ -26,6 +26,7 @@ pub(super) struct Effects<'a> {
     pub(super) source: Option<FaultSource>,
     pub(super) rng: Rng,
     pub(super) sessions: &'a mut Sessions,
+    pub(super) delayed: &'a mut VecSet<u64>,
     pub(super) injector: &'a mut FaultInjector,
     pub(super) world: &'a mut World,
 }
@@ -86,6 +87,9 @@ impl Effects<'_> {
         let text = format!("{verb} {}{delay}", self.world.manual().describe_pending(message));
         // The trace shows the step before its effect.
         let performed = self.record(&[message.to], text);
+        if chosen.by.is_some() && self.source.is_some_and(|source| source.in_script) {
+            self.delayed.insert(message.number);
+        }
         effect(self.world, message);
         Ok(performed)
     }
@@ -97,7 +101,12 @@ impl Effects<'_> {
             Some(name) => Some(self.world.kind_index(name)?),
             None => None,
         };
-        self.world.manual().pending_messages().into_iter().find(|message| {
+        let mut pending = self.world.manual().pending_messages();
+        // A delayed message stays the oldest, so a second delay would choose it again.
+        if chosen.by.is_some() && chosen.number.is_none() {
+            pending.retain(|message| !self.delayed.contains(&message.number));
+        }
+        pending.into_iter().find(|message| {
             senders.as_ref().is_none_or(|senders| senders.contains(&message.from))
                 && receivers.as_ref().is_none_or(|receivers| receivers.contains(&message.to))
                 && kind.is_none_or(|kind| kind == message.kind)
@@ -161,8 +170,9 @@ impl Effects<'_> {
 fn not_in_flight(chosen: &ChosenMessage) -> NoEffect {
     let from = chosen.from.as_ref().map(|from| format!(" from {from}")).unwrap_or_default();
     let to = chosen.to.as_ref().map(|to| format!(" to {to}")).unwrap_or_default();
+    let kind = chosen.kind.as_ref().map(|kind| format!(" `{kind}`")).unwrap_or_default();
     NoEffect::NoTarget(format!(
-        "no such datagram{from}{to} is in flight. A step cannot move a message that is lost, uses \
-         a connection, or waits for bandwidth or in an inbox"
+        "no such datagram{kind}{from}{to} is in flight. A step cannot move a message that is lost, \
+         uses a connection, or waits for bandwidth or in an inbox"
     ))
 }

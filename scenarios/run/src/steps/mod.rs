@@ -67,10 +67,14 @@ pub(crate) struct Performer {
     /// The ids of the faults, by place. All rounds of a loop share one id.
     fault_ids: VecMap<String, usize>,
     sessions: Sessions,
+    /// The numbers of the messages that a script has delayed.
+    delayed: VecSet<u64>,
     /// The places of the steps that have had an effect. The injector tracks this for faults.
     effective: VecSet<String>,
     /// The other steps that the scenario has attempted, in order. Each property is a place.
     idle: Vec<Reason>,
+    /// The names in `hold_timers` that no timer has had so far.
+    unseen_timers: VecSet<String>,
 }
 
 /// The steps of one run so far.
@@ -134,6 +138,12 @@ impl Performer {
     ) -> Result<Performed, NoEffect> {
         let path = origin.path(step);
         if injector.healed && !matches!(step, Step::Wait(_)) {
+            // Such a step excuses missed deadlines, and a script must not turn its own checks off.
+            if matches!(origin, StepOrigin::Script(_)) {
+                let refusal = NoEffect::Unchanged("it follows the final heal".to_owned());
+                self.track_effect(without_rounds(&path), Some(&refusal));
+                return Err(refusal);
+            }
             injector.resume_after_heal(world);
             world.operator.has_acted_after_heal = true;
         }
@@ -141,9 +151,15 @@ impl Performer {
             return self.inject(fault, &path, origin, injector, world);
         }
 
+        if let Step::HoldTimers(hold) = step {
+            self.unseen_timers.extend(hold.timer.clone());
+        }
+        self.look_for_held_timers(world);
+
         let rng = injector.streams.open_named(Purpose::Fault, 0, &path);
         let (source, sessions) = (origin.source(), &mut self.sessions);
-        let result = Effects { step, source, rng, sessions, injector, world }.apply();
+        let delayed = &mut self.delayed;
+        let result = Effects { step, source, rng, sessions, delayed, injector, world }.apply();
         if source.is_some() {
             self.track_effect(without_rounds(&path), result.as_ref().err());
         }
@@ -208,9 +224,25 @@ impl Performer {
         }
     }
 
+    /// A held timer stays set, so it is enough to look whenever the kernel returns.
+    pub(crate) fn look_for_held_timers(&mut self, world: &World) {
+        if self.unseen_timers.is_empty() {
+            return;
+        }
+        for host in &world.hosts {
+            for (_, name) in world.manual().pending_timers(*host) {
+                self.unseen_timers.remove(&name);
+            }
+        }
+    }
+
     /// The first step other than a fault that has never had an effect.
     pub(crate) fn first_idle(&self) -> Option<Reason> {
-        self.idle.first().cloned()
+        let unseen = self.unseen_timers.iter().next().map(|name| {
+            let message = format!("hold_timers has held no timer: check the name `{name}`");
+            Reason::new("hold_timers", message)
+        });
+        self.idle.first().cloned().or(unseen)
     }
 }
 

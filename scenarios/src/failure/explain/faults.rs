@@ -60,6 +60,10 @@ pub(super) fn test(
 ) -> Vec<FaultRemoval> {
     let violated = |scenario: &Value| {
         let record = rerun(loader, unit, output, scenario)?;
+        // A script that stops early has not reached its expectations.
+        if record.property.as_deref() == Some("script") {
+            return None;
+        }
         Some(record.property.clone().filter(|_| record.is_kept()))
     };
     let sources = graph.earlier_sources(time_ns);
