@@ -4,7 +4,7 @@ use seedbed_format::{Limits, Size};
 use seedbed_interface::AnyRun;
 use seedbed_run::Interrupt;
 use seedbed_run::schedule::{EarlyEnd, Factory, Move, ScheduleStep};
-use seedbed_sim::control::{Input, Stop, Taken};
+use seedbed_sim::control::{Stop, Taken};
 
 /// Tries out continuations of a schedule.
 ///

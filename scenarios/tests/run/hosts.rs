@@ -169,7 +169,6 @@ fn a_rolling_restart_changes_params_host_by_host() {
 
 #[test]
 fn invalid_restart_params_are_refused() {
-    use seedbed_scenarios::Registry;
     use seedbed_scenarios::format::load_text;
     let registry = crate::standard_registry();
     let text = r#"{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 3,

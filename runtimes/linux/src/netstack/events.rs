@@ -15,7 +15,7 @@ use super::{Socket, SocketId, SocketSettings, SocketState, Sockets};
 
 /// A call that waits for [`Sockets::flush`].
 #[derive(Debug)]
-pub(super) enum Action {
+pub(super) enum SocketAction {
     Listen(SocketAddrV4),
     StopListening(SocketAddrV4),
     Connect { socket: SocketId, local: SocketAddrV4, peer: SocketAddrV4 },
@@ -42,7 +42,7 @@ pub(super) struct ActionQueue {
 struct QueuedAction {
     /// The number of the call's bookmark.
     bookmark: u64,
-    action: Action,
+    action: SocketAction,
 }
 
 impl ActionQueue {
@@ -51,7 +51,7 @@ impl ActionQueue {
     }
 
     #[inline(always)]
-    pub(super) fn push(&mut self, action: Action) {
+    pub(super) fn push(&mut self, action: SocketAction) {
         self.waiting.push_back(QueuedAction { bookmark: self.bookmarks.add(), action });
     }
 
@@ -65,7 +65,7 @@ impl ActionQueue {
 
     /// Takes the oldest call, unless it was made after `bookmark`.
     #[inline]
-    fn pop_until(&mut self, bookmark: u64) -> Option<Action> {
+    fn pop_until(&mut self, bookmark: u64) -> Option<SocketAction> {
         self.waiting.front().filter(|oldest| oldest.bookmark <= bookmark)?;
         self.waiting.pop_front().map(|oldest| oldest.action)
     }
@@ -73,7 +73,9 @@ impl ActionQueue {
     /// The bytes of the oldest call, if it writes to `socket`.
     fn next_write_to(&mut self, socket: SocketId) -> Option<&mut Vec<u8>> {
         match &mut self.waiting.front_mut()?.action {
-            Action::Write { socket: next, payload } if *next == socket => Some(&mut payload.bytes),
+            SocketAction::Write { socket: next, payload } if *next == socket => {
+                Some(&mut payload.bytes)
+            }
             _ => None,
         }
     }
@@ -108,7 +110,7 @@ impl Sockets {
             ConnectionEvent::Connected => stream.phase = StreamPhase::Open,
             ConnectionEvent::Message(_) if stream.refuses_input() => {
                 stream.fail(ConnectionError::Reset);
-                self.actions.push(Action::Abort(id));
+                self.actions.push(SocketAction::Abort(id));
             }
             ConnectionEvent::Message(payload) => stream.input.extend(&payload.bytes),
             ConnectionEvent::EndOfStream => {
@@ -183,50 +185,50 @@ impl Sockets {
     fn apply<N: Node>(
         &mut self,
         ctx: &mut Context<'_, N>,
-        action: Action,
+        action: SocketAction,
         wrap: &mut impl FnMut(SocketKind, Payload) -> N::Message,
     ) {
         match action {
-            Action::Listen(address) => HostNetwork::of(ctx).listen(address),
-            Action::StopListening(address) => HostNetwork::of(ctx).stop_listening(address),
-            Action::Connect { socket, local, peer } => {
+            SocketAction::Listen(address) => HostNetwork::of(ctx).listen(address),
+            SocketAction::StopListening(address) => HostNetwork::of(ctx).stop_listening(address),
+            SocketAction::Connect { socket, local, peer } => {
                 let connection = HostNetwork::of(ctx).connect(local, peer);
                 self.connections.insert(socket, connection);
                 self.by_connection.insert(connection, socket);
             }
-            Action::Write { socket, payload } => self.send_bytes(ctx, socket, payload, wrap),
-            Action::SetTimers { socket, timers, has_keepalive } => {
+            SocketAction::Write { socket, payload } => self.send_bytes(ctx, socket, payload, wrap),
+            SocketAction::SetTimers { socket, timers, has_keepalive } => {
                 if let Some(&connection) = self.connections.get(&socket) {
                     HostNetwork::of(ctx).set_timers(connection, timers);
                     ctx.connections().set_keepalive(connection, has_keepalive);
                 }
             }
-            Action::SetWindow { socket, bytes } => {
+            SocketAction::SetWindow { socket, bytes } => {
                 if let Some(&connection) = self.connections.get(&socket) {
                     HostNetwork::of(ctx).set_window(connection, bytes);
                 }
             }
-            Action::Shutdown(socket) => ctx.connections().shutdown(self.connections[&socket]),
-            Action::Close(socket) | Action::Abort(socket) => {
+            SocketAction::Shutdown(socket) => ctx.connections().shutdown(self.connections[&socket]),
+            SocketAction::Close(socket) | SocketAction::Abort(socket) => {
                 let Some(connection) = self.connections.remove(&socket) else { return };
                 self.by_connection.remove(&connection);
-                if let Action::Close(_) = action {
+                if let SocketAction::Close(_) = action {
                     ctx.connections().close(connection);
                 } else {
                     ctx.connections().abort(connection);
                 }
             }
-            Action::EnterTimeWait(claim) => {
+            SocketAction::EnterTimeWait(claim) => {
                 HostNetwork::of(ctx).time_wait().insert(claim, self.now);
             }
-            Action::SendDatagram { to, payload } => {
+            SocketAction::SendDatagram { to, payload } => {
                 ctx.send_datagram(to, wrap(SocketKind::Udp, payload));
             }
-            Action::ReceiveAnswer { delay, payload } => {
+            SocketAction::ReceiveAnswer { delay, payload } => {
                 let message = wrap(SocketKind::Udp, payload);
                 HostNetwork::of(ctx).receive_answer(delay, message);
             }
-            Action::Note(text) => ctx.note(|| text),
+            SocketAction::Note(text) => ctx.note(|| text),
         }
     }
 

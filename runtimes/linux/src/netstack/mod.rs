@@ -89,7 +89,7 @@ use seedbed_sim::{
     ConnectionId, Context, LocalTime, Node, NodeId, SimTime, TransportNeeds, VecMap, VecSet,
 };
 
-use self::events::{Action, ActionQueue};
+use self::events::{ActionQueue, SocketAction};
 pub use self::names::{DnsAnswer, NameServer};
 pub use self::settings::{GroupMembership, SocketSettings};
 use self::tcp::{Backlog, ByteStream};
@@ -267,7 +267,7 @@ impl Sockets {
             return Ok(());
         }
         socket.state = SocketState::Stream(ByteStream::connecting(peer));
-        self.actions.push(Action::Connect { socket: id, local, peer });
+        self.actions.push(SocketAction::Connect { socket: id, local, peer });
         self.report_settings(id, &SocketSettings::default());
         Ok(())
     }
@@ -328,9 +328,9 @@ impl Sockets {
         }
         if let Some(claim) = self.socket(id).lasting_claim() {
             self.time_wait.insert(claim, self.now);
-            self.actions.push(Action::EnterTimeWait(claim));
+            self.actions.push(SocketAction::EnterTimeWait(claim));
         }
-        self.remove(id, Action::Close(id));
+        self.remove(id, SocketAction::Close(id));
     }
 
     /// Closes all sockets, as the end of their process does.
@@ -349,10 +349,10 @@ impl Sockets {
 
     /// Closes a socket and resets its peer, like `close` with a zero `SO_LINGER`.
     pub fn abort(&mut self, id: SocketId) {
-        self.remove(id, Action::Abort(id));
+        self.remove(id, SocketAction::Abort(id));
     }
 
-    fn remove(&mut self, id: SocketId, end_of_stream: Action) {
+    fn remove(&mut self, id: SocketId, end_of_stream: SocketAction) {
         self.release_port(id);
         self.end_activity(id, end_of_stream);
         self.changed.remove(&id);
@@ -361,7 +361,7 @@ impl Sockets {
 
     /// Undoes `connect` or `listen`, like `connect` with `AF_UNSPEC`. A stream resets its peer.
     pub fn disconnect(&mut self, id: SocketId) {
-        self.end_activity(id, Action::Abort(id));
+        self.end_activity(id, SocketAction::Abort(id));
         let requested = self.socket(id).requested;
         if requested.port() == 0 {
             self.release_port(id);
@@ -370,7 +370,7 @@ impl Sockets {
         self.changed.insert(id);
     }
 
-    fn end_activity(&mut self, id: SocketId, end_of_stream: Action) {
+    fn end_activity(&mut self, id: SocketId, end_of_stream: SocketAction) {
         self.announce_close(id);
         let socket = self.socket_mut(id);
         if let SocketState::Udp(mailbox) = &mut socket.state {
@@ -384,7 +384,7 @@ impl Sockets {
                     let sharer = self.listeners_on(address).next();
                     match sharer {
                         Some(sharer) => _ = self.touched.insert(sharer),
-                        None => self.actions.push(Action::StopListening(address)),
+                        None => self.actions.push(SocketAction::StopListening(address)),
                     }
                 }
                 for waiting in backlog.waiting {

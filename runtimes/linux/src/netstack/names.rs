@@ -7,7 +7,7 @@ use seedbed_sim::NodeId;
 use seedbed_sim::runtime::net::{DatagramHeader, LookupFate, NAME_SERVER, Payload};
 
 use super::Sockets;
-use super::events::Action;
+use super::events::SocketAction;
 
 const LOCALHOST: &str = "localhost";
 
@@ -56,10 +56,10 @@ impl Sockets {
     pub fn begin_lookup(&mut self, name: &str) -> LookupFate {
         let fate = self.resolver.apply_faults();
         if fate.fails {
-            self.actions.push(Action::Note(format!("fails to look up `{name}`")));
+            self.actions.push(SocketAction::Note(format!("fails to look up `{name}`")));
         } else if !fate.delay.is_zero() {
             let note = format!("must wait {:?} to look up `{name}`", fate.delay);
-            self.actions.push(Action::Note(note));
+            self.actions.push(SocketAction::Note(note));
         }
         fate
     }
@@ -73,6 +73,6 @@ impl Sockets {
         let Some(DnsAnswer { bytes, delay }) = server(self, &query.bytes) else { return };
         let header = DatagramHeader::default();
         let payload = Payload { source: NAME_SERVER, destination: query.source, header, bytes };
-        self.actions.push(Action::ReceiveAnswer { delay, payload });
+        self.actions.push(SocketAction::ReceiveAnswer { delay, payload });
     }
 }

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use seedbed_sim::CONNECTION_WINDOW;
 use seedbed_sim::runtime::net::{IpVersions, TcpTimers};
 
-use super::events::Action;
+use super::events::SocketAction;
 use super::{SocketId, SocketState, Sockets};
 
 /// The options of a socket. An accepted socket inherits them from its listener.
@@ -79,7 +79,7 @@ impl Sockets {
     pub(super) fn report_settings(&mut self, socket: SocketId, known: &SocketSettings) {
         let SocketSettings { timers, has_keepalive, .. } = *self.settings(socket);
         if timers != known.timers || has_keepalive != known.has_keepalive {
-            self.actions.push(Action::SetTimers { socket, timers, has_keepalive });
+            self.actions.push(SocketAction::SetTimers { socket, timers, has_keepalive });
         }
         let bytes = self.settings(socket).window();
         if bytes != known.window()
@@ -90,7 +90,7 @@ impl Sockets {
             if was_full && stream.room > 0 {
                 self.changed.insert(socket);
             }
-            self.actions.push(Action::SetWindow { socket, bytes });
+            self.actions.push(SocketAction::SetWindow { socket, bytes });
         }
     }
 }

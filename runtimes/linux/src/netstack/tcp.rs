@@ -6,7 +6,7 @@ use std::net::{Shutdown, SocketAddrV4};
 use seedbed_sim::ConnectionError;
 use seedbed_sim::runtime::net::{DatagramHeader, Payload};
 
-use super::events::Action;
+use super::events::SocketAction;
 use super::{Readiness, SocketError, SocketId, SocketResult, SocketState, Sockets};
 
 /// By default, a stream stops taking messages from the kernel while it has this many unread bytes.
@@ -184,7 +184,7 @@ impl Sockets {
         // The kernel has one listener for all sockets that share an address.
         for address in claim.addresses() {
             if self.listeners_on(address).next().is_none() {
-                self.actions.push(Action::Listen(address));
+                self.actions.push(SocketAction::Listen(address));
             }
         }
         self.touched.insert(id);
@@ -237,7 +237,7 @@ impl Sockets {
         let stream = self.stream_mut(id)?;
         if stream.is_connecting() {
             stream.fail(ConnectionError::Reset);
-            self.actions.push(Action::Abort(id));
+            self.actions.push(SocketAction::Abort(id));
             self.changed.insert(id);
             return Ok(());
         }
@@ -246,7 +246,7 @@ impl Sockets {
         }
         stream.is_read_shut |= how != Shutdown::Write;
         if how != Shutdown::Read && !std::mem::replace(&mut stream.is_write_shut, true) {
-            self.actions.push(Action::Shutdown(id));
+            self.actions.push(SocketAction::Shutdown(id));
             self.announce_close(id);
         }
         self.changed.insert(id);
@@ -302,7 +302,7 @@ impl Sockets {
         let (destination, header) = (stream.peer, DatagramHeader::default());
         for part in bytes[..count].chunks(SEGMENT_BYTES_MAX) {
             let payload = Payload { source, destination, header, bytes: part.to_vec() };
-            self.actions.push(Action::Write { socket: id, payload });
+            self.actions.push(SocketAction::Write { socket: id, payload });
         }
         self.touched.insert(id);
         Ok(count)

@@ -9,7 +9,7 @@ use seedbed_sim::runtime::net::{
 };
 use seedbed_sim::{LocalTime, NodeId};
 
-use super::events::Action;
+use super::events::SocketAction;
 use super::{
     GroupMembership, Readiness, Socket, SocketError, SocketId, SocketResult, SocketState, Sockets,
 };
@@ -199,7 +199,7 @@ impl Sockets {
     #[inline(always)]
     fn send_to_one(&mut self, payload: Payload) {
         if let Some(to) = self.host_at(*payload.destination.ip()) {
-            self.actions.push(Action::SendDatagram { to, payload });
+            self.actions.push(SocketAction::SendDatagram { to, payload });
         }
     }
 
@@ -213,7 +213,7 @@ impl Sockets {
         for to in (0..self.resolver.host_count() as u32).map(NodeId::host) {
             let is_reached = if to == self.me { reaches_own } else { reaches_others };
             if is_reached {
-                self.actions.push(Action::SendDatagram { to, payload: payload.clone() });
+                self.actions.push(SocketAction::SendDatagram { to, payload: payload.clone() });
             }
         }
     }

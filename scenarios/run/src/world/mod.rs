@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use self::finals::FinalOperations;
 use self::operator::OperatorState;
-use self::params::HostParams;
+use self::params::CurrentParams;
 pub(crate) use self::params::ParamChange;
 use crate::checks::plan::CheckPlan;
 use crate::series::meter::Meter;
@@ -55,7 +55,7 @@ pub(crate) struct World {
     pub(crate) protocol: &'static dyn AnyProtocol,
     pub(crate) vocabulary: Vocabulary,
     pub(crate) finals: FinalOperations,
-    pub(crate) params: HostParams,
+    pub(crate) params: CurrentParams,
     pub(crate) tracing: Tracing,
 }
 
@@ -112,7 +112,7 @@ impl World {
             protocol,
             vocabulary,
             finals: FinalOperations::new(protocol.service(), built.workloads, convergence),
-            params: HostParams::new(params, keyed),
+            params: CurrentParams::new(params, keyed),
             tracing: Tracing::default(),
         }
     }

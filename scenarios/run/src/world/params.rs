@@ -18,7 +18,7 @@ pub(crate) struct ParamChange {
     pub(crate) params: Value,
 }
 
-pub(crate) struct HostParams {
+pub(crate) struct CurrentParams {
     /// By host, as the scenario sets them.
     initial: Vec<Rc<Value>>,
     /// Whether overrides are keyed by protocol.
@@ -26,9 +26,9 @@ pub(crate) struct HostParams {
     pub(crate) changes: Vec<ParamChange>,
 }
 
-impl HostParams {
-    pub(super) fn new(initial: Vec<Rc<Value>>, keyed: bool) -> HostParams {
-        HostParams { initial, keyed, changes: Vec::new() }
+impl CurrentParams {
+    pub(super) fn new(initial: Vec<Rc<Value>>, keyed: bool) -> CurrentParams {
+        CurrentParams { initial, keyed, changes: Vec::new() }
     }
 
     pub(crate) fn initial(&self, host: NodeId) -> &Value {

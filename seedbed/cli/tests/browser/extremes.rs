@@ -2,8 +2,8 @@
 
 use seedbed_reports::failure::{PageRun, page, picture};
 use seedbed_scenarios::failure::explain::{
-    Event, EventGraph, ExplainedRun, Explanation, Fate, FaultSpan, Lane, Message, Operation, Step,
-    Wait,
+    Event, EventGraph, ExplainedRun, ExplainedStep, Explanation, Fate, FaultSpan, Lane, Message,
+    Operation, Wait,
 };
 use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::run::{Change, RunOutput, Status};
@@ -57,7 +57,7 @@ fn crowded() -> ExplainedRun {
             ..Message::default()
         }));
         explanation.messages.extend(cause);
-        explanation.steps.push(Step {
+        explanation.steps.push(ExplainedStep {
             event: index,
             text: text(),
             details: vec![text()],
