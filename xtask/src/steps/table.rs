@@ -24,7 +24,7 @@ pub struct Row {
 const PROGRAM: Input = Binary("seedbed");
 const LINKED: Input = Binary("xtask-linked");
 const TOKIO: Input = Package("seedbed-tokio");
-const RAFT: Input = Package("seedbed-raft");
+const RAFT: Input = Package("seedbed-kv");
 const MANIFESTS: Input = Files("**/Cargo.*");
 const DOCS: Input = Test("docs");
 
