@@ -1,7 +1,6 @@
 //! Runs scenarios: single runs and sweeps, and the replay, shrinking and explanation of failures.
 //!
-//! The package [`run`] simulates one seed. This package works before and after that, so the profile
-//! `dev` does not optimise it.
+//! The package [`run`] simulates one seed. This package works before and after that.
 //!
 //! Each folder imports only the ones above it in this list, which `xtask/tests/layers.rs` checks.
 //!
