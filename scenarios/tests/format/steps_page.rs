@@ -99,7 +99,7 @@ vote, and expects `n1` to win:
   a run checks only the invariants that `checks` names.
 - `fire_timer` and `request` take the first running host that matches. `request` awaits no reply.
 - In a `repeat` without `times`, a step waits for its message until the script finishes.
-- After the final heal, these steps have no effect, and the run is vacuous.
+- After the final heal, these steps have no effect, and the run cannot pass.
 
 The steps that take no time can also be [actions](actions.md), which have fixed times.
 [The playground](../guides/playground.md#keep-it) saves its clicks as a script.

@@ -140,8 +140,12 @@ impl Performer {
         if injector.healed && !matches!(step, Step::Wait(_)) {
             // Such a step excuses missed deadlines, and a script must not turn its own checks off.
             if matches!(origin, StepOrigin::Script(_)) {
-                let refusal = NoEffect::Unchanged("it follows the final heal".to_owned());
-                self.track_effect(without_rounds(&path), Some(&refusal));
+                let refusal = NoEffect::NoTarget("it follows the final heal".to_owned());
+                let place = without_rounds(&path);
+                // A step that has waited since before the heal keeps its first reason.
+                if self.idle.iter().all(|reason| reason.property != place) {
+                    self.track_effect(place, Some(&refusal));
+                }
                 return Err(refusal);
             }
             injector.resume_after_heal(world);
