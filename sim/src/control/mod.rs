@@ -1,7 +1,7 @@
 //! The controls of a run, for the scenario runner and for tests that drive the kernel themselves.
 //!
 //! Create a [`Simulation`] from a [`Config`], and call [`Kernel::run`] in a loop. Each [`Stop`]
-//! returns control to the caller. The [crate's documentation](crate) has an example.
+//! returns control to the caller. The documentation of `seedbed_sim` has an example.
 //!
 //! | to | use |
 //! |---|---|
