@@ -29,7 +29,7 @@ struct TraceHeader {
     checksum: u64,
 }
 
-// `#[inline]` leaves serde's code to the callers, whose packages are not optimised.
+// `#[inline]` leaves serde's code to the callers, so a test does not compile the reader.
 impl TraceFile {
     /// The content of the file.
     #[inline]

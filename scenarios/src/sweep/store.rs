@@ -17,7 +17,7 @@ use super::seeds::{RANDOM_MAX, Seeds};
 use crate::failure::Failure;
 use crate::format::open_regular;
 use crate::load::Point;
-use crate::run::{INVALID_SCENARIO, RunRecord};
+use crate::run::RunRecord;
 use crate::util::canonical::{self, to_json};
 
 const RESULTS: &str = "results.jsonl";
@@ -83,13 +83,7 @@ impl Row {
         let point = serde_json::from_value(point).map_err(|error| format!("point: {error}"))?;
         let signature =
             serde_json::from_value(signature).map_err(|error| format!("signature: {error}"))?;
-        let mut record: RunRecord =
-            seedbed_interface::decode(&value).map_err(|error| error.to_string())?;
-        // Older results have the former name of this property.
-        if record.property.as_deref() == Some("invalid-draw") {
-            record.property = Some(INVALID_SCENARIO.to_owned());
-        }
-        Ok(Row { record, point, signature })
+        Ok(Row { record: RunRecord::from_json(&value)?, point, signature })
     }
 }
 
@@ -124,7 +118,7 @@ pub fn read_rows(
         if !line.ends_with(b"\n") {
             break;
         }
-        let row = match serde_json::from_slice(&line) {
+        let row = match canonical::parse_line(&line) {
             Ok(value) => Row::parse(value),
             // A full disk or a power failure can tear any row. Those runs are repeated too.
             Err(_) if path.ends_with(PART) => continue,

@@ -11,7 +11,7 @@ use crate::checks::report::CheckReport;
 use crate::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
 use crate::measure::counters::{Messages, Operations};
 use crate::measure::received::{KindSet, Received};
-use crate::outcome::{Verdict, Warning};
+use crate::outcome::{INVALID_SCENARIO, Verdict, Warning};
 use crate::series::Series;
 
 /// The version of the object's layout.
@@ -106,6 +106,20 @@ impl RunRecord {
     #[must_use]
     pub fn to_json(&self) -> serde_json::Value {
         crate::util::canonical::to_json(self)
+    }
+
+    /// The inverse of [`RunRecord::to_json`].
+    ///
+    /// # Errors
+    /// Names the first field that is missing or invalid.
+    pub fn from_json(value: &serde_json::Value) -> Result<RunRecord, String> {
+        let mut record: RunRecord =
+            seedbed_interface::decode(value).map_err(|error| error.to_string())?;
+        // Older results have the former name of this property.
+        if record.property.as_deref() == Some("invalid-draw") {
+            record.property = Some(INVALID_SCENARIO.to_owned());
+        }
+        Ok(record)
     }
 
     /// The record of a run that panicked or never returned. Such a run has no counters.

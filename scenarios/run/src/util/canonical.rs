@@ -41,6 +41,15 @@ pub fn line(value: &Value) -> String {
     written.expect("a JSON value can be written")
 }
 
+/// The inverse of [`line()`].
+///
+/// # Errors
+/// Fails if the line is not JSON.
+#[inline(never)]
+pub fn parse_line(line: &[u8]) -> serde_json::Result<Value> {
+    serde_json::from_slice(line)
+}
+
 fn is_sorted(value: &Value) -> bool {
     match value {
         Value::Object(fields) => fields.keys().is_sorted() && fields.values().all(is_sorted),
