@@ -103,7 +103,7 @@ fn a_script_must_respect_the_contract() {
         load_text(Path::new("test.json"), &file.to_string(), &[], &catalog).unwrap_err().to_string()
     };
     let text = error("raft", json!({ "reads": "lease" }), json!({ "hold_timers": {} }));
-    assert!(text.contains("does not tolerate clocks that stop"), "{text}");
+    assert!(text.contains("does not tolerate timers that fire at any time"), "{text}");
     let text = error("three-phase-commit", json!({}), json!({ "drop_message": {} }));
     assert!(text.contains("needs every message in time"), "{text}");
 }

@@ -141,7 +141,7 @@ pub(super) fn check_instant(step: &Step, outer: &Cursor<'_>, context: FaultConte
             check_message_kind(message, at);
         }
         Step::FireTimer(_) | Step::HoldTimers(_) if context != FaultContext::Manual => {
-            contract::check_tolerated(step.fault_class(), at);
+            contract::check_moved_timers(at);
         }
         Step::Request(request) => {
             let has_placeholder = with_random(&request.op, &mut |_| Value::Null) != request.op;
