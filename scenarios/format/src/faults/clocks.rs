@@ -37,6 +37,7 @@ fault! {
         random: Some(RandomKind::ClockStep),
         weight: 2,
         is_instant: true,
+        must_meet_work: true,
     },
     neutral: |fault| NeutralValue::when(fault.by.0 == 0, &["by"], "`by` must not be 0"),
 }
@@ -61,7 +62,12 @@ fault! {
     evidence: "The counter `faults.clock_drift`. The trace shows the start, and the host's \
          timers fire early or late.",
     fault_class: Some(FaultClass::Drift { ppm: RANDOM_DRIFT_PPM_MAX }),
-    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::ClockDrift), weight: 1 },
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::ClockDrift),
+        weight: 1,
+        must_meet_work: true,
+    },
     neutral: |fault| NeutralValue::when(fault.drift.ppm == 0, &["drift"], "`drift` must not be 0"),
 }
 
@@ -90,7 +96,12 @@ fault! {
         "for": "2s" } }"#,
     evidence: "The counter `faults.clock_strobe`. The trace shows the start.",
     fault_class: Some(FaultClass::WallClock),
-    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::ClockStrobe), weight: 1 },
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::ClockStrobe),
+        weight: 1,
+        must_meet_work: true,
+    },
     neutral: |fault| NeutralValue::when(fault.by.0 == 0, &["by"], "`by` must not be 0"),
 }
 
@@ -118,7 +129,12 @@ fault! {
     evidence: "The counter `faults.clock_freeze`. The trace shows no timer on the host during \
          the freeze.",
     fault_class: Some(FaultClass::FROZEN_CLOCKS),
-    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::ClockFreeze), weight: 1 },
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::ClockFreeze),
+        weight: 1,
+        must_meet_work: true,
+    },
 }
 
 impl FaultSettings for ClockFreeze {

@@ -69,6 +69,7 @@ fault! {
         stops_host: true,
         may_crash_host: true,
         keeps_synchrony: true,
+        must_meet_work: true,
     },
     neutral: |fault| NeutralValue::hosts(&fault.select),
 }
@@ -165,7 +166,12 @@ fault! {
         "1s" } }"#,
     evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
     fault_class: None,
-    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::Slow), weight: 1 },
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::Slow),
+        weight: 1,
+        must_meet_work: true,
+    },
     neutral: |fault| NeutralValue::hosts(&fault.select).or(NeutralValue::when(
         fault.factor == Speed::FULL && fault.step == Nanos::ZERO,
         &["factor", "step"],
@@ -190,6 +196,7 @@ fault! {
         ended_by: &[FaultKind::Join, FaultKind::Restart],
         shrinkable_lists: &["select"],
         stops_host: true,
+        must_meet_work: true,
     },
     neutral: |fault| NeutralValue::hosts(&fault.select),
 }
@@ -208,7 +215,10 @@ fault! {
     needs: "\"spare\": 1",
     evidence: "The counter `faults.join`. The trace shows the boot.",
     fault_class: None,
-    traits: { ended_by: &[] },
+    traits: {
+        ended_by: &[],
+        must_meet_work: true,
+    },
 }
 
 impl FaultSettings for Join {}
@@ -242,6 +252,7 @@ fault! {
         shrinkable_lists: &["select"],
         stops_host: true,
         keeps_synchrony: true,
+        must_meet_work: true,
     },
 }
 
@@ -300,7 +311,12 @@ fault! {
     example: r#"{ "pause": { "at": "2s", "select": "leader", "for": "500ms" } }"#,
     evidence: "The trace shows pause and resume; timers of the host fire late.",
     fault_class: None,
-    traits: { shrinkable_lists: &["select"], random: Some(RandomKind::Pause), weight: 4 },
+    traits: {
+        shrinkable_lists: &["select"],
+        random: Some(RandomKind::Pause),
+        weight: 4,
+        must_meet_work: true,
+    },
     neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 

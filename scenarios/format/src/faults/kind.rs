@@ -39,6 +39,9 @@ pub struct KindTraits {
     /// Whether all messages between running hosts still arrive in time. A protocol that needs
     /// synchrony tolerates only these kinds.
     pub keeps_synchrony: bool,
+    /// Whether it gets a warning if it begins after the clients' work. Set this for a fault of
+    /// hosts or clocks, which takes effect even in an idle cluster.
+    pub must_meet_work: bool,
     /// Whether it applies only to programs with sockets. Its weight must then be 0, because many
     /// setups assume fixed addresses.
     pub needs_sockets: bool,
@@ -57,6 +60,7 @@ impl KindTraits {
         stops_host: false,
         may_crash_host: false,
         keeps_synchrony: false,
+        must_meet_work: false,
         needs_sockets: false,
     };
 }

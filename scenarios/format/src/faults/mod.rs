@@ -314,6 +314,7 @@ faults! {
         ended_by: &[FaultKind::Heal, FaultKind::Restart],
         symptom: Symptom::Crash,
         random: Some(RandomKind::NewAddress),
+        must_meet_work: true,
         written_as: Some(FaultKind::Crash),
         stops_host: true,
         may_crash_host: true,

@@ -10,7 +10,7 @@
 
 use std::fmt;
 
-use seedbed_format::{FaultKind, Nanos, Scenario};
+use seedbed_format::{Nanos, Scenario};
 use seedbed_sim::control::{HoldId, KernelFault};
 use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap};
 
@@ -98,22 +98,13 @@ fn why_idle(span: &Span, scenario: &Scenario, world: &World) -> Option<Idleness>
         return (!has_met).then_some(Idleness::NoMessage);
     }
     // Without workloads, the hosts' own activity is the work. A script judges its faults itself.
-    if !affects_hosts(span.kind) || scenario.workloads.is_empty() || !scenario.script.is_empty() {
+    let has_work = !scenario.workloads.is_empty() && scenario.script.is_empty();
+    if !has_work || !span.kind.traits().must_meet_work {
         return None;
     }
     let work_end = world.latest_activity()?.time;
     let has_met = work_end >= span.from || has_open_operation(world) || is_read_back(hosts, world);
     (!has_met).then_some(Idleness::AfterWork { start: span.from, work_end })
-}
-
-fn affects_hosts(kind: FaultKind) -> bool {
-    use FaultKind::{
-        ClockDrift, ClockFreeze, ClockStep, ClockStrobe, Crash, Join, Leave, NewAddress, Pause,
-        RollingRestart, Slow,
-    };
-    let is_of_clocks = matches!(kind, ClockDrift | ClockFreeze | ClockStep | ClockStrobe);
-    is_of_clocks
-        || matches!(kind, Crash | Join | Leave | NewAddress | Pause | RollingRestart | Slow)
 }
 
 /// Whether an operation of a workload has not ended.
