@@ -17,17 +17,6 @@ pub trait ScenarioLoader: Runner {
     /// This does not check whether the scenario may read its input files. Derive `scenario` from a
     /// scenario that has passed that check.
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit>;
-
-    /// How many hosts of a unit may be down at once, if its protocol says so. A loader that wraps
-    /// another must forward this call.
-    fn crashes_tolerated(&self, _unit: &Unit) -> Option<usize> {
-        None
-    }
-
-    /// The policy that a protocol states. A loader that wraps another must forward this call.
-    fn shrink_policy(&self, _protocol: &str) -> ShrinkPolicy {
-        ShrinkPolicy::default()
-    }
 }
 
 /// A runner for the protocols of a registry.
@@ -44,6 +33,20 @@ impl RegistryRunner {
     #[must_use]
     pub fn new(registry: Registry) -> RegistryRunner {
         RegistryRunner { catalog: registry.catalog(), registry }
+    }
+
+    pub(crate) fn shrink_policy(&self, protocol: &str) -> ShrinkPolicy {
+        self.registry
+            .protocol(protocol)
+            .map(|protocol| protocol.info().shrinking)
+            .unwrap_or_default()
+    }
+
+    /// How many hosts of a unit may be down at once, if its protocol says so.
+    pub(crate) fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {
+        let tolerance = self.catalog.protocols.get(&unit.protocol)?.tolerance.as_ref()?;
+        let scenario = &unit.scenario;
+        Some((tolerance.0)(scenario.params_of(&unit.protocol), scenario.nodes.count()).crashes)
     }
 }
 
@@ -71,18 +74,5 @@ impl ScenarioLoader for RegistryRunner {
         let json = loaded.scenario.given.locate(loaded.document.value());
         let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;
         units.into_iter().find(|unit| unit.protocol == protocol)
-    }
-
-    fn shrink_policy(&self, protocol: &str) -> ShrinkPolicy {
-        self.registry
-            .protocol(protocol)
-            .map(|protocol| protocol.info().shrinking)
-            .unwrap_or_default()
-    }
-
-    fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {
-        let tolerance = self.catalog.protocols.get(&unit.protocol)?.tolerance.as_ref()?;
-        let scenario = &unit.scenario;
-        Some((tolerance.0)(scenario.params_of(&unit.protocol), scenario.nodes.count()).crashes)
     }
 }

@@ -19,7 +19,7 @@ pub fn command_table(program: &str, commands: &[(impl AsRef<str>, &str)]) -> Str
 
 /// The text of the program without arguments. It fits on one screen.
 pub fn welcome(testbed: &Testbed, console: &Console, has_command: fn(&str) -> bool) -> String {
-    let has_raft = testbed.bench.catalog.protocols.contains_key("raft");
+    let has_raft = testbed.runner.catalog.protocols.contains_key("raft");
     let first: &[(&str, &str)] = match has_raft {
         true => &[
             ("run raft/quickstart", "one seed of a built-in scenario"),

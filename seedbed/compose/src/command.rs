@@ -176,7 +176,7 @@ impl TestArgs {
 }
 
 fn readable_paths(testbed: &Testbed) -> Vec<PathBuf> {
-    if testbed.bench.registry.allowed_programs().is_unlimited {
+    if testbed.runner.registry.allowed_programs().is_unlimited {
         return vec![PathBuf::from("/")];
     }
     testbed.files.disk.allowed.clone()
@@ -187,7 +187,7 @@ fn require_consent(
     application: &Application,
     unit: &Unit,
 ) -> Result<(), CommandError> {
-    let registry = &testbed.bench.registry;
+    let registry = &testbed.runner.registry;
     for plan in registry.plans(&unit.scenario).unwrap_or_default() {
         let missing = registry.allowed_programs().missing_options(&plan.programs);
         if !missing.is_empty() {

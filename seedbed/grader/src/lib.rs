@@ -128,7 +128,7 @@ impl GradeArgs {
             let command = command_of(&find_program("--program", program)?, &self.arguments);
             return Ok(Some(Solution { lab, protocol, command }));
         }
-        let protocols = &testbed.bench.catalog.protocols;
+        let protocols = &testbed.runner.catalog.protocols;
         let mut labs = LabName::value_variants().to_vec();
         labs.retain(|lab| protocols.contains_key(&lab.protocol()));
         // The package of the key/value lab can also grade its Raft.

@@ -193,7 +193,7 @@ impl Grader<'_> {
         if property == "node-panicked" {
             return Some("The handout: a handler must not panic.");
         }
-        let catalog = &self.testbed.bench.catalog;
+        let catalog = &self.testbed.runner.catalog;
         let protocol = catalog.protocols.get(&self.solution.protocol)?;
         let service = catalog.services.get(protocol.service.as_ref()?)?;
         let mut rules = protocol.invariants.iter().chain(&service.checks);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
+use seedbed_interface::Probe;
 use seedbed_interface::filter::FILTER_PREFIX;
-use seedbed_interface::{Probe, ShrinkPolicy};
 use seedbed_scenarios::failure::{Build, Failure};
 use seedbed_scenarios::format::{
     Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
@@ -39,7 +39,7 @@ pub const GENERATED: &str = "builtin:/suites/generated.base.json";
 #[derive(Clone, Debug)]
 pub struct Testbed {
     /// The protocols, and the names that scenarios can use.
-    pub bench: RegistryRunner,
+    pub runner: RegistryRunner,
     /// The commit that this program was built from.
     pub commit: &'static str,
     /// The disk with the folders of `--allow-read`, and the built-in scenarios.
@@ -52,7 +52,7 @@ impl Testbed {
     /// A testbed with these protocols.
     pub fn new(registry: Registry, commit: &'static str, allowed: Vec<PathBuf>) -> Testbed {
         let files = registry.files(allowed);
-        Testbed { bench: RegistryRunner::new(registry), commit, files, probe_machine: None }
+        Testbed { runner: RegistryRunner::new(registry), commit, files, probe_machine: None }
     }
 
     /// Returns a copy that may also read the inputs of these units.
@@ -60,14 +60,14 @@ impl Testbed {
         let found = units.iter().flat_map(|unit| unit.scenario.given.found.values());
         let allowed =
             found.map(|found| &found.at).chain(&self.files.disk.allowed).cloned().collect();
-        Testbed::new(self.bench.registry.clone(), self.commit, allowed)
+        Testbed::new(self.runner.registry.clone(), self.commit, allowed)
     }
 
     /// Returns a copy that may also start these programs.
     pub fn allowing_programs(&self, programs: impl IntoIterator<Item = String>) -> Testbed {
         let mut copy = self.clone();
         for program in programs {
-            copy.bench.registry = copy.bench.registry.allowing_program(program);
+            copy.runner.registry = copy.runner.registry.allowing_program(program);
         }
         copy
     }
@@ -75,7 +75,7 @@ impl Testbed {
     /// Rejects units that would start a program which the command line has not allowed, or which
     /// this machine cannot run. Each run checks this too, but an early error is clearer.
     pub fn require_consent(&self, units: &[Unit]) -> Result<(), CommandError> {
-        let registry = &self.bench.registry;
+        let registry = &self.runner.registry;
         for unit in units {
             for plan in registry.plans(&unit.scenario).unwrap_or_default() {
                 registry.allowed_programs().check(&plan.programs).map_err(|problem| {
@@ -95,12 +95,12 @@ impl Testbed {
 
     /// Whether the hosts of a unit run external programs.
     pub fn needs_sandbox(&self, unit: &Unit) -> bool {
-        self.bench.registry.plans(&unit.scenario).unwrap_or_default().iter().any(needs_sandbox)
+        self.runner.registry.plans(&unit.scenario).unwrap_or_default().iter().any(needs_sandbox)
     }
 
     /// A paragraph on how to get the built-in protocols that this program lacks. Usually empty.
     pub fn missing_note(&self) -> String {
-        self.bench
+        self.runner
             .registry
             .missing_help()
             .map(|help| format!("\nnote: {help}\n"))
@@ -115,7 +115,7 @@ impl Testbed {
 
     /// Reads a scenario file with settings `path=value`.
     pub fn load(&self, path: &Path, settings: &[String]) -> Result<LoadedScenario, Errors> {
-        let load = || self.accept(load_from(&self.files, path, settings, &self.bench.catalog)?);
+        let load = || self.accept(load_from(&self.files, path, settings, &self.runner.catalog)?);
         // Validation calls protocol code, such as `contract`, which may panic.
         catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
             let message = format!("checking this scenario panicked: {}", panic_message(&*payload));
@@ -219,7 +219,7 @@ impl Testbed {
                 }
             }
         }
-        share_defaults(&self.files, &mut all, &self.bench.catalog)?;
+        share_defaults(&self.files, &mut all, &self.runner.catalog)?;
         Ok(all)
     }
 
@@ -241,19 +241,19 @@ impl Testbed {
     ) -> Result<LoadedScenario, Errors> {
         let document =
             Document::from_bytes(&self.files, name, format!("{json:#}").as_bytes(), settings)?;
-        load_document(&self.files, document, &self.bench.catalog)
+        load_document(&self.files, document, &self.runner.catalog)
     }
 
     /// Runs the protocol-specific validation that the catalog does not cover.
     fn accept(&self, loaded: LoadedScenario) -> Result<LoadedScenario, Errors> {
-        let Err(error) = self.bench.registry.plans(&loaded.scenario) else { return Ok(loaded) };
+        let Err(error) = self.runner.registry.plans(&loaded.scenario) else { return Ok(loaded) };
         let place = ScenarioPath::parse(&error.path).unwrap_or_default();
         Err(loaded.document.error(&place, error.message, None).into())
     }
 
     /// Warns of what short trial runs find.
     pub fn trial_warnings(&self, loaded: &LoadedScenario) -> Vec<ErrorReport> {
-        let plans = self.bench.registry.plans(&loaded.scenario).unwrap_or_default();
+        let plans = self.runner.registry.plans(&loaded.scenario).unwrap_or_default();
         let mut reports = Vec::new();
         for warning in plans.iter().flat_map(trial::warnings) {
             let place = ScenarioPath::parse(&warning.path).unwrap_or_default();
@@ -351,25 +351,17 @@ pub fn read_settings(texts: &[String]) -> Result<Vec<(String, Value)>, Errors> {
 
 impl ScenarioLoader for Testbed {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
-        self.bench.prepare(scenario, protocol)
-    }
-
-    fn shrink_policy(&self, protocol: &str) -> ShrinkPolicy {
-        self.bench.shrink_policy(protocol)
-    }
-
-    fn crashes_tolerated(&self, unit: &Unit) -> Option<usize> {
-        self.bench.crashes_tolerated(unit)
+        self.runner.prepare(scenario, protocol)
     }
 }
 
 impl Runner for Testbed {
     fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
-        self.bench.run(unit, seed, options)
+        self.runner.run(unit, seed, options)
     }
 
     fn reachable(&self, protocol: &str) -> Option<Reachable> {
-        self.bench.reachable(protocol)
+        self.runner.reachable(protocol)
     }
 }
 

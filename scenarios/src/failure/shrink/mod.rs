@@ -48,8 +48,8 @@ use self::trials::Trials;
 use crate::failure::Failure;
 use crate::failure::edit::{self, Section, top};
 use crate::format::{ContractMode, Expect, ExpectedViolation, Protocols, Scenario};
-use crate::load::ScenarioLoader;
 use crate::load::reference::pretty;
+use crate::load::{RegistryRunner, ScenarioLoader};
 use crate::run::{CLIENTS_FINISHED, Decision, RunRecord, TOO_SLOW};
 
 /// With more lost messages than this, a loss rate is easier to read than explicit faults.
@@ -194,7 +194,7 @@ pub struct ShrinkOutcome {
 /// `watch` receives every improvement, so that the caller can save progress. To resume, pass a
 /// saved scenario and seed as `from`. Shrinking ignores a saved scenario that no longer fails.
 pub fn shrink(
-    loader: &dyn ScenarioLoader,
+    loader: &RegistryRunner,
     failure: &Failure,
     from: Option<(Value, u64)>,
     options: ShrinkOptions,

@@ -11,10 +11,10 @@ use serde_json::Value;
 
 use super::control::{Control, expectations, without_faults};
 use super::strategy::Strategy;
-use super::{Case, ScenarioLoader, ShrinkOptions, hosts};
+use super::{Case, ShrinkOptions, hosts};
 use crate::failure::{Failure, signature};
 use crate::format::Scenario;
-use crate::load::Unit;
+use crate::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use crate::run::{
     CLIENTS_FINISHED, LIMITS, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel,
 };
@@ -31,7 +31,7 @@ const SCRIPT_STEPS: u64 = 1_000;
 
 /// Runs candidates and checks whether they fail the same way.
 pub(super) struct Trials<'a> {
-    loader: &'a dyn ScenarioLoader,
+    loader: &'a RegistryRunner,
     failure: &'a Failure,
     pub(super) strategy: &'static Strategy,
     options: ShrinkOptions,
@@ -53,7 +53,7 @@ type Trial<'a> = (&'a Value, u64);
 impl<'a> Trials<'a> {
     /// Repeats the original failure. Returns `None` if it no longer violates its property.
     pub(super) fn start(
-        loader: &'a dyn ScenarioLoader,
+        loader: &'a RegistryRunner,
         failure: &'a Failure,
         scenario: &Value,
         strategy: &'static Strategy,

@@ -133,7 +133,7 @@ impl NewArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let invalid = |message| CommandError::usage(message);
         let name = self.name().map_err(invalid)?;
-        if !self.with.is_empty() && testbed.bench.catalog.protocols.contains_key(&name) {
+        if !self.with.is_empty() && testbed.runner.catalog.protocols.contains_key(&name) {
             return Err(invalid(format!(
                 "seedbed already has a protocol `{name}`: use `my-{name}`"
             )));

@@ -122,7 +122,7 @@ fn copy_study(
     original: &Path,
     target: &Path,
 ) -> Result<Vec<NewFile>, CommandError> {
-    let study = load_study(&testbed.files, original, &testbed.bench.catalog)?;
+    let study = load_study(&testbed.files, original, &testbed.runner.catalog)?;
     let stem = target.file_stem().unwrap_or_default().to_string_lossy();
     let scenario_file = format!("{stem}-scenario.json");
     let scenario = copy_scenario(testbed, &study.scenario, &target.with_file_name(&scenario_file))?;

@@ -82,7 +82,7 @@ impl CrashPointArgs {
         unit: &Unit,
         seed: u64,
     ) -> Result<Exit, CommandError> {
-        let points = CrashPoints::new(&testbed.bench, unit, seed).map_err(CommandError::usage)?;
+        let points = CrashPoints::new(&testbed.runner, unit, seed).map_err(CommandError::usage)?;
         let mut round = points.first_round().map_err(|record| {
             let property = record.property.unwrap_or_default();
             let message = format!(

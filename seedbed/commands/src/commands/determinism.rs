@@ -24,7 +24,7 @@ pub fn check(
     let command = || {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg(DETERMINISM);
-        let allowed = testbed.bench.registry.allowed_programs();
+        let allowed = testbed.runner.registry.allowed_programs();
         if allowed.is_unlimited {
             command.arg("--trust");
         }

@@ -46,7 +46,7 @@ pub fn require_ready(
 
 fn prober(testbed: &Testbed, info: &ProgramInfo) -> Result<fn() -> Vec<Probe>, CommandError> {
     let help =
-        testbed.bench.registry.missing_help().unwrap_or("use the installed program `seedbed`");
+        testbed.runner.registry.missing_help().unwrap_or("use the installed program `seedbed`");
     let message = format!("this build cannot run external programs\n  help: {help}");
     info.probe_machine.ok_or(CommandError::usage(message))
 }

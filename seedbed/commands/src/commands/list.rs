@@ -105,7 +105,7 @@ impl ListArgs {
             }
             if let Some(name) = &self.about {
                 let protocol =
-                    testbed.bench.catalog.protocol_name(name).filter(|_| *kind == Kind::Protocols);
+                    testbed.runner.catalog.protocol_name(name).filter(|_| *kind == Kind::Protocols);
                 keep_one(&mut items, protocol.unwrap_or(name))?;
             }
             let name = kind.to_possible_value().map(|value| value.get_name().to_owned());
@@ -134,7 +134,7 @@ impl Kind {
 
 /// The text of `list` without arguments. It fits on one screen.
 fn overview(testbed: &Testbed, console: &Console) -> String {
-    let protocols = testbed.bench.catalog.protocols.keys();
+    let protocols = testbed.runner.catalog.protocols.keys();
     let protocols = protocols.map(String::as_str).collect::<Vec<&str>>().join(", ");
     let layout = textwrap::Options::new(80)
         .initial_indent("  ")
@@ -150,7 +150,7 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
         ("list checks", "invariants and history checkers"),
         ("list bugs", "the bugs that `params.bug` plants"),
     ];
-    if !testbed.bench.catalog.protocols.contains_key("raft") {
+    if !testbed.runner.catalog.protocols.contains_key("raft") {
         examples.retain(|(arguments, _)| !arguments.contains("raft"));
     }
     let protocols = textwrap::fill(&protocols, layout);
@@ -165,7 +165,7 @@ fn built_in(testbed: &Testbed, kind: FileKind) -> Vec<Value> {
             continue;
         }
         let described = if kind == FileKind::Study {
-            let loaded = load_study(&testbed.files, &path, &testbed.bench.catalog);
+            let loaded = load_study(&testbed.files, &path, &testbed.runner.catalog);
             loaded.map(|loaded| (loaded.study.name, loaded.study.about))
         } else {
             testbed.load(&path, &[]).map(|loaded| (loaded.scenario.name, loaded.scenario.about))
@@ -185,13 +185,13 @@ fn text_of<'a>(item: &'a Value, field: &str) -> &'a str {
 fn protocols(testbed: &Testbed) -> Vec<Value> {
     let names =
         |entries: &[Entry]| -> Value { entries.iter().map(|entry| entry.name.as_str()).collect() };
-    let protocols = testbed.bench.catalog.protocols.iter().map(|(name, entry)| {
-        let service = entry.service.iter().map(|name| &testbed.bench.catalog.services[name]);
+    let protocols = testbed.runner.catalog.protocols.iter().map(|(name, entry)| {
+        let service = entry.service.iter().map(|name| &testbed.runner.catalog.services[name]);
         let workloads = service.flat_map(|service| &service.workloads).flat_map(|kind| {
             let options = option_lines(&format!("{}.", kind.name), &kind.schema);
             [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
         });
-        let measures = entry.measures.iter().chain(&testbed.bench.catalog.measures);
+        let measures = entry.measures.iter().chain(&testbed.runner.catalog.measures);
         let measures = measures.map(|one| format!("{}: {}", measure_name(&one.name), one.about));
         let transport = entry.transport.iter_names().map(|(need, _)| need.to_lowercase());
         json!({
@@ -214,7 +214,7 @@ fn protocols(testbed: &Testbed) -> Vec<Value> {
 }
 
 fn checks(testbed: &Testbed) -> Vec<Value> {
-    let catalog = &testbed.bench.catalog;
+    let catalog = &testbed.runner.catalog;
     let mut items = Vec::new();
     let mut add = |name: &str, about: &str, kind: &str, of: &str| {
         let scope = if of == "all" { kind.to_owned() } else { format!("{kind} of {of}") };
@@ -246,8 +246,8 @@ fn checks(testbed: &Testbed) -> Vec<Value> {
 
 fn bugs(testbed: &Testbed) -> Vec<Value> {
     let mut items = Vec::new();
-    for protocol in testbed.bench.catalog.protocols.keys() {
-        for bug in testbed.bench.registry.bugs(protocol) {
+    for protocol in testbed.runner.catalog.protocols.keys() {
+        for bug in testbed.runner.registry.bugs(protocol) {
             items.push(json!({
                 "name": format!("{protocol}: {}", bug.name),
                 "about": format!("{} (violates {}; {})", bug.about, bug.property, bug.source),

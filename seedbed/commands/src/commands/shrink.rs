@@ -104,7 +104,7 @@ impl ShrinkArgs {
                 ));
             }
         };
-        let Some(shrunk) = shrink(testbed, &failure, from, options, &mut keep) else {
+        let Some(shrunk) = shrink(&testbed.runner, &failure, from, options, &mut keep) else {
             let (name, property) = (path.display(), &failure.property);
             let record = testbed.run(&unit, failure.seed, &RunOptions::default()).record;
             let result = describe_other_result(&record);

@@ -54,7 +54,7 @@ impl SweepRequest {
                 return Err(CommandError::usage(message));
             }
             Some(file) => {
-                let loaded = load_study(&testbed.files, file, &testbed.bench.catalog)?;
+                let loaded = load_study(&testbed.files, file, &testbed.runner.catalog)?;
                 files = vec![loaded.scenario];
                 loaded.study
             }
@@ -95,7 +95,7 @@ impl SweepRequest {
                 let at = |point| testbed.load(file, &settings_at(point, &study.variants));
                 let mut loaded = points.iter().map(at).collect::<Result<Vec<_>, Errors>>()?;
                 require_unique_name(&loaded[0], file, &mut names)?;
-                share_defaults(&testbed.files, &mut loaded, &testbed.bench.catalog)?;
+                share_defaults(&testbed.files, &mut loaded, &testbed.runner.catalog)?;
                 Ok::<_, Errors>(loaded)
             };
             match load() {

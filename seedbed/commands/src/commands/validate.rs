@@ -51,7 +51,7 @@ impl ValidateArgs {
                 }
                 Ok(loaded) => {
                     console.print_stderr(&describe_warnings(&loaded));
-                    warnings.extend(unusual_values(&loaded, &testbed.bench.catalog));
+                    warnings.extend(unusual_values(&loaded, &testbed.runner.catalog));
                     warnings.extend(zone_warnings(&loaded));
                     if named.contains(file) && loaded.scenario.template.is_none() {
                         warnings.extend(testbed.trial_warnings(&loaded));
@@ -66,7 +66,7 @@ impl ValidateArgs {
         let mut seen = BTreeSet::new();
         warnings.retain(|warning| seen.insert(warning.to_string()));
         let of_studies =
-            studies.iter().map(|file| load_study(&testbed.files, file, &testbed.bench.catalog));
+            studies.iter().map(|file| load_study(&testbed.files, file, &testbed.runner.catalog));
         wrong.extend(of_studies.filter_map(Result::err));
         let (bad, all) = (wrong.len(), scenarios.len() + studies.len() - skipped);
         let fine = all - bad;

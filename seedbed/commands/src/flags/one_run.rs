@@ -85,7 +85,7 @@ impl OneRunArgs {
         for folder in &testbed.files.disk.allowed {
             words.push(format!("--allow-read {}", shell_path(folder)));
         }
-        let allowed = testbed.bench.registry.allowed_programs();
+        let allowed = testbed.runner.registry.allowed_programs();
         if allowed.is_unlimited {
             words.push("--trust".to_owned());
         }

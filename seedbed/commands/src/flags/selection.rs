@@ -112,7 +112,7 @@ impl ScenarioOverrides {
     /// suggests the protocols of its service. The loader reports all other unknown names.
     pub(crate) fn reject_folder(&self, testbed: &Testbed) -> Result<(), CommandError> {
         let Some(name) = self.protocol.as_deref() else { return Ok(()) };
-        let catalog = &testbed.bench.catalog;
+        let catalog = &testbed.runner.catalog;
         let is_missing = catalog.missing.iter().any(|missing| missing.names.contains(&name));
         if is_missing || catalog.protocol_name(name).is_some() {
             return Ok(());

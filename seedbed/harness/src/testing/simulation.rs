@@ -140,7 +140,7 @@ fn shrink_and_describe(
     let build = testbed.build()?;
     let (_, mut report) = trace_failure(testbed, unit, seed, &build);
     let mut summary = String::new();
-    if let Some(shrunk) = shrink(testbed, &report.failure, None, SHRINKING, &mut |_| ())
+    if let Some(shrunk) = shrink(&testbed.runner, &report.failure, None, SHRINKING, &mut |_| ())
         && shrunk.after.random_faults() < shrunk.before.random_faults()
         && let Some(smaller) = testbed.prepare(&shrunk.after.scenario, &unit.protocol)
     {

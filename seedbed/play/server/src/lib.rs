@@ -101,7 +101,7 @@ fn internal(error: std::io::Error) -> CommandError {
 impl PlayArgs {
     fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         if self.worker {
-            worker::serve(testbed.bench.clone()).map_err(internal)?;
+            worker::serve(testbed.runner.clone()).map_err(internal)?;
             return Ok(Exit::Success);
         }
         let backend =
@@ -128,7 +128,7 @@ impl PlayArgs {
         let NamedRun { mut unit, seed, stored, .. } = NamedRun::only(runs)?;
         let is_long = stored.is_some_and(|stored| stored.failure.event >= EVENTS_MAX);
         let too_long = is_long.then(|| format!("the run has more than {EVENTS_MAX} events"));
-        let Some(why) = why_read_only(&testbed.bench.registry, &unit.scenario).or(too_long) else {
+        let Some(why) = why_read_only(&testbed.runner.registry, &unit.scenario).or(too_long) else {
             return Backend::editable(&Launch::of(&unit, seed), timeout);
         };
         console.print_stderr(&format!("note: {why}, so the page only shows the run\n"));
