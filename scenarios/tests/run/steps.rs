@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use seedbed_scenarios::format::{load, load_text};
-use seedbed_scenarios::run::{RunOptions, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, Verdict};
 use serde_json::{Value, json};
 
 use super::{fault_lines, run, ticks, traced};
@@ -18,8 +18,11 @@ fn a_candidate_survives_one_lost_vote_but_not_two() {
     for (scenario, lost, property) in [(one, 1, None), (two, 2, Some("expect-leader"))] {
         let plan = registry.plans(&scenario).unwrap().remove(0);
         for seed in 0..scenario.seeds {
-            let record = plan.run(seed, &RunOptions::default()).record;
+            let RunOutput { record, faults_active, .. } = plan.run(seed, &RunOptions::default());
             assert_eq!((record.messages.lost, record.property.as_deref()), (lost, property));
+            if property.is_some() {
+                assert_eq!(faults_active, ["election timers are held"]);
+            }
         }
     }
 }

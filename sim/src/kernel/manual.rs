@@ -84,6 +84,11 @@ impl ManualView<'_> {
         armed.map(|entry| (entry, self.nodes.timer_text(id, entry as u32))).collect()
     }
 
+    /// The descriptions of the timers that are held. `None` stands for all timers.
+    pub fn held_timers(&self) -> &[Option<String>] {
+        self.core.manual.as_ref().map_or(&[], |manual| &manual.held)
+    }
+
     /// Whether a timer that is due must wait for the caller.
     #[cold]
     pub(super) fn is_timer_held(self, id: NodeId, entry: u32) -> bool {

@@ -554,7 +554,11 @@ impl FaultInjector {
         let away: Vec<NodeId> = away.collect();
         let verb = if away.len() == 1 { "has" } else { "have" };
         let away = (!away.is_empty()).then(|| format!("{} {verb} left", list(&away)));
-        holding.chain(away).collect()
+        let mut lines = Vec::from_iter(holding.chain(away));
+        for timer in world.manual().held_timers() {
+            lines.push(format!("{} timers are held", timer.as_deref().unwrap_or("all")));
+        }
+        lines
     }
 }
 
