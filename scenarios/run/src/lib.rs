@@ -64,7 +64,8 @@ pub use measure::main_measures::MainMeasure;
 pub use measure::received::{KindSet, Received, add_received};
 pub use measure::standard::{OPERATIONS_COMMITTED, measure_names};
 pub use outcome::{
-    IDLE_WORKLOADS, INTERRUPTED, INVALID_SCENARIO, LIMITS, RUN_PANICKED, Reason, Verdict, Warning,
+    IDLE_WORKLOADS, INTERRUPTED, INVALID_SCENARIO, LIMITS, RUN_PANICKED, Reason, SCRIPT, Verdict,
+    Warning,
 };
 pub use panics::stable_location;
 pub use properties::bounds::describe_miss;

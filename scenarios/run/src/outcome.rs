@@ -15,6 +15,9 @@ pub const INVALID_SCENARIO: &str = "invalid-scenario";
 /// The property of a vacuous run whose workloads completed no operation.
 pub const IDLE_WORKLOADS: &str = "workloads";
 
+/// The property of a run whose script has not reached its end.
+pub const SCRIPT: &str = "script";
+
 /// The property of a run that has reached a limit.
 pub const LIMITS: &str = "limits";
 

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use crate::drive::progress::Stages;
 use crate::drive::{Driver, FinishedRun, Property};
 use crate::measure::standard::{OPERATIONS_COMMITTED, SEARCH_DELIVERIES, SEARCH_STATES};
-use crate::outcome::{Reason, RunEnd};
+use crate::outcome::{Reason, RunEnd, SCRIPT};
 use crate::prepare::ReadyRun;
 use crate::request::RunRequest;
 use crate::schedule::{Findings, PlannedSchedule};
@@ -77,7 +77,7 @@ fn drive(
                 if let Some(idle) = driver.steps.performer.first_idle() {
                     why = format!("{why}\n{}", idle.message);
                 }
-                return Err(RunEnd::Unfinished(Reason::new("script", why)));
+                return Err(RunEnd::Unfinished(Reason::new(SCRIPT, why)));
             }
             Err(over) => return Err(over),
             Ok(()) => driver.ending.awaits_script = false,

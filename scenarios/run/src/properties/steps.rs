@@ -4,6 +4,7 @@ use seedbed_format::Scenario;
 
 use crate::drive::{Finding, FinishedRun, Judgement, Property};
 use crate::measure::Measurements;
+use crate::outcome::SCRIPT;
 use crate::schedule::SEARCH;
 
 pub(super) struct Steps {
@@ -13,7 +14,7 @@ pub(super) struct Steps {
 
 impl Steps {
     pub(super) fn of(scenario: &Scenario) -> impl Iterator<Item = Steps> {
-        let script = (!scenario.script.is_empty()).then_some("script");
+        let script = (!scenario.script.is_empty()).then_some(SCRIPT);
         let search = (!scenario.search.is_empty()).then_some(SEARCH);
         script.into_iter().chain(search).map(|field| Steps { field })
     }

@@ -10,7 +10,7 @@ use super::SharedState;
 use super::program::{Program, StepResult};
 use crate::drive::Driver;
 use crate::faults::{POLL, SELECTOR_TIMEOUT};
-use crate::outcome::{Reason, RunEnd};
+use crate::outcome::{Reason, RunEnd, SCRIPT};
 use crate::steps::{NoEffect, StepOrigin};
 
 impl Program<'_, '_, '_> {
@@ -103,7 +103,7 @@ impl SharedState<'_, '_> {
             Err(_) if self.driver.world.now() < deadline => Ok(false),
             Err(why) => {
                 let message = format!("{path} gave up after {SELECTOR_TIMEOUT:?}: {why}");
-                Err(RunEnd::CutOff(Reason::new("script", message)))
+                Err(RunEnd::CutOff(Reason::new(SCRIPT, message)))
             }
         }
     }

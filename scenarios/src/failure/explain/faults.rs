@@ -11,7 +11,7 @@ use crate::failure::edit::{Section, disable_step, edited, entries, remove};
 use crate::failure::signature;
 use crate::format::{FaultKind, FaultSpec, Path, Scenario, Symptom};
 use crate::load::{ScenarioLoader, Unit};
-use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord};
+use crate::run::{FaultSource, RunOptions, RunOutput, RunRecord, SCRIPT};
 use crate::util::text::{count_of, seconds};
 
 /// The maximum number of faults to test one by one. Earlier faults are tested together.
@@ -61,7 +61,7 @@ pub(super) fn test(
     let violated = |scenario: &Value| {
         let record = rerun(loader, unit, output, scenario)?;
         // A script that stops early has not reached its expectations.
-        if record.property.as_deref() == Some("script") {
+        if record.property.as_deref() == Some(SCRIPT) {
             return None;
         }
         Some(record.property.clone().filter(|_| record.is_kept()))
