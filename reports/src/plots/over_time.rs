@@ -2,7 +2,7 @@
 
 use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::format::Nanos;
-use seedbed_scenarios::sweep::{OverTime, Timeline};
+use seedbed_scenarios::run::{OverTime, Timeline};
 use seedbed_scenarios::{VecMap, VecSet};
 
 use crate::figure::{Axis, Curve, Figure, Lane, Moment, Point, Role, Scale, Shape, Span, Style};

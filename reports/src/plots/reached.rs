@@ -1,6 +1,6 @@
 //! The share of hosts that have reached a milestone, over virtual time.
 
-use seedbed_scenarios::sweep::{OverTime, Reach};
+use seedbed_scenarios::run::{OverTime, Reach};
 use seedbed_scenarios::util::histogram::Histogram;
 use seedbed_scenarios::util::sample::Sample;
 

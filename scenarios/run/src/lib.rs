@@ -10,7 +10,7 @@
 //! panics.rs    the location of a panic
 //! programs.rs  the external programs that the user has allowed
 //! outcome.rs   the ways in which a run can end
-//! series/      time series
+//! series/      time series, and their sums over many runs
 //! request.rs   the input of a run
 //! trace/       the events and their digests
 //! setup/       scenario and seed -> the configuration of the kernel
@@ -76,6 +76,8 @@ pub use record::window::TraceWindow;
 pub use request::{Interrupt, RunOptions, RunRequest, TraceLevel};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use seedbed_sim::control::{HostNames, MessageFate, OutcomeKind};
+pub use series::over_time::{OverTime, Reach};
+pub use series::timeline::Timeline;
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
 pub use setup::build::programs_of;
 pub use setup::topology::NO_ROLE;

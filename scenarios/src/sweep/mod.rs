@@ -20,7 +20,6 @@
 //! merge.rs      merging of shards
 //! overview.rs   the data for the page of a sweep
 //! spread.rs     the samples of many runs, for the summary and for reports
-//! over_time.rs, timeline.rs   aggregated time series
 //! study.rs      study files
 //! determinism.rs, crash_points.rs   repetitions of a run: in another process, or with each crash
 //! ```
@@ -38,7 +37,6 @@ mod grid;
 mod header;
 mod merge;
 mod outcome;
-mod over_time;
 mod overview;
 mod plan;
 mod program_files;
@@ -49,7 +47,6 @@ mod stopwatch;
 mod store;
 pub mod study;
 mod tally;
-mod timeline;
 mod turns;
 mod unreached;
 mod verdict;
@@ -70,7 +67,6 @@ pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, UnitAssertions,
     run_sweep,
 };
-pub use over_time::{OverTime, Reach};
 pub use overview::{Overview, recount};
 pub use plan::{Job, SweepPlan, UnitInfo};
 pub use seeds::{SeedRange, Seeds, first_seed_of};
@@ -82,7 +78,6 @@ pub use store::{
 pub use tally::{
     FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally, WarningTally,
 };
-pub use timeline::Timeline;
 pub use unreached::{Unreached, UnreachedList, unreached};
 pub use verdict::{UnitVerdict, UnmetCriterion, describe_result, evaluate};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};

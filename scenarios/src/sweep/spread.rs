@@ -4,9 +4,8 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::over_time::OverTime;
 use crate::load::Point;
-use crate::run::{RunRecord, Verdict, Warning};
+use crate::run::{OverTime, RunRecord, Verdict, Warning};
 use crate::util::histogram::Histogram;
 use crate::util::sample::{Precision, Sample};
 

@@ -1,6 +1,8 @@
 //! The time series of a run: traffic, latencies, fault intervals and milestone times.
 
 pub(super) mod meter;
+pub(super) mod over_time;
+pub(super) mod timeline;
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
+use super::Series;
 use super::timeline::Timeline;
-use crate::run::Series;
 use crate::util::histogram::Histogram;
 
 /// The series of many runs.

@@ -4,7 +4,7 @@
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use crate::run::{Series, bins_together};
+use super::{Series, bins_together};
 
 /// Bins are widened to stay within this number.
 const BINS_MAX: u64 = 200;
