@@ -53,7 +53,7 @@ pub(crate) fn execute(call: FilterCall) -> FilterResult {
 }
 
 /// Turns a run that a filter has ended into an error, because such a run has no verdict.
-pub(crate) fn reject_failed(record: &RunRecord) -> Result<(), CommandError> {
+pub(crate) fn require_working_filters(record: &RunRecord) -> Result<(), CommandError> {
     if record.property.as_deref() != Some(FILTER_FAILED) {
         return Ok(());
     }

@@ -87,7 +87,7 @@ impl ReplayArgs {
                 }
                 None => {
                     let repeated = run_twice(unit, *seed, testbed);
-                    filters::reject_failed(&repeated.output.record)?;
+                    filters::require_working_filters(&repeated.output.record)?;
                     self.compare(&repeated, console)
                 }
             });
@@ -119,7 +119,7 @@ impl ReplayArgs {
         let build = testbed.build()?;
         let replay = replay_failure(failure, unit, testbed, &build, self.digest)
             .map_err(|error| CommandError::bad_file(path, error))?;
-        filters::reject_failed(&replay.output.record)?;
+        filters::require_working_filters(&replay.output.record)?;
         // A service without its files fails too, and may violate the same property.
         if replay.violated_again
             && replay.divergence.is_some()

@@ -255,7 +255,7 @@ fn page_runs(
 ) -> Result<Vec<PageRun>, CommandError> {
     if run.stored.is_none() {
         let record = testbed.run(&run.unit, run.seed, &RunOptions::default()).record;
-        filters::reject_failed(&record)?;
+        filters::require_working_filters(&record)?;
         // A run that could not start has no trace.
         if !record.is_kept() && record.digest != RunDigest::ABORTED {
             return Ok(vec![trace_outline(testbed, &run.unit, run.seed)]);

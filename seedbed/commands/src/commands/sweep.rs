@@ -239,7 +239,8 @@ impl SweepArgs {
         let mut failures = failures_with_pages(plan, outcome);
         failures.retain(|(_, report)| report.failure.external.is_some());
         let pages = draw_pages(testbed, console, &failures, self.many.jobs.get());
-        let commands_work = outcome.fatal_run.as_ref().map_or(Ok(()), filters::reject_failed);
+        let commands_work =
+            outcome.fatal_run.as_ref().map_or(Ok(()), filters::require_working_filters);
         if commands_work.is_ok() || outcome.summary.fail > 0 {
             self.print_outcome(console, results, plan, outcome, problems);
         }

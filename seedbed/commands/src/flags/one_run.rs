@@ -180,7 +180,7 @@ impl NamedRun {
         }
         let build = testbed.build()?;
         let (output, report) = trace_failure(testbed, &self.unit, self.seed, &build);
-        filters::reject_failed(&output.record)?;
+        filters::require_working_filters(&output.record)?;
         if !output.record.is_kept() {
             let result = describe_other_result(&output.record);
             let message = format!(

@@ -54,7 +54,7 @@ impl ConfirmedFailure {
 }
 
 /// Whether these options leave the events of a run as they are.
-pub(super) fn is_plain(options: &RunOptions) -> bool {
+pub(super) fn keeps_events(options: &RunOptions) -> bool {
     options.until_ns.is_none() && !options.keep_going
 }
 
@@ -65,7 +65,7 @@ fn compare_runs(
     first: &RunRecord,
     second: &RunRecord,
 ) -> Exit {
-    if !is_plain(options) || first.digest == second.digest {
+    if !keeps_events(options) || first.digest == second.digest {
         return Exit::Success;
     }
     // Only the first run formats messages, states and histories, and that code can panic.

@@ -1,11 +1,14 @@
 //! `run`: one run of a scenario.
 //!
-//! `execute` loads the scenario, and `run_one` runs it, prints the result and writes the files. A
-//! *unit* is a scenario with one of its protocols. `testbed.run` passes a unit and a seed to
-//! `seedbed_run::simulate`.
+//! 1. `execute` loads the scenario, and checks the flags.
+//! 2. `run_one` passes a *unit*, which is a scenario with one of its protocols, and a seed to the
+//!    [`Testbed`]. That knows the protocols of this program, and calls `seedbed_run::simulate`.
+//! 3. `failure.rs` repeats the run if it has failed.
+//! 4. `result.rs` prints the verdict, and writes the files.
 
 mod failure;
 mod files;
+mod result;
 mod summary;
 
 use std::path::{Path, PathBuf};
@@ -16,23 +19,18 @@ use clap::Args;
 use seedbed_scenarios::format::{FileKind, Nanos, Scenario};
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{Interrupt, RunOptions, TraceLevel, Verdict};
-use serde_json::json;
 
-use self::failure::{confirm_failure, is_plain};
+use self::failure::confirm_failure;
 use self::files::RunFiles;
+use self::result::RunResult;
 use super::crash_points::CrashPointArgs;
-use super::run_text;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OneRunArgs, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag,
     with_note,
 };
-use crate::pages::{draw_pages, save_pages, write_outline};
 use crate::signals::{self, STOP};
-use crate::text::{conclude_with_defaults, describe_generated, push_field, shell_path};
+use crate::text::{conclude_with_defaults, describe_generated};
 use crate::{CommandError, Console, Exit, Format, Testbed, filters};
-
-/// One run has at most one failure to draw.
-const PAGE_THREADS: usize = 1;
 
 /// The arguments of `run`.
 #[derive(Debug, Args)]
@@ -111,8 +109,7 @@ impl RunArgs {
         Ok(exit)
     }
 
-    /// Runs one protocol, and prints its result. The files come later, so that an error in writing
-    /// them cannot hide the result.
+    /// Runs one protocol with one seed.
     fn run_one(
         &self,
         testbed: &Testbed,
@@ -122,49 +119,23 @@ impl RunArgs {
     ) -> Result<Exit, CommandError> {
         let files = self.files_of(run, has_several);
         let options = self.options(&files);
+
+        // This call is the whole simulation.
         let output = testbed.run(&run.unit, run.seed, &options);
         let record = &output.record;
-        filters::reject_failed(record)?;
-        let (failure, repeated) = confirm_failure(testbed, console, run, &files, &options, record)?;
-        let exit =
+        // A filter is a command that a MapReduce job calls. A broken one is an error, not a FAIL.
+        filters::require_working_filters(record)?;
+
+        // A failing seed runs again, to prove that it replays.
+        let (failure, rerun_exit) =
+            confirm_failure(testbed, console, run, &files, &options, record)?;
+        let own_exit =
             if record.is_interrupted() { Exit::Interrupted } else { exit_of(record.verdict) };
-        let exit = exit.or(repeated);
+        // `or` takes the graver of two exit codes.
+        let exit = own_exit.or(rerun_exit);
 
-        // A page takes more runs, so it comes last. But the failure of an external program quotes
-        // its log, which those runs collect.
-        let to_draw = failure.as_ref().map(|failure| (failure.path.as_path(), &failure.report));
-        let draw = || draw_pages(testbed, console, to_draw.as_slice(), PAGE_THREADS);
-        let early_pages = if output.programs.is_empty() { None } else { Some(draw()) };
-
-        // Print the result.
-        let mut text = self.describe(console, run, &output, failure.as_ref(), has_several);
-        if let Some(stored) = &run.stored
-            && is_plain(&options)
-            && stored.failure.digest != record.digest
-        {
-            push_field(&mut text, "warning", "this run differs from the one in the failure file");
-        }
-        console.print_result(|| json!(record), || text);
-        console.conclude(run_text::conclusion(record, has_several));
-
-        // Write the files.
-        if let Some(failure) = &failure {
-            failure.save(run, &files)?;
-        }
-        let mut written = files.write(&output)?;
-        let page = files.prepare_page(&output);
-        if let Some(page) = &page {
-            written.extend([shell_path(page), shell_path(&page.with_file_name("timeline.svg"))]);
-        }
-        let next = self.next_command(testbed, console, run, failure.as_ref(), exit);
-        self.print_next_steps(console, run, &written, &next);
-        console.print_aside(&run_text::shown_states(&output));
-
-        // Write the page of the failure, or else the outline of the run.
-        save_pages(console, early_pages.unwrap_or_else(draw));
-        if let Some(page) = page {
-            write_outline(testbed, &page, &run.unit, output, options.until_ns)?;
-        }
+        let result = RunResult { run, options, output, failure, exit, has_several };
+        self.present(testbed, console, result, &files)?;
         Ok(exit)
     }
 
@@ -186,11 +157,8 @@ impl RunArgs {
 
     fn options(&self, RunFiles { folder, trace, history }: &RunFiles) -> RunOptions {
         RunOptions {
-            checks_growing_history: false,
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
-            omitted: 0..0,
-            expected_events: 0,
             calls: self.trace.calls,
             keep_going: self.keep_going,
             until_ns: self.until.map(|until| until.0),
@@ -199,7 +167,7 @@ impl RunArgs {
             show: self.show.clone(),
             files: folder.is_some(),
             interrupt: Some(Interrupt(Arc::new(|| STOP.load(Ordering::Relaxed)))),
-            constructor: None,
+            ..RunOptions::default()
         }
     }
 }
