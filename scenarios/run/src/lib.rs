@@ -57,7 +57,7 @@ mod world;
 pub use checks::plan::{MEASURES, QUALITY_CHECKS, SOMETIMES, promised_checks};
 pub use checks::report::CheckReport;
 pub use drive::progress::TOO_SLOW;
-pub use execute::{as_failure, simulate};
+pub use execute::{fail_on_panic, simulate};
 pub use faults::{Decision, can_postpone_heal};
 pub use measure::counters::{Messages, Operations};
 pub use measure::main_measures::MainMeasure;

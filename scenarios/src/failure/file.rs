@@ -136,7 +136,7 @@ impl FailureReport {
         let unit = &unit.for_seed(seed);
         let scenario = Value::clone(&unit.json);
         let inputs =
-            unit.scenario.given.read_files().map(|(path, bytes)| {
+            unit.scenario.loaded_inputs.read_files().map(|(path, bytes)| {
                 (path.display().to_string(), hex(canonical::hash_content(bytes)))
             });
         let failure = Failure {

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::format::Scenario;
 use crate::run::programs::AllowedPrograms;
-use crate::run::{INTERRUPTED, Reason, RunOptions, RunOutput, RunRequest, as_failure, simulate};
+use crate::run::{INTERRUPTED, Reason, RunOptions, RunOutput, RunRequest, fail_on_panic, simulate};
 
 /// The property of a run whose process could not start, or ended without a result.
 const NO_RESULT: &str = "no-result";
@@ -30,7 +30,7 @@ pub(super) fn run(isolation: Isolation, request: RunRequest<'_>) -> RunOutput {
     let unknown = |property, message| RunOutput::aborted(request, Reason::new(property, message));
     let input = IsolatedInput {
         scenario: scenario.to_json(),
-        files: Cow::Borrowed(&scenario.given.files),
+        files: Cow::Borrowed(&scenario.loaded_inputs.files),
         seed,
         options: Cow::Borrowed(options),
     };
@@ -54,9 +54,9 @@ fn run_in_new_process(protocol: Box<dyn Any>, input: &[u8]) -> Vec<u8> {
     let protocol = *protocol.downcast::<&'static dyn AnyProtocol>().expect("a registry entry");
     let input: IsolatedInput<'_> = serde_json::from_slice(input).expect("an encoded input");
     let mut scenario = Scenario::from_json(&input.scenario).expect("an encoded scenario");
-    scenario.given.files = input.files.into();
+    scenario.loaded_inputs.files = input.files.into();
     let request =
         RunRequest { protocol, scenario: &scenario, seed: input.seed, options: &input.options };
-    let output = as_failure(request, || simulate(request, &AllowedPrograms::default(), None));
+    let output = fail_on_panic(request, || simulate(request, &AllowedPrograms::default(), None));
     serde_json::to_vec(&output).expect("a result is JSON")
 }

@@ -3,7 +3,7 @@
 use super::isolated;
 use crate::run::programs::AllowedPrograms;
 use crate::run::schedule::SearchFn;
-use crate::run::{INVALID_SCENARIO, Reason, RunOutput, RunRequest, as_failure, simulate};
+use crate::run::{INVALID_SCENARIO, Reason, RunOutput, RunRequest, fail_on_panic, simulate};
 
 /// The permissions and capabilities that the runs of a registry have.
 #[derive(Clone, Default)]
@@ -15,7 +15,7 @@ pub(super) struct Launcher {
 impl Launcher {
     /// A panic becomes the verdict of the run.
     pub(super) fn run(&self, request: RunRequest<'_>) -> RunOutput {
-        as_failure(request, || {
+        fail_on_panic(request, || {
             let Some(template) = &request.scenario.template else { return self.start(request) };
             match template.generate(request.seed) {
                 Ok(generated) => {

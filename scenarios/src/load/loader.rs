@@ -71,7 +71,7 @@ impl ScenarioLoader for RegistryRunner {
             return None;
         }
         self.registry.plans(&loaded.scenario).ok()?;
-        let json = loaded.scenario.given.locate(loaded.document.value());
+        let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());
         let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;
         units.into_iter().find(|unit| unit.protocol == protocol)
     }

@@ -139,7 +139,7 @@ impl PlannedScenario {
             name: first.scenario.name.clone(),
             description: Description::of(units, varied),
             hash: canonical::hex(canonical::hash_value(
-                &first.scenario.given.identify(&first.json),
+                &first.scenario.loaded_inputs.identify(&first.json),
             )),
             protocols,
             own_points,

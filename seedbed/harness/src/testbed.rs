@@ -57,7 +57,7 @@ impl Testbed {
 
     /// Returns a copy that may also read the inputs of these units.
     pub fn with_inputs_of(&self, units: &[Unit]) -> Testbed {
-        let found = units.iter().flat_map(|unit| unit.scenario.given.found.values());
+        let found = units.iter().flat_map(|unit| unit.scenario.loaded_inputs.found.values());
         let allowed =
             found.map(|found| &found.at).chain(&self.files.disk.allowed).cloned().collect();
         Testbed::new(self.runner.registry.clone(), self.commit, allowed)
@@ -269,7 +269,7 @@ impl Testbed {
         let name = PathBuf::from(format!("{} (scenario)", path.display()));
         let loaded = self.load_value(&name, json, &[])?;
         failure
-            .check_inputs(&loaded.scenario.given)
+            .check_inputs(&loaded.scenario.loaded_inputs)
             .map_err(|error| CommandError::bad_file(path, error))?;
         let units = units_of(self.accept(loaded)?, failure.point.clone())?;
         self.require_consent(&units)?;
@@ -335,7 +335,7 @@ fn point_of(settings: &[String]) -> Result<Point, CommandError> {
 
 /// The units of a scenario, one for each of its protocols.
 fn units_of(loaded: LoadedScenario, point: Point) -> Result<Vec<Unit>, CommandError> {
-    let json = loaded.scenario.given.locate(loaded.document.value());
+    let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());
     plan_units(vec![vec![(point, loaded.scenario, json)]])
         .map_err(|error| CommandError::new(Exit::BadFile, error))
 }

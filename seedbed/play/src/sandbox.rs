@@ -125,7 +125,7 @@ impl Sandbox {
         ];
         let loaded =
             load_document(self, read(&budgets)?, &self.runner.catalog).map_err(describe)?;
-        let json = loaded.scenario.given.locate(loaded.document.value());
+        let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());
         Ok(plan_units(vec![vec![(Point::new(), loaded.scenario, json)]])?.remove(0))
     }
 

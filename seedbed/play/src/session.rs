@@ -40,7 +40,7 @@ impl Launch {
     /// Opens the playground on this run.
     #[must_use]
     pub fn of(unit: &Unit, seed: u64) -> Launch {
-        let files = unit.scenario.given.read_files();
+        let files = unit.scenario.loaded_inputs.read_files();
         let inputs = files.map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect();
         Launch { session: Some(Session::of(unit, seed)), inputs }
     }

@@ -97,7 +97,7 @@ pub fn share_defaults(
 ) -> Result<(), Errors> {
     let length: fn(&Scenario) -> u64 =
         |scenario| scenario.end.as_ref().map_or(0, |end| end.faults_end().0);
-    let file_count: fn(&Scenario) -> u64 = |scenario| scenario.given.files.len() as u64;
+    let file_count: fn(&Scenario) -> u64 = |scenario| scenario.loaded_inputs.files.len() as u64;
     for (key, size_of) in [("end", length), ("inputs", file_count)] {
         let has_default = |point: &LoadedScenario| {
             let scenario = &point.scenario;

@@ -47,7 +47,7 @@ fn load_as_written(
         return template::load_template(files, document, catalog);
     }
     let mut scenario = decode_valid(&mut document, catalog)?;
-    scenario.given = inputs::read_inputs(files, &document, &scenario)?;
+    scenario.loaded_inputs = inputs::read_inputs(files, &document, &scenario)?;
     Ok(LoadedScenario::new(document, scenario))
 }
 

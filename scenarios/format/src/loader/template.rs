@@ -33,8 +33,8 @@ impl TemplateSource {
     fn generate(&self, seed: u64) -> Result<GeneratedScenario, Errors> {
         let TemplateSource { document, catalog, first } = self;
         let (document, mut scenario) = generate_valid(document, catalog, seed)?;
-        scenario.given = if scenario.inputs == first.inputs {
-            first.given.clone()
+        scenario.loaded_inputs = if scenario.inputs == first.inputs {
+            first.loaded_inputs.clone()
         } else {
             // Only loading may read files, so inputs that differ by seed must be generated ones.
             inputs::read_inputs(&MemoryFiles::default(), &document, &scenario)?
@@ -56,7 +56,7 @@ pub(crate) fn load_template(
 ) -> Result<LoadedScenario, Errors> {
     check_choices(document.value(), &Path::root()).map_err(|error| locate(&document, error))?;
     let (generated, mut first) = generate_valid(&document, catalog, 0)?;
-    first.given = inputs::read_inputs(files, &generated, &first)?;
+    first.loaded_inputs = inputs::read_inputs(files, &generated, &first)?;
 
     let mut scenario = first.clone();
     let source = TemplateSource { document: document.clone(), catalog: catalog.clone(), first };

@@ -1,8 +1,25 @@
 //! The top-level type of a scenario file.
 //!
-//! Most files need only `protocol`, `nodes`, `workloads`, `faults`, `end` and `checks`. The
-//! comments of the fields become the schema and the reference. serde checks the type of each field,
-//! and `validate/` then checks that the fields agree with each other and with the protocol.
+//! Most files need only `protocol`, `nodes`, `workloads`, `faults` and `end`. The comments of the
+//! fields become the schema and the reference. serde checks the type of each field, and `validate/`
+//! then checks that the fields agree with each other and with the protocol.
+//!
+//! Four fields direct a run:
+//!
+//! | field | says | example |
+//! |---|---|---|
+//! | `faults` | what goes wrong, each at its own time | crash the leader at 2 s |
+//! | `script` | steps in order, with expectations | drop one vote, then expect a leader |
+//! | `actions` | steps at fixed times | the clicks in the playground |
+//! | `search` | which orders of events to try | all deliveries until two hosts decide |
+//!
+//! The comments use these terms:
+//!
+//! - A *service* is the set of operations that clients see, such as a log or a key/value store.
+//! - A *selector* chooses hosts, such as `n2` or `leader`.
+//! - A *milestone* is a named state that a run may reach, such as `leader-elected`.
+//! - The *heal* ends all faults. The cluster must then recover.
+//! - A run is *vacuous* if it proves nothing, for example because a fault never took effect.
 
 mod params;
 mod protocols;
@@ -201,7 +218,7 @@ pub struct Scenario {
     // --- Set by the loader ---
     /// The loaded contents of `inputs`.
     #[serde(skip)]
-    pub given: LoadedInputs,
+    pub loaded_inputs: LoadedInputs,
     /// Those of `nodes`, `inputs`, `workloads` and `end` that loading has completed.
     #[serde(skip)]
     pub defaulted: Vec<&'static str>,

@@ -15,7 +15,8 @@ const PREFIX_OPTION: &str = "input";
 #[must_use]
 pub fn input_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
     let LoadedScenario { document, scenario, .. } = loaded;
-    let names: Vec<&str> = scenario.given.files.iter().map(|file| file.name.as_str()).collect();
+    let names: Vec<&str> =
+        scenario.loaded_inputs.files.iter().map(|file| file.name.as_str()).collect();
     if names.is_empty() || scenario.template.is_some() {
         return Vec::new();
     }

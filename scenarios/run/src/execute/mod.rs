@@ -38,7 +38,7 @@ pub fn simulate(
 }
 
 /// Calls `run`. A panic becomes the verdict of the run.
-pub fn as_failure(request: RunRequest<'_>, run: impl FnOnce() -> RunOutput) -> RunOutput {
+pub fn fail_on_panic(request: RunRequest<'_>, run: impl FnOnce() -> RunOutput) -> RunOutput {
     observed(|| catch_unwind(AssertUnwindSafe(run))).unwrap_or_else(|payload| {
         let message = format!("the run panicked outside a handler: {}", panic_message(&*payload));
         let mut output =

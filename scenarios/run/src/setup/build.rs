@@ -173,7 +173,7 @@ fn deliver_inputs(
     let members = topology.with_roles().into_iter();
     let members: Vec<HostInfo<'_>> =
         members.map(|(host, role)| HostInfo { host, role, zone: zone_of(host) }).collect();
-    for (host, path, bytes) in params.place_inputs(&scenario.given.files, &members) {
+    for (host, path, bytes) in params.place_inputs(&scenario.loaded_inputs.files, &members) {
         hosts[host.index()].files.push((path, bytes));
     }
 }

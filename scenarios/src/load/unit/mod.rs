@@ -45,7 +45,7 @@ impl Unit {
         let generated =
             self.scenario.template.as_ref().and_then(|template| template.generate(seed).ok());
         let Some(generated) = generated else { return self.clone() };
-        let json = Arc::new(generated.scenario.given.locate(&generated.json));
+        let json = Arc::new(generated.scenario.loaded_inputs.locate(&generated.json));
         Unit { scenario: Arc::new(generated.scenario), json, ..self.clone() }
     }
 }

@@ -108,9 +108,9 @@ fn copy_scenario(
     let loaded = testbed.load(original, &[])?;
     let mut fields = read_fields(&testbed.files.library, original)?;
     set_field(&mut fields, "name", &name_for(target));
-    if !loaded.scenario.given.found.is_empty() {
+    if !loaded.scenario.loaded_inputs.found.is_empty() {
         // The input files stay in the library.
-        let located = loaded.scenario.given.locate(loaded.document.value());
+        let located = loaded.scenario.loaded_inputs.locate(loaded.document.value());
         set_field(&mut fields, "inputs", &located["inputs"]);
     }
     Ok(NewFile { path: target.to_owned(), text: text_of(&fields) })

@@ -158,7 +158,7 @@ fn apply_flags(
 
 fn grid_of(points: &[Point], loaded: Vec<LoadedScenario>) -> ScenarioGrid {
     let entry = |(point, loaded): (&Point, LoadedScenario)| {
-        let json = loaded.scenario.given.locate(loaded.document.value());
+        let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());
         (point.clone(), loaded.scenario, json)
     };
     points.iter().zip(loaded).map(entry).collect()
