@@ -166,6 +166,7 @@ mod clients;
 mod compaction;
 mod contract;
 mod election;
+mod fingerprint;
 pub mod generated;
 pub mod invariants;
 mod leadership;

@@ -1,4 +1,24 @@
-//! Raft basics (section 5.1): node state, roles and event dispatch.
+//! Raft basics: node state, roles and event dispatch. Sections and figures are those of Ongaro and
+//! Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)".
+//!
+//! ```text
+//!              times out               wins a majority
+//!   Follower ------------> Candidate -----------------> Leader         figure 4
+//!      ^                       |                          |
+//!      +-----------------------+--------------------------+
+//!        sees a leader, or a higher term     sees a higher term
+//! ```
+//!
+//! The kernel calls the handlers of [`Node`] below. One write takes this path:
+//!
+//! 1. `on_request`: the leader appends the command to its log (`clients.rs`).
+//! 2. It sends the entry to its followers, and syncs its own copy (`replication.rs`).
+//! 3. `on_message`: a follower checks the term (`terms.rs`), syncs the entry, and acknowledges it.
+//! 4. `on_message`: once a majority has the entry, the leader commits it and answers the client.
+//!
+//! `on_timer` starts elections (`election.rs`) and sends heartbeats (`leadership.rs`).
+//!
+//! Skip each `planted!` line. It does nothing unless a scenario plants that bug.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -6,7 +26,6 @@ use std::time::Duration;
 
 use seedbed_common::planted;
 use seedbed_services::log::{Log as LogService, LogOp};
-use seedbed_sim::digest::Digest;
 use seedbed_sim::{Context, DiskError, Node, NodeId, OpId, VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -26,12 +45,16 @@ use crate::throttle::LinkEstimate;
 pub(crate) type Ctx<'a> = Context<'a, Raft>;
 
 /// A Raft node. The fields name the variables of figure 2 that they stand for.
+///
+/// Traces and pages show the state of a node through `Serialize`.
 #[derive(Clone, Debug, Serialize)]
 pub struct Raft {
     #[serde(skip)]
     pub(crate) params: RaftParams,
     #[serde(skip)]
     pub(crate) storage: Storage,
+
+    // --- The state of the paper: figure 2, with configurations and snapshots ---
     /// `currentTerm`: the latest term seen. Persistent.
     pub(crate) term: Term,
     /// `votedFor`: the vote cast in this term. Persistent.
@@ -52,6 +75,8 @@ pub struct Raft {
     /// after every step.
     pub(crate) delivered: Index,
     pub(crate) role: Role,
+
+    // --- Extensions. A first reading can skip them. ---
     /// The id of the latest read that this host received as a follower.
     pub(crate) last_read_id: ReadId,
     /// The last contact with a leader of any term, on the monotonic clock.
@@ -186,6 +211,7 @@ impl Node for Raft {
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Message) {
         let could_campaign = self.may_campaign(ctx.me());
+        // `terms.rs` applies the term rules of section 5.1, and dispatches by the message's kind.
         self.handle(ctx, from, message);
         // A new voter has no timer yet. If this was its leader's last message, it may be the only
         // host whose log can win an election.
@@ -215,6 +241,7 @@ impl Node for Raft {
                 self.on_members_request(ctx, id, Members::new(voters, learners));
             }
             (LogOp::Lead(host), Role::Leader(_)) => self.on_transfer_request(ctx, id, host),
+            // A barrier is a read without data. A state machine uses it before it reads its state.
             (LogOp::Read, Role::Leader(_)) => self.on_read_at_leader(ctx, id, ReadKind::Entries),
             (LogOp::Barrier, Role::Leader(_)) => self.on_read_at_leader(ctx, id, ReadKind::Barrier),
             // Followers serve reads too, with the help of the leader (thesis, section 6.4).
@@ -243,25 +270,9 @@ impl Node for Raft {
         timer.to_string()
     }
 
-    /// Hashes the state that invariants read. Most heartbeats leave the hash unchanged.
+    /// The kernel skips the invariants after a step that leaves this value unchanged.
     fn state_fingerprint(&self) -> Option<u64> {
-        // Hash the term first. As a start value, its change could cancel one of the log's version.
-        let mut fingerprint = Digest::new();
-        fingerprint.fold(self.term);
-        // The log's version also covers its length and its configurations.
-        fingerprint.fold2(self.log.version(), self.commit);
-        let vote = self.voted_for.map_or(0, |host| u64::from(host.number()) + 1);
-        fingerprint.fold2(self.snapshot.index, vote);
-        if let Role::Leader(leader) = &self.role {
-            // One step changes one match index, so a sum suffices. An index below the commit index
-            // decides nothing, so the invariants check it at the next change.
-            let mut matched: u64 = 1;
-            for progress in &leader.progress {
-                matched = matched.wrapping_add(progress.matched.max(self.commit));
-            }
-            fingerprint.fold2(matched, leader.persisted);
-        }
-        Some(fingerprint.value())
+        Some(self.fingerprint())
     }
 }
 

@@ -2,6 +2,14 @@
 //!
 //! `setup/` computes the hosts, links and clients. This file starts the kernel with them, and
 //! attaches the invariants, the recordings and the fault injector.
+//!
+//! It also decides what the run checks, in three stages:
+//!
+//! | type | says | for Raft |
+//! |---|---|---|
+//! | [`Contract`] | what the protocol promises, and when | no entry is lost, if disks work |
+//! | [`Promises`] | which promises hold in this scenario | not that one, if disks are wiped |
+//! | [`CheckPlan`] | which checks run, or why not | the check for lost entries is off |
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -10,12 +18,12 @@ use seedbed_interface::{CLIENTS_FINISHED, Contract};
 use seedbed_sim::control::Kernel;
 
 use crate::checks::plan::CheckPlan;
-use crate::checks::terms::Terms;
+use crate::checks::promises::Promises;
 use crate::faults::FaultInjector;
-use crate::outcome::{INVALID_SCENARIO, Reason};
+use crate::outcome::Reason;
 use crate::programs::{AllowedPrograms, NOT_ALLOWED};
 use crate::request::{RunOptions, RunRequest, TraceLevel};
-use crate::schedule::{PlannedSchedule, SearchFn, SearchTask};
+use crate::schedule::{PlannedSchedule, SearchFn, plan_schedule};
 use crate::script::ledger::{Ledger, attach_ledger};
 use crate::series::meter::Meter;
 use crate::setup::build::{RunSetup, build};
@@ -54,76 +62,54 @@ pub(super) fn prepare<'a>(
     // Every run passes this place, and a seed may have generated the program.
     allowed.check(&setup.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
 
-    // The terms say which promises apply to this scenario. The plan lists the resulting checks.
+    // Decide what to check. Some promises hold only for clients that stay with one host.
     let RunRequest { protocol, scenario, seed, options } = request;
-    let terms = Terms::new(scenario, protocol, &setup);
-    let is_sticky = setup.workloads.iter().all(|workload| workload.is_sticky);
-    let plan = CheckPlan::new(&terms, protocol, is_sticky);
-    let schedule = plan_schedule(request, &setup, &terms, &plan, search)?;
+    let promises = Promises::new(scenario, protocol, &setup);
+    let clients_are_sticky = setup.workloads.iter().all(|workload| workload.is_sticky);
+    let plan = CheckPlan::new(&promises, protocol, clients_are_sticky);
 
+    // Prepare the parts that direct the run. Most scenarios have only faults.
+    let schedule = plan_schedule(request, &setup, &promises, &plan, search)?;
     let injector = FaultInjector::new(scenario, seed, &setup);
     let steps = StepLog::new(&setup.contract);
-    let mut world = start_world(request, setup, &terms, plan);
+
+    // Start the kernel. A `World` dereferences to its `Kernel`.
+    let mut world = start_world(request, setup, &promises, plan);
     let ledger = attach_ledger(&mut world, scenario, protocol.service());
     apply_options(&mut world, options);
+    // A step can move a single message only if the kernel numbers them all, which costs time.
     if needs_manual_control(scenario) {
         world.manual_mut().enable();
     }
     attach_recordings(&mut world, request);
 
-    let contract = terms.common_contract();
+    // After the heal, the clients let the hosts converge, and then read the final state.
+    let contract = promises.common_contract();
     world.finals.convergence = contract.convergence_time;
-    let checks_liveness = terms.why_unchecked(CLIENTS_FINISHED).is_none();
+    let checks_liveness = promises.why_unchecked(CLIENTS_FINISHED).is_none();
     Ok(ReadyRun { request, world, injector, steps, schedule, ledger, contract, checks_liveness })
-}
-
-/// Runs the scenario's search, if it has one. The search has simulations of its own.
-fn plan_schedule(
-    request: RunRequest<'_>,
-    setup: &RunSetup,
-    terms: &Terms<'_>,
-    plan: &CheckPlan,
-    search: Option<SearchFn>,
-) -> Result<Option<PlannedSchedule>, Reason> {
-    if request.scenario.search.is_empty() {
-        return Ok(None);
-    }
-    let Some(search) = search else {
-        return Err(Reason::new(INVALID_SCENARIO, "this run cannot search".to_owned()));
-    };
-    let factory = |with_invariants: bool| {
-        let is_checked = |name: &str| with_invariants && terms.why_unchecked(name).is_none();
-        let is_measured = |_: &str| false;
-        setup.simulation(request.protocol, &is_checked, &is_measured)
-    };
-    Ok(Some(search(&SearchTask {
-        request,
-        members: &setup.topology.members,
-        select: &|targets| setup.topology.fixed_targets(targets),
-        checks: &plan.unconditional_names(),
-        factory: &factory,
-    })))
 }
 
 /// Starts the protocol with the invariants and measures that apply, and completes the plan.
 fn start_world(
     request: RunRequest<'_>,
     setup: RunSetup,
-    terms: &Terms<'_>,
+    promises: &Promises<'_>,
     plan: CheckPlan,
 ) -> World {
     let RunRequest { protocol, scenario, .. } = request;
     let vocabulary = protocol.vocabulary();
 
-    // The protocol offers each of its invariants. The plan notes it as checked or as skipped.
+    // The protocol offers each of its invariants. The plan notes it, and answers whether the kernel
+    // checks it. The protocol takes a shared closure, so the plan is in a cell.
     let plan = RefCell::new(plan);
-    let register_invariant = |name: &str| plan.borrow_mut().add_invariant(terms, name);
+    let register_invariant = |name: &str| plan.borrow_mut().add_invariant(promises, name);
     let wants_measure = |name: &str| is_measured(&vocabulary, scenario, name);
     let simulation = setup.simulation(protocol, &register_invariant, &wants_measure);
 
     let mut plan = plan.into_inner();
     plan.reject_unchecked_invariants(&vocabulary);
-    if let Some(reason) = terms.why_unchecked(CLIENTS_FINISHED) {
+    if let Some(reason) = promises.why_unchecked(CLIENTS_FINISHED) {
         plan.skip(CLIENTS_FINISHED, reason);
     }
     let mut world =
@@ -147,8 +133,8 @@ fn attach_recordings(world: &mut World, request: RunRequest<'_>) {
         world.tracing.recorder = Some(recorder);
     }
     if let Some(series) = options.series {
-        world.run.keep_host_times();
-        world.meter = Some(Box::new(Meter::new(scenario, series, &*world.run)));
+        world.simulation.keep_host_times();
+        world.meter = Some(Box::new(Meter::new(scenario, series, &*world.simulation)));
     }
 }
 

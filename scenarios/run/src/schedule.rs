@@ -8,9 +8,12 @@ use seedbed_sim::NodeId;
 use seedbed_sim::control::{Input, Kernel, Limit, Stop, Taken, Value};
 use seedbed_sim::rng::Draws;
 
+use crate::checks::plan::CheckPlan;
+use crate::checks::promises::Promises;
 use crate::drive::{Claim, Driver};
-use crate::outcome::{Reason, RunEnd};
+use crate::outcome::{INVALID_SCENARIO, Reason, RunEnd};
 use crate::request::RunRequest;
+use crate::setup::build::RunSetup;
 
 /// The property that a search violates if a goal of `until` or `never` is not met.
 pub(crate) const SEARCH: &str = "search";
@@ -168,4 +171,32 @@ pub enum EarlyEnd {
     Unknown(String),
     /// The caller of the run has interrupted it.
     Interrupted,
+}
+
+/// Runs the scenario's search, if it has one. The search has simulations of its own.
+pub(crate) fn plan_schedule(
+    request: RunRequest<'_>,
+    setup: &RunSetup,
+    promises: &Promises<'_>,
+    plan: &CheckPlan,
+    search: Option<SearchFn>,
+) -> Result<Option<PlannedSchedule>, Reason> {
+    if request.scenario.search.is_empty() {
+        return Ok(None);
+    }
+    let Some(search) = search else {
+        return Err(Reason::new(INVALID_SCENARIO, "this run cannot search".to_owned()));
+    };
+    let factory = |with_invariants: bool| {
+        let is_checked = |name: &str| with_invariants && promises.why_unchecked(name).is_none();
+        let is_measured = |_: &str| false;
+        setup.simulation(request.protocol, &is_checked, &is_measured)
+    };
+    Ok(Some(search(&SearchTask {
+        request,
+        members: &setup.topology.members,
+        select: &|targets| setup.topology.fixed_targets(targets),
+        checks: &plan.unconditional_names(),
+        factory: &factory,
+    })))
 }

@@ -1,5 +1,5 @@
 //! Decides which checks a run makes, and lists them for its record.
 
 pub(super) mod plan;
+pub(crate) mod promises;
 pub(super) mod report;
-pub(crate) mod terms;

@@ -8,7 +8,7 @@ use seedbed_interface::{
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
-use super::terms::Terms;
+use super::promises::Promises;
 
 /// The name and summary of each check that a scenario must name to get it.
 pub const QUALITY_CHECKS: &[NameAndAbout] = &[
@@ -69,11 +69,11 @@ pub(crate) struct CheckPlan {
 impl CheckPlan {
     /// `has_sticky_clients` says whether each client stays with one host.
     pub(crate) fn new(
-        terms: &Terms<'_>,
+        promises: &Promises<'_>,
         protocol: &dyn AnyProtocol,
         has_sticky_clients: bool,
     ) -> CheckPlan {
-        let (scenario, contract) = (terms.scenario, &terms.contract);
+        let (scenario, contract) = (promises.scenario, &promises.contract);
         let guarantees = history_guarantees(protocol, contract);
         let needs_sticky_clients = guarantees.iter().any(|promise| promise.needs_sticky_clients);
 
@@ -85,7 +85,7 @@ impl CheckPlan {
             } else if needs_sticky_clients && !has_sticky_clients {
                 plan.add(PROMISED, Origin::Impossible(NOT_STICKY));
             } else {
-                plan.add_promised(terms, &guarantees);
+                plan.add_promised(promises, &guarantees);
             }
         }
 
@@ -100,7 +100,7 @@ impl CheckPlan {
                 plan.skip(name, NOT_NAMED);
             } else if needs_sticky_clients && !has_sticky_clients {
                 plan.skip(name, NOT_STICKY);
-            } else if let Some(reason) = terms.why_unpromised(name) {
+            } else if let Some(reason) = promises.why_unpromised(name) {
                 plan.skip(name, reason);
             } else if !needs_no_crashes {
                 plan.add(name, Origin::Default);
@@ -122,10 +122,10 @@ impl CheckPlan {
     }
 
     /// Adds the checks that `promised` stands for.
-    fn add_promised(&mut self, terms: &Terms<'_>, guarantees: &[Guarantee]) {
+    fn add_promised(&mut self, promises: &Promises<'_>, guarantees: &[Guarantee]) {
         let mut why_none = Some(NO_PROMISE);
         for guarantee in guarantees {
-            if let Some(reason) = terms.why_waived(guarantee.name) {
+            if let Some(reason) = promises.why_waived(guarantee.name) {
                 why_none = why_none.and(Some(reason));
                 continue;
             }
@@ -159,8 +159,8 @@ impl CheckPlan {
     }
 
     /// Counts an invariant of the protocol, and returns whether the run checks it.
-    pub(crate) fn add_invariant(&mut self, terms: &Terms<'_>, name: &str) -> bool {
-        let reason = terms.why_unchecked(name);
+    pub(crate) fn add_invariant(&mut self, promises: &Promises<'_>, name: &str) -> bool {
+        let reason = promises.why_unchecked(name);
         match reason {
             Some(reason) => self.skip(name, reason),
             None => self.invariants.push(name.to_owned()),

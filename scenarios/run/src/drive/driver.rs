@@ -1,16 +1,26 @@
-//! The main loop of a run.
+//! The main loop of a run. This is the course of `raft/quickstart`:
 //!
-//! `execute/direct.rs` calls `start`, lets the script call `advance`, and then calls `finish`. The
-//! kernel runs events by itself, and returns to the driver mainly for two reasons:
+//! ```text
+//! 0 s     2 s      5 s          8 s                    10 s
+//! boot    crash    partition    heal                   end
+//! |------- clients work --------|-- final operations --|-- properties conclude
+//! ```
+//!
+//! The *heal* ends all faults. The clients then send their *final operations*, which read the
+//! state back. A property that cannot judge yet may extend the run.
+//!
+//! `execute/direct.rs` calls [`Driver::start`], then runs the script if any, and then calls
+//! [`Driver::finish`]. Both the script and `finish` move time with [`Driver::advance`].
+//!
+//! The kernel runs events by itself, and returns to the driver mainly for two reasons:
 //!
 //! - A *wake-up* is a time that the injector, a property or the driver has asked for. Each knows
-//!   its own wake-ups by their tags. A property holds its tag as an [`Alarm`].
+//!   its own wake-ups by their tags.
 //! - A *watch* is a condition, such as a milestone, that has become true.
 //!
 //! `Err(RunEnd)` means that the run is over, for any reason, so that `?` leaves all callers.
-//! `RunEnd::End` is the planned end, and `ending.rs` decides when that is.
-
-use std::time::Duration;
+//! `RunEnd::End` is the planned end, and `ending.rs` decides when that is. `calls.rs` has the
+//! methods for properties and scripts.
 
 use seedbed_format::Scenario;
 use seedbed_sim::control::{Condition, NODE_PANICKED, Stop};
@@ -18,7 +28,7 @@ use seedbed_sim::{SimTime, VecMap};
 
 use super::ending::{Ending, MILESTONE_PATIENCE};
 use super::progress::Stages;
-use super::property::{Alarm, Claim, Finding, Judgement, Property};
+use super::property::{Alarm, Finding, Property};
 use crate::faults::FaultInjector;
 use crate::outcome::{RunEnd, Warning};
 use crate::request::RunOptions;
@@ -29,13 +39,15 @@ use crate::world::World;
 pub(crate) struct Driver<'a> {
     pub(crate) world: &'a mut World,
     pub(crate) injector: FaultInjector,
+    /// The steps that a script, a click or a test has given so far.
     pub(crate) steps: StepLog,
     pub(crate) scenario: &'a Scenario,
-    options: &'a RunOptions,
+    pub(super) options: &'a RunOptions,
     pub(super) properties: &'a [Box<dyn Property>],
     /// The deadlines and expectations that the run has missed, in order.
     pub(crate) misses: Vec<Finding>,
     pub(crate) warnings: VecMap<Warning, String>,
+    /// Tells a slow cluster from a stuck one. Its `estimate` is the usual time of a recovery.
     pub(crate) progress: Stages,
     pub(crate) ending: Ending,
     agenda: Agenda,
@@ -45,7 +57,7 @@ pub(crate) struct Driver<'a> {
 #[derive(Default)]
 struct Agenda {
     /// By the tag of their wake-up.
-    reminders: VecMap<u64, Reminder>,
+    tasks: VecMap<u64, OwnTask>,
     /// The milestone of `faults_after`, until the run reaches it.
     faults_watch: Option<MilestoneWatch>,
     /// The same for `end.heal_when`.
@@ -59,7 +71,7 @@ pub(super) struct MilestoneWatch {
 }
 
 /// Work that the driver must do at a wake-up.
-enum Reminder {
+enum OwnTask {
     /// Switch to another seed.
     Reseed(u64),
     /// Perform the next entry of `actions`.
@@ -86,12 +98,7 @@ impl<'a> Driver<'a> {
             misses: Vec::new(),
             warnings: VecMap::new(),
             progress,
-            ending: Ending {
-                at: SimTime::MAX,
-                watch: None,
-                has_reached_milestone: false,
-                awaits_script: !scenario.script.is_empty(),
-            },
+            ending: Ending::new(scenario),
             agenda: Agenda::default(),
         }
     }
@@ -110,8 +117,23 @@ impl<'a> Driver<'a> {
             property.on_start(self);
         }
         for reseed in &self.scenario.reseeds {
-            self.remind(SimTime::from_nanos(reseed.at.0), Reminder::Reseed(u64::from(reseed.seed)));
+            self.wake_at(SimTime::from_nanos(reseed.at.0), OwnTask::Reseed(u64::from(reseed.seed)));
         }
+    }
+
+    /// Advances to the end of the scenario, and then lets each property conclude.
+    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
+        if self.scenario.end.is_some() {
+            self.run_to_end()?;
+        }
+        // The faults still wait for their milestone, so the run has tested nothing.
+        if let Some(MilestoneWatch { name, .. }) = self.agenda.faults_watch.take() {
+            return Err(RunEnd::before_milestone(&name, self.world.now()));
+        }
+        for property in self.properties {
+            property.conclude(self)?;
+        }
+        self.outlast_actions()
     }
 
     /// Advances to `until`. Returns an error if the run ends first.
@@ -120,36 +142,23 @@ impl<'a> Driver<'a> {
     }
 
     /// The main loop. It returns at the time `until`, or when the watch `awaited` fires.
-    fn advance_watching(&mut self, until: SimTime, awaited: Option<u64>) -> Result<(), RunEnd> {
-        loop {
-            if self.ending.has_reached_milestone && !self.ending.awaits_script {
-                return Err(RunEnd::End);
-            }
-            // The user may cut the run off with `--until`.
-            let cut_off = self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos);
-            let stop_at = until.min(self.ending.at).min(cut_off);
-            let pause_at = stop_at.min(self.next_action_time());
-            let stop = self.world.run(pause_at);
-            self.steps.performer.look_for_held_timers(self.world);
-            for property in self.properties {
-                property.on_stop(self);
-            }
-            match stop {
-                // An action is scheduled only now, so it cannot change an earlier event or digest.
-                // At the time `stop_at` itself, the script goes first.
-                Stop::Until | Stop::Idle if pause_at < stop_at => {
-                    self.remind(pause_at, Reminder::Action)
+    pub(super) fn advance_watching(
+        &mut self,
+        until: SimTime,
+        awaited: Option<u64>,
+    ) -> Result<(), RunEnd> {
+        while !self.ending.has_come_early() {
+            let goal = until.min(self.last_moment());
+            match self.run_kernel(goal.min(self.next_action_time())) {
+                // The kernel has reached its time, or has no event left.
+                stop @ (Stop::Until | Stop::Idle) => {
+                    if self.has_arrived(goal, &stop) {
+                        self.end_if_due()?;
+                        if self.world.now() >= until {
+                            return Ok(());
+                        }
+                    }
                 }
-                // Time only advances with events, so schedule one.
-                Stop::Idle if self.world.now() < stop_at => {
-                    self.world.schedule_wake(stop_at);
-                }
-                Stop::Until | Stop::Idle => match self.world.now() {
-                    now if now >= cut_off => return Err(RunEnd::stopped_at(now)),
-                    now if now >= self.ending.at => return Err(RunEnd::End),
-                    now if now >= until => return Ok(()),
-                    _ => {}
-                },
                 Stop::Wake(tag) => self.on_wake(tag)?,
                 Stop::Condition(watch) if awaited == Some(watch) => return Ok(()),
                 Stop::Condition(watch) => self.on_condition(watch),
@@ -160,30 +169,45 @@ impl<'a> Driver<'a> {
                     let StepLog { performer, commands, .. } = &mut self.steps;
                     commands.execute(performer, &mut self.injector, self.world);
                 }
-                Stop::Violation => {
-                    let last = self.world.violations().last();
-                    let panicked = last.is_some_and(|last| last.property == NODE_PANICKED);
-                    if panicked || !self.options.keep_going {
-                        return Err(RunEnd::Violation);
-                    }
-                }
+                Stop::Violation if self.survives_violation() => {}
+                Stop::Violation => return Err(RunEnd::Violation),
                 Stop::Limit(limit) => return Err(RunEnd::Limit(limit)),
             }
         }
+        Err(RunEnd::End)
     }
 
-    /// Advances to the end of the scenario, and then lets each property conclude.
-    pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
-        if self.scenario.end.is_some() {
-            self.run_to_end()?;
-        }
-        if let Some(MilestoneWatch { name, .. }) = self.agenda.faults_watch.take() {
-            return Err(RunEnd::before_milestone(&name, self.world.now()));
-        }
+    /// Lets the kernel handle events until it needs the driver, at the latest until `limit`.
+    fn run_kernel(&mut self, limit: SimTime) -> Stop {
+        let stop = self.world.run(limit);
+        // This detects a step `hold_timers` whose name no timer ever has.
+        self.steps.performer.look_for_held_timers(self.world);
         for property in self.properties {
-            property.conclude(self)?;
+            property.on_stop(self);
         }
-        self.outlast_actions()
+        stop
+    }
+
+    /// Whether the kernel is at `goal`. If it is not, this schedules the wake-up that it needs.
+    fn has_arrived(&mut self, goal: SimTime, stop: &Stop) -> bool {
+        // An action is scheduled only when it is due, so it cannot change an earlier event.
+        let action_at = self.next_action_time();
+        if action_at < goal {
+            self.wake_at(action_at, OwnTask::Action);
+            return false;
+        }
+        // Time only advances with events.
+        if matches!(stop, Stop::Idle) && self.world.now() < goal {
+            self.world.schedule_wake(goal);
+            return false;
+        }
+        true
+    }
+
+    /// With `--keep-going`, only a panic ends the run, because it leaves its node in any state.
+    fn survives_violation(&self) -> bool {
+        let last = self.world.violations().last();
+        self.options.keep_going && last.is_none_or(|last| last.property != NODE_PANICKED)
     }
 
     /// Offers a wake-up to the injector, then to the properties, and then to the agenda.
@@ -197,14 +221,14 @@ impl<'a> Driver<'a> {
         if is_heal {
             self.on_heal();
         }
-        match self.agenda.reminders.remove(&tag) {
+        match self.agenda.tasks.remove(&tag) {
             None => {}
-            Some(Reminder::Action) => {
+            Some(OwnTask::Action) => {
                 let StepLog { performer, actions, .. } = &mut self.steps;
                 let planned = &self.scenario.actions;
                 actions.perform_upcoming(planned, performer, &mut self.injector, self.world);
             }
-            Some(Reminder::Reseed(seed)) => {
+            Some(OwnTask::Reseed(seed)) => {
                 self.world.reseed(seed);
                 self.injector.reseed(seed, self.world);
             }
@@ -257,59 +281,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    fn remind(&mut self, at: SimTime, due: Reminder) {
-        self.agenda.reminders.insert(self.world.schedule_wake(at), due);
-    }
-
-    /// Makes the driver call [`Property::on_wake`] with the returned alarm at the time `at`.
-    pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
-        Alarm(self.world.schedule_wake(at))
-    }
-
-    pub(crate) fn is_past_until(&self) -> bool {
-        self.options.until_ns.is_some_and(|until| self.world.now().nanos() >= until)
-    }
-
-    /// Like [`Driver::advance`], but stops after an event that sends a message. Returns whether
-    /// that has happened.
-    pub(crate) fn advance_to_send(&mut self, until: SimTime) -> Result<bool, RunEnd> {
-        let count = self.world.counts().sent + 1;
-        let watch = self.world.watch(Condition::Sent { kind: None, count });
-        let result = self.advance_watching(until, Some(watch));
-        self.world.unwatch(watch);
-        result.map(|()| self.world.counts().sent >= count)
-    }
-
-    fn announce_final_operations(&mut self, due: SimTime) {
-        for property in self.properties {
-            property.on_final_operations(self, due);
-        }
-    }
-
-    /// Makes the clients, which have finished, repeat their final operations after `wait`.
-    pub(crate) fn repeat_final_operations(&mut self, wait: Duration) -> Result<(), RunEnd> {
-        self.world.finals.repeat(wait, self.world.run.kernel_mut());
-        let usual = self.progress.estimate.saturating_sub(self.world.finals.convergence);
-        let due = self.world.now().saturating_add(wait).saturating_add(usual);
-        self.announce_final_operations(due);
-        self.extend(due)
-    }
-
-    /// Records that the run has missed a deadline or an expectation. A violation ends the run.
-    pub(crate) fn miss(
-        &mut self,
-        claim: Claim,
-        property: &str,
-        message: String,
-    ) -> Result<(), RunEnd> {
-        let finding = Finding::miss(claim, property, message, self.world);
-        let ends_run = finding.is_violation() && !self.options.keep_going;
-        if let Judgement::Violated(violation) = &finding.judgement {
-            self.world.trace_violation(property, &violation.message);
-        }
-        if !self.misses.iter().any(|other| other.is_violation() && other.property == property) {
-            self.misses.push(finding);
-        }
-        if ends_run { Err(RunEnd::Violation) } else { Ok(()) }
+    fn wake_at(&mut self, at: SimTime, task: OwnTask) {
+        self.agenda.tasks.insert(self.world.schedule_wake(at), task);
     }
 }

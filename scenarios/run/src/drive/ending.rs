@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_format::Nanos;
+use seedbed_format::{Nanos, Scenario};
 use seedbed_sim::SimTime;
 
 use super::Driver;
@@ -27,7 +27,37 @@ pub(crate) struct Ending {
     pub(crate) awaits_script: bool,
 }
 
+impl Ending {
+    pub(super) fn new(scenario: &Scenario) -> Ending {
+        let awaits_script = !scenario.script.is_empty();
+        Ending { at: SimTime::MAX, watch: None, has_reached_milestone: false, awaits_script }
+    }
+
+    /// Whether the run has reached a milestone that ends it early.
+    pub(super) fn has_come_early(&self) -> bool {
+        self.has_reached_milestone && !self.awaits_script
+    }
+}
+
 impl Driver<'_> {
+    /// The planned end, or the time of `--until` if that is earlier.
+    pub(super) fn last_moment(&self) -> SimTime {
+        self.ending.at.min(self.cut_off())
+    }
+
+    fn cut_off(&self) -> SimTime {
+        self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos)
+    }
+
+    /// Ends the run if it has reached its last moment.
+    pub(super) fn end_if_due(&self) -> Result<(), RunEnd> {
+        match self.world.now() {
+            now if now >= self.cut_off() => Err(RunEnd::stopped_at(now)),
+            now if now >= self.ending.at => Err(RunEnd::End),
+            _ => Ok(()),
+        }
+    }
+
     /// The end of `end.settle`. `SimTime::MAX` in a run without a heal.
     pub(super) fn settled_at(&self) -> SimTime {
         let settle = self.scenario.end.as_ref().and_then(|end| end.settle);

@@ -3,6 +3,7 @@
 //! `driver.rs` has the main loop. It knows the properties of a run only through the trait in
 //! `property.rs`. Those that wait for progress share the two stages in `progress/`.
 
+mod calls;
 mod driver;
 mod ending;
 pub(super) mod progress;

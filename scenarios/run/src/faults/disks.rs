@@ -269,7 +269,7 @@ impl Resolver<'_> {
         };
         let mut ranges = Vec::new();
         if self.injector.tolerance.is_some()
-            && let Some(checked) = self.world.run.checked_ranges(host)
+            && let Some(checked) = self.world.simulation.checked_ranges(host)
         {
             let named = checked.into_iter().filter(|(file, _)| file.starts_with(files));
             ranges.extend(named.map(|(file, range)| (file, within(range))));

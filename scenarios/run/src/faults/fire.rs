@@ -1,12 +1,25 @@
 //! Fires a fault: resolves its hosts and links, and records whether it took effect.
 //!
+//! The injector calls [`FaultInjector::fire`] at a fault's wake-up. So does a step of a script.
+//!
 //! ```text
 //! FaultSpec  --Resolver-->  FaultTarget  --hold_target-->  holds in the kernel
 //! "pause the leader"        "pause n2"
+//!             select.rs                    holds.rs
 //! ```
 //!
-//! A fault that changes nothing, such as the restart of a running host, is *idle*. The injector
-//! counts only the others, so that a run cannot pass for a fault that it never had.
+//! A *hold* keeps one host or some links in a faulty state, until the injector releases it. Faults
+//! may overlap, so a link recovers only with its last hold. Of the quickstart's faults, the
+//! partition continues in `partitions.rs`, and the crash in `hosts.rs`.
+//!
+//! A run must not pass for a fault that it never had, so each firing has a [`FireResult`]:
+//!
+//! | result | example |
+//! |---|---|
+//! | `Effective` | the crash of a running host |
+//! | `Idle` | the restart of a running host |
+//! | `Pending` | a crash at the host's next write; the kernel reports when it strikes |
+//! | `Open` | write errors of a disk; they count only if some write has met them |
 
 use std::collections::BTreeSet;
 
@@ -24,51 +37,45 @@ use super::sockets::{target_dns_errors, target_dns_slow};
 use super::{FaultInjector, FireResult, Firing};
 use crate::world::World;
 
+/// The outcome of an attempt to fire a fault.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    Done,
+    /// A selector matches no host now, such as `leader` in an election. The caller may try again.
+    NoMatch,
+}
+
+/// The numbers of lasting faults and of timeline spans so far.
+#[derive(Clone, Copy)]
+struct Totals {
+    activated: u64,
+    spans: usize,
+}
+
 impl FaultInjector {
     pub(crate) fn resolver<'a>(&'a self, world: &'a World, rng: &'a mut Rng) -> Resolver<'a> {
         Resolver { injector: self, world, rng, taken: BTreeSet::new() }
     }
 
-    /// Fires a fault. Returns `false` if one of its selectors matches no host now, so that the
-    /// caller can try again later.
-    pub(crate) fn fire(&mut self, fault_id: usize, world: &mut World) -> bool {
+    /// Fires a fault.
+    pub(crate) fn fire(&mut self, fault_id: usize, world: &mut World) -> Attempt {
         let state = &mut self.faults[fault_id];
-        state.reached += 1;
+        state.attempts += 1;
+        // Swarm testing leaves some kinds of faults out of each seed.
         if state.switched_off {
-            return true;
+            return Attempt::Done;
         }
         // Firing needs the whole injector, so it works on copies of the fault and of its stream.
         let fault = state.fault.clone();
         let mut rng = state.rng.clone();
         let (kind, lasts) = (fault.kind(), fault.duration());
-        let firing = Firing { fault_id, number: state.reached, kind, lasts, is_random: false };
+        let firing = Firing { fault_id, number: state.attempts, kind, lasts, is_random: false };
 
-        let activated_before = self.activated;
-        let first_new_span = self.spans.len();
+        let before = Totals { activated: self.activated, spans: self.spans.len() };
         let result = self.fire_fault(&fault, &firing, &mut rng, world);
         self.faults[fault_id].rng = rng;
-        let is_lasting = self.activated > activated_before;
-
-        if is_lasting && let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = fault {
-            self.begin_flapping(flap, &firing, world);
-        }
-        // A repair may be idle if the fault that it repairs is switched off.
-        if kind.is_repair() && self.has_switched_off_any() {
-            self.faults[fault_id].optional = true;
-        }
-        // The timeline shows each fault as a span. A lasting fault has opened its own.
-        if result == Some(FireResult::Effective) {
-            self.count_effect(&firing);
-            if !is_lasting {
-                self.add_instant_span(kind, world);
-            }
-        }
-        self.attribute_spans(first_new_span, fault_id, None);
-        result.is_some()
-    }
-
-    fn has_switched_off_any(&self) -> bool {
-        !self.swarm_off.is_empty() || self.faults.iter().any(|state| state.switched_off)
+        self.follow_up(&fault, &firing, result, before, world);
+        if result.is_some() { Attempt::Done } else { Attempt::NoMatch }
     }
 
     /// The effect of each kind of fault. Returns `None` if a selector matches no host.
@@ -114,7 +121,8 @@ impl FaultInjector {
             FaultSpec::DiskSlow(f) => resolver.target_disks(f.into())?,
             FaultSpec::DiskStuck(f) => resolver.target_disks(f.into())?,
 
-            // The others happen once, have several phases, or repair. They have no single target.
+            // Crashes and other faults with several phases, instant faults, and repairs. Each
+            // calls the kernel itself.
             FaultSpec::Crash(f) => return self.fire_crash(f, firing, rng, world),
             FaultSpec::Restart(f) => return self.fire_restart(f, rng, world),
             FaultSpec::RollingRestart(f) => {
@@ -149,6 +157,37 @@ impl FaultInjector {
             FaultSpec::Sequence(_) | FaultSpec::Random(_) => return Some(FireResult::Idle),
         };
         Some(self.hold_target(firing, target, world))
+    }
+
+    /// Counts the effect of a firing, and enters it in the timeline.
+    fn follow_up(
+        &mut self,
+        fault: &FaultSpec,
+        firing: &Firing,
+        result: Option<FireResult>,
+        before: Totals,
+        world: &mut World,
+    ) {
+        let is_lasting = self.activated > before.activated;
+        if is_lasting && let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = fault {
+            self.begin_flapping(*flap, firing, world);
+        }
+        // A repair may be idle if the fault that it repairs is switched off.
+        if firing.kind.is_repair() && self.has_switched_off_any() {
+            self.faults[firing.fault_id].optional = true;
+        }
+        // The timeline shows each fault as a span. A lasting fault has opened its own.
+        if result == Some(FireResult::Effective) {
+            self.count_effect(firing);
+            if !is_lasting {
+                self.add_instant_span(firing.kind, world);
+            }
+        }
+        self.attribute_spans(before.spans, firing.fault_id, None);
+    }
+
+    fn has_switched_off_any(&self) -> bool {
+        !self.swarm_off.is_empty() || self.faults.iter().any(|state| state.switched_off)
     }
 
     fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {

@@ -271,7 +271,7 @@ impl FaultInjector {
     /// Counts a fault that took effect.
     pub(super) fn count_effect(&mut self, firing: &Firing) {
         let fault = &mut self.faults[firing.fault_id];
-        assert!(fault.reached > 0, "{} took effect without firing", fault.path);
+        assert!(fault.attempts > 0, "{} took effect without firing", fault.path);
         fault.took += 1;
         *self.effects.entry(firing.kind).or_default() += 1;
     }

@@ -30,7 +30,7 @@ impl FaultInjector {
         let (mut own, spans) = (self.faults[fault_id].clone(), self.spans.len());
         let mut resolver = self.resolver(world, &mut own.rng);
         let (kind, lasts) = (own.fault.kind(), own.fault.duration());
-        let firing = Firing { fault_id, number: own.reached, kind, lasts, is_random: false };
+        let firing = Firing { fault_id, number: own.attempts, kind, lasts, is_random: false };
         match &own.fault {
             FaultSpec::Crash(crash) if crash.point.is_none() && crash.moment.is_none() => {
                 for host in resolver.hosts(&crash.select).unwrap_or_default() {

@@ -39,6 +39,7 @@ use seedbed_sim::{NodeId, SimTime, VecMap, VecSet};
 
 pub use self::decisions::Decision;
 use self::evidence::Evidence;
+pub(crate) use self::fire::Attempt;
 use self::holds::ActiveFault;
 pub(crate) use self::holds::{Span, join_cut, list};
 use self::plan::FaultState;
@@ -316,7 +317,7 @@ impl FaultInjector {
     }
 
     fn fire_or_wait(&mut self, fault_id: usize, deadline: SimTime, world: &mut World) {
-        if !self.fire(fault_id, world) && world.now() < deadline {
+        if self.fire(fault_id, world) == Attempt::NoMatch && world.now() < deadline {
             self.schedule(world, world.now() + POLL, Action::Fire { fault_id, deadline });
         }
     }
@@ -347,7 +348,7 @@ impl FaultInjector {
         let FaultSpec::Sequence(sequence) = self.faults[fault_id].fault.clone() else {
             unreachable!("only a sequence has steps")
         };
-        self.faults[fault_id].reached += 1;
+        self.faults[fault_id].attempts += 1;
         // The ids of the nested faults follow the id of the sequence.
         let mut inner = fault_id;
         for (step, what) in sequence.steps.iter().enumerate() {
@@ -364,7 +365,7 @@ impl FaultInjector {
                 }
                 SequenceStep::Fault(_) => {
                     let patient = deadline.is_none_or(|deadline| now < deadline);
-                    if !self.fire(inner, world) && patient {
+                    if self.fire(inner, world) == Attempt::NoMatch && patient {
                         let deadline = Some(deadline.unwrap_or(now + SELECTOR_TIMEOUT));
                         let action = Action::Step { fault_id, step, deadline };
                         return self.schedule(world, now + POLL, action);
@@ -397,12 +398,12 @@ impl FaultInjector {
             None => {
                 world.trace_fault(FaultKind::Heal, &[], "heal everything");
                 world.heal();
-                world.finals.begin(&self.topology.members, world.run.kernel_mut());
+                world.finals.begin(&self.topology.members, world.simulation.kernel_mut());
             }
             Some(core) => {
                 world.trace_fault(FaultKind::Heal, &core, &format!("heal core {}", list(&core)));
                 world.heal_core(&core);
-                world.finals.begin(&core, world.run.kernel_mut());
+                world.finals.begin(&core, world.simulation.kernel_mut());
             }
         }
         world.trace_cuts();

@@ -24,8 +24,8 @@ pub(super) struct FaultState {
     /// Whether its trigger has yet to fire.
     pub(super) awaits_condition: bool,
     /// The number of attempts to fire it.
-    pub(super) reached: u64,
-    /// The number of times it took effect. Invariant: 0 while `reached` is 0.
+    pub(super) attempts: u64,
+    /// The number of times it took effect. Invariant: 0 while `attempts` is 0.
     pub(super) took: u64,
     /// For a `random` with `stable`: the earliest time of its next fault.
     pub(super) quiet_until: SimTime,
@@ -47,7 +47,7 @@ impl FaultState {
                 "generated no fault that took effect: add a workload, or events to `trigger.on`",
             ),
             FaultSpec::Random(_) if self.took == 0 => Some("generated no fault that took effect"),
-            _ if self.reached > 0 && self.took == 0 => Some("never took effect"),
+            _ if self.attempts > 0 && self.took == 0 => Some("never took effect"),
             _ => None,
         }
     }
@@ -72,7 +72,7 @@ impl FaultInjector {
             optional,
             switched_off: fault.is_neutral() || is_off(fault, &self.swarm_off),
             awaits_condition: false,
-            reached: 0,
+            attempts: 0,
             took: 0,
             quiet_until: SimTime::ZERO,
         });
@@ -101,7 +101,7 @@ impl FaultInjector {
     /// Explains a required fault that `end.heal_when` has prevented.
     fn why_too_late(&self, fault: &FaultState) -> Option<String> {
         let milestone = self.healed_by.as_ref()?;
-        if fault.reached > 0 || fault.optional || fault.switched_off || fault.source.in_script {
+        if fault.attempts > 0 || fault.optional || fault.switched_off || fault.source.in_script {
             return None;
         }
         let window = self.offset_of(self.heal_at?).approximate();

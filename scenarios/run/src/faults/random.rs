@@ -195,11 +195,11 @@ impl FaultInjector {
     ) -> FireResult {
         let (mut drawn, random) = (self.draws[draw].clone(), self.random_of(draw).clone());
         let fault_id = drawn.fault_id;
-        self.faults[fault_id].reached += 1;
+        self.faults[fault_id].attempts += 1;
         let is_instant = format::FaultKind::from(drawn.kind).traits().is_instant;
         let firing = Firing {
             fault_id,
-            number: self.faults[fault_id].reached,
+            number: self.faults[fault_id].attempts,
             kind: drawn.kind.into(),
             lasts: Some(drawn.lasts).filter(|_| !is_instant),
             is_random: true,

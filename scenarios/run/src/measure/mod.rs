@@ -73,7 +73,7 @@ impl Measurements {
             set(name, number);
         }
         let mut occurrences = VecMap::new();
-        for own in world.run.measures() {
+        for own in world.simulation.measures() {
             set(own.key, own.value);
             if own.occurrences.len() > 1 {
                 let finished =

@@ -92,7 +92,7 @@ impl Property for MeasureBound {
     /// An unfinished time of the protocol gets all of its bound in the scenario's own world.
     fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
         let deadline = self.missed_at(run.injector.heal_at?)?;
-        let measures = run.world.run.measures();
+        let measures = run.world.simulation.measures();
         let own = measures.iter().find(|own| own.key == self.measure)?;
         own.value.is_infinite().then_some(deadline)
     }

@@ -44,7 +44,7 @@ impl Property for Invariants {
 /// Judges an invariant that no event has violated.
 fn judge(run: &FinishedRun<'_>, name: &str) -> Judgement {
     let (world, scenario) = (&run.world, run.request.scenario);
-    let premise = world.run.premises().iter().find(|(invariant, _)| *invariant == name);
+    let premise = world.simulation.premises().iter().find(|(invariant, _)| *invariant == name);
     let Some(&(_, premise)) = premise else { return Judgement::Held };
     let Some(missing) = describe_if_missing(premise, world) else { return Judgement::Held };
 

@@ -148,7 +148,7 @@ impl Program<'_, '_, '_> {
     pub(super) fn expect_memory(&mut self, step: &ExpectMemory, path: &str) -> StepResult {
         let hosts = self.among(Some(&step.select));
         for host in hosts.into_iter().filter(|host| !host.is_client()) {
-            let size = Size(self.shared().driver.world.run.memory(host));
+            let size = Size(self.shared().driver.world.simulation.memory(host));
             if size > step.at_most {
                 let message =
                     format!("{host} has {size} in memory, expected at most {}", step.at_most);

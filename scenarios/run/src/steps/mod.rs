@@ -21,7 +21,7 @@ use seedbed_sim::{NodeId, VecMap, VecSet};
 use self::actions::ActionLog;
 use self::commands::CommandLog;
 use self::effects::{Effects, Sessions};
-use crate::faults::FaultInjector;
+use crate::faults::{Attempt, FaultInjector};
 use crate::outcome::Reason;
 use crate::trace::recording::FaultSource;
 use crate::world::World;
@@ -184,7 +184,7 @@ impl Performer {
         }
         let fault_id = self.register(fault, path, origin, injector);
         let spans = injector.spans.len();
-        if !injector.fire(fault_id, world) {
+        if injector.fire(fault_id, world) == Attempt::NoMatch {
             return Err(NoEffect::NoTarget("its selector matches no host".to_owned()));
         }
         if injector.spans.len() == spans {

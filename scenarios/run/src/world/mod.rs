@@ -40,7 +40,7 @@ pub(crate) enum Reply {
 
 /// A running simulation and its protocol.
 pub(crate) struct World {
-    pub(crate) run: Box<dyn AnyRun>,
+    pub(crate) simulation: Box<dyn AnyRun>,
     pub(crate) service: &'static dyn AnyService,
     pub(crate) check_plan: CheckPlan,
     pub(crate) operator: OperatorState,
@@ -80,20 +80,20 @@ impl Deref for World {
     type Target = Kernel;
 
     fn deref(&self) -> &Kernel {
-        self.run.kernel()
+        self.simulation.kernel()
     }
 }
 
 impl DerefMut for World {
     fn deref_mut(&mut self) -> &mut Kernel {
-        self.run.kernel_mut()
+        self.simulation.kernel_mut()
     }
 }
 
 impl World {
     pub(crate) fn new(
         protocol: &'static dyn AnyProtocol,
-        run: Box<dyn AnyRun>,
+        simulation: Box<dyn AnyRun>,
         built: RunSetup,
         vocabulary: Vocabulary,
         keyed: bool,
@@ -101,7 +101,7 @@ impl World {
         let params = built.host_params.into_iter().map(|(_, given)| given).collect();
         let convergence = built.contract.convergence_time;
         World {
-            run,
+            simulation,
             service: protocol.service(),
             check_plan: CheckPlan::default(),
             operator: OperatorState::default(),
@@ -125,7 +125,7 @@ impl World {
     /// Makes [`World::run`] return [`Stop::Wake`] at the time `at`, with the returned tag.
     pub(crate) fn schedule_wake(&mut self, at: SimTime) -> u64 {
         self.latest_tag += 1;
-        self.run.kernel_mut().wake_at(at, self.latest_tag);
+        self.simulation.kernel_mut().wake_at(at, self.latest_tag);
         self.latest_tag
     }
 
@@ -135,7 +135,7 @@ impl World {
 
     /// Adds a `fault` line to the trace.
     pub(crate) fn trace_fault(&mut self, kind: FaultKind, hosts: &[NodeId], text: &str) {
-        self.run.kernel_mut().trace_fault(kind.key(), text);
+        self.simulation.kernel_mut().trace_fault(kind.key(), text);
         text.clone_into(&mut self.tracing.latest_fault);
         if let Some(lines) = &mut self.tracing.fault_hosts {
             lines.push(hosts.to_vec());
@@ -154,17 +154,17 @@ impl World {
     /// of time series.
     pub(crate) fn run(&mut self, until: SimTime) -> Stop {
         while let Some(meter) = self.meter.as_mut().filter(|meter| meter.bins.last() < until) {
-            match self.run.kernel_mut().run(meter.bins.last()) {
-                Stop::Until => meter.close_bin(&*self.run),
+            match self.simulation.kernel_mut().run(meter.bins.last()) {
+                Stop::Until => meter.close_bin(&*self.simulation),
                 stop => return stop,
             }
         }
-        self.run.kernel_mut().run(until)
+        self.simulation.kernel_mut().run(until)
     }
 
     /// Overrides params of a host, starting with its next boot.
     pub(crate) fn set_params(&mut self, host: NodeId, over: &Value) {
-        self.params.set(host, over, self.protocol, &mut *self.run);
+        self.params.set(host, over, self.protocol, &mut *self.simulation);
     }
 
     /// The preferred match of the selector `leader`, if the protocol has that selector.
@@ -189,7 +189,7 @@ impl World {
 
     /// The hosts that a protocol's selector matches now, the preferred one first.
     pub(crate) fn select(&self, name: &str) -> Vec<NodeId> {
-        distinct(self.run.select(name))
+        distinct(self.simulation.select(name))
     }
 
     pub(crate) fn term(&self, host: NodeId) -> Option<u64> {
@@ -198,7 +198,7 @@ impl World {
 
     /// Like `OperatorDriver::submit`, but keeps the operation for the history checks.
     pub(crate) fn submit(&mut self, host: NodeId, op: seedbed_sim::control::Value) -> Option<u64> {
-        let number = self.run.kernel_mut().operators_mut().submit(host, op.clone())?;
+        let number = self.simulation.kernel_mut().operators_mut().submit(host, op.clone())?;
         let time = self.now();
         self.operator.submissions.push(ClientRecord {
             time,

@@ -186,7 +186,7 @@ impl Driver<'_> {
     /// The end of the present stage. `None` if that is over.
     fn deadline_of_stage(&mut self, wait: &Awaited<'_>) -> Option<SimTime> {
         let now = self.world.now();
-        let shrinkage = self.progress.backlogs.observe(self.world.run.backlogs(), now);
+        let shrinkage = self.progress.backlogs.observe(self.world.simulation.backlogs(), now);
         let suspicion = shrinkage.unwrap_or_else(|| wait.description.to_owned());
         self.progress.suspicion.get_or_insert(suspicion);
 

@@ -9,8 +9,8 @@ use crate::setup::build::RunSetup;
 const BEYOND_CONTRACT: &str = "not promised beyond the contract";
 const OTHER_OPTIONS: &str = "not promised with the options of some hosts";
 
-/// The terms under which a scenario runs: which properties the protocol promises in it.
-pub(crate) struct Terms<'a> {
+/// The properties that the protocol promises in one scenario.
+pub(crate) struct Promises<'a> {
     pub(super) scenario: &'a Scenario,
     /// The contract for the scenario's `params`.
     pub(crate) contract: Contract,
@@ -22,12 +22,12 @@ pub(crate) struct Terms<'a> {
     excesses: VecSet<FaultClass>,
 }
 
-impl<'a> Terms<'a> {
+impl<'a> Promises<'a> {
     pub(crate) fn new(
         scenario: &'a Scenario,
         protocol: &dyn AnyProtocol,
         built: &RunSetup,
-    ) -> Terms<'a> {
+    ) -> Promises<'a> {
         let hosts = built.topology.members.len();
         let mut variants = Vec::new();
         for params in &scenario.params_variants(protocol.name())[1..] {
@@ -41,9 +41,9 @@ impl<'a> Terms<'a> {
             ContractMode::Beyond => scenario.fault_classes(),
         };
         let contract = built.contract.clone();
-        let mut terms = Terms { scenario, contract, variants, waivers: Vec::new(), excesses };
-        terms.waivers = terms.applicable_waivers();
-        terms
+        let mut promises = Promises { scenario, contract, variants, waivers: Vec::new(), excesses };
+        promises.waivers = promises.applicable_waivers();
+        promises
     }
 
     fn contracts(&self) -> impl Iterator<Item = &Contract> {
@@ -87,7 +87,7 @@ impl<'a> Terms<'a> {
         self.why_unpromised(property)
     }
 
-    /// Like [`Terms::why_unchecked`], but only for the reasons that the contract gives.
+    /// Like [`Promises::why_unchecked`], but only for the reasons that the contract gives.
     pub(super) fn why_unpromised(&self, property: &str) -> Option<&'static str> {
         if self.holds_despite_excesses(property) || self.is_demanded(property) {
             self.why_waived(property)

@@ -1,0 +1,64 @@
+//! The methods of the driver that properties and scripts call.
+
+use std::time::Duration;
+
+use seedbed_sim::SimTime;
+use seedbed_sim::control::Condition;
+
+use super::Driver;
+use super::property::{Alarm, Claim, Finding, Judgement};
+use crate::outcome::RunEnd;
+
+impl Driver<'_> {
+    /// Makes the driver call `Property::on_wake` with the returned alarm at the time `at`.
+    pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
+        Alarm(self.world.schedule_wake(at))
+    }
+
+    pub(crate) fn is_past_until(&self) -> bool {
+        self.options.until_ns.is_some_and(|until| self.world.now().nanos() >= until)
+    }
+
+    /// Like [`Driver::advance`], but stops after an event that sends a message. Returns whether
+    /// that has happened.
+    pub(crate) fn advance_to_send(&mut self, until: SimTime) -> Result<bool, RunEnd> {
+        let count = self.world.counts().sent + 1;
+        let watch = self.world.watch(Condition::Sent { kind: None, count });
+        let result = self.advance_watching(until, Some(watch));
+        self.world.unwatch(watch);
+        result.map(|()| self.world.counts().sent >= count)
+    }
+
+    pub(super) fn announce_final_operations(&mut self, due: SimTime) {
+        for property in self.properties {
+            property.on_final_operations(self, due);
+        }
+    }
+
+    /// Makes the clients, which have finished, repeat their final operations after `wait`.
+    pub(crate) fn repeat_final_operations(&mut self, wait: Duration) -> Result<(), RunEnd> {
+        self.world.finals.repeat(wait, self.world.simulation.kernel_mut());
+        let usual = self.progress.estimate.saturating_sub(self.world.finals.convergence);
+        let due = self.world.now().saturating_add(wait).saturating_add(usual);
+        self.announce_final_operations(due);
+        self.extend(due)
+    }
+
+    /// Records that the run has missed a deadline or an expectation. A violation ends the run.
+    pub(crate) fn miss(
+        &mut self,
+        claim: Claim,
+        property: &str,
+        message: String,
+    ) -> Result<(), RunEnd> {
+        let finding = Finding::miss(claim, property, message, self.world);
+        let ends_run = finding.is_violation() && !self.options.keep_going;
+        if let Judgement::Violated(violation) = &finding.judgement {
+            self.world.trace_violation(property, &violation.message);
+        }
+        if !self.misses.iter().any(|other| other.is_violation() && other.property == property) {
+            self.misses.push(finding);
+        }
+        if ends_run { Err(RunEnd::Violation) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,115 @@
+//! Adds the details to a record that only a look at one run needs.
+
+use seedbed_sim::NodeId;
+use seedbed_sim::control::Violation;
+use serde_json::Value;
+
+use super::host_names::use_names;
+use super::output::{RunOutput, ViolationPoint};
+use super::run_record::RunRecord;
+use super::{record_of, stall};
+use crate::drive::FinishedRun;
+use crate::measure::Measurements;
+use crate::measure::convergence::series_end;
+use crate::trace::recording::Recording;
+use crate::verdict::{Conclusion, FailedRun};
+use crate::world::World;
+
+/// The record, and the details that the options have asked for.
+pub(crate) fn output_of(
+    mut run: FinishedRun<'_>,
+    measured: Measurements,
+    conclusion: Conclusion,
+) -> RunOutput {
+    let backlog = measured.demand.describe_backlog();
+    let latencies = measured.demand.latencies();
+    let violation = conclusion.violations.first().cloned();
+    let mut record = record_of(&run, measured, conclusion);
+    // A slow run has continued with faster links, and its record must omit those times.
+    let stalled_at = stall::cut_at_stall(&run, &mut record);
+    if let Some(meter) = run.world.meter.take() {
+        let end = series_end(&run.for_measures());
+        let faults = run.injector.intervals(run.world.now());
+        record.series = Some(meter.finish(&*run.world.simulation, &latencies, faults, end));
+    }
+
+    let (world, options) = (&run.world, run.request.options);
+    let faults_active = run.injector.describe_active(world);
+    let conditions = match &violation {
+        Some(violation) => conditions_of(&run, &record, violation, !faults_active.is_empty()),
+        None => Vec::new(),
+    };
+    let recording = finish_recording(&run);
+    let mut output = RunOutput {
+        record,
+        violation: violation.map(|violation| locate(world, violation)).or(stalled_at),
+        recording,
+        history: options.history.then(|| world.service.history_text(world.records())),
+        faults_active,
+        conditions,
+        backlog,
+        shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
+        files: if options.files { world.simulation.outputs() } else { Vec::new() },
+        actions: run.steps.actions.with_replies(world),
+        drawn: run.injector.drawn,
+        searched: run.searched,
+        decisions: run.injector.decisions,
+        crash_points: world.passed_points().to_vec(),
+        programs: world.programs.clone(),
+        footprint: world.programs().footprint(),
+        host_names: world.host_names().clone(),
+    };
+    // Until here, all texts name hosts by their ids.
+    use_names(&mut output);
+    output
+}
+
+/// The trace, with the source of each fault. `None` if the run was not traced.
+fn finish_recording(run: &FinishedRun<'_>) -> Option<Recording> {
+    let mut recording = run.world.tracing.recorder.as_ref()?.borrow_mut().finish();
+    run.injector.annotate(&mut recording.lines, &run.world);
+    Some(recording)
+}
+
+/// The facts other than faults that may explain a violation.
+fn conditions_of(
+    run: &FinishedRun<'_>,
+    record: &RunRecord,
+    violation: &Violation,
+    has_active_faults: bool,
+) -> Vec<String> {
+    let is_about_history = !run.has_failed_while_running();
+    let had_faults = record.faults.values().any(|times| *times > 0);
+    let failed = FailedRun {
+        world: &run.world,
+        topology: &run.injector.topology,
+        scenario: run.request.scenario,
+        property: &violation.property,
+        has_faults: has_active_faults || (is_about_history && had_faults),
+    };
+    let mut conditions = failed.conditions();
+    conditions.extend(run.steps.actions.beyond_contract());
+    if !record.refused_calls.is_empty() {
+        conditions.push(format!("system calls refused: {}", record.refused_calls.join(", ")));
+    }
+    conditions
+}
+
+/// The event of a violation. Only an invariant fails at a particular host.
+fn locate(world: &World, violation: Violation) -> ViolationPoint {
+    let Violation { property, subject, time, event, .. } = violation;
+    let is_invariant =
+        world.violations().iter().any(|found| found.event == event && found.property == property);
+    let recorder = world.tracing.recorder.as_ref().filter(|_| is_invariant);
+    let host = recorder.and_then(|recorder| recorder.borrow().host_of(event));
+    let host = host.map(|host| world.host_names().of(host));
+    ViolationPoint { event, time_ns: time.nanos(), host, subject, is_invariant }
+}
+
+/// The node on a host, as JSON; `null` while the host is down.
+fn show(world: &World, name: &str) -> Value {
+    let id = name.parse::<NodeId>().ok().filter(|node| !node.is_client());
+    let host = world.host_names().find(name).or(id);
+    let node = host.and_then(|host| world.any_node(host));
+    node.map_or(Value::Null, |node| world.protocol.state(node, usize::MAX))
+}
