@@ -138,9 +138,10 @@ fn the_tokio_guides_show_tested_code() {
         }
     }
     let manifest = without_layout("seedbed/cli/template/tokio/manifest.toml");
-    let (_, profile) = manifest.split_once("[profile").unwrap();
+    let (_, comment) = manifest.split_once("# [profile").unwrap();
+    let profile = comment.replace("# ", "");
     for path in ["docs/guides/tokio.md", "runtimes/tokio/src/testing/options.rs"] {
-        assert!(without_layout(path).contains(profile), "{path} has other profile lines");
+        assert!(without_layout(path).contains(&profile), "{path} has other profile lines");
     }
 }
 

@@ -9,7 +9,6 @@ use super::protocol::{TEST_DONE, TestProgram};
 
 /// docs/guides/tokio.md has the measurements.
 const PROFILE_HINT: &str = r#"[profile.dev.package]
-"*" = { debug = false, incremental = false, codegen-units = 1 }
 rand_chacha.opt-level = "s"
 seedbed-linux = { opt-level = "s", debug-assertions = false }
 seedbed-sim = { opt-level = "s", debug-assertions = false }

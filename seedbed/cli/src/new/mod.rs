@@ -249,6 +249,7 @@ impl NewArgs {
             kebab.starts_with("seedbed") || ["serde", "mimalloc", "tokio"].contains(&&*kebab);
         // The manifest has one line of profiles for the package, so no other may have its name.
         let profiles = self.kind().manifest.rsplit(']').next().unwrap_or_default();
+        let profiles = profiles.replace("# ", "");
         let has_profile = profiles.lines().any(|line| {
             line.split_once(['.', ' ']).is_some_and(|(key, _)| key == kebab && key != STARTER)
         });

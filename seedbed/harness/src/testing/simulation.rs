@@ -30,8 +30,9 @@ use crate::{CommandError, Testbed};
 const SHRINKING: ShrinkOptions = ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1 };
 /// The number of seeds that run twice. Only a defect of the runtime could make them differ.
 const REPEATED: usize = 1;
-/// An unoptimised test that takes this long says how to speed it up.
-const SLOW: Duration = Duration::from_secs(5);
+/// An unoptimised test that takes this long says how to speed it up. For a shorter test, the
+/// optimised build would cost more than it saves.
+const SLOW: Duration = Duration::from_secs(20);
 
 /// Runs a `#[seedbed::test]`.
 ///
