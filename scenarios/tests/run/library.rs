@@ -77,8 +77,8 @@ fn every_scenario_survives_encoding() {
     for scenario in scenarios {
         let text = scenario.to_json().to_string();
         let decoded = Scenario::from_json(&text.parse().expect("JSON")).expect(&text);
-        let given = scenario.loaded_inputs.clone();
-        assert_eq!(Scenario { given, ..decoded }, Scenario { template: None, ..scenario });
+        let loaded_inputs = scenario.loaded_inputs.clone();
+        assert_eq!(Scenario { loaded_inputs, ..decoded }, Scenario { template: None, ..scenario });
     }
 }
 
