@@ -11,7 +11,7 @@ jobs:
       options: >-
         --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined
         --security-opt systempaths=unconfined
-    # `.ci/run` must end within 50 minutes on two cores. steps.yml runs the longer checks.
+    # `.ci/run` must end within 35 minutes on two cores. audit.yml runs the longer checks.
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4

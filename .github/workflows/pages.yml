@@ -15,8 +15,8 @@ jobs:
         with: { persist-credentials: false }
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/install mdbook rust-wasm
-      - run: cargo xtask step wasm-digests quickstart
       - run: cargo xtask site
+      - run: node seedbed/play/wasm/digests.mjs target/site/play scenarios/library.digests quickstart
       - uses: actions/upload-pages-artifact@v3
         with: { path: target/site }
 

@@ -13,7 +13,7 @@ INTRODUCTION = """\
 # CPython's tests
 
 CPython's tests of the operating system were not written for seedbed, so they are an independent
-check of [the simulated Linux](system-calls.md). `cargo xtask step cpython` generates this page.
+check of [the simulated Linux](system-calls.md). `cargo xtask audit linux/cpython` generates and compares this page.
 
 - The control runs natively as an ordinary user, in a network namespace with only loopback.
 - Each method that passes there runs again under the process runtime, in the simulated data folder,

@@ -1,6 +1,6 @@
 """Runs CPython's own tests natively and under the process runtime, and compares the results.
 
-`cargo xtask step cpython` starts this script. The native control needs root.
+`cargo xtask audit linux/cpython` starts this script. The native control needs root.
 """
 
 import argparse

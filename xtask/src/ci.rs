@@ -4,8 +4,10 @@ use anyhow::{Context, Result};
 use xshell::{Shell, cmd};
 
 use crate::clock::Stopwatch;
+use crate::example::Example;
+use crate::results::check_sweep;
 use crate::tools::{self, CHROMIUM, ETCD, PYTHON, REDIS, Tool, VALGRIND};
-use crate::{cargo, links, speed, steps};
+use crate::{audit, cargo, links, speed};
 
 struct Check {
     title: &'static str,
@@ -31,6 +33,10 @@ pub fn run() -> Result<()> {
     let total = Stopwatch::start();
     let mut table = Vec::new();
     let result = run_checks(&mut table);
+    // An old audit is a reason to run one, and not to reject a commit.
+    if let Err(error) = audit::status::print_ages(&crate::shell()?) {
+        eprintln!("warning: {error:#}");
+    }
     println!("\n{}\n{}", table.join("\n"), format_row("total", &total, "").trim_end());
     result
 }
@@ -99,7 +105,11 @@ fn check_digests(shell: &Shell) -> Result<()> {
 }
 
 fn test_servers(shell: &Shell) -> Result<()> {
-    steps::servers::ServersStep::Quick.run(shell)
+    let seedbed = cargo::build_seedbed(shell)?;
+    for name in ["etcd/cluster", "redis/always"] {
+        check_sweep(Example::prepare(&seedbed, name)?.sweep().arg("--seeds=2"))?;
+    }
+    Ok(())
 }
 
 fn test_programs(shell: &Shell) -> Result<()> {

@@ -13,16 +13,16 @@ impl Stopwatch {
     pub fn seconds(&self) -> u64 {
         self.0.elapsed().as_secs()
     }
-}
 
-pub fn days_since_1970() -> u64 {
-    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / 86_400
-}
-
-pub fn format_seconds(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds.div_ceil(60)),
-        _ => format!("{:.1} h", seconds as f64 / 3600.0),
+    pub fn minutes(&self) -> f64 {
+        round_minutes(self.0.elapsed().as_secs_f64() / 60.0)
     }
+}
+
+pub fn round_minutes(minutes: f64) -> f64 {
+    (minutes * 100.0).round() / 100.0
+}
+
+pub fn seconds_since_1970() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }

@@ -1,21 +1,20 @@
 //! Tasks for the developers of seedbed. `cargo xtask help` lists them.
 
-mod affected;
+mod audit;
 mod bless;
-mod builds;
 mod cargo;
 mod ci;
 mod clock;
 mod dist;
-mod large_clusters;
+mod example;
 mod links;
 mod mutants;
 mod pgo;
 mod pictures;
+mod release;
 mod results;
 mod site;
 mod speed;
-mod steps;
 mod template;
 mod tools;
 mod usage;
@@ -36,15 +35,14 @@ use cargo::LinkedArgs;
 enum Task {
     /// Runs the checks that every commit must pass.
     Ci,
-    /// Runs the steps that a change can affect, and resumes after an interruption.
-    Affected(affected::AffectedArgs),
-    /// Runs one of the checks that take too long for every commit.
-    #[command(subcommand)]
-    Step(steps::Step),
-    /// Lists all steps, with their durations and the programs that they need.
-    Steps(steps::ListArgs),
+    /// Runs the checks that take too long for every commit, and records their results.
+    Audit(audit::AuditArgs),
+    #[command(hide = true)]
+    AuditUnit(audit::UnitArgs),
+    /// Runs the checks that only a release needs, and records their results.
+    BeforeRelease(release::ReleaseArgs),
     /// Sweeps a real server or store of examples/real, and allows its programs.
-    Example(steps::example::ExampleArgs),
+    Example(example::ExampleArgs),
     /// Rewrites all generated files. Read the diff before you commit it.
     Bless(bless::BlessArgs),
     /// Checks that each built-in scenario still has its recorded digest.
@@ -53,13 +51,15 @@ enum Task {
     Pictures(pictures::PicturesArgs),
     /// Finds each planted bug with generated scenarios, and writes docs/reference/planted-bugs.md.
     PlantedBugs(LinkedArgs),
+    /// Checks that shrunk failures of planted bugs pass without the bug.
+    Shrinking(LinkedArgs),
     /// Tests a random sample of mutants with generated sweeps, and resumes after an interruption.
     Mutants(mutants::MutantsArgs),
     /// Builds docs/ and the playground in target/site, and checks the links. Needs mdBook.
     Site,
     /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
     ApiLinks,
-    /// Measures the speed of runs, against another commit, a recorded count or other tools.
+    /// Measures the speed of runs and builds.
     #[command(subcommand)]
     Speed(speed::SpeedTask),
     /// Builds the program with link-time and profile-guided optimisation, as `dist` does.
@@ -72,14 +72,15 @@ impl Task {
     fn run(self) -> Result<()> {
         match self {
             Task::Ci => ci::run(),
-            Task::Affected(args) => args.run(),
-            Task::Step(_) => steps::run_and_record(&Vec::from_iter(env::args().skip(2))),
-            Task::Steps(args) => args.run(),
+            Task::Audit(args) => args.run(),
+            Task::AuditUnit(args) => args.run(),
+            Task::BeforeRelease(args) => args.run(),
             Task::Example(args) => args.run(),
             Task::Bless(args) => args.run(),
             Task::Digests(args) => args.run("digests"),
             Task::Pictures(args) => args.run(),
             Task::PlantedBugs(args) => args.run("planted-bugs"),
+            Task::Shrinking(args) => args.run("shrinking"),
             Task::Mutants(args) => args.run(),
             Task::Site => site::build(),
             Task::ApiLinks => links::check_api(),

@@ -1,12 +1,18 @@
 //! Draws the pictures in `docs/pictures/studies`, each from the sweep that the documents show, and
 //! those of the findings and the playground.
 
+use std::path::Path;
+use std::{env, fmt, fs};
+
 use anyhow::{Result, ensure};
 use clap::Args;
-use xshell::cmd;
+use xshell::{Cmd, Shell, cmd};
+
+use crate::audit::builds::Build;
+use crate::audit::parts::crates::{ADAPTERS, TOKIO_ADAPTERS};
 
 /// A sweep, and the plots of it that the documents show.
-struct PictureSource {
+pub struct PictureSource {
     /// The arguments of `sweep`.
     sweep: &'static str,
     /// The name of each plot that `report --plots` writes, with its name in the documents.
@@ -20,7 +26,7 @@ const fn source(
     PictureSource { sweep, plots }
 }
 
-const SOURCES: &[PictureSource] = &[
+pub const SOURCES: &[PictureSource] = &[
     source("studies/apologies", &[("apologies", "apologies")]),
     source("studies/ben-or-rounds", &[("decision-round", "ben-or-rounds")]),
     source("studies/cap", &[("cap", "cap")]),
@@ -97,8 +103,6 @@ const FOLDER: &str = "docs/pictures/studies";
 const FINDINGS: &str = "findings";
 /// The prefix that selects the screenshots of the playground and the pages. It needs Chromium.
 const PLAYGROUND: &str = "playground";
-/// The arguments of `cargo run` for the program with the published crates.
-const REAL: [&str; 2] = ["--manifest-path", "examples/real/Cargo.toml"];
 
 #[derive(Args, Default)]
 pub struct PicturesArgs {
@@ -116,11 +120,16 @@ impl PicturesArgs {
         for source in SOURCES {
             let is_named = self.prefixes.iter().any(|prefix| source.has_picture(prefix));
             if is_named || self.prefixes.is_empty() {
-                source.draw()?;
+                if source.needs_adapters() {
+                    Build::Adapters.make()?;
+                }
+                source.draw(replace)?;
             }
         }
         if self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| prefix == FINDINGS) {
-            draw_findings()?;
+            Build::Adapters.make()?;
+            ADAPTERS.repeat_findings(replace)?;
+            TOKIO_ADAPTERS.repeat_findings(replace)?;
         }
         if self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| prefix == PLAYGROUND) {
             draw_playground()?;
@@ -136,57 +145,74 @@ fn draw_playground() -> Result<()> {
     crate::cargo::test(&shell, "browser", &["a_partitioned_leader", "timeline::"], &[])
 }
 
-/// Draws the failing run of each finding in `examples/real` that has one.
-fn draw_findings() -> Result<()> {
-    draw_findings_of("adapters", "examples/real/crates/findings")?;
-    draw_findings_of("tokio-adapters", "examples/real/tokio/findings")
-}
-
-fn draw_findings_of(package: &str, folder: &str) -> Result<()> {
-    let shell = crate::shell()?;
-    let real =
-        || cmd!(shell, "cargo run --quiet {REAL...} -p {package} --").quiet().ignore_stdout();
-    for scenario in shell.read_dir(folder)? {
-        if scenario.is_dir() || !shell.read_file(&scenario)?.contains("default_seed") {
-            continue;
-        }
-        let scratch = tempfile::tempdir()?;
-        real().arg("run").arg(&scenario).arg("--out").arg(scratch.path()).ignore_status().run()?;
-        let failures = crate::links::files_below(&scratch.path().join("failures"), "json")?;
-        ensure!(!failures.is_empty(), "{} no longer fails", scenario.display());
-        let name = scenario.file_stem().unwrap_or_default().display();
-        let picture = format!("docs/pictures/{FINDINGS}/{name}.svg");
-        real().arg("report").arg(&failures[0]).args(["--svg", &picture, "--overwrite"]).run()?;
-    }
-    Ok(())
-}
-
 impl PictureSource {
     fn has_picture(&self, prefix: &str) -> bool {
         self.plots.iter().any(|(_, picture)| picture.starts_with(prefix))
     }
 
-    fn draw(&self) -> Result<()> {
-        println!("sweep {}", self.sweep);
-        let (shell, scratch) = (crate::shell()?, tempfile::tempdir()?);
-        let (results, plots) = (scratch.path().join("results"), scratch.path().join("plots"));
-        let program: &[&str] = match self.sweep {
-            sweep if sweep.starts_with("examples/real/") => &REAL,
-            sweep if sweep.starts_with("examples/") => &["--bin", "own-protocol"],
-            _ => &["--bin", "seedbed"],
-        };
-        let seedbed = || cmd!(shell, "cargo run --quiet {program...} --").quiet();
+    pub fn needs_adapters(&self) -> bool {
+        self.sweep.starts_with("examples/real/")
+    }
+
+    /// The folder to which a command of this page writes the sweep's results.
+    pub fn results_in<'a>(&self, page: &'a str) -> Option<&'a str> {
+        let (_, rest) = page.split_once(&format!("$ seedbed sweep {} --out ", self.sweep))?;
+        rest.split_whitespace().next()
+    }
+
+    fn program<'a>(&self, shell: &'a Shell) -> Cmd<'a> {
+        if self.needs_adapters() {
+            return ADAPTERS.command(shell).ignore_stdout();
+        }
+        let name = if self.sweep.starts_with("examples/") { "own-protocol" } else { "seedbed" };
+        cmd!(shell, "cargo run --quiet --bin {name} --").ignore_stdout()
+    }
+
+    pub fn draw(&self, handle: HandlePicture) -> Result<()> {
+        let (shell, results) = (crate::shell()?, tempfile::tempdir()?);
         // Some studies show violations, so the verdict does not count. `report` fails if the sweep
         // left no results.
-        let sweep = seedbed().arg("sweep").args(self.sweep.split(' ')).arg("--out").arg(&results);
-        sweep.ignore_status().ignore_stdout().run()?;
-        seedbed().arg("report").arg(&results).arg("--plots").arg(&plots).ignore_stdout().run()?;
+        let sweep = self.program(&shell).arg("sweep").args(self.sweep.split(' '));
+        sweep.arg("--out").arg(results.path()).ignore_status().run()?;
+        self.plot(results.path(), handle)
+    }
+
+    /// Draws the pictures from the results of the sweep.
+    pub fn plot(&self, results: &Path, handle: HandlePicture) -> Result<()> {
+        let (shell, plots) = (crate::shell()?, tempfile::tempdir()?);
+        self.program(&shell).arg("report").arg(results).arg("--plots").arg(plots.path()).run()?;
         for (plot, picture) in self.plots {
-            shell
-                .copy_file(plots.join(format!("{plot}.svg")), format!("{FOLDER}/{picture}.svg"))?;
+            let drawn = shell.read_file(plots.path().join(format!("{plot}.svg")))?;
+            handle(&format!("{FOLDER}/{picture}.svg"), &drawn)?;
         }
         Ok(())
     }
+}
+
+impl fmt::Display for PictureSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.sweep)
+    }
+}
+
+/// Takes the path of a picture in the repository, and the SVG that the program draws today.
+pub type HandlePicture = fn(&str, &str) -> Result<()>;
+
+fn replace(path: &str, drawn: &str) -> Result<()> {
+    Ok(fs::write(crate::root().join(path), drawn)?)
+}
+
+/// Like the tests, this replaces the file if `SNAPSHOTS` is `overwrite`.
+pub fn compare(path: &str, drawn: &str) -> Result<()> {
+    if env::var("SNAPSHOTS").is_ok_and(|action| action == "overwrite") {
+        return replace(path, drawn);
+    }
+    let is_equal = fs::read_to_string(crate::root().join(path)).is_ok_and(|kept| kept == drawn);
+    ensure!(
+        is_equal,
+        "{path} is out of date: repeat this with SNAPSHOTS=overwrite, and look at it"
+    );
+    Ok(())
 }
 
 #[test]

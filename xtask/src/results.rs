@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use xshell::{Cmd, Shell, cmd};
 
-/// The exit codes that steps expect.
+/// The exit codes that checks expect.
 #[derive(Clone, Copy)]
 pub enum Exit {
     Success = 0,
@@ -48,7 +48,6 @@ pub struct RunRecord {
 pub struct Summary {
     pub seeds: u64,
     pub pass: u64,
-    pub unknown: u64,
     /// Whether each scenario met its criteria.
     pub as_expected: BTreeMap<String, bool>,
     /// One entry for each pair of a scenario and a protocol.
@@ -121,7 +120,7 @@ pub fn expect_violation(command: Cmd<'_>) -> Result<()> {
 /// Runs a sweep whose scenarios must pass or fail as their files expect. Keeps the results only
 /// if the sweep fails.
 pub fn check_sweep(command: Cmd<'_>) -> Result<()> {
-    let out = tempfile::tempdir_in(crate::shell()?.create_dir("target/long")?)?;
+    let out = tempfile::tempdir_in(crate::shell()?.create_dir("target/audit/sweeps")?)?;
     let result = check_sweep_into(command, out.path());
     result.with_context(|| format!("see the results in {}", out.keep().display()))
 }
@@ -157,7 +156,7 @@ pub fn read_digests(out: &Path) -> Result<Vec<String>> {
 
 /// Repeats a passing `seedbed run` under load. All runs must have the same digest.
 pub fn check_repeatable<'a>(run: impl Fn() -> Cmd<'a>) -> Result<()> {
-    const RUNS: usize = 20;
+    const RUNS: usize = 8;
     eprintln!("$ {}", run());
     let commands = iter::repeat_with(|| Command::from(run().args(["--format", "json"])));
     let queue = Mutex::new(Vec::from_iter(commands.take(RUNS)));

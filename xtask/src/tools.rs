@@ -1,4 +1,4 @@
-//! The other programs that steps need. `.ci/install` installs them.
+//! The other programs that checks need. `.ci/install` installs them.
 
 use std::env;
 use std::path::PathBuf;

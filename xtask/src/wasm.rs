@@ -1,4 +1,4 @@
-//! Builds the playground as a static site on WebAssembly, and tests that build.
+//! Builds the playground as a static site on WebAssembly.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -9,9 +9,8 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use xshell::{Shell, cmd};
 
-use crate::affected::inputs::DIGESTS;
 use crate::tools::{RUST_WASM, prepend_to_path};
-use crate::{cargo, find_files, root};
+use crate::{find_files, root};
 
 const TARGET: &str = "wasm32-unknown-unknown";
 /// The most bytes that a visitor downloads, with gzip.
@@ -75,18 +74,6 @@ fn compressed_size(shell: &Shell, folder: &Path) -> Result<usize> {
         size += encoder.finish()?.len();
     }
     Ok(size)
-}
-
-pub fn check_digests(shell: &Shell, part: Option<&str>) -> Result<()> {
-    let site = build()?;
-    Ok(cmd!(shell, "node seedbed/play/wasm/digests.mjs {site} {DIGESTS} {part...}").run()?)
-}
-
-/// Runs the playground's browser tests on the static site. One at a time, because one is timed.
-pub fn test_in_browser(shell: &Shell) -> Result<()> {
-    shell.set_var("PLAYGROUND_SITE", build()?);
-    shell.set_var("BROWSER_TIMING", "1");
-    cargo::test(shell, "browser", &["playground::"], &["--nocapture", "--test-threads=1"])
 }
 
 #[cfg(test)]

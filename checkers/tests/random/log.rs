@@ -470,7 +470,7 @@ fn random_operation(random: &mut Random) -> Op {
     Operation { process: Process::OPERATOR, op, invoked_ns, ended_ns, outcome }
 }
 
-/// How many histories the step `histories` tries.
+/// How many histories the audit tries.
 const CASES: u64 = 8_000;
 
 #[test]

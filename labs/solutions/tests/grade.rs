@@ -1,7 +1,7 @@
 //! The grader gives a solution full marks, and names the rule that each mistake breaks.
 //!
-//! Each mistake runs one test. With `LAB_ALL_PARTS=1` (`cargo xtask step labs`), it runs the whole
-//! lab, and must also keep the points of all earlier parts.
+//! Each mistake runs one test. With `LAB_ALL_PARTS=1` (`cargo xtask audit labs/rust-mistakes`), it
+//! runs the whole lab, and must also keep the points of all earlier parts.
 
 use std::fs;
 use std::process::{Command, Output};

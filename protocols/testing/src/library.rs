@@ -18,7 +18,7 @@ use crate::wording::debug_output;
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/library");
 
-/// These folders take too long for every `cargo test`. The step `library` sweeps them.
+/// These folders take too long for every `cargo test`. The audit sweeps them.
 const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 
 /// The `main` of a test program without Rust's harness. It runs the scenarios in

@@ -1,5 +1,5 @@
 //! Large clusters. Quadratic work makes these tests take minutes, or run out of memory.
-//! `cargo xtask step large-clusters` measures the growth.
+//! `cargo xtask speed large-clusters` measures the growth.
 
 use std::path::Path;
 

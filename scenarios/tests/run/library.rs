@@ -21,7 +21,7 @@ fn json_files(folder: &str) -> Vec<PathBuf> {
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Runs seed 0 of each scenario that compares several protocols, and of every eighth scenario of
-/// the labs and papers. The step `library` sweeps all of them.
+/// the labs and papers. The audit sweeps all of them.
 #[test]
 fn comparisons_labs_and_papers_pass() {
     let registry = crate::standard_registry();

@@ -67,7 +67,7 @@ fn shrunk_briefly(runner: &RegistryRunner, failure: &Failure) -> ShrinkOutcome {
     shrink(runner, failure, None, options, &mut |_| ()).expect("a failure")
 }
 
-/// The step `shrinking` checks this for every planted bug. In each of these cases, some smaller
+/// The audit checks this for every planted bug. In each of these cases, some smaller
 /// scenario fails even without the bug.
 #[test]
 fn a_shrunk_scenario_passes_without_its_bug() {

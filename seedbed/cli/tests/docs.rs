@@ -16,6 +16,9 @@ use std::process::Command;
 use tempfile::TempDir;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+/// The audit sets this variable to an empty folder, for one test at a time. That test then also
+/// runs its studies, and leaves their results there.
+const STUDIES: &str = "DOCS_STUDIES";
 
 fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).expect(path)
@@ -25,7 +28,7 @@ fn read(path: &str) -> String {
 /// library and the program where a clone has them.
 struct Shell {
     _folder: TempDir,
-    /// The working directory, below `_folder`.
+    /// The working directory.
     current: PathBuf,
     /// The exit code of the last command.
     code: i32,
@@ -36,8 +39,8 @@ struct Shell {
 impl Shell {
     fn new() -> Shell {
         let folder = TempDir::new().expect("a temporary folder");
-        let mut shell =
-            Shell { current: folder.path().to_owned(), _folder: folder, code: 0, failure: None };
+        let current = std::env::var_os(STUDIES).map_or(folder.path().into(), PathBuf::from);
+        let mut shell = Shell { current, _folder: folder, code: 0, failure: None };
         let program = env!("CARGO_BIN_EXE_seedbed");
         shell.succeed(&format!("mkdir -p target/release && ln -s '{program}' target/release"));
         shell.succeed(&format!("mkdir scenarios && cp -R '{ROOT}/scenarios/library' scenarios"));
@@ -172,7 +175,7 @@ fn an_ellipsis_matches_any_text_but_nothing_else_does() {
     assert!(!matches("a\n...\nc", "a\nb\nc\nd") && !matches("b ...", "a b c"));
 }
 
-/// The step `readme` adds the longer sweeps, and uses the program that `cargo run` builds. Cargo
+/// The audit adds the longer sweeps, and uses the program that `cargo run` builds. Cargo
 /// builds only the complete program for this test.
 #[test]
 fn readme() {
@@ -249,7 +252,7 @@ fn failures() {
 }
 
 #[test]
-#[ignore = "builds a new package: run `cargo xtask step tutorial`"]
+#[ignore = "builds a new package: run `cargo xtask audit documents/own-protocol`"]
 fn own_protocol() {
     check_page("docs/guides/own-protocol.md", str::to_owned);
 }
@@ -262,25 +265,25 @@ fn the_edits_of_own_protocol_fit_a_new_package() {
 }
 
 #[test]
-#[ignore = "needs cargo-mutants: run `cargo xtask step chapter mutants`"]
+#[ignore = "needs cargo-mutants: run `cargo xtask audit documents/mutants`"]
 fn mutants() {
     check_page("docs/guides/mutants.md", str::to_owned);
 }
 
 #[test]
-#[ignore = "needs python3: run `cargo xtask step chapter maelstrom`"]
+#[ignore = "needs python3: run `cargo xtask audit documents/maelstrom`"]
 fn maelstrom() {
     check_page("docs/guides/maelstrom.md", str::to_owned);
 }
 
 #[test]
-#[ignore = "needs redis-server: run `cargo xtask step chapter servers`"]
+#[ignore = "needs redis-server: run `cargo xtask audit documents/servers`"]
 fn servers() {
     check_page("docs/guides/servers.md", str::to_owned);
 }
 
 #[test]
-#[ignore = "needs PostgreSQL and more: run `cargo xtask step chapter compose`"]
+#[ignore = "needs PostgreSQL and more: run `cargo xtask audit documents/compose`"]
 fn compose() {
     check_page("docs/guides/compose.md", |command| {
         command.replace("examples/orders", &format!("'{ROOT}/examples/orders'"))
@@ -334,10 +337,10 @@ fn incidents() {
 }
 
 fn runs_studies() -> bool {
-    std::env::var_os("DOCS_STUDIES").is_some()
+    std::env::var_os(STUDIES).is_some()
 }
 
-/// Only the step `course` runs the studies.
+/// Only the audit runs the studies.
 fn only_single_runs(command: &str) -> String {
     let is_skipped = !command.contains(" run ") && !runs_studies();
     if is_skipped { String::new() } else { command.to_owned() }
@@ -363,7 +366,7 @@ fn in_the_wild() {
     check_page("docs/course/in-the-wild.md", only_single_runs);
 }
 
-/// The step `readme` runs the whole page, with its tables.
+/// The audit runs the whole page, with its tables.
 #[test]
 fn fallacies() {
     check_page("docs/course/fallacies.md", only_single_runs);
@@ -374,7 +377,7 @@ fn search() {
     check_page("docs/guides/search.md", str::to_owned);
 }
 
-/// The studies take minutes even with two seeds, so only the step `chapter studies` runs them.
+/// The studies take minutes even with two seeds, so only the audit runs them.
 /// Otherwise this test validates their files and command lines.
 #[test]
 fn studies() {

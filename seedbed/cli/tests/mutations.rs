@@ -180,7 +180,7 @@ fn damaged_files_do_no_harm() {
     });
     fs::write(root.join("base.json"), base.to_string()).unwrap();
     assert_eq!(run(&root, &SWEEP.replace("../", "")), Ok(100));
-    // `cargo xtask step damaged-files` tries thousands.
+    // `cargo xtask audit checkers/damaged-files` tries thousands.
     let range = env::var("MUTATIONS").unwrap_or("0..60".to_owned());
     let ends: Vec<u64> = range.split("..").map(|end| end.parse().unwrap()).collect();
     let (mut codes, mut failed) = (BTreeMap::<i32, u64>::new(), 0);

@@ -1,15 +1,22 @@
-//! Measures the speed of runs. docs/speed.md has the results.
+//! Measures the speed of runs and builds. docs/speed.md has the results.
 
 mod benchmarks;
+mod builds;
 mod checkout;
 mod compare;
+mod glomers;
 pub mod instructions;
+mod large_clusters;
 mod pages;
 mod plots;
 mod sweep;
 
 use anyhow::Result;
 use clap::Subcommand;
+use xshell::{Shell, cmd};
+
+use crate::cargo;
+use crate::tools::{self, CHROMIUM, ETCD, PYTHON, RUST_WASM, TIME, Tool};
 
 #[derive(Subcommand)]
 pub enum SpeedTask {
@@ -21,17 +28,71 @@ pub enum SpeedTask {
     Pages(pages::PagesArgs),
     /// Measures seedbed beside its peers, and draws the plots of docs/speed.md.
     Plots,
+    /// Measures builds from nothing.
+    Builds(builds::BuildsArgs),
+    /// Measures how much slower `cargo run` sweeps than a release build. The goal is 1.5 times.
+    Profiles,
+    /// Measures time and memory with up to a million hosts, and fails on superlinear growth.
+    LargeClusters(large_clusters::LargeClustersArgs),
+    /// Measures the tokio runtime against madsim and turmoil.
+    Tokio,
+    /// Compares the CPU time of each challenge of Gossip Glomers with its length in real time.
+    Glomers(glomers::GlomersArgs),
+    /// Compares real etcd with simulated etcd, and with seedbed's Raft.
+    Etcd {
+        /// The number of trials.
+        trials: Option<u32>,
+    },
+    /// Times the page of a long run and a click in a browser, also on WebAssembly.
+    Browser,
 }
 
 impl SpeedTask {
     pub fn run(&self) -> Result<()> {
+        let shell = &crate::shell()?;
+        tools::require(self.tools())?;
+        // A figure in the documents must name its commit.
+        println!("at commit {}", cmd!(shell, "git describe --always --dirty").read()?);
         match self {
             SpeedTask::Compare(args) => args.run(),
             SpeedTask::Check(args) => args.run(),
             SpeedTask::Pages(args) => args.run(),
             SpeedTask::Plots => plots::measure_and_draw(),
+            SpeedTask::Builds(args) => args.run(),
+            SpeedTask::Profiles => builds::compare_profiles(shell),
+            SpeedTask::LargeClusters(args) => args.run(),
+            SpeedTask::Tokio => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
+            SpeedTask::Glomers(args) => glomers::measure(shell, args),
+            SpeedTask::Etcd { trials } => compare_etcd(shell, *trials),
+            SpeedTask::Browser => time_browser(shell),
         }
     }
+
+    fn tools(&self) -> &'static [Tool] {
+        match self {
+            Self::Builds(_) | Self::Profiles | Self::LargeClusters(_) => &[TIME],
+            Self::Glomers(_) => &[PYTHON, TIME],
+            Self::Etcd { .. } => &[ETCD, PYTHON],
+            Self::Browser => &[CHROMIUM, PYTHON, RUST_WASM],
+            // These ask for their programs themselves, or need none.
+            Self::Compare(_) | Self::Check(_) | Self::Pages(_) | Self::Plots | Self::Tokio => &[],
+        }
+    }
+}
+
+fn compare_etcd(shell: &Shell, trials: Option<u32>) -> Result<()> {
+    let seedbed = cargo::build_release(shell)?;
+    let trials = trials.map(|count| count.to_string());
+    shell.change_dir(crate::example::SERVERS_FOLDER);
+    Ok(cmd!(shell, "etcd/compare.py {seedbed} {trials...}").run()?)
+}
+
+fn time_browser(shell: &Shell) -> Result<()> {
+    let time = || cargo::test(shell, "browser", &["quickly"], &["--nocapture", "--test-threads=1"]);
+    shell.set_var("BROWSER_TIMING", "1");
+    time()?;
+    shell.set_var("PLAYGROUND_SITE", crate::wasm::build()?);
+    time()
 }
 
 /// The median and the extremes of repeated measurements.

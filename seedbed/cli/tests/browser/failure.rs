@@ -277,7 +277,7 @@ fn cpu_ms(browser: &mut Browser) -> f64 {
 #[test]
 #[ignore = "needs chromium"]
 fn long_runs_open_and_redraw_quickly() {
-    // Timings are unreliable while other tests run, so only the step `page-speed` checks them.
+    // Timings are unreliable while other tests run, so only `xtask speed browser` checks them.
     let is_timed = std::env::var_os("BROWSER_TIMING").is_some();
     let folder = scratch("speed");
     let mut browser = Browser::start(&folder);

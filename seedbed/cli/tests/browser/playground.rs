@@ -306,7 +306,7 @@ fn a_partitioned_leader_is_readable_at_every_width() {
 }
 
 #[test]
-#[ignore = "needs chromium; the step `playground` runs it"]
+#[ignore = "needs chromium; the audit runs it"]
 fn every_protocol_opens_and_plays() {
     let mut player = Player::start("protocols");
     player.load("");
@@ -370,6 +370,6 @@ fn a_click_shows_its_effect_quickly() {
     });
     times.sort_by(f64::total_cmp);
     println!("a crash shows after {times:.0?} ms");
-    // Timings are unreliable while other tests run, so only the step `page-speed` checks them.
+    // Timings are unreliable while other tests run, so only `xtask speed browser` checks them.
     assert!(std::env::var_os("BROWSER_TIMING").is_none() || times[2] < 200.0, "limit: 200 ms");
 }

@@ -1,4 +1,5 @@
-//! The site of the documents. `cargo xtask step site` builds it, and sets `SITE` to its folder.
+//! The site of the documents. `cargo xtask audit browser/site` builds it, and sets `SITE` to its
+//! folder.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +24,7 @@ fn is_chapter(site: &Path, file: &Path) -> bool {
 }
 
 #[test]
-#[ignore = "needs chromium and mdBook: run `cargo xtask step site`"]
+#[ignore = "needs chromium and mdBook: run `cargo xtask audit browser/site`"]
 fn each_page_fits_a_phone_and_shows_its_pictures() {
     let (site, mut browser) = start("site-pages");
     browser.resize(PHONE);
@@ -40,7 +41,7 @@ fn each_page_fits_a_phone_and_shows_its_pictures() {
 }
 
 #[test]
-#[ignore = "needs chromium and mdBook: run `cargo xtask step site`"]
+#[ignore = "needs chromium and mdBook: run `cargo xtask audit browser/site`"]
 fn a_reader_opens_an_answer_and_steps_through_a_run() {
     let (site, mut browser) = start("site-reader");
     for width in [PHONE, LAPTOP] {

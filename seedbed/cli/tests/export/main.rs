@@ -1,7 +1,7 @@
 //! End-to-end tests of `seedbed export`.
 //!
 //! Perfetto and `ShiViz` have no official parser package, so these tests check the format rules
-//! themselves. `cargo xtask step exports` runs Mermaid's parser.
+//! themselves. `cargo xtask audit browser/exports` runs Mermaid's parser.
 
 use std::collections::BTreeMap;
 use std::fs;

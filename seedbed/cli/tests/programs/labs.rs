@@ -1,4 +1,4 @@
-//! The labs in Python. `cargo xtask step labs python` grades all of their tests.
+//! The labs in Python. `cargo xtask audit labs/python` grades all of their tests.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! The protocol `server`, with a tiny HTTP server. `cargo xtask step servers` tests real ones.
+//! The protocol `server`, with a tiny HTTP server. `cargo xtask audit servers` tests real ones.
 
 use serde_json::{Value, json};
 

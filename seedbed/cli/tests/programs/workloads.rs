@@ -1,4 +1,5 @@
-//! The examples pass and fail in short runs. `cargo xtask step programs` runs the whole challenges.
+//! The examples pass and fail in short runs. `cargo xtask audit maelstrom` runs the whole
+//! challenges.
 
 use std::fs;
 

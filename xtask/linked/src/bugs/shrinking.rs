@@ -1,8 +1,8 @@
 //! Checks that `shrink` keeps the cause of a failure.
 //!
 //! ```console
-//! $ cargo xtask step shrinking
-//! $ cargo xtask step shrinking --runs 10000 gfs kv/bugs
+//! $ cargo xtask shrinking
+//! $ cargo xtask shrinking --runs 10000 gfs kv/bugs
 //! ```
 //!
 //! The task shrinks one failure of each planted bug, and then removes the bug from the result. The

@@ -1,6 +1,7 @@
 //! Generates sequences of calls, and compares each result with that of the real kernel.
 //!
-//! By default the sequences are few and fixed. `cargo xtask step differential` tries many new ones.
+//! By default the sequences are few and fixed. `cargo xtask audit linux/differential` tries many
+//! new ones.
 
 mod files;
 mod sockets;

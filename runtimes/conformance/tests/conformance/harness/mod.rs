@@ -53,7 +53,7 @@ macro_rules! crash_subjects {
             runtime_tests!(check);
 
             #[test]
-            #[ignore = "needs root and loop devices: run `cargo xtask step ext4`"]
+            #[ignore = "needs root and loop devices: run `cargo xtask audit linux/ext4`"]
             fn real_ext4() {
                 super::$name().assert_states_of_ext4();
             }

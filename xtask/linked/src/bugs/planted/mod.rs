@@ -7,7 +7,8 @@
 mod page;
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::process::Command;
+use std::{fs, iter};
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -23,6 +24,8 @@ use crate::parallel::on_all_cores;
 
 /// The number of seeds in which a bug must show.
 const SEEDS: u64 = 2_000;
+/// A search also ends after this much time. Otherwise the missed bugs would take most of it.
+const SECONDS_MAX: u64 = 180;
 const RESULTS: &str = "planted-bugs.jsonl";
 
 #[derive(Args)]
@@ -36,6 +39,9 @@ pub struct PlantedBugsArgs {
     /// Writes the page from the stored results, without measuring.
     #[arg(long, conflicts_with_all = ["prefixes", "missed"])]
     page: bool,
+    /// Writes nothing, and fails if a bug that the page lists as found no longer shows.
+    #[arg(long, conflicts_with_all = ["missed", "page"])]
+    check: bool,
 }
 
 /// A planted bug, with the protocols that have it.
@@ -47,9 +53,11 @@ struct DistinctBug {
 }
 
 /// The result of the search for one bug.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct BugSearch {
     bug: String,
+    /// The commit on which the search ran.
+    commit: String,
     /// The number of seeds that ran. If the bug was found, the last of them failed.
     seeds: u64,
     /// The time of those runs, on one core.
@@ -83,10 +91,14 @@ impl PlantedBugsArgs {
             !self.page && (is_named || self.prefixes.is_empty()) && !(self.missed && is_found)
         };
         let wanted: Vec<&DistinctBug> = bugs.iter().filter(is_wanted).collect();
+        if self.check {
+            return check(&runner, &wanted, &results);
+        }
+        let commit = head()?;
         let mut written = Ok(());
         on_all_cores(
             &wanted,
-            |bug| search(&runner, bug),
+            |bug| BugSearch { commit: commit.clone(), ..search(&runner, bug, 0..SEEDS) },
             |_, search| {
                 let outcome = search.found.as_ref().map_or("MISSED", |found| &found.property);
                 println!("{}: {outcome}, {} seeds, {} ms", search.bug, search.seeds, search.cpu_ms);
@@ -97,6 +109,36 @@ impl PlantedBugsArgs {
         written?;
         Ok(fs::write(reference("planted-bugs.md"), page::page(&bugs, &results)?)?)
     }
+}
+
+fn head() -> Result<String> {
+    let arguments = ["rev-parse", "--short=8", "HEAD"];
+    let output = Command::new("git").args(arguments).current_dir(crate::root()).output()?;
+    ensure!(output.status.success(), "each row names its commit: run this task in a clone");
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
+
+/// Tries the kept seed of each bug, and searches again only if that seed now passes.
+fn check(
+    runner: &RegistryRunner,
+    bugs: &[&DistinctBug],
+    results: &BTreeMap<String, BugSearch>,
+) -> Result<()> {
+    let mut bugs = bugs.to_vec();
+    bugs.retain(|bug| results.get(&bug.name).is_some_and(|kept| kept.found.is_some()));
+    let mut lost = Vec::new();
+    on_all_cores(
+        &bugs,
+        |bug| search(runner, bug, iter::once(results[&bug.name].seeds - 1).chain(0..SEEDS)),
+        |_, search| {
+            println!("{}: {} seeds", search.bug, search.seeds);
+            if search.found.is_none() {
+                lost.push(search.bug);
+            }
+        },
+    );
+    ensure!(lost.is_empty(), "generated scenarios no longer find {}", lost.join(", "));
+    Ok(())
 }
 
 /// The planted bugs. Protocols that share their code also share its bugs.
@@ -128,7 +170,11 @@ fn generated_unit(runner: &RegistryRunner, protocol: &str, bug: Option<&str>) ->
 
 /// Tries seeds until one fails with the bug, and passes without it. If several protocols have the
 /// bug, they share the seeds.
-fn search(runner: &RegistryRunner, bug: &DistinctBug) -> BugSearch {
+fn search(
+    runner: &RegistryRunner,
+    bug: &DistinctBug,
+    attempts: impl Iterator<Item = u64>,
+) -> BugSearch {
     let with_control = |protocol: &&str| {
         (
             generated_unit(runner, protocol, Some(bug.info.name)),
@@ -138,10 +184,13 @@ fn search(runner: &RegistryRunner, bug: &DistinctBug) -> BugSearch {
     let units: Vec<(Unit, Unit)> = bug.protocols.iter().map(with_control).collect();
     #[expect(clippy::disallowed_types, reason = "this task measures time")]
     let begun = std::time::Instant::now();
-    let mut search = BugSearch { bug: bug.name.clone(), seeds: 0, cpu_ms: 0, found: None };
-    while search.seeds < SEEDS && search.found.is_none() {
-        let (planted, healthy) = &units[search.seeds as usize % units.len()];
-        let seed = search.seeds / units.len() as u64;
+    let mut search = BugSearch { bug: bug.name.clone(), ..BugSearch::default() };
+    for attempt in attempts {
+        if search.found.is_some() || begun.elapsed().as_secs() >= SECONDS_MAX {
+            break;
+        }
+        let (planted, healthy) = &units[attempt as usize % units.len()];
+        let seed = attempt / units.len() as u64;
         let run = |unit| runner.run(unit, seed, &RunOptions::default()).record;
         let record = run(planted);
         search.seeds += 1;

@@ -8,7 +8,7 @@ use anyhow::Result;
 use serde::Deserialize;
 use walkdir::WalkDir;
 
-use super::{BugSearch, DistinctBug, SEEDS};
+use super::{BugSearch, DistinctBug, SECONDS_MAX, SEEDS};
 
 /// A published bug that cannot be planted here.
 #[derive(Deserialize)]
@@ -24,12 +24,12 @@ pub(super) fn page(bugs: &[DistinctBug], results: &BTreeMap<String, BugSearch>) 
     let reasons = fs::read_to_string(crate::root().join("xtask/missed-bugs.json"))?;
     let reasons: BTreeMap<String, String> = serde_json::from_str(&reasons)?;
     let mut text = introduction(bugs, results);
-    text += "| bug | violated first | seeds | CPU s |\n|---|---|---:|---:|\n";
+    text += "| bug | violated first | seeds | CPU s | commit |\n|---|---|---:|---:|---|\n";
     for DistinctBug { name, protocols, .. } in bugs {
         write!(text, "| [`{name}`](protocols/{}.md#planted-bugs) | ", protocols[0])?;
-        let Some(BugSearch { seeds, cpu_ms, found, .. }) = results.get(name) else {
+        let Some(BugSearch { seeds, cpu_ms, found, commit, .. }) = results.get(name) else {
             let reason = reasons.get(name).map(|reason| format!("**unfinished.** {reason}"));
-            writeln!(text, "{} | | |", reason.as_deref().unwrap_or("not measured yet"))?;
+            writeln!(text, "{} | | | |", reason.as_deref().unwrap_or("not measured yet"))?;
             continue;
         };
         let outcome = match found {
@@ -42,7 +42,7 @@ pub(super) fn page(bugs: &[DistinctBug], results: &BTreeMap<String, BugSearch>) 
                 reasons.get(name).map_or("The cause is open.", String::as_str)
             ),
         };
-        writeln!(text, "{outcome} | {seeds} | {:.2} |", *cpu_ms as f64 / 1_000.0)?;
+        writeln!(text, "{outcome} | {seeds} | {:.2} | `{commit}` |", *cpu_ms as f64 / 1_000.0)?;
     }
     Ok(text + &unplantable()?)
 }
@@ -67,7 +67,9 @@ fn introduction(bugs: &[DistinctBug], results: &BTreeMap<String, BugSearch>) -> 
          nothing about any bug. If several protocols share a bug, they take turns.\n\n\
          Within {SEEDS} seeds, the sweeps find **{count} of {all}** bugs. The median bug needs \
          {seeds} seeds and {seconds:.2} CPU seconds. Each row is one sample, and its time depends \
-         on the machine.\n\n\
+         on the machine. A new search also ends after {SECONDS_MAX} s. These totals mix the \
+         commits of the last column. `cargo xtask audit checkers/planted-bugs` tests that each \
+         bug that was found still shows.\n\n\
          A bug's link leads to its description and source. Each bug also has a scenario in the \
          library, such as `raft/bugs/stale-vote-counted`: `seedbed sweep` finds a failing seed, \
          `shrink` makes that failure small, and `copy` gives you the file. The last rows are \
@@ -84,7 +86,7 @@ fn unplantable() -> Result<String> {
         for bug in serde_json::from_str::<Vec<Unplantable>>(&fs::read_to_string(&file)?)? {
             let (about, source, why) = (cell(&bug.about), cell(&bug.source), cell(&bug.why));
             write!(text, "| `{family}/{}`: {about} ({source}) ", bug.name)?;
-            writeln!(text, "| **not planted.** {why} | | |")?;
+            writeln!(text, "| **not planted.** {why} | | | |")?;
         }
     }
     Ok(text)

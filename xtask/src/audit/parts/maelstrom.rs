@@ -1,13 +1,16 @@
-//! Tests the nodes in `examples/real/maelstrom`.
+//! The nodes in `examples/real/maelstrom` get the right verdicts, and replay in each language.
 
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use clap::{Subcommand, ValueEnum};
 use xshell::{Shell, cmd};
 
+use crate::audit::unit::{Turn, Unit, UnitRun};
 use crate::results::{Exit, Verdict, check_repeatable, expect_exit, read_digests, read_records};
-use crate::{cargo, usage};
+use crate::tools::{GO, JAVAC, NODE, PYTHON, RUBY};
+
+const FOLDER: &str = "examples/real/maelstrom";
+const SUBJECTS: &[&str] = &[FOLDER, "runtimes/maelstrom", "runtimes/process"];
 
 /// The property that the wrong solution of each challenge violates.
 const WRONG: [(&str, &str); 6] = [
@@ -19,51 +22,8 @@ const WRONG: [(&str, &str); 6] = [
     ("6c", "read-committed"),
 ];
 
-/// Maelstrom needs a challenge's time limit, and 10 s more if it ends with final reads.
-const REAL_SECONDS: [(&str, u32); 14] = [
-    ("1", 10),
-    ("2", 30),
-    ("3a", 30),
-    ("3b", 30),
-    ("3c", 30),
-    ("3d", 60),
-    ("3e", 60),
-    ("4", 30),
-    ("5a", 30),
-    ("5b", 30),
-    ("5c", 30),
-    ("6a", 20),
-    ("6b", 40),
-    ("6c", 20),
-];
-
-#[derive(Subcommand)]
-pub enum ProgramsStep {
-    /// Checks that all solutions of Gossip Glomers pass.
-    Glomers {
-        /// The number of seeds for each challenge.
-        #[arg(default_value_t = 1)]
-        seeds: usize,
-    },
-    /// Checks that each wrong solution fails for its own reason.
-    Wrong,
-    /// Checks that one seed gives one digest in each language, and that other seeds differ.
-    Languages {
-        /// The number of seeds for each language.
-        #[arg(default_value_t = 10)]
-        seeds: usize,
-        #[arg(value_enum, default_values_t = NodeLanguage::value_variants().to_vec())]
-        languages: Vec<NodeLanguage>,
-    },
-    /// Compares the CPU time of each challenge with its length in real time.
-    Speed {
-        #[arg(default_values = REAL_SECONDS.map(|(challenge, _)| challenge))]
-        challenges: Vec<String>,
-    },
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-pub enum NodeLanguage {
+#[derive(Clone, Copy, Debug)]
+enum NodeLanguage {
     Python,
     Javascript,
     Ruby,
@@ -72,32 +32,37 @@ pub enum NodeLanguage {
     Java,
 }
 
-impl ProgramsStep {
-    pub fn run(&self, shell: &Shell) -> Result<()> {
-        let is_measured = matches!(self, ProgramsStep::Speed { .. });
-        let seedbed =
-            &if is_measured { cargo::build_release(shell)? } else { cargo::build_seedbed(shell)? };
-        shell.change_dir("examples/real/maelstrom");
-        match self {
-            ProgramsStep::Glomers { seeds } => check_solutions(shell, seedbed, *seeds),
-            ProgramsStep::Wrong => check_wrong_solutions(shell, seedbed),
-            ProgramsStep::Languages { seeds, languages } => {
-                for language in languages {
-                    language.check(shell, seedbed, *seeds)?;
-                }
-                Ok(())
-            }
-            ProgramsStep::Speed { challenges } => measure_speed(shell, seedbed, challenges),
-        }
-    }
+pub fn units() -> Vec<Unit> {
+    vec![
+        Unit::new("maelstrom/glomers", 5.0, check_solutions)
+            .on(Turn::new(5, 8))
+            .needs(&[PYTHON, NODE, GO])
+            .about(SUBJECTS),
+        Unit::new("maelstrom/wrong", 3.0, check_wrong_solutions)
+            .on(Turn::new(1, 8))
+            .needs(&[PYTHON])
+            .about(SUBJECTS),
+        Unit::new("maelstrom/languages", 3.0, check_languages)
+            .on(Turn::new(3, 8))
+            .needs(&[PYTHON, NODE, RUBY, GO, JAVAC])
+            .about(SUBJECTS),
+    ]
 }
 
-fn check_solutions(shell: &Shell, seedbed: &Path, seeds: usize) -> Result<()> {
-    let scratch = tempfile::tempdir()?;
-    let out = scratch.path();
-    let seeds = seeds.to_string();
+/// One seed gives one digest, and other seeds differ.
+fn check_languages(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
+    use NodeLanguage::{Go, Java, Javascript, Python, Ruby, Rust};
+    shell.change_dir(FOLDER);
+    for language in [Python, Javascript, Ruby, Go, Rust, Java] {
+        language.check(shell, seedbed, 4).with_context(|| format!("{language:?}"))?;
+    }
+    Ok(())
+}
+
+fn check_solutions(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
+    shell.change_dir(FOLDER);
     let glomers =
-        |name: &str| cmd!(shell, "{seedbed} maelstrom glomers --seeds {seeds} --out {out}/{name}");
+        |name: &str| cmd!(shell, "{seedbed} maelstrom glomers --seeds 1 --out {out}/{name}");
     let first_parts = ["1", "3a", "3b", "3c"];
     glomers("python").args(["--bin", "python"]).run()?;
     glomers("javascript").args(first_parts).args(["--bin", "javascript"]).run()?;
@@ -106,7 +71,8 @@ fn check_solutions(shell: &Shell, seedbed: &Path, seeds: usize) -> Result<()> {
     Ok(glomers("go").args(first_parts).arg("--bin").arg(out.join("bin")).run()?)
 }
 
-fn check_wrong_solutions(shell: &Shell, seedbed: &Path) -> Result<()> {
+fn check_wrong_solutions(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
+    shell.change_dir(FOLDER);
     for (challenge, property) in WRONG {
         let out = tempfile::tempdir()?;
         let grade = cmd!(shell, "{seedbed} maelstrom glomers {challenge} --bin wrong --fail-fast");
@@ -163,22 +129,4 @@ impl NodeLanguage {
             cmd!(shell, "{seedbed} run {out}/scenario.json --seed 0 --allow-run {program}")
         })
     }
-}
-
-fn measure_speed(shell: &Shell, seedbed: &Path, challenges: &[String]) -> Result<()> {
-    let seedbed = seedbed.to_string_lossy();
-    println!("challenge  length in real time  CPU time  ratio");
-    for challenge in challenges {
-        let entry = REAL_SECONDS.iter().find(|(name, _)| name == challenge);
-        let (_, real) =
-            entry.with_context(|| format!("unknown challenge `{challenge}`: see --help"))?;
-        let scratch = tempfile::tempdir()?;
-        let out = scratch.path().to_string_lossy();
-        let mut command = vec![&*seedbed, "maelstrom", "glomers", challenge, "--out", &out];
-        command.extend(["--bin", "python", "--seeds", "1", "--jobs", "1"]);
-        // The first seed of a sweep runs twice.
-        let cpu = usage::measure(shell, &command)?.cpu_seconds / 2.0;
-        println!("{challenge:<9}  {real:>17} s  {cpu:>6.1} s  {:>5.1}", f64::from(*real) / cpu);
-    }
-    Ok(())
 }

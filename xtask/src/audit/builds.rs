@@ -1,0 +1,59 @@
+//! The builds that units share. The audit makes each once, before the first unit that needs it.
+
+use anyhow::Result;
+use xshell::cmd;
+
+use super::parts::checkers::FUZZ;
+use crate::example::{STORES, STORES_FOLDER};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Build {
+    /// The programs and tests of `cargo test --workspace`.
+    Workspace,
+    /// The adapters for published crates in `examples/real`, with and without tokio.
+    Adapters,
+    /// The clients of the stores that are written in Rust.
+    Stores,
+    /// The documents as a site, with the playground in WebAssembly.
+    Site,
+    /// The task `digests` with all optimisations.
+    Release,
+    Fuzzers,
+    /// The tests of axum, tonic and other libraries on tokio.
+    Stacks,
+}
+
+impl Build {
+    /// Its share of a pass, from nothing on two slow cores.
+    pub fn minutes(self) -> f64 {
+        match self {
+            Build::Workspace => 20.0,
+            Build::Adapters | Build::Release => 14.0,
+            Build::Site => 10.0,
+            Build::Fuzzers => 8.0,
+            Build::Stacks => 5.0,
+            Build::Stores => 2.0,
+        }
+    }
+
+    pub fn make(self) -> Result<()> {
+        let shell = &crate::shell()?;
+        let cargo = |folder: &str, options: &str| {
+            shell.change_dir(folder);
+            cmd!(shell, "cargo build --locked --quiet").args(options.split(' ')).run()
+        };
+        match self {
+            Build::Workspace => cargo(".", "--workspace --bins --tests")?,
+            Build::Adapters => cargo("examples/real", "--workspace --bins --examples --test=*")?,
+            Build::Release => cargo(".", "--release --bin=xtask-linked")?,
+            Build::Stacks => cargo("examples/real/tokio/stacks", "--tests")?,
+            Build::Stores => {
+                shell.change_dir(STORES_FOLDER);
+                cmd!(shell, "cargo build {STORES...}").run()?;
+            }
+            Build::Site => crate::site::build()?,
+            Build::Fuzzers => cmd!(shell, "cargo fuzz build {FUZZ...}").run()?,
+        }
+        Ok(())
+    }
+}

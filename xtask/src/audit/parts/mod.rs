@@ -1,0 +1,42 @@
+//! The units of the audit. Each file has one part, and begins with its list.
+//!
+//! A test keeps each pass within two hours, so a new unit needs the minutes of an old one.
+
+mod browser;
+pub mod checkers;
+pub mod crates;
+mod documents;
+pub mod labs;
+mod linux;
+mod maelstrom;
+mod orders;
+pub mod packages;
+mod protocols;
+mod servers;
+
+use anyhow::Result;
+
+use super::unit::{Turn, Unit};
+
+// These builds are too long for every pass, so they take turns.
+const SITE_TURN: Turn = Turn::new(1, 4);
+const RELEASE_TURN: Turn = Turn::new(2, 4);
+const FUZZERS_TURN: Turn = Turn::new(3, 4);
+const STACKS_TURN: Turn = Turn::new(4, 4);
+
+pub fn units() -> Result<Vec<Unit>> {
+    let parts = [
+        protocols::units(),
+        documents::units(),
+        checkers::units(),
+        linux::units(),
+        servers::units()?,
+        orders::units(),
+        maelstrom::units(),
+        crates::units(),
+        packages::units(),
+        labs::units(),
+        browser::units(),
+    ];
+    Ok(parts.into_iter().flatten().collect())
+}

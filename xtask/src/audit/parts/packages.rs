@@ -1,0 +1,105 @@
+//! Users can build the crates that we would publish, and may use them.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use regex_lite::Regex;
+use xshell::{Shell, cmd};
+
+use super::STACKS_TURN;
+use crate::audit::unit::{Unit, UnitRun};
+use crate::tools::{ACTIONLINT, CARGO_DENY, RUST_MINIMUM, prepend_to_path};
+use crate::{cargo, find_files, root};
+
+const MANIFESTS: &[&str] = &["Cargo.toml", "Cargo.lock", "deny.toml"];
+
+pub fn units() -> Vec<Unit> {
+    vec![
+        Unit::new("packages/crates", 6.0, build_from_crates).about(&[
+            "Cargo.lock",
+            "seedbed/cli/template",
+            "seedbed/cli/src/new",
+        ]),
+        Unit::new("packages/workflows", 0.1, check_workflows)
+            .built_by(&[])
+            .needs(&[ACTIONLINT])
+            .about(&[".github", "docs/guides/ci"]),
+        Unit::new("packages/licences", 0.2, check_licences)
+            .built_by(&[])
+            .needs(&[CARGO_DENY])
+            .about(MANIFESTS),
+        Unit::new("packages/minimum-rust", 5.0, check_minimum_rust)
+            .on(STACKS_TURN)
+            .built_by(&[])
+            .needs(&[RUST_MINIMUM])
+            .about(MANIFESTS),
+    ]
+}
+
+/// The target folder of the packages that `seedbed new` writes.
+pub fn shared_target() -> PathBuf {
+    root().join("target/new-packages")
+}
+
+/// Packages all public crates, and enters `folder`. Below it, they stand in for the registry.
+pub fn package_into(shell: &Shell, folder: &Path, options: &[&str]) -> Result<()> {
+    let mut excluded = Vec::new();
+    let mut patches = String::from("[patch.crates-io]\n");
+    for package in cargo::metadata()?.packages {
+        let name = package.name;
+        if package.publish.is_some_and(|registries| registries.is_empty()) {
+            excluded.push(format!("--exclude={name}"));
+        } else {
+            patches += &format!("{name}.path = '{name}-{}'\n", package.version);
+        }
+    }
+    cmd!(shell, "cargo package --workspace {excluded...} --allow-dirty --target-dir {folder}")
+        .args(options)
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+        .run()?;
+    shell.change_dir(folder);
+    for archive in find_files(folder, "package/*.crate")? {
+        cmd!(shell, "tar -xzmf {archive}").quiet().run()?;
+    }
+    Ok(shell.write_file(".cargo/config.toml", patches)?)
+}
+
+/// The program and a new tokio package together need every crate, so a missing file shows.
+fn build_from_crates(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
+    let scratch = tempfile::tempdir()?;
+    package_into(shell, scratch.path(), &["--no-verify"])?;
+    shell.set_var("CARGO_TARGET_DIR", shared_target());
+    let program = concat!("seedbed-cli-", env!("CARGO_PKG_VERSION"));
+    cmd!(shell, "cargo check --quiet --manifest-path {program}/Cargo.toml")
+        .env("CARGO_INCREMENTAL", "0")
+        .run()?;
+
+    cmd!(shell, "{seedbed} new --tokio my-tests").run()?;
+    shell.change_dir("my-tests");
+    let manifest = shell.read_file("Cargo.toml")?;
+    let from_registry = Regex::new("path = [^,}]+")?.replace_all(&manifest, "version = '*'");
+    shell.write_file("Cargo.toml", &*from_registry)?;
+    Ok(cmd!(shell, "cargo test --quiet").run()?)
+}
+
+fn check_workflows(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    let workflows = find_files(root(), ".github/workflows/*.yml")?;
+    let templates = [
+        "docs/guides/ci/compose.yml",
+        "docs/guides/ci/github-actions.yml",
+        "seedbed/cli/template/sweep.yml",
+        "seedbed/cli/template/tokio/sweep.yml",
+    ];
+    Ok(cmd!(shell, "actionlint {workflows...} {templates...}").run()?)
+}
+
+fn check_licences(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    Ok(cmd!(shell, "cargo deny --log-level error check licenses bans sources").run()?)
+}
+
+fn check_minimum_rust(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    prepend_to_path(shell, RUST_MINIMUM.program_folders())?;
+    shell.set_var("CARGO_TARGET_DIR", "target/minimum-rust");
+    cmd!(shell, "rustc --version").run()?;
+    Ok(cmd!(shell, "cargo check --locked --workspace --all-targets --quiet").run()?)
+}

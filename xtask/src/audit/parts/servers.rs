@@ -1,0 +1,167 @@
+//! The real servers and stores in `examples/real` pass, fail and replay as their files say.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde::Deserialize;
+use serde_json::json;
+use xshell::cmd;
+
+use crate::audit::builds::Build;
+use crate::audit::unit::{Turn, Unit, UnitRun, check_each, slices};
+use crate::example::{self, Example};
+use crate::find_files;
+use crate::results::{
+    Exit, RunRecord, check_repeatable, check_sweep, check_sweep_into, expect_exit, expect_json,
+    read_digests, read_json,
+};
+use crate::tools::{ETCD, OLD_ETCD, REDIS, SQLITE};
+
+const SUBJECTS: &[&str] = &[
+    "runtimes/linux",
+    "runtimes/process",
+    "runtimes/server",
+    "sim/src/disk",
+    example::SERVERS_FOLDER,
+    example::STORES_FOLDER,
+];
+
+/// One example for each way to use threads and processes.
+const REPEATED: [&str; 8] = [
+    "etcd/cluster",
+    "redis/always",
+    "zookeeper/cluster",
+    "sqlite/wal-full",
+    "postgres/commits",
+    "nginx/files",
+    "gunicorn/echo",
+    "rabbitmq/confirms",
+];
+
+/// The settings of SQLite that get a crash at every point, each with a workload and its result.
+const CRASHED: [(&str, &str, Exit); 10] = [
+    ("sqlite/extra", "g-set", Exit::Success),
+    ("sqlite/extra", "pn-counter", Exit::Success),
+    ("sqlite/extra", "lin-kv", Exit::Success),
+    ("sqlite/extra", "txn-list-append", Exit::Success),
+    ("sqlite/extra", "txn-rw-register", Exit::Success),
+    ("sqlite/wal-full", "g-set", Exit::Success),
+    ("sqlite/full", "g-set", Exit::Violated),
+    ("sqlite/normal", "g-set", Exit::Violated),
+    ("sqlite/wal-normal", "g-set", Exit::Violated),
+    ("sqlite/off", "g-set", Exit::Violated),
+];
+
+pub fn units() -> Result<Vec<Unit>> {
+    let tools = example::tools_of(&example::names()?)?;
+    let of_all = |name, minutes, check: fn(&UnitRun) -> Result<()>| {
+        Unit::new(name, minutes, check).built_by(&[Build::Workspace, Build::Stores]).needs(&tools)
+    };
+    let mut units = vec![
+        of_all("servers/findings", 4.0, repeat_findings),
+        Unit::new("servers/shards", 0.3, check_shards).on(Turn::new(1, 4)).needs(&[REDIS]),
+        Unit::new("servers/shrink", 2.0, check_shrinking)
+            .on(Turn::new(6, 8))
+            .needs(&[ETCD, OLD_ETCD]),
+    ];
+    units.extend(slices(2, || of_all("servers/fresh", 2.0, run_fresh_seed)));
+    units.extend(slices(8, || of_all("servers/examples", 3.0, sweep_examples)));
+    units.extend(slices(8, || of_all("servers/repeat", 1.0, repeat_under_load)));
+    units.extend(slices(8, || Unit::new("servers/sqlite", 1.5, check_sqlite).needs(&[SQLITE])));
+    Ok(units.into_iter().map(|unit| unit.about(SUBJECTS)).collect())
+}
+
+/// Each example that `docs/findings` shows must still fail in its own way, at its kept seed.
+fn repeat_findings(run: &UnitRun) -> Result<()> {
+    let mut names = Vec::new();
+    for page in find_files(crate::root(), "docs/findings/*.md")? {
+        for line in run.shell.read_file(page)?.lines() {
+            names.extend(line.strip_prefix("$ cargo xtask example ").map(str::to_owned));
+        }
+    }
+    check_each(&names, |name| {
+        let seed = example::read(name)?.default_seed.context("a finding needs a `default_seed`")?;
+        let seeds = format!("--seeds={seed}..{}", seed + 1);
+        check_sweep(Example::prepare(&run.seedbed, name)?.sweep().arg(seeds))
+    })
+}
+
+/// A sweep runs its first seed twice, and compares the digests.
+fn run_fresh_seed(run: &UnitRun) -> Result<()> {
+    let mut healthy = Vec::new();
+    for name in example::names()? {
+        if example::read(&name)?.expect.get("violation").is_none() {
+            healthy.push(name);
+        }
+    }
+    check_each(&run.turn.share_of(healthy), |name| {
+        check_sweep(Example::prepare(&run.seedbed, name)?.sweep().args(["--seeds", &run.seeds(1)]))
+    })
+}
+
+fn sweep_examples(run: &UnitRun) -> Result<()> {
+    check_each(&run.turn.share_of(example::names()?), |name| {
+        check_sweep(Example::prepare(&run.seedbed, name)?.sweep())
+    })
+}
+
+/// Two shards merge into the result of the whole sweep.
+fn check_shards(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
+    let redis = Example::prepare(seedbed, "redis/always")?;
+    let sweep = || redis.sweep().args(["--seeds", "4"]);
+    check_sweep_into(sweep(), &out.join("whole"))?;
+    check_sweep_into(sweep().args(["--shard", "1/2"]), &out.join("1"))?;
+    check_sweep_into(sweep().args(["--shard", "2/2"]), &out.join("2"))?;
+    check_sweep_into(cmd!(shell, "{seedbed} merge {out}/1 {out}/2"), &out.join("merged"))?;
+    let whole = read_digests(&out.join("whole"))?;
+    let merged = read_digests(&out.join("merged"))?;
+    ensure!(merged == whole, "the shards have the digests {merged:?}, but the sweep has {whole:?}");
+    Ok(())
+}
+
+#[derive(Deserialize)]
+struct FailureFile {
+    digest: String,
+}
+
+/// Replays and shrinks the lost write of etcd 3.4.16.
+fn check_shrinking(UnitRun { seedbed, .. }: &UnitRun) -> Result<()> {
+    let etcd = Example::prepare(seedbed, "etcd/lost-write")?;
+    let out = tempfile::tempdir()?;
+    check_sweep_into(etcd.sweep().args(["--seeds", "30"]), out.path())?;
+    let failure = &find_files(out.path(), "failures/*.json")?[0];
+    let FailureFile { digest } = read_json(failure)?;
+    let replay: RunRecord = expect_json(etcd.command("replay", failure), Exit::Violated)?;
+    ensure!(replay.digest == digest, "the replay has the digest {}, not {digest}", replay.digest);
+    Ok(etcd.command("shrink", failure).args(["--for", "1m"]).run()?)
+}
+
+fn repeat_under_load(run: &UnitRun) -> Result<()> {
+    check_each(&run.turn.share_of(REPEATED), |name| {
+        let example = Example::prepare(&run.seedbed, name)?;
+        check_repeatable(|| example.run().args(["--seed", "1"]))
+    })
+}
+
+fn check_sqlite(run: &UnitRun) -> Result<()> {
+    for (name, workload, exit) in run.turn.share_of(CRASHED) {
+        crash_at_each_point(&run.seedbed, name, workload, exit)?;
+    }
+    Ok(())
+}
+
+fn crash_at_each_point(seedbed: &Path, name: &str, workload: &str, exit: Exit) -> Result<()> {
+    let example = Example::prepare(seedbed, name)?;
+    // The short timeout leaves time for a write after two crashes.
+    let load = json!([{ workload: { "clients": 2, "rate": "20/s", "timeout": "50ms" } }]);
+    let run = example
+        .run()
+        .args(["--crash-points", "--set", "faults=[]", "--set", "end.heal_at=400ms"])
+        .args(["--set", &format!("params.workload={workload}")])
+        .args(["--set", &format!("workloads={load}")]);
+    // Only a pass needs all of the thousands of crashes during recovery.
+    let run = if matches!(exit, Exit::Violated) { run.args(["--for", "2m"]) } else { run };
+    let output = expect_exit(run, exit)?;
+    println!("{}", output.lines().last().unwrap_or_default());
+    Ok(())
+}

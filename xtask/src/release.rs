@@ -1,0 +1,222 @@
+//! The checks that only a release needs. They take about three hours, mostly for builds.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use cargo_metadata::{Dependency, MetadataCommand};
+use clap::{Args, ValueEnum};
+use xshell::{Cmd, Shell, cmd};
+
+use crate::audit::builds::Build;
+use crate::audit::parts::{crates, labs, packages};
+use crate::audit::record::{Entry, Outcome, Record};
+use crate::example::{self, STORES, STORES_FOLDER};
+use crate::results::{Exit, expect_exit};
+use crate::tools::{self, *};
+use crate::{cargo, dist, find_files, root};
+
+#[derive(Args)]
+pub struct ReleaseArgs {
+    #[arg(value_enum, default_values_t = ReleaseCheck::value_variants().to_vec())]
+    checks: Vec<ReleaseCheck>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum ReleaseCheck {
+    /// Shards a sweep with Slurm and with GNU parallel. Needs root.
+    Machines,
+    /// Shows the findings in servers and stores without seedbed. Needs root.
+    Reproducers,
+    /// Runs clippy on each feature of the library alone, and on each example alone.
+    Features,
+    /// Sweeps the tokio examples with the newest versions of tokio and mio.
+    NewestTokio,
+    /// Builds each packaged crate alone, and uses `seedbed new` from them.
+    Packages,
+    /// Builds the release archive, and runs the README's uses from it.
+    Archive,
+    /// Cross-compiles the tokio runtime, and checks the recorded digests on emulated aarch64.
+    Aarch64,
+}
+
+impl ReleaseArgs {
+    pub fn run(&self) -> Result<()> {
+        let mut failed = Vec::new();
+        for check in &self.checks {
+            let name = check.to_possible_value().expect("no check is hidden").get_name().to_owned();
+            println!("== {name}");
+            tools::require(&check.tools()?)?;
+            let entry = Entry::measure(None, || {
+                let Err(error) = check.run(&crate::shell()?) else { return Ok(Outcome::Passed) };
+                eprintln!("error: {error:#}");
+                failed.push(name.clone());
+                Ok(Outcome::Failed)
+            })?;
+            let mut record = Record::read()?;
+            record.before_release.insert(name, entry);
+            record.write()?;
+        }
+        ensure!(failed.is_empty(), "these checks failed: {}", failed.join(" "));
+        Ok(())
+    }
+}
+
+impl ReleaseCheck {
+    fn tools(self) -> Result<Vec<Tool>> {
+        Ok(match self {
+            Self::Machines => vec![SLURM, PARALLEL],
+            Self::Reproducers => [example::tools_of(&REPRODUCERS)?, vec![STRACE]].concat(),
+            Self::Archive => vec![PYTHON, LLVM_PROFDATA],
+            Self::Aarch64 => vec![RUST_AARCH64, AARCH64_GCC, QEMU],
+            Self::Features | Self::NewestTokio | Self::Packages => Vec::new(),
+        })
+    }
+
+    fn run(self, shell: &Shell) -> Result<()> {
+        match self {
+            Self::Machines => sweep_on_machines(shell),
+            Self::Reproducers => run_reproducers(shell),
+            Self::Features => check_features(shell),
+            Self::NewestTokio => check_newest_tokio(shell),
+            Self::Packages => check_packages(shell),
+            Self::Archive => check_archive(shell),
+            Self::Aarch64 => check_aarch64(shell),
+        }
+    }
+}
+
+fn sweep_on_machines(shell: &Shell) -> Result<()> {
+    let seedbed = cargo::build_seedbed(shell)?;
+    let launcher = if tools::is_root(shell)? { "bash" } else { "sudo" };
+    Ok(cmd!(shell, "{launcher} .ci/machines {seedbed}").run()?)
+}
+
+/// The scripts that reproduce a finding without seedbed.
+const REPRODUCERS: [&str; 6] = [
+    "leveldb/reproducer.*",
+    "rocksdb/reproducer.*",
+    "valkey/reproducer.*",
+    "mosquitto/reproducer.*",
+    "duckdb/reproducer.*",
+    "lmdb/reproducer.*",
+];
+
+fn run_reproducers(shell: &Shell) -> Result<()> {
+    ensure!(tools::is_root(shell)?, "this check mounts ext4: run it as root");
+    shell.change_dir(STORES_FOLDER);
+    cmd!(shell, "cargo fmt --check --manifest-path clients/Cargo.toml").run()?;
+    cmd!(shell, "cargo test {STORES...}").run()?;
+    cmd!(shell, "cargo build {STORES...}").run()?;
+    cmd!(shell, "clients/ext4_reproducer.py").run()?;
+    for pattern in REPRODUCERS {
+        let shell = example::shell_for(pattern)?;
+        for script in find_files(&shell.current_dir(), pattern)? {
+            shell.cmd(script).run()?;
+        }
+    }
+    Ok(())
+}
+
+/// Restores the lock file at the end. After an interruption, `git restore` does that.
+fn check_newest_tokio(shell: &Shell) -> Result<()> {
+    let folder = root().join(crates::FOLDER);
+    let locked = shell.read_file(folder.join("Cargo.lock"))?;
+    cmd!(shell, "cargo update --manifest-path {folder}/Cargo.toml tokio mio").run()?;
+    let result = Build::Adapters.make().and_then(|()| crates::sweep_tokio(shell));
+    shell.write_file(folder.join("Cargo.lock"), locked)?;
+    result
+}
+
+/// A build of the whole workspace unifies the features, and so hides a missing one.
+fn check_features(shell: &Shell) -> Result<()> {
+    let clippy = |package: &str, options: &[&str]| {
+        cmd!(shell, "cargo clippy --locked --quiet -p {package} {options...} -- -D warnings").run()
+    };
+    let metadata = cargo::metadata()?;
+    let library = metadata.packages.iter().find(|package| package.name == "seedbed");
+    clippy("seedbed", &["--no-default-features"])?;
+    for feature in library.context("the package `seedbed` is missing")?.features.keys() {
+        clippy("seedbed", &["--no-default-features", "--features", feature])?;
+    }
+    for package in &metadata.packages {
+        if package.manifest_path.starts_with(metadata.workspace_root.join("examples")) {
+            clippy(&package.name, &[])?;
+        }
+    }
+    Ok(())
+}
+
+/// Tests what a user of the published crates gets. The unpacked crates stand in for the registry.
+fn check_packages(shell: &Shell) -> Result<()> {
+    let scratch = tempfile::tempdir()?;
+    let folder = scratch.path();
+    packages::package_into(shell, folder, &[])?;
+    cmd!(shell, "{folder}/debug/seedbed new my-protocol").run()?;
+    shell.change_dir("my-protocol");
+    check_source(&shell.current_dir(), "registry+https://github.com/rust-lang/crates.io-index")?;
+    Ok(cmd!(shell, "cargo test --quiet").run()?)
+}
+
+/// Checks that the package in `folder` takes all crates of seedbed from the expected source.
+fn check_source(folder: &Path, expected: &str) -> Result<()> {
+    let packages = MetadataCommand::new().current_dir(folder).no_deps().exec()?.packages;
+    let mut dependencies =
+        Vec::from_iter(packages.iter().flat_map(|package| &package.dependencies));
+    dependencies.retain(|dependency| dependency.name.starts_with("seedbed"));
+    ensure!(!dependencies.is_empty(), "the new package does not depend on seedbed");
+    for Dependency { name, source, .. } in dependencies {
+        let source = source.as_ref().map_or("a path", |source| &source.repr);
+        let source = percent_encoding::percent_decode_str(source).decode_utf8()?;
+        ensure!(source == expected, "the new package takes {name} from {source}, not {expected}");
+    }
+    Ok(())
+}
+
+fn check_archive(shell: &Shell) -> Result<()> {
+    let repository = format!("file://{}", root().display());
+    let dist::Archive { file, folder, commit } = dist::build(&repository)?;
+    let scratch = tempfile::tempdir()?;
+    shell.change_dir(scratch.path());
+    cmd!(shell, "tar -xzf {file}").run()?;
+    let seedbed = scratch.path().join(folder).join("seedbed");
+
+    cmd!(shell, "{seedbed} sweep raft/quickstart --out first").run()?;
+    let replay = cmd!(shell, "{seedbed} replay raft/bugs/stale-vote-counted --seed 409");
+    expect_exit(replay, Exit::Violated)?;
+    cmd!(shell, "{seedbed} sweep kv/storm --seeds 2000 --junit junit.xml --out kv").run()?;
+    cmd!(shell, "{seedbed} sweep studies/rumor --out rumor").run()?;
+    let word_count = root().join("docs/word-count.json");
+    cmd!(shell, "{seedbed} run {word_count} --out words").run()?;
+    for file in ["first/index.html", "words/wc/part-00000", "junit.xml", "rumor/rumor.svg"] {
+        ensure!(shell.path_exists(file), "the sweeps did not write {file}");
+    }
+
+    let node = root().join("examples/real/maelstrom/python/broadcast.py");
+    cmd!(shell, "{seedbed} maelstrom test -w broadcast --bin /usr/bin/python3 {node}").run()?;
+
+    cmd!(shell, "{seedbed} new my-protocol").run()?;
+    cmd!(shell, "{seedbed} new --tokio my-tests").run()?;
+    cmd!(shell, "{seedbed} new --lab raft").run()?;
+    for package in ["my-protocol", "my-tests", "my-raft"] {
+        let _folder = shell.push_dir(package);
+        check_source(&shell.current_dir(), &format!("git+{repository}?rev={commit}"))?;
+        cmd!(shell, "cargo fetch --quiet").run()?;
+    }
+    // The grader builds the package of the lab from that commit.
+    shell.change_dir("my-raft");
+    labs::grade_skeleton(cmd!(shell, "{seedbed} grade A"))
+}
+
+fn check_aarch64(shell: &Shell) -> Result<()> {
+    aarch64_cargo(shell, "build")?.args(["--package", "seedbed-tokio"]).run()?;
+    Ok(aarch64_cargo(shell, "run")?.args(["--bin", "xtask-linked", "--", "digests"]).run()?)
+}
+
+fn aarch64_cargo<'a>(shell: &'a Shell, subcommand: &str) -> Result<Cmd<'a>> {
+    prepend_to_path(shell, RUST_AARCH64.program_folders())?;
+    let emulator = "qemu-aarch64 -L /usr/aarch64-linux-gnu";
+    Ok(cmd!(shell, "cargo {subcommand} --locked --quiet --target aarch64-unknown-linux-gnu")
+        .args(["--target-dir", "target/aarch64"])
+        .env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", "aarch64-linux-gnu-gcc")
+        .env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER", emulator))
+}
