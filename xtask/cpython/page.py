@@ -3,6 +3,7 @@
 import json
 import platform
 import re
+import subprocess
 from collections import defaultdict
 from pathlib import Path
 
@@ -13,7 +14,7 @@ INTRODUCTION = """\
 # CPython's tests
 
 CPython's tests of the operating system were not written for seedbed, so they are an independent
-check of [the simulated Linux](system-calls.md). `cargo xtask audit linux/cpython` generates and compares this page.
+check of [the simulated Linux](system-calls.md). `cargo xtask audit linux/cpython` generates this page if `SNAPSHOTS` is `overwrite`.
 
 - The control runs natively as an ordinary user, in a network namespace with only loopback.
 - Each method that passes there runs again under the process runtime, in the simulated data folder,
@@ -40,10 +41,11 @@ def render(modules, percent_min):
     passes = sum(map(count_passes, modules.values()))
     total = sum(map(len, modules.values()))
     kernel = platform.release().split("-")[0]
+    commit = subprocess.check_output(["git", "rev-parse", "--short=8", "HEAD"], text=True).strip()
     lines = [
         INTRODUCTION,
         f"**{passes:,} of {total:,} methods pass ({100 * passes / total:.1f} %).** "
-        f"The step requires {percent_min} %. The control ran on Linux {kernel}.\n",
+        f"The audit requires {percent_min} %. The control ran on Linux {kernel}, at commit `{commit}`.\n",
         "| module | pass natively | also pass under seedbed |\n|---|---:|---:|",
     ]
     groups = defaultdict(list)

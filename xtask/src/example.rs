@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use serde::Deserialize;
 use xshell::{Cmd, Shell, cmd};
 
+use crate::results::{Expectation, read_json};
 use crate::tools::{self, *};
 
 pub const SERVERS_FOLDER: &str = "examples/real/servers";
@@ -132,16 +132,8 @@ fn folder_of(name: &str) -> &'static str {
     if is_store { STORES_FOLDER } else { SERVERS_FOLDER }
 }
 
-/// The result that a scenario file states for itself.
-#[derive(Deserialize)]
-pub struct Expectation {
-    pub default_seed: Option<u64>,
-    #[serde(default)]
-    pub expect: serde_json::Value,
-}
-
 pub fn read(name: &str) -> Result<Expectation> {
-    crate::results::read_json(&crate::root().join(folder_of(name)).join(format!("{name}.json")))
+    read_json(&crate::root().join(folder_of(name)).join(format!("{name}.json")))
 }
 
 /// A shell in the folder of an example that finds its programs. Each example gets its own path,

@@ -202,9 +202,13 @@ fn replace(path: &str, drawn: &str) -> Result<()> {
     Ok(fs::write(crate::root().join(path), drawn)?)
 }
 
-/// Like the tests, this replaces the file if `SNAPSHOTS` is `overwrite`.
+/// Whether checks replace the files that they compare, as the tests do.
+pub fn overwrites() -> bool {
+    env::var("SNAPSHOTS").is_ok_and(|action| action == "overwrite")
+}
+
 pub fn compare(path: &str, drawn: &str) -> Result<()> {
-    if env::var("SNAPSHOTS").is_ok_and(|action| action == "overwrite") {
+    if overwrites() {
         return replace(path, drawn);
     }
     let is_equal = fs::read_to_string(crate::root().join(path)).is_ok_and(|kept| kept == drawn);

@@ -133,6 +133,49 @@ pub fn check_sweep_into(command: Cmd<'_>, out: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Runs a sweep that may be too short to prove its scenarios. It must find nothing wrong.
+pub fn sweep_briefly(sweep: Cmd<'_>, out: &Path) -> Result<Summary> {
+    eprintln!("$ {sweep}");
+    let status = Command::from(sweep.arg("--out").arg(out)).status()?;
+    let is_unproven = status.code() == Some(Exit::Unproven as i32);
+    ensure!(status.success() || is_unproven, "the sweep failed with {status}: see {out:?}");
+    read_json(&out.join("summary.json"))
+}
+
+/// The first line of a sweep's results.
+#[derive(Deserialize)]
+struct ResultsHeader {
+    scenarios: Vec<SweptScenario>,
+}
+
+#[derive(Deserialize)]
+struct SweptScenario {
+    name: String,
+    criteria: Expectation,
+}
+
+/// The result that a scenario states for itself.
+#[derive(Deserialize)]
+pub struct Expectation {
+    pub default_seed: Option<u64>,
+    #[serde(default)]
+    expect: serde_json::Value,
+}
+
+impl Expectation {
+    pub fn is_violation(&self) -> bool {
+        self.expect.get("violation").is_some()
+    }
+}
+
+/// The scenarios of a sweep that expect no violation.
+pub fn read_healthy_scenarios(out: &Path) -> Result<BTreeSet<String>> {
+    let text = fs::read_to_string(out.join("results.jsonl"))?;
+    let header: ResultsHeader = serde_json::from_str(text.lines().next().unwrap_or_default())?;
+    let healthy = header.scenarios.into_iter().filter(|swept| !swept.criteria.is_violation());
+    Ok(healthy.map(|swept| swept.name).collect())
+}
+
 pub fn read_json<T: DeserializeOwned>(file: &Path) -> Result<T> {
     let context = || format!("cannot read {}", file.display());
     serde_json::from_slice(&fs::read(file).with_context(context)?).with_context(context)

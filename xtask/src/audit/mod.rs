@@ -159,12 +159,8 @@ impl Audit {
             }
         }
         println!("\nbuilds took {} min, and units {} min", pass.build_minutes, pass.unit_minutes);
-        if pass.pending.is_empty() {
-            self.record.open_pass = None;
-            self.record.finished_pass = Some(pass);
-        } else {
-            self.record.open_pass = Some(pass);
-        }
+        self.record.open_pass = None;
+        self.record.finished_pass = Some(pass);
         self.record.write()?;
         // A failure before an interruption counts too.
         self.conclude(&Vec::from_iter(units))

@@ -68,8 +68,8 @@ pub fn by_urgency<'a>(
             return Urgency::Failed;
         }
         let is_subject = |file: &&String| unit.subjects.iter().any(|path| file.starts_with(path));
-        let files = changes(&entry.commit).unwrap_or_default();
-        // A slice covers only its share of a change.
+        let Some(files) = changes(&entry.commit) else { return Urgency::NeverRun };
+        // A change counts less for a unit that is only a slice, or that is too long for each pass.
         let count = files.iter().filter(is_subject).count().div_ceil(unit.turn.period);
         Urgency::Passed { changed_subjects: Reverse(count), started: entry.started }
     });

@@ -14,7 +14,7 @@ pub const RECORD: &str = "xtask/audit.json";
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Record {
-    /// The latest pass in which each unit has run.
+    /// The latest pass that has reached its end.
     pub finished_pass: Option<Pass>,
     /// The pass that the next audit resumes.
     pub open_pass: Option<Pass>,
@@ -33,7 +33,7 @@ pub struct Pass {
     /// The wall time of its builds so far. They are shorter if an earlier build has left its files.
     pub build_minutes: f64,
     pub unit_minutes: f64,
-    /// The units that have not run yet.
+    /// The units that have not run yet. In a finished pass, they have lacked a program.
     pub pending: Vec<String>,
 }
 
@@ -81,9 +81,10 @@ impl Entry {
     ) -> Result<Entry> {
         let shell = crate::shell()?;
         let commit = head(&shell)?;
-        let has_edits = changed_files(&shell, &commit).is_none_or(|files| !files.is_empty());
         let (started, stopwatch) = (clock::seconds_since_1970(), Stopwatch::start());
         let result = check()?;
+        // The check itself may have rewritten a file.
+        let has_edits = changed_files(&shell, &commit).is_none_or(|files| !files.is_empty());
         Ok(Entry { commit, has_edits, result, minutes: stopwatch.minutes(), first_seed, started })
     }
 

@@ -29,7 +29,8 @@ pub fn print_units(units: &[&Unit], record: &Record) -> Result<()> {
 
 pub fn describe_result(entry: &Entry) -> String {
     let result = if entry.has_failed() { "FAILED" } else { "passed" };
-    format!("{result} in {:.1} min", entry.minutes)
+    let edits = if entry.has_edits { " with uncommitted edits" } else { "" };
+    format!("{result}{edits} in {:.1} min", entry.minutes)
 }
 
 /// One line for each part, with the age of its oldest unit.
@@ -50,6 +51,10 @@ pub fn print_ages(shell: &Shell) -> Result<()> {
             line += &format!("; the oldest run was {}", describe_age(shell, &entries));
         }
         println!("  {:<10} {line}", part[0].part());
+    }
+    for (name, entry) in &record.before_release {
+        let (result, age) = (describe_result(entry), describe_age(shell, &[entry]));
+        println!("  before-release {name}: {result}, {age}");
     }
     Ok(())
 }

@@ -18,8 +18,8 @@ pub fn units() -> Vec<Unit> {
             .needs(&[MDBOOK, RUST_WASM, CHROMIUM, NODE, PYTHON])
     };
     vec![
-        on_site(Unit::new("browser/site", 2.0, test_site).about(&["docs", "seedbed/play"])),
-        on_site(Unit::new("browser/digests", 5.0, check_digests).about(&["sim/src/util"])),
+        on_site(Unit::new("browser/site", 4.0, test_site).about(&["docs", "seedbed/play"])),
+        on_site(Unit::new("browser/digests", 5.0, check_digests).about(&["sim/src", "protocols"])),
         Unit::new("browser/playground", 3.0, play_each_protocol)
             .on(Turn::new(7, 8))
             .needs(&[CHROMIUM])
@@ -38,7 +38,7 @@ pub fn units() -> Vec<Unit> {
 fn test_site(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     shell.set_var("SITE", root().join("target/site/docs"));
     shell.set_var("PLAYGROUND_SITE", root().join("target/site/play"));
-    cargo::test(shell, "browser", &["site::", "playground::"], &["--skip", "every_protocol"])
+    cargo::test(shell, "browser", &["site::", "playground::"], &[])
 }
 
 /// WebAssembly makes the recorded runs.

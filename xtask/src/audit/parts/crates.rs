@@ -7,10 +7,10 @@ use super::STACKS_TURN;
 use crate::audit::builds::Build;
 use crate::audit::unit::{Turn, Unit, UnitRun, check_each};
 use crate::cargo::artifact;
-use crate::example::Expectation;
 use crate::pictures::{self, HandlePicture};
 use crate::results::{
-    Exit, RunRecord, check_sweep, check_sweep_into, expect_json, expect_violation, read_json,
+    Exit, Expectation, RunRecord, check_sweep, check_sweep_into, expect_json, expect_violation,
+    read_json,
 };
 use crate::tools::NEXTEST;
 use crate::{find_files, root};
@@ -62,7 +62,9 @@ impl AdapterProgram {
             let file = folder.join(format!("{name}.json"));
             let sweep = self.command(shell).arg("sweep").arg(&file);
             // A finding that only a measure shows has no single run, and no picture.
-            let Some(seed) = read_json::<Expectation>(&file)?.default_seed else {
+            let expected: Expectation = read_json(&file)?;
+            let Some(seed) = expected.default_seed else {
+                ensure!(!expected.is_violation(), "a finding needs a `default_seed`");
                 return check_sweep(sweep);
             };
             let scratch = tempfile::tempdir()?;

@@ -23,7 +23,12 @@ const PAGES: [(&str, f64, Turn); 9] = [
     ("docs/course/transactions.md", 2.0, Turn::new(4, 4)),
     ("docs/reference/studies.md", 5.0, Turn::new(8, 8)),
 ];
-const STUDIES: &[&str] = &["reports/src", "scenarios/library/studies", "docs/pictures/studies"];
+const STUDIES: &[&str] = &[
+    "scenarios/library.digests",
+    "reports/src",
+    "scenarios/library/studies",
+    "docs/pictures/studies",
+];
 
 pub fn units() -> Vec<Unit> {
     let mut units = Vec::new();

@@ -51,7 +51,7 @@ pub fn grade_skeleton(grade: Cmd<'_>) -> Result<()> {
 }
 
 fn check_rust(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
-    shell.set_var("CARGO_TARGET_DIR", super::packages::shared_target());
+    shell.set_var("CARGO_TARGET_DIR", root().join("target/labs"));
     for lab in ["mapreduce", "raft", "kv"] {
         let package = out.join(format!("my-{lab}"));
         cmd!(shell, "{seedbed} new --lab {lab} {package}").run()?;

@@ -34,10 +34,11 @@ fn test_ext4(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 }
 
 /// Runs CPython's tests natively and under the process runtime.
-fn test_cpython(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
+fn test_cpython(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
     ensure!(tools::is_root(shell)?, "the native control changes its user: run this unit as root");
-    let (controls, page) = (shell.create_temp_dir()?, out.join("cpython.md"));
-    let script = cmd!(shell, "/usr/bin/python3 -B xtask/cpython/run.py {seedbed} --page {page}");
-    script.args(["--jobs=2", "--controls"]).arg(controls.path()).run()?;
-    pictures::compare("docs/reference/cpython.md", &shell.read_file(page)?)
+    let controls = shell.create_temp_dir()?;
+    // The page depends on the real kernel, so it names its commit and is not compared.
+    let page = pictures::overwrites().then_some("--page=docs/reference/cpython.md");
+    let script = cmd!(shell, "/usr/bin/python3 -B xtask/cpython/run.py {seedbed} {page...}");
+    Ok(script.args(["--jobs=2", "--controls"]).arg(controls.path()).run()?)
 }

@@ -1,13 +1,12 @@
 //! Users can build the crates that we would publish, and may use them.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use regex_lite::Regex;
 use xshell::{Shell, cmd};
 
-use super::STACKS_TURN;
-use crate::audit::unit::{Unit, UnitRun};
+use crate::audit::unit::{Turn, Unit, UnitRun};
 use crate::tools::{ACTIONLINT, CARGO_DENY, RUST_MINIMUM, prepend_to_path};
 use crate::{cargo, find_files, root};
 
@@ -29,16 +28,11 @@ pub fn units() -> Vec<Unit> {
             .needs(&[CARGO_DENY])
             .about(MANIFESTS),
         Unit::new("packages/minimum-rust", 5.0, check_minimum_rust)
-            .on(STACKS_TURN)
+            .on(Turn::new(4, 4))
             .built_by(&[])
             .needs(&[RUST_MINIMUM])
             .about(MANIFESTS),
     ]
-}
-
-/// The target folder of the packages that `seedbed new` writes.
-pub fn shared_target() -> PathBuf {
-    root().join("target/new-packages")
 }
 
 /// Packages all public crates, and enters `folder`. Below it, they stand in for the registry.
@@ -64,11 +58,13 @@ pub fn package_into(shell: &Shell, folder: &Path, options: &[&str]) -> Result<()
     Ok(shell.write_file(".cargo/config.toml", patches)?)
 }
 
-/// The program and a new tokio package together need every crate, so a missing file shows.
+/// The program and a new tokio package together need every crate, so this finds a crate that reads
+/// a file outside its folder.
 fn build_from_crates(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
     let scratch = tempfile::tempdir()?;
     package_into(shell, scratch.path(), &["--no-verify"])?;
-    shell.set_var("CARGO_TARGET_DIR", shared_target());
+    check_contents(scratch.path())?;
+    shell.set_var("CARGO_TARGET_DIR", scratch.path().join("target"));
     let program = concat!("seedbed-cli-", env!("CARGO_PKG_VERSION"));
     cmd!(shell, "cargo check --quiet --manifest-path {program}/Cargo.toml")
         .env("CARGO_INCREMENTAL", "0")
@@ -80,6 +76,27 @@ fn build_from_crates(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
     let from_registry = Regex::new("path = [^,}]+")?.replace_all(&manifest, "version = '*'");
     shell.write_file("Cargo.toml", &*from_registry)?;
     Ok(cmd!(shell, "cargo test --quiet").run()?)
+}
+
+/// Each crate has all files of its folder. A build would not miss one of an embedded folder.
+fn check_contents(unpacked: &Path) -> Result<()> {
+    let (shell, packages) = (crate::shell()?, cargo::metadata()?.packages);
+    let mut missing = Vec::new();
+    for file in cmd!(shell, "git ls-files -z").read()?.split_terminator('\0') {
+        let path = root().join(file);
+        let is_package = |folder: &&Path| folder.join("Cargo.toml").exists();
+        let folder = path.ancestors().find(is_package).unwrap_or(root());
+        let manifest = folder.join("Cargo.toml");
+        let Some(owner) = packages.iter().find(|own| own.manifest_path == manifest) else {
+            continue;
+        };
+        let copy = unpacked.join(format!("{}-{}", owner.name, owner.version));
+        if copy.exists() && !copy.join(path.strip_prefix(folder)?).exists() {
+            missing.push(format!("{} lacks {file}", owner.name));
+        }
+    }
+    ensure!(missing.is_empty(), "{}", missing.join("\n"));
+    Ok(())
 }
 
 fn check_workflows(UnitRun { shell, .. }: &UnitRun) -> Result<()> {

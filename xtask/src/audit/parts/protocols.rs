@@ -5,13 +5,14 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
-use xshell::{Cmd, Shell, cmd};
+use xshell::{Shell, cmd};
 
 use super::RELEASE_TURN;
 use crate::audit::builds::Build;
 use crate::audit::unit::{Unit, UnitRun, check_each, slices};
 use crate::results::{
-    Exit, Summary, Verdict, check_sweep_into, expect_exit, list_protocols, read_json, read_records,
+    Exit, RunRecord, Summary, Verdict, check_sweep_into, expect_exit, list_protocols,
+    read_healthy_scenarios, read_json, read_records, sweep_briefly,
 };
 
 const SUBJECTS: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/src/generate"];
@@ -44,15 +45,6 @@ fn families() -> Result<Vec<String>> {
     Ok(names.map(|name| name.display().to_string()).collect())
 }
 
-/// Runs a sweep that may be too short to prove its scenarios. It must find nothing wrong.
-fn sweep_briefly(sweep: Cmd<'_>, out: &Path) -> Result<Summary> {
-    eprintln!("$ {sweep}");
-    let status = Command::from(sweep.arg("--out").arg(out)).status()?;
-    let is_unproven = status.code() == Some(Exit::Unproven as i32);
-    ensure!(status.success() || is_unproven, "the sweep failed with {status}: see {out:?}");
-    read_json(&out.join("summary.json"))
-}
-
 /// Repeats generated runs of each protocol in a second process.
 fn repeat_generated(run: &UnitRun) -> Result<()> {
     let (shell, seedbed, seeds) = (&run.shell, &run.seedbed, run.seeds(20));
@@ -63,18 +55,33 @@ fn repeat_generated(run: &UnitRun) -> Result<()> {
     })
 }
 
-/// Sweeps the library with seeds that its authors have never seen.
+/// Sweeps the library with seeds that its authors have never seen. The rates and bounds of a
+/// scenario are for its own seeds, so this judges only single runs.
 fn sweep_fresh(run: &UnitRun) -> Result<()> {
     let (shell, seedbed, seed) = (&run.shell, &run.seedbed, run.first_seed.to_string());
     let families = run.turn.share_of(families()?.iter().map(|name| format!("builtin:/{name}")));
-    let sweep = cmd!(shell, "{seedbed} sweep {families...} --seed-from {seed} --for 150s");
-    let summary = sweep_briefly(sweep, &run.out)?;
-    for record in read_records(&run.out)? {
-        // The suites generate their scenarios, so a sweep accepts rare unknown runs there.
-        let (name, seed) = (&record.scenario, record.seed);
-        let is_accepted = name.starts_with("suites/") && summary.as_expected[name];
-        ensure!(record.verdict != Verdict::Unknown || is_accepted, "{name} seed {seed} is unknown");
+    let sweep = cmd!(shell, "{seedbed} sweep {families...} --seed-from {seed} --for 90s");
+    let status =
+        Command::from(sweep.args(["--check-determinism", "--out"]).arg(&run.out)).status()?;
+    let verdicts = [Exit::Success, Exit::Unproven, Exit::Violated].map(|exit| Some(exit as i32));
+    ensure!(verdicts.contains(&status.code()), "the sweep failed with {status}");
+
+    let summary: Summary = read_json(&run.out.join("summary.json"))?;
+    let healthy = read_healthy_scenarios(&run.out)?;
+    let mut wrong = Vec::new();
+    for RunRecord { scenario, seed, verdict, property, .. } in read_records(&run.out)? {
+        let is_accepted = match verdict {
+            Verdict::Pass | Verdict::Vacuous => true,
+            // The suites generate their scenarios, so a sweep accepts rare unknown runs there.
+            Verdict::Unknown => scenario.starts_with("suites/") && summary.as_expected[&scenario],
+            Verdict::Fail => false,
+        };
+        let property = property.unwrap_or_default();
+        if property == "run-panicked" || (healthy.contains(&scenario) && !is_accepted) {
+            wrong.push(format!("{scenario} --seed {seed}: {property}"));
+        }
     }
+    ensure!(wrong.is_empty(), "these runs do not pass:\n{}", wrong.join("\n"));
     for unit in &summary.units {
         ensure!(unit.runs > 0, "{} did not run: slice this unit further", unit.scenario);
     }

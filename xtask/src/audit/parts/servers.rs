@@ -12,8 +12,8 @@ use crate::audit::unit::{Turn, Unit, UnitRun, check_each, slices};
 use crate::example::{self, Example};
 use crate::find_files;
 use crate::results::{
-    Exit, RunRecord, check_repeatable, check_sweep, check_sweep_into, expect_exit, expect_json,
-    read_digests, read_json,
+    Exit, RunRecord, Verdict, check_repeatable, check_sweep, check_sweep_into, expect_exit,
+    expect_json, read_digests, read_json, read_records, sweep_briefly,
 };
 use crate::tools::{ETCD, OLD_ETCD, REDIS, SQLITE};
 
@@ -90,12 +90,17 @@ fn repeat_findings(run: &UnitRun) -> Result<()> {
 fn run_fresh_seed(run: &UnitRun) -> Result<()> {
     let mut healthy = Vec::new();
     for name in example::names()? {
-        if example::read(&name)?.expect.get("violation").is_none() {
+        if !example::read(&name)?.is_violation() {
             healthy.push(name);
         }
     }
     check_each(&run.turn.share_of(healthy), |name| {
-        check_sweep(Example::prepare(&run.seedbed, name)?.sweep().args(["--seeds", &run.seeds(1)]))
+        let (example, out) = (Example::prepare(&run.seedbed, name)?, run.out.join(name));
+        // One seed may be vacuous, or meet a known failure.
+        sweep_briefly(example.sweep().args(["--seeds", &run.seeds(1)]), &out)?;
+        let is_decided = read_records(&out)?.iter().all(|run| run.verdict != Verdict::Unknown);
+        ensure!(is_decided, "the verdict is unknown: see {}", out.display());
+        Ok(())
     })
 }
 

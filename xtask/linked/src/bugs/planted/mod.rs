@@ -92,6 +92,9 @@ impl PlantedBugsArgs {
         };
         let wanted: Vec<&DistinctBug> = bugs.iter().filter(is_wanted).collect();
         if self.check {
+            let is_current =
+                fs::read_to_string(reference("planted-bugs.md"))? == page::page(&bugs, &results)?;
+            ensure!(is_current, "planted-bugs.md is out of date: run this task with `--page`");
             return check(&runner, &wanted, &results);
         }
         let commit = head()?;
@@ -137,7 +140,11 @@ fn check(
             }
         },
     );
-    ensure!(lost.is_empty(), "generated scenarios no longer find {}", lost.join(", "));
+    ensure!(
+        lost.is_empty(),
+        "generated scenarios no longer find {} within the limits",
+        lost.join(", ")
+    );
     Ok(())
 }
 
