@@ -94,6 +94,8 @@ fn page_field(draw_page: Option<fn(TraceFile) -> String>) -> Vec<String> {
 #[test]
 fn a_program_without_the_protocol_draws_the_same_page_from_the_trace() {
     let direct = page_field(Some(|trace| seedbed_reports::failure::page(&[trace.into()])));
+    // The next sweep of this test removes the files of this one.
+    let direct = fs::read(&direct[0]).unwrap();
     let command = page_field(None);
     let (trace, page) = (Path::new(&command[2]), &command[4]);
     let scratch = tempfile::tempdir().unwrap();
@@ -102,7 +104,7 @@ fn a_program_without_the_protocol_draws_the_same_page_from_the_trace() {
 
     let output = report.output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    assert!(fs::read(scratch.path().join(page)).unwrap() == fs::read(&direct[0]).unwrap());
+    assert!(fs::read(scratch.path().join(page)).unwrap() == direct);
 
     fs::write(trace, fs::read_to_string(trace).unwrap().replace("\"lane\":", "\"lane\":9"))
         .unwrap();

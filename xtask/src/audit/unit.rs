@@ -12,7 +12,7 @@ use crate::tools::Tool;
 /// The audit ends a unit that takes longer.
 pub const UNIT_MINUTES_MAX: u64 = 10;
 
-type Check = dyn Fn(&UnitRun) -> Result<()>;
+type UnitCheck = dyn Fn(&UnitRun) -> Result<()>;
 
 /// A check that passes or fails as a whole.
 pub struct Unit {
@@ -25,7 +25,7 @@ pub struct Unit {
     pub tools: Vec<Tool>,
     /// The prefixes of the paths whose changes are most likely to break it.
     pub subjects: Vec<String>,
-    pub check: Box<Check>,
+    pub check: Box<UnitCheck>,
 }
 
 impl Unit {
