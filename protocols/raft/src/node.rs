@@ -46,7 +46,7 @@ pub(crate) type Ctx<'a> = Context<'a, Raft>;
 
 /// A Raft node. The fields name the variables of figure 2 that they stand for.
 ///
-/// Traces and pages show the state of a node through `Serialize`.
+/// Traces and pages show the state of a node through `Serialize`, and a search compares it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Raft {
     #[serde(skip)]

@@ -169,9 +169,9 @@ impl Kernel {
         let has_step_faults = self.holds.watching_steps > 0
             || self.crash_points.point_log.is_some()
             || self.core.step_watch.is_some();
-        self.always_slow =
+        self.inspects_steps =
             self.has_slow_hosts || has_step_faults || self.core.network.has_streams();
-        self.core.shared.has_plain_datagrams = !self.always_slow;
+        self.core.shared.has_plain_datagrams = !self.inspects_steps;
     }
 
     /// Tells the kernel whether active faults need to see steps, disk operations or sends.

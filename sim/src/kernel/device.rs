@@ -12,7 +12,7 @@ use crate::util::id::{HoldId, NodeId};
 impl Kernel {
     /// Schedules a sync if needed. Returns the sync that later outputs must wait for, if any.
     #[inline(never)]
-    pub(super) fn gate(&mut self, id: NodeId, request: SyncRequest) -> Option<SyncId> {
+    pub(super) fn begin_gated_sync(&mut self, id: NodeId, request: SyncRequest) -> Option<SyncId> {
         self.start_device(id, request);
         let cold = self.core.hosts[id.index()].cold.as_ref()?;
         // A host that has not yet received an error could acknowledge the lost data.
@@ -51,7 +51,7 @@ impl Kernel {
         let done = cold.device_free_at.max(self.core.now).saturating_add_nanos(takes_ns);
         cold.device_free_at = done;
         cold.planned_syncs.push(PlannedSync { id: sync, usual_ns, done });
-        if self.always_slow {
+        if self.inspects_steps {
             self.write_begins(id, done);
         }
         self.core.push_internal(done, InternalEvent::SyncDone { host: id, incarnation, sync });
@@ -86,7 +86,7 @@ impl Kernel {
         // After a failure, outputs that wait only for an earlier sync may still leave.
         let is_paused = self.core.hosts[id.index()].is_paused();
         if !is_paused {
-            self.open_gates(id);
+            self.begin_gated_syncs(id);
         }
         self.unblock_if_synced(id);
         if !is_paused {
@@ -143,7 +143,7 @@ impl Kernel {
     }
 
     /// Sends the outputs whose sync has completed.
-    pub(super) fn open_gates(&mut self, id: NodeId) {
+    pub(super) fn begin_gated_syncs(&mut self, id: NodeId) {
         loop {
             let cold = self.core.hosts[id.index()].cold();
             let Some(&(gate, output)) = cold.outbox.front() else {

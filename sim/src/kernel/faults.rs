@@ -454,7 +454,7 @@ impl Kernel {
         }
         host.update_ready();
         self.core.trace(Some(id), TraceEvent::Resume, &"");
-        self.open_gates(id);
+        self.begin_gated_syncs(id);
         if self.core.hosts[id.index()].cold().step_over {
             self.finish_step(id);
         }

@@ -132,7 +132,7 @@ pub struct Kernel {
     has_slow_hosts: bool,
     /// Whether the kernel needs to see every step: a processor is slow, a fault waits for a step,
     /// or hosts use streams.
-    always_slow: bool,
+    inspects_steps: bool,
     /// Whether a tracer, an observer, a fault or a schedule needs to see each message that leaves.
     watches_sends: bool,
     /// Present while the caller chooses each input.
@@ -217,7 +217,7 @@ impl Kernel {
             hosted: HostedState::default(),
             watchdog: Watchdog::default(),
             delayed_boots: BTreeSet::new(),
-            always_slow: false,
+            inspects_steps: false,
             watches_sends: false,
             crash_points: CrashPoints::default(),
             schedule: None,

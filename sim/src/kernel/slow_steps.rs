@@ -22,7 +22,7 @@ impl Kernel {
         if machine.assertion_reports().is_some_and(|reports| !reports.new.is_empty()) {
             self.hosted.take_assertions(&mut self.core, id);
         }
-        if self.always_slow {
+        if self.inspects_steps {
             self.apply_step_faults(id);
         }
         let must_wait = self.show_step(id);

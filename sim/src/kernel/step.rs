@@ -13,6 +13,9 @@
 //! applies the list when the handler has returned. The kernel can therefore hold a reply back until
 //! a sync completes, or crash the host between two sends, without any help from the node.
 //!
+//! A sync that holds outputs back is their *gate*. [`Core`] has the state of the simulated world.
+//! [`Kernel`] adds the nodes, so that a handler can borrow its node and the core at once.
+//!
 //! This file follows one message through a step, from top to bottom. Most functions are inlined
 //! into the loop, because they run for every event.
 
@@ -49,9 +52,7 @@ impl Kernel {
                 return Stop::Until;
             }
             self.core.queue.remove_next(next);
-            if self.core.queue.take_refilled() {
-                self.prefetch();
-            }
+            self.warm_caches();
             self.core.advance_to(next.time());
 
             let events_before = self.core.events;
@@ -92,6 +93,7 @@ impl Kernel {
             return self.deliver_request(slot);
         }
         self.record_delivery(slot, message);
+        // This calls `Node::on_message`.
         self.step(to, |nodes, core| nodes.message(to, from, payload, core));
     }
 
@@ -104,16 +106,12 @@ impl Kernel {
         // This call also checks the invariants, and leaves the effects in `core.effects`.
         handler(&mut *self.nodes, &mut self.core);
 
-        if self.core.hosts[host.index()].machine.is_slow || self.always_slow {
+        if self.core.hosts[host.index()].machine.is_slow || self.inspects_steps {
             // The step takes time, or a fault may cut it short. `slow_steps.rs` calls `apply` when
             // the effects are due.
             self.slow_step_over(host);
-        } else if let [RawEffect::Send { to, message }] = self.core.effects[..] {
-            // A shortcut for `apply`: most steps send one message. That effect needs no drop.
-            std::mem::forget(self.core.effects.pop());
-            self.send(host, to, message, None);
-        } else if !self.core.effects.is_empty() {
-            self.apply(host);
+        } else {
+            self.apply_now(host);
         }
         self.core.running = None;
     }
@@ -122,7 +120,7 @@ impl Kernel {
     #[inline(never)]
     pub(super) fn apply(&mut self, host: NodeId) {
         // Streams, and a crash that waits for a send, must see each message of a broadcast.
-        if self.always_slow
+        if self.inspects_steps
             && (self.core.network.has_streams() || self.core.hosts[host.index()].awaits_send())
         {
             return self.apply_each_send(host);
@@ -142,7 +140,8 @@ impl Kernel {
     #[inline(always)]
     pub(super) fn apply_one(&mut self, host: NodeId, effect: RawEffect, step: &mut StepProgress) {
         match effect {
-            // Outputs leave now, unless an earlier sync of this step holds them back.
+            // Outputs leave now, unless an earlier sync of this step holds them back. `send`
+            // in `messages.rs` queues the arrival, which closes the circle.
             RawEffect::Send { to, message } => self.send(host, to, message, step.gate),
             RawEffect::Broadcast { message } => self.send_copies(host, message, step.gate),
             RawEffect::Reply { answer } => self.send_reply(host, answer, step.gate),
@@ -150,7 +149,10 @@ impl Kernel {
 
             // A sync holds back all later outputs, so a vote is durable before it is sent. The sync
             // of one file may join an older sync, so keep the later of the two.
-            RawEffect::Sync(request) => step.gate = step.gate.max(self.gate(host, request)),
+            RawEffect::Sync(request) => {
+                step.gate = step.gate.max(self.begin_gated_sync(host, request))
+            }
+            // This sync holds nothing back. The node gets an event when it ends.
             RawEffect::Notify(started) => self.start_notified_sync(host, *started),
             RawEffect::Block { .. } => unreachable!("`apply_until_blocked` splits the step here"),
 
@@ -159,15 +161,18 @@ impl Kernel {
                 self.set_timer(host, timer, digest, after);
             }
             RawEffect::CancelTimer { timer } => self.cancel_timer(host, timer),
+            // This timer fires when the host has done some background work.
             RawEffect::Work { timer, digest, time } => self.start_work(host, timer, digest, time),
 
             // Reports go to the invariants, the trace and the runner. They cross no network.
+            // `Deliver` hands an item, such as a committed entry, to the application.
             RawEffect::Deliver { item } => {
                 if !self.core.has_begun_final_operations {
                     self.core.record_activity();
                 }
                 self.nodes.deliver(host, item, &mut self.core);
             }
+            // An embedded protocol, such as the Raft of a store, has answered its node.
             RawEffect::Inner(inner) => {
                 self.nodes.observe(Event::Inner { host, inner: &inner }, &mut self.core);
             }
@@ -180,6 +185,7 @@ impl Kernel {
 
             // The host goes down only after the last effect. A crash overrides a graceful stop.
             RawEffect::Crash => step.end = StepEnd::Crashes,
+            // A fault has struck in the middle of the step.
             RawEffect::Cut { hold, operation } => {
                 step.end = StepEnd::Interrupted { hold, operation }
             }
@@ -208,6 +214,26 @@ impl Kernel {
             StepEnd::Interrupted { hold, operation } => {
                 self.trigger_crash(host, hold, Some(operation));
             }
+        }
+    }
+
+    /// The same as [`Kernel::apply`], with a shortcut: most steps send exactly one message.
+    #[inline(always)]
+    fn apply_now(&mut self, host: NodeId) {
+        if let [RawEffect::Send { to, message }] = self.core.effects[..] {
+            // That effect needs no drop.
+            std::mem::forget(self.core.effects.pop());
+            self.send(host, to, message, None);
+        } else if !self.core.effects.is_empty() {
+            self.apply(host);
+        }
+    }
+
+    /// Loads the data of the next events into the processor's cache. No run depends on this.
+    #[inline(always)]
+    fn warm_caches(&mut self) {
+        if self.core.queue.take_refilled() {
+            self.prefetch();
         }
     }
 

@@ -61,7 +61,7 @@
 //!
 //! A `weight` also puts the kind into generated scenarios. That changes their digests, so note it
 //! in CHANGELOG.md. Search `protocols/` for `excluded` and `Waiver::new`: a contract that excludes
-//! a similar kind probably must exclude yours. `cargo xtask step generated` shows false alarms.
+//! a similar kind probably must exclude yours. `cargo xtask audit protocols` shows false alarms.
 //!
 //! ## 4. Test it
 //!

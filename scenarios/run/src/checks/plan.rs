@@ -2,8 +2,8 @@
 
 use seedbed_format::{Check, Named, PROMISED, Scenario};
 use seedbed_interface::{
-    AnyProtocol, Circumstance, Contract, Guarantee, NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER,
-    STEADY_TRAFFIC, Vocabulary,
+    AnyProtocol, CLIENTS_FINISHED, Circumstance, Contract, Guarantee, NameAndAbout,
+    OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC, Vocabulary,
 };
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
@@ -168,9 +168,16 @@ impl CheckPlan {
         reason.is_none()
     }
 
-    /// Makes the run unknown if it asks for an invariant that is off. Call this after the last
-    /// [`CheckPlan::add_invariant`].
-    pub(crate) fn reject_unchecked_invariants(&mut self, vocabulary: &Vocabulary) {
+    /// Call this after the last [`CheckPlan::add_invariant`].
+    pub(crate) fn complete(&mut self, promises: &Promises<'_>, vocabulary: &Vocabulary) {
+        self.reject_unchecked_invariants(vocabulary);
+        if let Some(reason) = promises.why_unchecked(CLIENTS_FINISHED) {
+            self.skip(CLIENTS_FINISHED, reason);
+        }
+    }
+
+    /// Makes the run unknown if it asks for an invariant that is off.
+    fn reject_unchecked_invariants(&mut self, vocabulary: &Vocabulary) {
         for PlannedCheck { check, origin } in &mut self.checks {
             let is_invariant = vocabulary.invariants.iter().any(|(name, _)| *name == check.name);
             if is_invariant && !self.invariants.contains(&check.name) {

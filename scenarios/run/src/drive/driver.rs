@@ -18,6 +18,9 @@
 //!   its own wake-ups by their tags.
 //! - A *watch* is a condition, such as a milestone, that has become true.
 //!
+//! Each [`Property`] follows the run through `on_start`, then `on_stop` and `on_wake` many times,
+//! `on_heal` once, and at last `conclude`.
+//!
 //! `Err(RunEnd)` means that the run is over, for any reason, so that `?` leaves all callers.
 //! `RunEnd::End` is the planned end, and `ending.rs` decides when that is. `calls.rs` has the
 //! methods for properties and scripts.
@@ -27,12 +30,12 @@ use seedbed_sim::control::{Condition, NODE_PANICKED, Stop};
 use seedbed_sim::{SimTime, VecMap};
 
 use super::ending::{Ending, MILESTONE_PATIENCE};
-use super::progress::Stages;
+use super::progress::RecoveryProgress;
 use super::property::{Alarm, Finding, Property};
 use crate::faults::FaultInjector;
 use crate::outcome::{RunEnd, Warning};
 use crate::request::RunOptions;
-use crate::steps::StepLog;
+use crate::steps::StepRunner;
 use crate::world::World;
 
 /// A run in progress.
@@ -40,7 +43,7 @@ pub(crate) struct Driver<'a> {
     pub(crate) world: &'a mut World,
     pub(crate) injector: FaultInjector,
     /// The steps that a script, a click or a test has given so far.
-    pub(crate) steps: StepLog,
+    pub(crate) steps: StepRunner,
     pub(crate) scenario: &'a Scenario,
     pub(super) options: &'a RunOptions,
     pub(super) properties: &'a [Box<dyn Property>],
@@ -48,7 +51,7 @@ pub(crate) struct Driver<'a> {
     pub(crate) misses: Vec<Finding>,
     pub(crate) warnings: VecMap<Warning, String>,
     /// Tells a slow cluster from a stuck one. Its `estimate` is the usual time of a recovery.
-    pub(crate) progress: Stages,
+    pub(crate) progress: RecoveryProgress,
     pub(crate) ending: Ending,
     agenda: Agenda,
 }
@@ -82,11 +85,11 @@ impl<'a> Driver<'a> {
     pub(crate) fn new(
         world: &'a mut World,
         injector: FaultInjector,
-        steps: StepLog,
+        steps: StepRunner,
         scenario: &'a Scenario,
         options: &'a RunOptions,
         properties: &'a [Box<dyn Property>],
-        progress: Stages,
+        progress: RecoveryProgress,
     ) -> Driver<'a> {
         Driver {
             world,
@@ -124,7 +127,8 @@ impl<'a> Driver<'a> {
     /// Advances to the end of the scenario, and then lets each property conclude.
     pub(crate) fn finish(&mut self) -> Result<(), RunEnd> {
         if self.scenario.end.is_some() {
-            self.run_to_end()?;
+            // This calls `advance`, and takes the planned end for a success; see `ending.rs`.
+            self.advance_to_end()?;
         }
         // The faults still wait for their milestone, so the run has tested nothing.
         if let Some(MilestoneWatch { name, .. }) = self.agenda.faults_watch.take() {
@@ -148,17 +152,11 @@ impl<'a> Driver<'a> {
         awaited: Option<u64>,
     ) -> Result<(), RunEnd> {
         while !self.ending.has_come_early() {
+            // The run may end before `until`. The kernel also pauses for each entry of `actions`.
             let goal = until.min(self.last_moment());
-            match self.run_kernel(goal.min(self.next_action_time())) {
-                // The kernel has reached its time, or has no event left.
-                stop @ (Stop::Until | Stop::Idle) => {
-                    if self.has_arrived(goal, &stop) {
-                        self.end_if_due()?;
-                        if self.world.now() >= until {
-                            return Ok(());
-                        }
-                    }
-                }
+            let action_at = self.next_action_time();
+            match self.run_kernel(goal.min(action_at)) {
+                // A fault begins or ends, or a deadline is due.
                 Stop::Wake(tag) => self.on_wake(tag)?,
                 Stop::Condition(watch) if awaited == Some(watch) => return Ok(()),
                 Stop::Condition(watch) => self.on_condition(watch),
@@ -166,12 +164,28 @@ impl<'a> Driver<'a> {
                 Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
                 // A hosted program has sent steps, as the body of a test does.
                 Stop::Command => {
-                    let StepLog { performer, commands, .. } = &mut self.steps;
+                    let StepRunner { performer, commands, .. } = &mut self.steps;
                     commands.execute(performer, &mut self.injector, self.world);
                 }
                 Stop::Violation if self.survives_violation() => {}
                 Stop::Violation => return Err(RunEnd::Violation),
                 Stop::Limit(limit) => return Err(RunEnd::Limit(limit)),
+
+                // In the other cases, the kernel has reached its time, or has no event left.
+                // An action is scheduled only now, so that it cannot change an earlier event.
+                Stop::Until | Stop::Idle if action_at < goal => {
+                    self.wake_at(action_at, OwnTask::Action);
+                }
+                // Time only advances with events, so an idle kernel needs one.
+                Stop::Idle if self.world.now() < goal => {
+                    self.world.schedule_wake(goal);
+                }
+                Stop::Until | Stop::Idle => {
+                    self.end_if_due()?;
+                    if self.world.now() >= until {
+                        return Ok(());
+                    }
+                }
             }
         }
         Err(RunEnd::End)
@@ -188,22 +202,6 @@ impl<'a> Driver<'a> {
         stop
     }
 
-    /// Whether the kernel is at `goal`. If it is not, this schedules the wake-up that it needs.
-    fn has_arrived(&mut self, goal: SimTime, stop: &Stop) -> bool {
-        // An action is scheduled only when it is due, so it cannot change an earlier event.
-        let action_at = self.next_action_time();
-        if action_at < goal {
-            self.wake_at(action_at, OwnTask::Action);
-            return false;
-        }
-        // Time only advances with events.
-        if matches!(stop, Stop::Idle) && self.world.now() < goal {
-            self.world.schedule_wake(goal);
-            return false;
-        }
-        true
-    }
-
     /// With `--keep-going`, only a panic ends the run, because it leaves its node in any state.
     fn survives_violation(&self) -> bool {
         let last = self.world.violations().last();
@@ -213,6 +211,7 @@ impl<'a> Driver<'a> {
     /// Offers a wake-up to the injector, then to the properties, and then to the agenda.
     fn on_wake(&mut self, tag: u64) -> Result<(), RunEnd> {
         let was_healed = self.injector.healed;
+        // The quickstart's crash, partition and heal all happen in this call.
         self.injector.on_wake(tag, self.world);
         let is_heal = self.injector.healed && !was_healed;
         for property in self.properties {
@@ -224,7 +223,7 @@ impl<'a> Driver<'a> {
         match self.agenda.tasks.remove(&tag) {
             None => {}
             Some(OwnTask::Action) => {
-                let StepLog { performer, actions, .. } = &mut self.steps;
+                let StepRunner { performer, actions, .. } = &mut self.steps;
                 let planned = &self.scenario.actions;
                 actions.perform_upcoming(planned, performer, &mut self.injector, self.world);
             }

@@ -91,7 +91,7 @@ impl Driver<'_> {
     pub(crate) fn extend_to_milestone(&mut self, name: &str) -> Result<(), RunEnd> {
         self.end_at_milestone(name);
         self.ending.at = self.world.now().saturating_add(MILESTONE_PATIENCE);
-        self.run_to_end()
+        self.advance_to_end()
     }
 
     /// Continues a run that has ended, while `is_waiting` holds and at most until `deadline`.
@@ -113,7 +113,7 @@ impl Driver<'_> {
         self.ending.at = until;
         self.ending.watch = None;
         self.ending.has_reached_milestone = false;
-        self.run_to_end()
+        self.advance_to_end()
     }
 
     /// Gives the last action time to show its effect.
@@ -123,7 +123,7 @@ impl Driver<'_> {
         if self.world.now() < until { self.extend(until) } else { Ok(()) }
     }
 
-    pub(super) fn run_to_end(&mut self) -> Result<(), RunEnd> {
+    pub(super) fn advance_to_end(&mut self) -> Result<(), RunEnd> {
         loop {
             match self.advance(SimTime::MAX) {
                 Ok(()) => {}

@@ -12,13 +12,13 @@ mod property;
 use seedbed_sim::VecMap;
 
 pub(super) use self::driver::Driver;
-use self::progress::Stages;
+use self::progress::RecoveryProgress;
 pub(super) use self::property::{Alarm, Claim, Finding, Judgement, Property, Scope};
 use crate::faults::FaultInjector;
 use crate::measure::MeasuredRun;
 use crate::outcome::{RunEnd, Warning};
 use crate::request::RunRequest;
-use crate::steps::StepLog;
+use crate::steps::StepRunner;
 use crate::world::World;
 
 /// A simulation after its last event.
@@ -26,7 +26,7 @@ pub(super) struct FinishedRun<'a> {
     pub(super) request: RunRequest<'a>,
     pub(super) world: World,
     pub(super) injector: FaultInjector,
-    pub(super) steps: StepLog,
+    pub(super) steps: StepRunner,
     /// Invariant: after [`RunEnd::Violation`], the kernel or `misses` has one.
     pub(super) end: RunEnd,
     /// The measures that the script or the search has counted.
@@ -35,7 +35,7 @@ pub(super) struct FinishedRun<'a> {
     pub(super) misses: Vec<Finding>,
     /// The report of the search.
     pub(super) searched: Vec<String>,
-    pub(super) progress: Stages,
+    pub(super) progress: RecoveryProgress,
     pub(super) warnings: VecMap<Warning, String>,
 }
 

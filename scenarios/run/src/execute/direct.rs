@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 
-use crate::drive::progress::Stages;
+use crate::drive::progress::RecoveryProgress;
 use crate::drive::{Driver, FinishedRun, Property};
 use crate::measure::standard::{OPERATIONS_COMMITTED, SEARCH_DELIVERIES, SEARCH_STATES};
 use crate::outcome::{Reason, RunEnd, SCRIPT};
@@ -20,7 +20,7 @@ pub(super) fn run_to_end<'a>(
 ) -> FinishedRun<'a> {
     let ReadyRun { request, mut world, injector, steps, mut schedule, ledger, .. } = ready;
     let RunRequest { scenario, options, .. } = request;
-    let progress = Stages::new(ready.contract);
+    let progress = RecoveryProgress::new(ready.contract);
     let mut driver =
         Driver::new(&mut world, injector, steps, scenario, options, properties, progress);
     // The fault injector and the script call the kernel between events. Those calls can also reach

@@ -12,23 +12,24 @@
 //! may overlap, so a link recovers only with its last hold. Of the quickstart's faults, the
 //! partition continues in `partitions.rs`, and the crash in `hosts.rs`.
 //!
-//! A run must not pass for a fault that it never had, so each firing has a [`FireResult`]:
+//! If the fault has a `for`, `hold_target` also schedules the release.
+//!
+//! A fault with `every` fires many times, and a [`Firing`] is one of them. A run must not pass for
+//! a fault that it never had, so each firing that finds its hosts has a [`FireResult`]:
 //!
 //! | result | example |
 //! |---|---|
 //! | `Effective` | the crash of a running host |
-//! | `Idle` | the restart of a running host |
+//! | `NoEffect` | the restart of a running host |
 //! | `Pending` | a crash at the host's next write; the kernel reports when it strikes |
-//! | `Open` | write errors of a disk; they count only if some write has met them |
+//! | `CountedLater` | write errors of a disk; they count only if some write has met them |
 
 use std::collections::BTreeSet;
 
-use seedbed_format::{FaultKind, FaultSpec, Heal, Partition};
-use seedbed_sim::NodeId;
-use seedbed_sim::control::{KernelFault, Links};
+use seedbed_format::{FaultSpec, Partition};
+use seedbed_sim::control::KernelFault;
 use seedbed_sim::rng::Rng;
 
-use super::holds::{hosts_of_links, list};
 use super::hosts::{
     fire_once, step_clocks, target_drift, target_freeze, target_pause, target_slow, target_strobe,
 };
@@ -79,6 +80,8 @@ impl FaultInjector {
     }
 
     /// The effect of each kind of fault. Returns `None` if a selector matches no host.
+    ///
+    /// This stays one `match`, so that the compiler asks for the effect of a new kind.
     fn fire_fault(
         &mut self,
         fault: &FaultSpec,
@@ -154,7 +157,7 @@ impl FaultInjector {
             }
             FaultSpec::Reset(f) => return Some(resolver.target_reset(f)?.fire(world)),
             // The faults inside these two kinds fire individually.
-            FaultSpec::Sequence(_) | FaultSpec::Random(_) => return Some(FireResult::Idle),
+            FaultSpec::Sequence(_) | FaultSpec::Random(_) => return Some(FireResult::NoEffect),
         };
         Some(self.hold_target(firing, target, world))
     }
@@ -172,7 +175,7 @@ impl FaultInjector {
         if is_lasting && let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = fault {
             self.begin_flapping(*flap, firing, world);
         }
-        // A repair may be idle if the fault that it repairs is switched off.
+        // A repair may have no effect if the fault that it repairs is switched off.
         if firing.kind.is_repair() && self.has_switched_off_any() {
             self.faults[firing.fault_id].optional = true;
         }
@@ -189,37 +192,4 @@ impl FaultInjector {
     fn has_switched_off_any(&self) -> bool {
         !self.swarm_off.is_empty() || self.faults.iter().any(|state| state.switched_off)
     }
-
-    fn fire_unclog(&mut self, links: Links, text: &str, world: &mut World) -> FireResult {
-        let is_traced = world.tracing.fault_hosts.is_some();
-        let hosts = is_traced.then(|| hosts_of_links(&links, &self.topology.members));
-        let has_freed =
-            self.free_links(links, |fault| matches!(fault, KernelFault::Clog(_)), world);
-        trace_repair(FaultKind::Unclog, &hosts.unwrap_or_default(), text, has_freed, world)
-    }
-
-    fn fire_heal(&mut self, heal: &Heal, rng: &mut Rng, world: &mut World) -> Option<FireResult> {
-        let hosts = match &heal.select {
-            Some(select) => Some(self.resolver(world, rng).targets(select)?),
-            None => None,
-        };
-        let has_freed = self.heal(hosts.as_deref(), &|kind| heal.ends(kind), world);
-        let text = hosts.as_deref().map_or("all".to_owned(), list);
-        Some(trace_repair(FaultKind::Heal, &hosts.unwrap_or_default(), &text, has_freed, world))
-    }
-}
-
-/// Traces a repair. It is idle unless it has freed a host or a link.
-pub(super) fn trace_repair(
-    kind: FaultKind,
-    hosts: &[NodeId],
-    text: &str,
-    has_freed: bool,
-    world: &mut World,
-) -> FireResult {
-    if !has_freed {
-        return FireResult::Idle;
-    }
-    world.trace_fault(kind, hosts, &format!("{kind} {text}"));
-    FireResult::Effective
 }

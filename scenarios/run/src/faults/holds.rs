@@ -229,14 +229,14 @@ impl FaultInjector {
         for hold in target.holds {
             holds.extend(world.inject(hold.fault.clone()).map(|id| (id, hold)));
         }
-        let Some((_, Hold { fault, .. })) = holds.first() else { return FireResult::Idle };
+        let Some((_, Hold { fault, .. })) = holds.first() else { return FireResult::NoEffect };
         let fired = match fault {
             KernelFault::Slow(..) | KernelFault::CrashAt(..) => FireResult::Pending,
             KernelFault::Message(_) | KernelFault::Dns(..) | KernelFault::CutPorts(..) => {
-                FireResult::Open
+                FireResult::CountedLater
             }
-            KernelFault::Shape(_, shaping) if shaping.ports.is_some() => FireResult::Open,
-            KernelFault::Disk(_, disk_fault) if !disk_fault.is_damage() => FireResult::Open,
+            KernelFault::Shape(_, shaping) if shaping.ports.is_some() => FireResult::CountedLater,
+            KernelFault::Disk(_, disk_fault) if !disk_fault.is_damage() => FireResult::CountedLater,
             KernelFault::Cut(_)
             | KernelFault::CutKinds(..)
             | KernelFault::Clog(_)
@@ -253,7 +253,7 @@ impl FaultInjector {
         };
         // The duration of a pending crash starts when the host crashes.
         let lasts = firing.lasts.filter(|_| !matches!(fault, KernelFault::CrashAt(..)));
-        if fired == FireResult::Open {
+        if fired == FireResult::CountedLater {
             let mut awaited: Vec<_> =
                 holds.iter().filter_map(|(id, hold)| Evidence::of(*id, &hold.fault)).collect();
             awaited.dedup();

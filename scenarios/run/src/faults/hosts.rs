@@ -10,8 +10,8 @@ use seedbed_sim::control::{ClockFault, CrashPoint, CrashTiming, KernelFault};
 use seedbed_sim::rng::{Rng, mix};
 use seedbed_sim::{CrashModel, NodeId};
 
-use super::fire::trace_repair;
 use super::holds::{FaultTarget, Hold, list};
+use super::repairs::trace_repair;
 use super::sockets::NEW_ADDRESS;
 use super::{Action, FaultInjector, FireResult, Firing};
 use crate::setup::build::{cpu, duration};
@@ -75,7 +75,7 @@ impl FaultInjector {
             }
         };
         let point = CrashPoint { at, model, blank, salt: rng.next() };
-        let mut fired = FireResult::Idle;
+        let mut fired = FireResult::NoEffect;
         for (number, host) in (0..).zip(hosts) {
             let target = target_crash_at(host, number, point, &what);
             if self.hold_target(firing, target, world) == FireResult::Pending {
@@ -128,8 +128,8 @@ impl FaultInjector {
         let (down, gap, params) = (restart.down, restart.gap, restart.params.clone());
         let address = restart.address;
         let firing = Firing { lasts: Some(down), ..firing };
-        let mut fired = FireResult::Idle;
-        while fired == FireResult::Idle
+        let mut fired = FireResult::NoEffect;
+        while fired == FireResult::NoEffect
             && let Some(host) = hosts.pop_front()
         {
             if let Some(params) = &params {
@@ -172,7 +172,7 @@ pub(super) fn fire_once(
     let mut struck = hosts.to_vec();
     struck.retain(|host| world.inject(fault(*host)).is_some());
     if struck.is_empty() {
-        return FireResult::Idle;
+        return FireResult::NoEffect;
     }
     world.trace_fault(kind, &struck, &format!("{what} {}", list(&struck)));
     FireResult::Effective

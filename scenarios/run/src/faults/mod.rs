@@ -21,6 +21,7 @@ mod priorities;
 mod random;
 mod random_targets;
 mod rare_events;
+mod repairs;
 mod select;
 mod settings;
 mod sockets;
@@ -67,11 +68,11 @@ enum FireResult {
     /// It took effect.
     Effective,
     /// It had no effect, like a crash of a host that is already down.
-    Idle,
+    NoEffect,
     /// It takes effect later, and the kernel will report that.
     Pending,
     /// Its effect is only known at the heal or at the end of the run.
-    Open,
+    CountedLater,
 }
 
 /// One firing of an explicit or random fault.

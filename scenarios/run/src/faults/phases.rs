@@ -82,9 +82,9 @@ impl FaultInjector {
     ) -> FireResult {
         let mut steps = VecDeque::from(swizzle_steps(hosts, lasts, rng));
         let Some(SwizzleStep { host: first, .. }) = steps.pop_front() else {
-            return FireResult::Idle;
+            return FireResult::NoEffect;
         };
-        let Some(hold) = self.clog_host(first, world) else { return FireResult::Idle };
+        let Some(hold) = self.clog_host(first, world) else { return FireResult::NoEffect };
         let clogged = BTreeMap::from([(first, hold.0)]);
         let text =
             format!("swizzle-clog {} for {}, first {first}", list(hosts), lasts.approximate());

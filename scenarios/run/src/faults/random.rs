@@ -181,7 +181,7 @@ impl FaultInjector {
             }
             return;
         }
-        if self.fire_draw(draw, None, world) == FireResult::Idle && world.now() < deadline {
+        if self.fire_draw(draw, None, world) == FireResult::NoEffect && world.now() < deadline {
             self.schedule(world, world.now() + POLL, Action::Draw { draw, deadline });
         }
     }
@@ -212,7 +212,7 @@ impl FaultInjector {
         };
         let fired = match chosen {
             Some(chosen) => self.inject_random(chosen, &mut drawn, &firing, world),
-            None => FireResult::Idle,
+            None => FireResult::NoEffect,
         };
         if fired == FireResult::Effective {
             self.count_effect(&firing);
@@ -220,7 +220,7 @@ impl FaultInjector {
                 self.add_instant_span(firing.kind, world);
             }
         }
-        if fired != FireResult::Idle
+        if fired != FireResult::NoEffect
             && let Some(stable) = random.stable
         {
             let waits = if fired == FireResult::Pending { WRITE_TIMEOUT } else { Duration::ZERO };
@@ -267,11 +267,11 @@ impl FaultInjector {
                 (text, self.swizzle(&hosts, draw.lasts, &mut draw.rng, world))
             }
         };
-        if fired != FireResult::Idle {
+        if fired != FireResult::NoEffect {
             self.record_decision(draw, firing, bodies, world);
         }
         // Pending faults are reported when they take effect.
-        if matches!(fired, FireResult::Effective | FireResult::Open) {
+        if matches!(fired, FireResult::Effective | FireResult::CountedLater) {
             self.report_random(firing, &text, world);
         }
         fired

@@ -38,7 +38,7 @@ impl ResetTarget {
 
     pub(super) fn fire(&self, world: &mut World) -> FireResult {
         if world.reset_connections(&self.links, &self.ports) == 0 {
-            return FireResult::Idle;
+            return FireResult::NoEffect;
         }
         let hosts = hosts_of_links(&self.links, world.members());
         world.trace_fault(FaultKind::Reset, &hosts, &self.text);
@@ -81,7 +81,7 @@ impl FaultInjector {
         target.text.push_str(NEW_ADDRESS);
         let hosts = Vec::from_iter(target.holds.iter().filter_map(|hold| hold.host));
         let fired = self.hold_target(firing, target, world);
-        if fired != FireResult::Idle {
+        if fired != FireResult::NoEffect {
             for host in hosts {
                 world.renew_address(host);
             }

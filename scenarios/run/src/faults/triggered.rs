@@ -103,7 +103,7 @@ impl FaultInjector {
         if self.random_of(draw).includes(number) {
             let spans = self.spans.len();
             let is_quiet = world.now() < self.faults[fault_id].quiet_until;
-            if is_quiet || self.fire_draw(draw, Some(strike), world) == FireResult::Idle {
+            if is_quiet || self.fire_draw(draw, Some(strike), world) == FireResult::NoEffect {
                 return self.await_rare_event(draw);
             }
             self.attribute_spans(spans, fault_id, Some(number));

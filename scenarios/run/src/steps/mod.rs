@@ -77,17 +77,17 @@ pub(crate) struct Performer {
     unseen_timers: VecSet<String>,
 }
 
-/// The steps of one run so far.
-pub(crate) struct StepLog {
+/// Performs the steps of one run, and keeps their results.
+pub(crate) struct StepRunner {
     pub(crate) performer: Performer,
     pub(crate) actions: ActionLog,
     pub(crate) commands: CommandLog,
 }
 
-impl StepLog {
-    pub(crate) fn new(contract: &Contract) -> StepLog {
+impl StepRunner {
+    pub(crate) fn new(contract: &Contract) -> StepRunner {
         let actions = ActionLog::new(contract);
-        StepLog { performer: Performer::default(), actions, commands: CommandLog::default() }
+        StepRunner { performer: Performer::default(), actions, commands: CommandLog::default() }
     }
 }
 

@@ -1,4 +1,16 @@
 //! The third stage of a run: folds the findings of its properties into a verdict.
+//!
+//! A [`Property`] is one thing that a run must satisfy, such as "the clients finish after the
+//! heal". It reports [`Finding`]s, each with a name and a [`Judgement`]. The gravest one decides:
+//!
+//! | judgement | example | verdict |
+//! |---|---|---|
+//! | `Violated` | two leaders in one term | fail |
+//! | `Undecided` | a checker has used up its budget | unknown |
+//! | `Vacuous` | the crash never took effect | vacuous |
+//! | `Held` or `Skipped` | the history is linearizable | pass |
+//!
+//! A finding's [`Scope`] only says how the list of checked properties shows it.
 
 mod conditions;
 pub(super) mod limits;
@@ -65,6 +77,16 @@ pub(super) fn decide(
         assert_eq!(run.end, RunEnd::End, "only a complete run can pass");
         (Verdict::Pass, None)
     };
+    let warnings = warnings_of(run, measured, verdict);
+    Conclusion { verdict, reason, violations, checks, warnings }
+}
+
+/// A pass says little if the clients got little done.
+fn warnings_of(
+    run: &FinishedRun<'_>,
+    measured: &Measurements,
+    verdict: Verdict,
+) -> VecMap<Warning, String> {
     let mut warnings = run.warnings.clone();
     if verdict == Verdict::Pass {
         if let Some(message) = measured.demand.describe_few_successes() {
@@ -73,7 +95,7 @@ pub(super) fn decide(
             warnings.insert(Warning::OverloadedClients, message);
         }
     }
-    Conclusion { verdict, reason, violations, checks, warnings }
+    warnings
 }
 
 /// The reason why the run did not reach its end, unless that was a violation.
@@ -97,8 +119,10 @@ fn finding_of_end(run: &FinishedRun<'_>) -> Option<Finding> {
 fn report_of(findings: &[Finding]) -> CheckReport {
     let violations = findings.iter().filter(|finding| finding.is_violation());
     let violated: VecSet<&str> = violations.map(|finding| finding.property.as_str()).collect();
+    // A finding about the whole run, such as a limit, is not a check.
     let listed = findings.iter().filter(|finding| finding.scope != Scope::Run);
 
+    // First collect the properties without a verdict.
     let mut report = CheckReport::default();
     for Finding { property, judgement, .. } in listed.clone() {
         let (Judgement::Skipped(why) | Judgement::Vacuous(why) | Judgement::Undecided(why)) =
@@ -107,11 +131,13 @@ fn report_of(findings: &[Finding]) -> CheckReport {
             continue;
         };
         if !violated.contains(&property.as_str()) {
+            // The report has one line for each, and puts the name in front itself.
             let why = why.lines().next().unwrap_or_default();
             let why = why.strip_prefix(&format!("{property}: ")).unwrap_or(why);
             report.skipped.entry(property.clone()).or_insert_with(|| why.to_owned());
         }
     }
+    // All others were checked.
     for finding in listed {
         if report.skipped.contains_key(&finding.property) {
             continue;

@@ -3,13 +3,14 @@
 
 mod finals;
 mod operator;
+pub(crate) mod options;
 mod params;
 
 use std::cell::RefCell;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 
-use seedbed_interface::{AnyProtocol, AnyRun, AnyService, Vocabulary};
+use seedbed_interface::{AnyProtocol, AnyRun, AnyService, Contract, Vocabulary};
 use seedbed_sim::control::{
     CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Kernel, Stop,
 };
@@ -96,14 +97,16 @@ impl World {
         simulation: Box<dyn AnyRun>,
         built: RunSetup,
         vocabulary: Vocabulary,
+        check_plan: CheckPlan,
+        contract: &Contract,
         keyed: bool,
     ) -> World {
         let params = built.host_params.into_iter().map(|(_, given)| given).collect();
-        let convergence = built.contract.convergence_time;
+        let convergence = contract.convergence_time;
         World {
             simulation,
             service: protocol.service(),
-            check_plan: CheckPlan::default(),
+            check_plan,
             operator: OperatorState::default(),
             latest_tag: 0,
             hosts: built.topology.hosts.to_vec(),

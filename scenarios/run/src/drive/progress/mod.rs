@@ -45,7 +45,7 @@ const FAST_LATENCY: Duration = Duration::from_millis(1);
 const LATENCIES_PER_ESTIMATE: u32 = 3_000;
 
 /// The state of the two stages. All properties of a run share it.
-pub(crate) struct Stages {
+pub(crate) struct RecoveryProgress {
     /// The time that the protocol expects to need from the heal until its clients have finished.
     pub(crate) estimate: Duration,
     /// The time from the heal until the clients had finished for the first time.
@@ -92,9 +92,9 @@ pub(crate) struct Awaited<'a> {
     pub(crate) estimate: Duration,
 }
 
-impl Stages {
-    pub(crate) fn new(contract: Contract) -> Stages {
-        Stages {
+impl RecoveryProgress {
+    pub(crate) fn new(contract: Contract) -> RecoveryProgress {
+        RecoveryProgress {
             estimate: contract.recovery_time(),
             contract,
             clients_finished_after: None,

@@ -75,23 +75,11 @@ impl RunArgs {
         testbed: &Testbed,
         console: &Console,
     ) -> Result<Exit, CommandError> {
-        self.verbose.check(console)?;
-        if self.series.is_requested && console.format != Format::Json {
-            return Err(CommandError::usage("--series needs --format json"));
-        }
+        self.check_flags(console)?;
         // A scenario that lists several protocols gives one run for each.
         let runs = self.run.load_all(testbed, console, FileKind::Scenario)?;
         let has_several = runs.len() > 1;
-
-        // Reject wrong flags and existing files before the first run.
-        if let Some(folder) = &self.output.out {
-            self.output.claim_folder(folder)?;
-        }
-        for run in &runs {
-            self.check_shown(&run.unit.scenario)?;
-            let RunFiles { trace, history, .. } = self.files_of(run, has_several);
-            self.output.claim_files(trace.iter().chain(&history))?;
-        }
+        self.claim_outputs(&runs)?;
 
         signals::catch_ctrl_c().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let mut exit = Exit::Success;
@@ -100,11 +88,13 @@ impl RunArgs {
                 console.print(&describe_generated(&run.unit.json));
             }
             exit = exit.or(if self.crash_points.is_requested {
+                // `--crash-points` repeats the seed, with a crash at another place each time.
                 self.crash_points.execute(testbed, console, &run.unit, run.seed)?
             } else {
                 self.run_one(testbed, console, run, has_several)?
             });
         }
+        // Tell the user if the scenario has got a default workload.
         conclude_with_defaults(console, std::slice::from_ref(&runs[0].unit));
         Ok(exit)
     }
@@ -139,6 +129,27 @@ impl RunArgs {
         Ok(exit)
     }
 
+    fn check_flags(&self, console: &Console) -> Result<(), CommandError> {
+        self.verbose.check(console)?;
+        if self.series.is_requested && console.format != Format::Json {
+            return Err(CommandError::usage("--series needs --format json"));
+        }
+        Ok(())
+    }
+
+    /// Rejects existing files and unknown hosts before the first run, so that no run is wasted.
+    fn claim_outputs(&self, runs: &[NamedRun]) -> Result<(), CommandError> {
+        if let Some(folder) = &self.output.out {
+            self.output.claim_folder(folder)?;
+        }
+        for run in runs {
+            self.check_shown(&run.unit.scenario)?;
+            let RunFiles { trace, history, .. } = self.files_of(run, runs.len() > 1);
+            self.output.claim_files(trace.iter().chain(&history))?;
+        }
+        Ok(())
+    }
+
     /// Rejects a `--show` that names no host.
     fn check_shown(&self, scenario: &Scenario) -> Result<(), CommandError> {
         let members = scenario.nodes.hosts().into_iter().map(|host| host.number);
@@ -158,6 +169,7 @@ impl RunArgs {
     fn options(&self, RunFiles { folder, trace, history }: &RunFiles) -> RunOptions {
         RunOptions {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
+            // The events after which the trace shows a node's state: all or none.
             states: if trace.is_some() { 0..u64::MAX } else { 0..0 },
             calls: self.trace.calls,
             keep_going: self.keep_going,
