@@ -108,7 +108,7 @@ fn no_link_leads_to_a_real_socket() {
 fn the_project_and_its_parents_are_read_only() {
     let cluster = guest(|| {
         env::set_current_dir(seedbed_process::PROJECT_FOLDER).unwrap();
-        for path in ["written", "../written", "../common/written"] {
+        for path in ["written", "../written", "../linux/written"] {
             say(fs::write(path, "").unwrap_err().kind());
         }
     });
