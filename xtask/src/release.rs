@@ -9,7 +9,7 @@ use xshell::{Cmd, Shell, cmd};
 
 use crate::audit::builds::Build;
 use crate::audit::parts::{crates, labs, packages};
-use crate::audit::record::{Entry, Outcome, Record};
+use crate::audit::record::{CheckResult, Entry, Record};
 use crate::example::{self, STORES, STORES_FOLDER};
 use crate::results::{Exit, expect_exit};
 use crate::tools::{self, *};
@@ -47,10 +47,12 @@ impl ReleaseArgs {
             println!("== {name}");
             tools::require(&check.tools()?)?;
             let entry = Entry::measure(None, || {
-                let Err(error) = check.run(&crate::shell()?) else { return Ok(Outcome::Passed) };
+                let Err(error) = check.run(&crate::shell()?) else {
+                    return Ok(CheckResult::Passed);
+                };
                 eprintln!("error: {error:#}");
                 failed.push(name.clone());
-                Ok(Outcome::Failed)
+                Ok(CheckResult::Failed)
             })?;
             let mut record = Record::read()?;
             record.before_release.insert(name, entry);

@@ -35,7 +35,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use subprocess::Exec;
 
 use self::builds::Build;
-use self::record::{Entry, Outcome, RECORD, Record};
+use self::record::{CheckResult, Entry, RECORD, Record};
 use self::unit::{UNIT_MINUTES_MAX, Unit, UnitRun};
 use crate::clock::{Stopwatch, round_minutes};
 use crate::{cargo, tools};
@@ -181,7 +181,7 @@ impl Audit {
 
         let first_seed = plan::seed_for(unit, &self.record, fresh_seed);
         let entry = Entry::measure(Some(first_seed), || {
-            if is_built { self.start_check(unit, first_seed) } else { Ok(Outcome::Failed) }
+            if is_built { self.start_check(unit, first_seed) } else { Ok(CheckResult::Failed) }
         })?;
         println!("  {}", status::describe_result(&entry));
         let cost = Cost { build_minutes, unit_minutes: entry.minutes };
@@ -204,7 +204,7 @@ impl Audit {
         is_built
     }
 
-    fn start_check(&self, unit: &Unit, first_seed: u64) -> Result<Outcome> {
+    fn start_check(&self, unit: &Unit, first_seed: u64) -> Result<CheckResult> {
         let shell = crate::shell()?;
         shell.remove_path(unit.folder())?;
         let log = shell.create_dir(unit.folder())?.join("log");

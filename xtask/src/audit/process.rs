@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use subprocess::{Exec, Job, Redirection};
 
-use super::record::Outcome;
+use super::record::CheckResult;
 use crate::clock::Stopwatch;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -16,7 +16,12 @@ const SHOWN_LINES: usize = 30;
 
 /// Runs a command with its output in `log`, and prints the end of that if it fails. Returns an
 /// error if `interrupt` is set first.
-pub fn run(command: Exec, log: &Path, limit: Duration, interrupt: &AtomicBool) -> Result<Outcome> {
+pub fn run(
+    command: Exec,
+    log: &Path,
+    limit: Duration,
+    interrupt: &AtomicBool,
+) -> Result<CheckResult> {
     let command =
         command.stdin(Redirection::Null).stdout(File::create(log)?).stderr(Redirection::Merge);
     #[cfg(unix)]
@@ -28,7 +33,7 @@ pub fn run(command: Exec, log: &Path, limit: Duration, interrupt: &AtomicBool) -
             bail!("interrupted: the record has all finished units");
         }
         match job.wait_timeout(POLL)? {
-            Some(status) if status.success() => return Ok(Outcome::Passed),
+            Some(status) if status.success() => return Ok(CheckResult::Passed),
             Some(_) => break "the check has failed".to_owned(),
             None if stopwatch.seconds() >= limit.as_secs() => {
                 kill(&job)?;
@@ -42,7 +47,7 @@ pub fn run(command: Exec, log: &Path, limit: Duration, interrupt: &AtomicBool) -
         println!("  | {line}");
     }
     println!("  {problem}; see {}", log.display());
-    Ok(Outcome::Failed)
+    Ok(CheckResult::Failed)
 }
 
 fn kill(job: &Job) -> Result<()> {

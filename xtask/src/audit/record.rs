@@ -44,7 +44,7 @@ pub struct Entry {
     /// Whether the working tree differed from that commit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_edits: bool,
-    pub result: Outcome,
+    pub result: CheckResult,
     pub minutes: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_seed: Option<u64>,
@@ -54,7 +54,7 @@ pub struct Entry {
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Outcome {
+pub enum CheckResult {
     Passed,
     Failed,
 }
@@ -77,7 +77,7 @@ impl Entry {
     /// Runs a check on the working tree. An error means that the check has no result.
     pub fn measure(
         first_seed: Option<u64>,
-        check: impl FnOnce() -> Result<Outcome>,
+        check: impl FnOnce() -> Result<CheckResult>,
     ) -> Result<Entry> {
         let shell = crate::shell()?;
         let commit = head(&shell)?;
@@ -89,7 +89,7 @@ impl Entry {
     }
 
     pub fn has_failed(&self) -> bool {
-        self.result == Outcome::Failed
+        self.result == CheckResult::Failed
     }
 }
 

@@ -10,7 +10,7 @@ fn idle(name: &str) -> Unit {
     Unit::new(name, 1.0, |_| Ok(()))
 }
 
-fn record_of(runs: &[(&str, Outcome)]) -> Record {
+fn record_of(runs: &[(&str, CheckResult)]) -> Record {
     let mut record = Record::default();
     for (started, &(name, result)) in (0..).zip(runs) {
         let (commit, first_seed) = ("abc".to_owned(), Some(7));
@@ -102,7 +102,7 @@ fn a_pass_keeps_its_commit_until_it_ends() {
 #[test]
 fn a_failed_unit_runs_out_of_turn_with_its_old_seeds() {
     let units = ["bad", "good"].map(|name| idle(name).on(Turn::new(2, 2)));
-    let record = record_of(&[("bad", Outcome::Failed), ("good", Outcome::Passed)]);
+    let record = record_of(&[("bad", CheckResult::Failed), ("good", CheckResult::Passed)]);
     assert_eq!(plan::current_pass(&units, &record, "aaa").pending, ["bad"]);
     assert_eq!(units.map(|unit| plan::seed_for(&unit, &record, 9)), [7, 9]);
 }
@@ -111,8 +111,8 @@ fn a_failed_unit_runs_out_of_turn_with_its_old_seeds() {
 fn affected_units_come_before_old_ones() {
     let units = ["recent", "old", "touched", "changed", "new", "bad"];
     let units = units.map(|name| idle(name).about(&[name]));
-    let passed = ["old", "recent", "touched", "changed"].map(|name| (name, Outcome::Passed));
-    let record = record_of(&[&passed[..], &[("bad", Outcome::Failed)]].concat());
+    let passed = ["old", "recent", "touched", "changed"].map(|name| (name, CheckResult::Passed));
+    let record = record_of(&[&passed[..], &[("bad", CheckResult::Failed)]].concat());
     let files = ["touched/a", "changed/a", "changed/b"].map(str::to_owned);
     let order = plan::by_urgency(units.iter().collect(), &record, |_| Some(files.to_vec()));
     assert_eq!(names(&order), ["bad", "new", "changed", "touched", "old", "recent"]);
@@ -134,8 +134,8 @@ fn a_unit_fails_at_its_time_limit_but_not_at_an_interruption() {
         let (log, limit) = (folder.path().join("log"), Duration::from_secs(seconds));
         process::run(Exec::shell(script), &log, limit, &AtomicBool::new(is_interrupted)).ok()
     };
-    assert_eq!(run("true", 600, false), Some(Outcome::Passed));
-    assert_eq!(run("false", 600, false), Some(Outcome::Failed));
-    assert_eq!(run("sleep 600", 0, false), Some(Outcome::Failed));
+    assert_eq!(run("true", 600, false), Some(CheckResult::Passed));
+    assert_eq!(run("false", 600, false), Some(CheckResult::Failed));
+    assert_eq!(run("sleep 600", 0, false), Some(CheckResult::Failed));
     assert_eq!(run("sleep 600", 600, true), None);
 }

@@ -14,11 +14,11 @@ use crate::usage::{Usage, measure};
 pub struct BuildsArgs {
     /// The builds to measure. Each starts with an empty target folder.
     #[arg(default_values = ["both-commands", "tests", "new-package", "tokio-package"])]
-    builds: Vec<Build>,
+    builds: Vec<MeasuredBuild>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Build {
+enum MeasuredBuild {
     /// The README's first command.
     FirstCommand,
     /// The README's first command, and then `cargo test --workspace`.
@@ -73,7 +73,7 @@ impl BuildsArgs {
     }
 }
 
-impl Build {
+impl MeasuredBuild {
     fn measure(self, scratch: &Path) -> Result<()> {
         let shell = &crate::shell()?;
         cmd!(shell, "cargo fetch --quiet").quiet().run()?;
@@ -81,16 +81,18 @@ impl Build {
         let out = scratch.join("results").display().to_string();
         let first_command = ["run", "--", "sweep", "raft/quickstart", "--out", &out];
         match self {
-            Build::FirstCommand => report(shell, "first command", &first_command),
-            Build::BothCommands => {
+            MeasuredBuild::FirstCommand => report(shell, "first command", &first_command),
+            MeasuredBuild::BothCommands => {
                 report(shell, "first command", &first_command)?;
                 report(shell, "all tests after the first command", &["test", "--workspace"])
             }
-            Build::Tests => report(shell, "all tests", &["test", "--workspace"]),
-            Build::NewPackage => PLAIN.measure(shell, &scratch.join("mine")),
-            Build::TokioPackage => TOKIO.measure(shell, &scratch.join("mine")),
-            Build::ExistingPackage => EXISTING.measure(shell, &scratch.join("mine")),
-            Build::Release => report(shell, "release", &["build", "--release", "--bin", "seedbed"]),
+            MeasuredBuild::Tests => report(shell, "all tests", &["test", "--workspace"]),
+            MeasuredBuild::NewPackage => PLAIN.measure(shell, &scratch.join("mine")),
+            MeasuredBuild::TokioPackage => TOKIO.measure(shell, &scratch.join("mine")),
+            MeasuredBuild::ExistingPackage => EXISTING.measure(shell, &scratch.join("mine")),
+            MeasuredBuild::Release => {
+                report(shell, "release", &["build", "--release", "--bin", "seedbed"])
+            }
         }
     }
 }
