@@ -5,7 +5,12 @@ use std::process::Command;
 fn main() {
     // The release workflow names the commit, because git may not work in its container.
     println!("cargo:rerun-if-env-changed=SEEDBED_COMMIT");
-    let commit = std::env::var("SEEDBED_COMMIT").ok().or_else(|| git(&["rev-parse", "HEAD"]));
+    let commit = std::env::var("SEEDBED_COMMIT").ok().or_else(watched_head);
+    println!("cargo:rustc-env=SEEDBED_SHORT_COMMIT={:.12}", commit.as_deref().unwrap_or("unknown"));
+}
+
+/// The commit of the clone. Cargo builds this package again when it changes.
+fn watched_head() -> Option<String> {
     // Watch only paths that exist: a missing path makes cargo rebuild every time.
     for name in ["HEAD", "logs/HEAD"] {
         let path = git(&["rev-parse", "--path-format=absolute", "--git-path", name]);
@@ -13,7 +18,7 @@ fn main() {
             println!("cargo:rerun-if-changed={path}");
         }
     }
-    println!("cargo:rustc-env=SEEDBED_SHORT_COMMIT={:.12}", commit.as_deref().unwrap_or("unknown"));
+    git(&["rev-parse", "HEAD"])
 }
 
 /// Returns git's output, or `None` if git is missing, fails or prints nothing.
