@@ -54,9 +54,9 @@ impl ReleaseArgs {
                 failed.push(name.clone());
                 Ok(CheckResult::Failed)
             })?;
-            let mut record = Record::read()?;
-            record.before_release.insert(name, entry);
-            record.write()?;
+            Record::update(|record| {
+                record.before_release.insert(name, entry);
+            })?;
         }
         ensure!(failed.is_empty(), "these checks failed: {}", failed.join(" "));
         Ok(())

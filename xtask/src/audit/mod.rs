@@ -61,8 +61,9 @@ pub struct AuditArgs {
 impl AuditArgs {
     pub fn run(&self) -> Result<()> {
         let (shell, units) = (crate::shell()?, parts::units()?);
-        let mut record = Record::read()?;
-        record.units.retain(|name, _| units.iter().any(|unit| unit.name == *name));
+        let mut record = Record::update(|record| {
+            record.units.retain(|name, _| units.iter().any(|unit| unit.name == *name));
+        })?;
         let mut chosen = select(&units, &self.names)?;
         if self.time.is_some() {
             chosen =
@@ -150,8 +151,7 @@ impl Audit {
         );
         let first_seed = plan::first_seed(&pass.commit, pass.number)?;
         for unit in pending {
-            self.record.open_pass = Some(pass.clone());
-            self.record.write()?;
+            self.record = Record::update(|record| record.open_pass = Some(pass.clone()))?;
             if let Some(cost) = self.run_unit(unit, first_seed)? {
                 pass.pending.retain(|name| *name != unit.name);
                 pass.build_minutes = round_minutes(pass.build_minutes + cost.build_minutes);
@@ -159,9 +159,10 @@ impl Audit {
             }
         }
         println!("\nbuilds took {} min, and units {} min", pass.build_minutes, pass.unit_minutes);
-        self.record.open_pass = None;
-        self.record.finished_pass = Some(pass);
-        self.record.write()?;
+        self.record = Record::update(|record| {
+            record.open_pass = None;
+            record.finished_pass = Some(pass);
+        })?;
         // A failure before an interruption counts too.
         self.conclude(&Vec::from_iter(units))
     }
@@ -185,8 +186,9 @@ impl Audit {
         })?;
         println!("  {}", status::describe_result(&entry));
         let cost = Cost { build_minutes, unit_minutes: entry.minutes };
-        self.record.units.insert(unit.name.clone(), entry);
-        self.record.write()?;
+        self.record = Record::update(|record| {
+            record.units.insert(unit.name.clone(), entry);
+        })?;
         Ok(Some(cost))
     }
 

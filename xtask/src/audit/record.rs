@@ -64,12 +64,18 @@ impl Record {
         read_json(&crate::root().join(RECORD))
     }
 
-    /// Replaces the file at once, so that an interruption cannot damage it.
-    pub fn write(&self) -> Result<()> {
+    /// Changes the file, and returns its new content. Neither an interruption nor a second audit
+    /// at the same time can lose a result.
+    pub fn update(change: impl FnOnce(&mut Record)) -> Result<Record> {
+        let lock = fs::File::create(crate::shell()?.create_dir("target")?.join("audit.lock"))?;
+        lock.lock()?;
+        let mut record = Record::read()?;
+        change(&mut record);
         let path = crate::root().join(RECORD);
         let draft = path.with_extension("new");
-        fs::write(&draft, serde_json::to_string_pretty(self)? + "\n")?;
-        Ok(fs::rename(draft, path)?)
+        fs::write(&draft, serde_json::to_string_pretty(&record)? + "\n")?;
+        fs::rename(draft, path)?;
+        Ok(record)
     }
 }
 
