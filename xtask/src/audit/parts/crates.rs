@@ -79,8 +79,10 @@ impl AdapterProgram {
 }
 
 fn repeat_findings(shell: &Shell) -> Result<()> {
-    let plain = ADAPTERS.repeat_findings(pictures::compare);
-    plain.and(TOKIO_ADAPTERS.repeat_findings(pictures::compare))?;
+    let results = [ADAPTERS, TOKIO_ADAPTERS].map(|each| each.repeat_findings(pictures::compare));
+    let errors = Vec::from_iter(results.into_iter().filter_map(Result::err));
+    let errors = Vec::from_iter(errors.iter().map(|error| format!("{error:#}")));
+    ensure!(errors.is_empty(), "{}", errors.join("\n"));
 
     // An endless loop makes a run unknown, which `expect` cannot describe.
     shell.change_dir(FOLDER);
