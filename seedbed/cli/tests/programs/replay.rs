@@ -42,6 +42,22 @@ print('drew', function(), file=sys.stderr)";
 }
 
 #[test]
+#[ignore = "needs python3, libstdc++ and user namespaces"]
+fn the_random_device_of_cpp_follows_the_seed() {
+    // The three words are a `std::string` in libstdc++: its data, length and capacity.
+    let device = "import ctypes, json, sys
+cpp, device = ctypes.CDLL('libstdc++.so.6'), ctypes.create_string_buffer(8192)
+name = ctypes.create_string_buffer(b'default')
+init = cpp._ZNSt13random_device7_M_initERKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEE
+init(device, (ctypes.c_size_t * 3)(ctypes.addressof(name), 7, 7))
+numbers = [cpp._ZNSt13random_device9_M_getvalEv(device) for _ in range(3)]
+assert len(set(numbers)) == 3
+print(numbers, file=sys.stderr)";
+    let folder = folder_with_node("import json, sys", device);
+    assert_says(&folder.run(ECHO), 0, &[]);
+}
+
+#[test]
 #[ignore = "needs python3 and user namespaces"]
 fn a_refused_call_is_unknown() {
     let handler = "import ctypes; ctypes.CDLL(None).unshare(0)";

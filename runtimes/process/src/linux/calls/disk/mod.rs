@@ -20,6 +20,7 @@ mod mirror;
 mod names;
 mod outside;
 mod owners;
+mod random_device;
 mod status;
 mod xattrs;
 
@@ -175,7 +176,7 @@ impl Supervisor {
             Sysno::flock => self.lock_whole_file(call),
             Sysno::getdents64 => self.list_folder(call),
             Sysno::statfs | Sysno::fstatfs => self.describe_file_system(call),
-            Sysno::mmap => self.map(call),
+            Sysno::mmap => self.map(call).map(|pass| self.map_random_device(call).unwrap_or(pass)),
             Sysno::mprotect => self.make_writable(call),
             Sysno::msync => self.sync_mappings(call),
             Sysno::execve | Sysno::execveat => Err(self.load_program(call).err()?),
