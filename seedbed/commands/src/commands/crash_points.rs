@@ -67,7 +67,6 @@ struct PointCounts {
     points: u64,
     skipped: u64,
     tried: u64,
-    #[serde(skip)]
     pass: u64,
     fail: u64,
     unknown: u64,

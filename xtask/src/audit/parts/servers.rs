@@ -1,7 +1,5 @@
 //! The real servers and stores in `examples/real` pass, fail and replay as their files say.
 
-use std::path::Path;
-
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde_json::json;
@@ -38,18 +36,18 @@ const REPEATED: [&str; 8] = [
     "rabbitmq/confirms",
 ];
 
-/// The settings of SQLite that get a crash at every point, each with a workload and its result.
-const CRASHED: [(&str, &str, Exit); 10] = [
-    ("sqlite/extra", "g-set", Exit::Success),
-    ("sqlite/extra", "pn-counter", Exit::Success),
-    ("sqlite/extra", "lin-kv", Exit::Success),
-    ("sqlite/extra", "txn-list-append", Exit::Success),
-    ("sqlite/extra", "txn-rw-register", Exit::Success),
-    ("sqlite/wal-full", "g-set", Exit::Success),
-    ("sqlite/full", "g-set", Exit::Violated),
-    ("sqlite/normal", "g-set", Exit::Violated),
-    ("sqlite/wal-normal", "g-set", Exit::Violated),
-    ("sqlite/off", "g-set", Exit::Violated),
+/// The settings of SQLite that get crash points, each with a workload and whether it is durable.
+const CRASHED: [(&str, &str, bool); 10] = [
+    ("sqlite/extra", "g-set", true),
+    ("sqlite/extra", "pn-counter", true),
+    ("sqlite/extra", "lin-kv", true),
+    ("sqlite/extra", "txn-list-append", true),
+    ("sqlite/extra", "txn-rw-register", true),
+    ("sqlite/wal-full", "g-set", true),
+    ("sqlite/full", "g-set", false),
+    ("sqlite/normal", "g-set", false),
+    ("sqlite/wal-normal", "g-set", false),
+    ("sqlite/off", "g-set", false),
 ];
 
 pub fn units() -> Result<Vec<Unit>> {
@@ -148,25 +146,37 @@ fn repeat_under_load(run: &UnitRun) -> Result<()> {
     })
 }
 
-fn check_sqlite(run: &UnitRun) -> Result<()> {
-    for (name, workload, exit) in run.turn.share_of(CRASHED) {
-        crash_at_each_point(&run.seedbed, name, workload, exit)?;
-    }
-    Ok(())
+/// The result of `run --crash-points`.
+#[derive(Debug, Deserialize)]
+struct CrashCounts {
+    pass: u64,
+    fail: u64,
+    unknown: u64,
 }
 
-fn crash_at_each_point(seedbed: &Path, name: &str, workload: &str, exit: Exit) -> Result<()> {
-    let example = Example::prepare(seedbed, name)?;
-    // The short timeout leaves time for a write after two crashes.
-    let load = json!([{ workload: { "clients": 2, "rate": "20/s", "timeout": "50ms" } }]);
-    let run = example
-        .run()
-        .args(["--crash-points", "--set", "faults=[]", "--set", "end.heal_at=400ms"])
-        .args(["--set", &format!("params.workload={workload}")])
-        .args(["--set", &format!("workloads={load}")]);
-    // Only a pass needs all of the thousands of crashes during recovery.
-    let run = if matches!(exit, Exit::Violated) { run.args(["--for", "2m"]) } else { run };
-    let output = expect_exit(run, exit)?;
-    println!("{}", output.lines().last().unwrap_or_default());
+/// All crashes during recovery would take too long. They run in a random order, so each fresh seed
+/// gives another fair sample of them.
+fn check_sqlite(run: &UnitRun) -> Result<()> {
+    for (name, workload, is_durable) in run.turn.share_of(CRASHED) {
+        let example = Example::prepare(&run.seedbed, name)?;
+        // The short timeout leaves time for a write after two crashes.
+        let load = json!([{ workload: { "clients": 2, "rate": "20/s", "timeout": "50ms" } }]);
+        let crash = example
+            .run()
+            .args(["--crash-points", "--set", "faults=[]", "--set", "end.heal_at=400ms"])
+            .args(["--set", &format!("params.workload={workload}")])
+            .args(["--set", &format!("workloads={load}")]);
+        if !is_durable {
+            expect_exit(crash.args(["--for", "20s"]), Exit::Violated)?;
+            continue;
+        }
+        let crash = crash.args(["--for", "1m", "--seed", &run.first_seed.to_string()]);
+        eprintln!("$ {crash}");
+        let output = crash.args(["--format", "json"]).ignore_status().read()?;
+        let counts: CrashCounts = serde_json::from_str(&output).context(output.clone())?;
+        println!("{name} with {workload}: {counts:?}");
+        let has_passed = counts.pass > 0 && counts.fail == 0 && counts.unknown == 0;
+        ensure!(has_passed, "{name} must survive each crash");
+    }
     Ok(())
 }
