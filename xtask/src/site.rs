@@ -4,7 +4,6 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use regex_lite::Regex;
-use walkdir::WalkDir;
 use xshell::{Shell, cmd};
 
 use crate::links::{files_below, links_of};
@@ -83,17 +82,26 @@ fn write_failure_page(shell: &Shell, arguments: &[String], page: &Path) -> Resul
     Ok(shell.write_file(page, shell.read_file(written)?)?)
 }
 
-/// Copies a file or folder of the repository to the same place in the site, if it exists.
+/// Copies a file or folder of the repository to the same place in the site, without the files
+/// that git ignores. An example's folder may have gigabytes of those.
 fn copy_into(shell: &Shell, site: &Path, original: &Path) -> Result<()> {
     if !original.exists() {
         return Ok(());
     }
-    for entry in WalkDir::new(original) {
-        let file = entry?.into_path();
-        if file.is_file() {
-            let copy = site.join(file.strip_prefix(crate::root())?);
-            shell.write_file(copy, shell.read_binary_file(&file)?)?;
-        }
+    let list = cmd!(shell, "git ls-files -z --cached --others --exclude-standard -- {original}");
+    for file in list.read()?.split_terminator('\0') {
+        shell.write_file(site.join(file), shell.read_binary_file(file)?)?;
     }
     Ok(())
+}
+
+#[test]
+fn the_summary_lists_each_page() {
+    let docs = crate::root().join("docs");
+    let summary = std::fs::read_to_string(docs.join("SUMMARY.md")).unwrap();
+    for page in files_below(&docs, "md").unwrap() {
+        let path = page.strip_prefix(&docs).unwrap().to_string_lossy().replace('\\', "/");
+        let is_listed = path == "SUMMARY.md" || summary.contains(&format!("]({path})"));
+        assert!(is_listed, "add {path} to docs/SUMMARY.md");
+    }
 }
