@@ -192,6 +192,12 @@ fn restarts_do_not_revive_a_dead_member() {
     passing_saved("heartbeat", 20_816_000_164);
 }
 
+/// A host forgets a member that is only cut off. It hears of that member just after its crash.
+#[test]
+fn a_member_that_was_forgotten_while_it_ran_may_be_rediscovered() {
+    passing_saved("swim", 104_607_057_000_592);
+}
+
 /// The low count of a restarted member reaches a host only after the member's next crash.
 #[test]
 fn a_forgotten_member_may_return_in_a_new_incarnation() {

@@ -14,15 +14,20 @@ struct Tombstone {
     version: u64,
     /// Whether the host has forgotten that the member existed.
     is_forgotten: bool,
+    /// Whether the member was still running when the host marked it.
+    is_premature: bool,
 }
 
 /// A host marks a dead member alive again only after it sees a newer version from that member, or
 /// after the member reboots (Das et al. 2002, section 4.2; andydunstall/piko#314).
 ///
 /// Within the contract, the invariant holds if hosts remember dead members for longer than any
-/// outage lasts. A host that has forgotten a member may rediscover it if the member is running, or
-/// has restarted since the host last marked it alive. Its versions may then be low, so the
-/// invariant cannot tell that first rediscovery from stale gossip.
+/// outage lasts. A host that has forgotten a member may rediscover it in two cases:
+///
+/// - The member was running when the host marked it. The tombstone can then expire at any time,
+///   even just before a real crash that the peers have not noticed yet.
+/// - The member has restarted since the host last marked it alive. Its versions may then be low, so
+///   the invariant cannot tell that first rediscovery from stale gossip.
 pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>> {
     // Keyed by observer, then by member.
     let mut tombstones: HostMap<HostMap<Tombstone>> = HostMap::default();
@@ -52,10 +57,12 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                 let tombstones = tombstones.get_or_insert_with(host, HostMap::default);
                 if !status.is_live() {
                     let tombstone = tombstones.get_or_insert_with(member, Tombstone::default);
+                    let is_running = world.node(member).is_some();
                     // A running member that was forgotten may have restarted with low versions.
-                    if tombstone.is_forgotten && world.node(member).is_some() {
+                    if tombstone.is_forgotten && is_running {
                         *tombstone = Tombstone::default();
                     }
+                    tombstone.is_premature |= is_running;
                     tombstone.version = version.max(tombstone.version);
                     tombstone.is_forgotten = status == MemberStatus::Forgotten;
                     return Ok(());
@@ -65,8 +72,8 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
                     is_new_incarnation = hosts.insert(host);
                 }
                 if let Some(tombstone) = tombstones.remove(member) {
-                    let is_running = world.node(member).is_some();
-                    let may_return = tombstone.is_forgotten && (is_running || is_new_incarnation);
+                    let may_return =
+                        tombstone.is_forgotten && (tombstone.is_premature || is_new_incarnation);
                     ensure(version > tombstone.version || may_return, || {
                         let message = format!(
                             "{host} changed {member} from dead to {status} without a newer \
