@@ -356,7 +356,7 @@ fn unused_parts(prefix: &str) -> Vec<Exemption> {
     let mut all = Gfs::embedded_exemptions(&format!("{prefix}{GFS}"));
     all.extend(chubby::raft_exemptions(&format!("{prefix}{CHUBBY}/")));
     let request = format!("{prefix}{CHUBBY}/store");
-    let reply = format!("{prefix}{CHUBBY}/stored");
+    let reply = format!("{prefix}{CHUBBY}/store-reply");
     all.push(Exemption::unused_part(
         &["write-fenced", &request, &reply],
         "Bigtable does not use Chubby's guarded store",
