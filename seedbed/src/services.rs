@@ -82,7 +82,7 @@
 //! |---|---|---|
 //! | `ctx.reply(id, result)` | The operation took effect. | ends as `ok` |
 //! | `ctx.try_elsewhere(id, hint)` | This attempt will never take effect. | goes to another host |
-//! | `ctx.reject(id)` | No host will execute it. | ends as `fail`, or `info` if in doubt |
+//! | `ctx.reject(id)` | No host has executed it, and none will. | ends as `fail` |
 //! | nothing | The outcome is unknown. | is retried, or ends as `info` |
 //!
 //! - **Unsupported operations.** Reject them. A scenario need not use every operation.

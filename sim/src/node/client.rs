@@ -42,6 +42,21 @@ pub trait Workload<S: Service> {
         rng: &mut Rng,
     ) -> Next<S::Op>;
 
+    /// Returns an operation that repeats `last`, which has timed out in a quiet period. Only services
+    /// without retries need this. The history gets a new operation, so a value that must be unique
+    /// needs a replacement.
+    ///
+    /// A run fails if no repetition ever gets an answer. With `None`, the client calls `next`.
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        last: (&S::Op, &Outcome<S::Ret>),
+        rng: &mut Rng,
+    ) -> Option<(S::Op, Target)> {
+        let _ = (client, last, rng);
+        None
+    }
+
     /// Returns a final operation that only this client runs, or `None` if it has finished. These
     /// operations follow those that all clients run, and the client repeats each until it succeeds.
     ///
@@ -198,6 +213,14 @@ pub trait AnyWorkload {
         rng: &mut Rng,
     ) -> Next<Value>;
 
+    /// The same as [`Workload::repeat`].
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        last: &(Value, Outcome<Value>),
+        rng: &mut Rng,
+    ) -> Option<(Value, Target)>;
+
     /// The same as [`Workload::next_final`].
     fn next_final(
         &mut self,
@@ -222,6 +245,17 @@ impl<S: Service> AnyWorkload for Box<dyn Workload<S>> {
             Next::Wait(time) => Next::Wait(time),
             Next::Done => Next::Done,
         }
+    }
+
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        (op, outcome): &(Value, Outcome<Value>),
+        rng: &mut Rng,
+    ) -> Option<(Value, Target)> {
+        let outcome = outcome.clone().map(|ret| ret.get::<S::Ret>().clone());
+        let (op, target) = (**self).repeat(client, (op.get::<S::Op>(), &outcome), rng)?;
+        Some((Value::new(op), target))
     }
 
     fn next_final(

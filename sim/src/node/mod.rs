@@ -331,9 +331,11 @@ pub enum Answer<R> {
         /// A host to try next, usually the presumed leader.
         hint: Option<NodeId>,
     },
-    /// The operation did not take effect, and every other host would reject it too.
+    /// The operation did not take effect, and every other host would reject it too. The client
+    /// believes this even after a lost attempt.
     Rejected,
-    /// The host cannot tell whether the operation will take effect.
+    /// The host cannot tell whether the operation takes effect. That is also the answer to a retry
+    /// whose session has expired.
     Unknown,
     /// This attempt returned the value, but the host does not deduplicate retries. If an earlier
     /// attempt may have taken effect, the operation ends `info`.

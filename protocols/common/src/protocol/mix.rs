@@ -29,8 +29,33 @@ pub struct OperationMix<S: Service, K = u64> {
     is_sticky: bool,
 }
 
-/// Returns an operation, or `None` to make the client try the next choice.
-type Choice<S, K> = Box<dyn Fn(&mut ClientState<'_, S, K>) -> Option<<S as Service>::Op>>;
+/// One kind of operation.
+enum Choice<S: Service, K> {
+    /// A new operation. Without a `share`, a client always picks it.
+    New { share: Option<Probability>, make: MakeOperation<S, K> },
+    /// An operation on a kept value.
+    OfKept { share: Probability, make: Box<dyn Fn(K) -> S::Op> },
+}
+
+type MakeOperation<S, K> = Box<dyn Fn(&mut ClientState<'_, S, K>) -> <S as Service>::Op>;
+
+impl<S: Service, K> Choice<S, K> {
+    /// Returns an operation, or `None` to make the client try the next choice.
+    fn pick(&self, client: &mut ClientState<'_, S, K>) -> Option<S::Op> {
+        match self {
+            Choice::New { share, make } => {
+                share.is_none_or(|share| client.rng.chance(share)).then(|| make(client))
+            }
+            Choice::OfKept { share, make } => {
+                if client.kept.is_empty() || !client.rng.chance(*share) {
+                    return None;
+                }
+                let index = client.rng.below(client.kept.len() as u64) as usize;
+                Some(make(client.kept.swap_remove(index)))
+            }
+        }
+    }
+}
 
 /// The state of a client when it chooses its next operation. See [`OperationMix`] for an example.
 pub struct ClientState<'a, S: Service, K = u64> {
@@ -73,7 +98,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         target: Target,
         make: impl Fn(&mut ClientState<'_, S, K>) -> S::Op + 'static,
     ) -> Self {
-        self.or(target, move |client| client.rng.chance(share).then(|| make(client)))
+        self.or(target, Choice::New { share: Some(share), make: Box::new(make) })
     }
 
     /// Like [`Self::share`], but the operation removes and uses a random value from
@@ -84,13 +109,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         target: Target,
         make: impl Fn(K) -> S::Op + 'static,
     ) -> Self {
-        self.or(target, move |client| {
-            if client.kept.is_empty() || !client.rng.chance(share) {
-                return None;
-            }
-            let index = client.rng.below(client.kept.len() as u64) as usize;
-            Some(make(client.kept.swap_remove(index)))
-        })
+        self.or(target, Choice::OfKept { share, make: Box::new(make) })
     }
 
     /// Adds the fallback operation.
@@ -99,15 +118,11 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         target: Target,
         make: impl Fn(&mut ClientState<'_, S, K>) -> S::Op + 'static,
     ) -> Self {
-        self.or(target, move |client| Some(make(client)))
+        self.or(target, Choice::New { share: None, make: Box::new(make) })
     }
 
-    fn or(
-        mut self,
-        target: Target,
-        choice: impl Fn(&mut ClientState<'_, S, K>) -> Option<S::Op> + 'static,
-    ) -> Self {
-        self.choices.push((target, Box::new(choice)));
+    fn or(mut self, target: Target, choice: Choice<S, K>) -> Self {
+        self.choices.push((target, choice));
         self
     }
 
@@ -128,7 +143,7 @@ impl<S: Service, K: 'static> OperationMix<S, K> {
         let is_sticky = self.is_sticky;
         let mix = Rc::new(self);
         let plan = WorkloadPlan::new(clients, config, move |_| {
-            Box::new(MixClient { mix: mix.clone(), count: 0, kept: Vec::new() })
+            Box::new(MixClient { mix: mix.clone(), count: 0, kept: Vec::new(), latest: None })
         });
         WorkloadPlan { is_sticky, ..plan }
     }
@@ -138,6 +153,8 @@ struct MixClient<S: Service, K> {
     mix: Rc<OperationMix<S, K>>,
     count: u64,
     kept: Vec<K>,
+    /// The index of the latest choice, and the target of its operation.
+    latest: Option<(usize, Target)>,
 }
 
 impl<S: Service, K> Workload<S> for MixClient<S, K> {
@@ -147,22 +164,38 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
         last: Option<(&S::Op, &Outcome<S::Ret>)>,
         rng: &mut Rng,
     ) -> Next<S::Op> {
-        let MixClient { mix, count, kept } = self;
+        let MixClient { mix, count, kept, latest } = self;
         if let Some((op, Outcome::Ok(ret))) = last
             && let Some(value) = (mix.keep)(op, ret)
         {
             kept.push(value);
         }
         let mut state = ClientState { number: client.number, rng, last, kept, count };
-        for (target, choice) in &mix.choices {
-            let Some(op) = choice(&mut state) else { continue };
-            if mix.is_sticky {
-                let own_host = client.members[client.number as usize % client.members.len()];
-                return Next::Invoke(op, Target::Preferred(own_host));
-            }
-            return Next::Invoke(op, *target);
+        for (index, (target, choice)) in mix.choices.iter().enumerate() {
+            let Some(op) = choice.pick(&mut state) else { continue };
+            let target = if mix.is_sticky {
+                Target::Preferred(client.members[client.number as usize % client.members.len()])
+            } else {
+                *target
+            };
+            *latest = Some((index, target));
+            return Next::Invoke(op, target);
         }
         Next::Done
+    }
+
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        last: (&S::Op, &Outcome<S::Ret>),
+        rng: &mut Rng,
+    ) -> Option<(S::Op, Target)> {
+        let MixClient { mix, count, kept, latest } = self;
+        let (index, target) = (*latest)?;
+        // A kept value serves only one operation.
+        let (_, Choice::New { make, .. }) = &mix.choices[index] else { return None };
+        let mut state = ClientState { number: client.number, rng, last: Some(last), kept, count };
+        Some((make(&mut state), target))
     }
 }
 

@@ -64,7 +64,7 @@ impl ClientDriver<'_> {
         self.pool.outgoing.take()
     }
 
-    fn client_rng(&mut self, number: u32) -> &mut Rng {
+    pub(super) fn client_rng(&mut self, number: u32) -> &mut Rng {
         let streams = &self.core.shared.streams;
         let client = &mut self.pool.clients[number as usize];
         client
@@ -115,11 +115,14 @@ impl ClientDriver<'_> {
 
     /// Starts the client's next action if it is idle.
     pub(super) fn advance(&mut self, number: u32) {
-        let client = &mut self.pool.clients[number as usize];
+        let client = &self.pool.clients[number as usize];
         if client.current.is_some() {
             return;
         }
-        match &mut client.state {
+        if client.needs_answer_since.is_some() && self.repeat_operation(number) {
+            return;
+        }
+        match &mut self.pool.clients[number as usize].state {
             ClientState::Working => self.ask_program(number),
             ClientState::Finishing(progress) => match self.pool.finals.get(progress.step) {
                 Some(FinalStep::Ask(op, target)) => {
@@ -177,6 +180,7 @@ impl ClientDriver<'_> {
             }
             Next::Done => {
                 client.due.clear();
+                client.needs_answer_since = None;
                 client.state = ClientState::Done;
             }
         }
@@ -193,10 +197,8 @@ impl ClientDriver<'_> {
         let now = self.core.now;
         let client = &mut self.pool.clients[number as usize];
         client.begun += 1;
-        if !client.is_repeating() {
-            let Attempts { hosts, sent, refused, undecided, detour } = &mut client.attempts;
-            hosts.clear();
-            (*sent, *refused, *undecided, *detour) = (0, 0, 0, 0);
+        if !client.is_repeating() && client.needs_answer_since.is_none() {
+            client.attempts.clear();
         }
         let id = OpId { client: NodeId::client(number), number: client.begun };
         let least = client.resumption.map_or(Duration::ZERO, |resumption| resumption.timeout);
@@ -204,8 +206,12 @@ impl ClientDriver<'_> {
             ClientState::Finishing(progress) => (progress.timeout, progress.timeout),
             _ => (client.config.timeout.max(least), client.config.attempt_timeout.max(least / 2)),
         };
-        let deadline = now + timeout;
         let key = RecordKey { op: id, generation: client.generation, last };
+        self.note_quiet_period(number);
+        let deadline = match self.pool.retry {
+            Retry::Never => now + self.adapt_timeout(number, timeout),
+            Retry::SameOperation => now + timeout,
+        };
         let event = HistoryEvent::Invoke { op: op.clone(), intended };
         self.history.record(self.core, self.nodes, key, event);
         let client = &mut self.pool.clients[number as usize];
@@ -263,7 +269,7 @@ impl ClientDriver<'_> {
                 op: id.number,
                 attempt,
             });
-            self.core.push_internal(self.core.now + pause, retry);
+            self.core.push_internal(self.core.now + self.adapt_timeout(number, pause), retry);
         }
         let streams = &self.core.shared.streams;
         let network = &mut self.pool.clients[number as usize].network;
@@ -302,16 +308,14 @@ impl ClientDriver<'_> {
             Answer::Done(_) => {}
         }
         match answer {
-            Answer::DoneWithoutDedup(_) | Answer::Rejected if doubtful => {
-                self.end(number, Outcome::Info);
-            }
+            Answer::DoneWithoutDedup(_) if doubtful => self.end_with_answer(number, Outcome::Info),
             Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
                 self.pool.clients[number as usize].believed_leader = Some(from);
                 self.note_result(from, last);
-                self.end(number, Outcome::Ok(ret));
+                self.end_with_answer(number, Outcome::Ok(ret));
             }
             Answer::TryElsewhere { hint } => self.refused(number, from, hint),
-            Answer::Rejected => self.end(number, Outcome::Fail),
+            Answer::Rejected => self.end_with_answer(number, Outcome::Fail),
             Answer::Unknown => self.on_unknown_outcome(number, from),
         }
     }
@@ -331,7 +335,7 @@ impl ClientDriver<'_> {
         }
         if let (Target::Host(_), doubtful) = (current.target, current.doubtful) {
             let outcome = if doubtful { Outcome::Info } else { Outcome::Fail };
-            return self.end(number, outcome);
+            return self.end_with_answer(number, outcome);
         }
         self.retry_later(number);
     }
@@ -424,6 +428,9 @@ impl ClientDriver<'_> {
         // If hosts have refused the operation, a longer timeout would not have helped.
         let is_unanswered_final = current.last && current.waiting;
         self.core.event(tag::TIMEOUT | u64::from(number), op);
+        if self.extend_timeout(number, op) {
+            return;
+        }
         self.end(number, if undecided { Outcome::Info } else { Outcome::Fail });
         if let Some(completion) = self.history.records.last_mut() {
             completion.timed_out = true;
@@ -436,6 +443,12 @@ impl ClientDriver<'_> {
         }
     }
 
+    /// A host has said how the current operation has ended.
+    fn end_with_answer(&mut self, number: u32, outcome: Outcome<Value>) {
+        self.pool.clients[number as usize].needs_answer_since = None;
+        self.end(number, outcome);
+    }
+
     /// Completes the current operation and schedules the client's next action.
     fn end(&mut self, number: u32, outcome: Outcome<Value>) {
         let client = &mut self.pool.clients[number as usize];
@@ -445,8 +458,9 @@ impl ClientDriver<'_> {
         let key = RecordKey { op: current.id, generation: client.generation, last: current.last };
         self.history.record_end(self.core, self.nodes, key, outcome.clone());
         let client = &mut self.pool.clients[number as usize];
-        let mut pauses = false;
-        if let ClientState::Finishing(progress) = &mut client.state {
+        let will_repeat = client.needs_answer_since.is_some();
+        let mut pauses = will_repeat;
+        if !will_repeat && let ClientState::Finishing(progress) = &mut client.state {
             let (now, is_ok) = (self.core.now, matches!(outcome, Outcome::Ok(_)));
             if !current.last {
                 progress.since = now;

@@ -5,6 +5,7 @@ pub(crate) mod driver;
 pub(crate) mod final_operations;
 mod phases;
 pub(crate) mod progress;
+mod quiet;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Debug;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use crate::kernel::clients::final_operations::{FinalProgress, FinalStep};
 use crate::kernel::clients::phases::Resumption;
+use crate::kernel::clients::quiet::QuietWindow;
 use crate::node::Retry;
 use crate::node::client::{AnyWorkload, ClientConfig, Outcome, Target};
 use crate::util::id::{NodeId, OpId};
@@ -25,6 +27,7 @@ pub(crate) struct ClientPool {
     clients: Vec<Client>,
     /// The periods in which no workload starts an operation.
     silences: Vec<Range<SimTime>>,
+    quiet: QuietWindow,
     /// The final operations of every client, after the heal.
     finals: Vec<FinalStep>,
     /// The hosts that have answered a final operation with a result.
@@ -45,6 +48,7 @@ impl ClientPool {
         ClientPool {
             clients: Vec::new(),
             silences: Vec::new(),
+            quiet: QuietWindow::default(),
             finals: Vec::new(),
             final_repliers: BTreeSet::new(),
             workloads_ended: None,
@@ -78,7 +82,8 @@ impl ClientPool {
         // Without retries, the last operation of the workload may be lost. The client then only
         // waits for its own timeout, however healthy the hosts are.
         let is_in_workload = client.current.as_ref().is_some_and(|current| !current.last);
-        if is_in_workload && self.retry == Retry::Never { now } else { progress.since }
+        let tries_again = self.retry != Retry::Never || client.needs_answer_since.is_some();
+        if is_in_workload && !tries_again { now } else { progress.since }
     }
 }
 
@@ -106,6 +111,8 @@ struct Client {
     /// The workload's latest operation that has ended.
     last: Option<(Value, Outcome<Value>)>,
     last_final: Option<(Value, Outcome<Value>)>,
+    /// Present while the client repeats an operation of a quiet period.
+    needs_answer_since: Option<SimTime>,
     has_program_ended: bool,
     resumption: Option<Resumption>,
     /// The backlog of start times that the open loop has scheduled.
@@ -133,6 +140,7 @@ impl Client {
             current: None,
             last: None,
             last_final: None,
+            needs_answer_since: None,
             has_program_ended: false,
             resumption: None,
             due: VecDeque::new(),
@@ -153,7 +161,7 @@ impl Client {
     }
 }
 
-/// Counts the attempts of a client's operation, across all repetitions of a final operation.
+/// Counts the attempts of a client's operation, across all of its repetitions.
 #[derive(Default)]
 struct Attempts {
     /// The first few hosts that were asked.
@@ -164,6 +172,14 @@ struct Attempts {
     undecided: u64,
     /// The number of the latest period of refusals that has had its detour.
     detour: u64,
+}
+
+impl Attempts {
+    fn clear(&mut self) {
+        let mut hosts = std::mem::take(&mut self.hosts);
+        hosts.clear();
+        *self = Attempts { hosts, ..Attempts::default() };
+    }
 }
 
 enum ClientState {
@@ -186,7 +202,7 @@ struct PendingOperation {
     attempt_timeout: Duration,
     target: Target,
     asked: NodeId,
-    /// True once an attempt has an unknown outcome. The operation can then end only `ok` or `info`.
+    /// True once an attempt has an unknown outcome. Only a rejection can then make it `fail`.
     doubtful: bool,
     /// True while an attempt awaits its reply.
     waiting: bool,

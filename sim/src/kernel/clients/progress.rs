@@ -29,6 +29,13 @@ impl<'a> ClientProgress<'a> {
         self.pool.clients.iter().all(|client| matches!(client.state, ClientState::Finished))
     }
 
+    /// A client that still repeats an operation of a quiet period; see
+    /// [`require_answers`](crate::control::ClientDriver::require_answers).
+    pub fn unanswered_client(self) -> Option<NodeId> {
+        let index = self.pool.clients.iter().position(|client| client.needs_answer_since.is_some());
+        Some(NodeId::client(index? as u32))
+    }
+
     /// The unfinished client that has gone longest without progress. `None` if all have finished.
     pub fn unfinished_client(self) -> Option<UnfinishedClient> {
         let clients = (0..).map(NodeId::client).zip(&self.pool.clients);
@@ -44,8 +51,11 @@ impl<'a> ClientProgress<'a> {
     }
 
     fn describe_wait(self, id: NodeId, client: &Client) -> String {
-        let repeated =
-            client.last_final.as_ref().filter(|_| client.is_repeating()).map(|(op, _)| op);
+        let repeated = match client.needs_answer_since {
+            Some(_) => client.last.as_ref(),
+            None => client.last_final.as_ref().filter(|_| client.is_repeating()),
+        };
+        let repeated = repeated.map(|(op, _)| op);
         let Some(op) = client.current.as_ref().map(|current| &current.op).or(repeated) else {
             return format!("{id} has not begun its next final operation");
         };
