@@ -19,6 +19,7 @@ pub(super) enum Section {
     Checks,
     Workloads,
     Silences,
+    QuietPeriods,
     Measures,
 }
 

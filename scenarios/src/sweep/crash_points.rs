@@ -82,7 +82,15 @@ impl<'a> CrashPoints<'a> {
     /// Says why an extra crash would make the scenario unfair to its protocol.
     pub fn new(runner: &'a RegistryRunner, unit: &Unit, seed: u64) -> Result<Self, String> {
         let is_generated = unit.scenario.template.is_some();
-        let unit = unit.for_seed(seed);
+        let mut unit = unit.for_seed(seed);
+        // A quiet period would cancel the crash that waits for its point.
+        if !unit.scenario.quiet_periods.is_empty() {
+            let json =
+                edited(&unit.json, &unit.scenario, &|scenario| scenario.quiet_periods.clear());
+            let changed = runner.prepare(&json, &unit.protocol);
+            let Unit { scenario, json, .. } = changed.ok_or("remove `quiet_periods`")?;
+            unit = Unit { scenario, json, ..unit };
+        }
         let scenario = &unit.scenario;
         let heal_at = scenario.end.as_ref().and_then(|end| end.heal_at);
         let is_plain = scenario.script.is_empty() && scenario.search.is_empty();

@@ -174,6 +174,9 @@ impl FaultPeriod {
         for silence in &scenario.silences {
             period.add(silence.at.duration(), silence.duration.duration());
         }
+        for quiet in &scenario.quiet_periods {
+            period.add(quiet.at.duration(), Duration::ZERO);
+        }
         for action in &scenario.actions {
             period.add(action.at.duration(), Duration::ZERO);
         }

@@ -144,6 +144,9 @@ pub struct Scenario {
     /// A milestone before which no entry of `faults` fires. Their times and `end.heal_at` then
     /// count from that milestone, and not from the start of the run.
     pub faults_after: Option<String>,
+    /// Periods without faults, in which each client must get an answer.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub quiet_periods: Vec<QuietPeriod>,
     /// The stages of a search over schedules. The search starts when the hosts have booted. A
     /// `script` or an `end` continues the run afterwards, in simulated time.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -247,6 +250,20 @@ pub struct Silence {
     /// The start, counted from the start of the run.
     pub at: Nanos,
     /// The length.
+    #[serde(rename = "for")]
+    pub duration: Nanos,
+}
+
+/// A break in the faults, with a check of progress. All active faults end, and each client repeats
+/// its operation until a host answers it. The period lasts until then. Later faults, later periods
+/// and the heal are postponed by its length. If a client gets no answer, the heal comes at once
+/// instead, so that no later fault can repair the stall.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct QuietPeriod {
+    /// The start, counted like the times of faults.
+    pub at: Nanos,
+    /// The least length. Each operation that is pending in this time needs an answer.
     #[serde(rename = "for")]
     pub duration: Nanos,
 }

@@ -26,6 +26,7 @@ pub(super) fn check(root: &Cursor<'_>) {
     check_inputs(&root.key("inputs"));
     check_workloads(&root.key("workloads"));
     check_silences(&root.key("silences"));
+    check_quiet_periods(&root.key("quiet_periods"));
     if let Some(end) = &scenario.end {
         check_end(end, &root.key("end"));
     }
@@ -51,12 +52,35 @@ fn check_silences(at: &Cursor<'_>) {
     }
 }
 
+fn check_quiet_periods(at: &Cursor<'_>) {
+    let scenario = at.scenario;
+    if scenario.quiet_periods.is_empty() {
+        return;
+    }
+    if !scenario.script.is_empty() || !scenario.search.is_empty() {
+        return at.key_error("`quiet_periods` cannot be combined with `script` or `search`", None);
+    }
+    let Some(end) = &scenario.end else { return };
+    let (Some(heal_at), None) = (end.heal_at, &end.heal_when) else {
+        return at.key_error("`quiet_periods` needs `end.heal_at`, without `heal_when`", None);
+    };
+    for (period, at) in at.each(&scenario.quiet_periods) {
+        at.key("for").error_if(period.duration.0 == 0, "`for` must be greater than 0");
+        if period.at >= heal_at {
+            let start = period.at;
+            at.key("at")
+                .error(format!("`at` is {start}, but must be before `heal_at` ({heal_at})"));
+        }
+    }
+}
+
 fn check_reseeds(at: &Cursor<'_>) {
     let over = at.scenario.end.as_ref().and_then(|end| match end.shape() {
         EndShape::Heal { at, settle } => Some(Nanos(at.0.saturating_add(settle?.0))),
         EndShape::Milestone { at_most, .. } => Some(at_most),
     });
-    let over = over.filter(|_| at.scenario.faults_after.is_none());
+    let is_fixed = at.scenario.faults_after.is_none() && at.scenario.quiet_periods.is_empty();
+    let over = over.filter(|_| is_fixed);
     for (reseed, at) in at.each(&at.scenario.reseeds) {
         if let Some(over) = over.filter(|over| reseed.at >= *over) {
             let message =

@@ -210,9 +210,13 @@ impl<'a> Driver<'a> {
 
     /// Offers a wake-up to the injector, then to the properties, and then to the agenda.
     fn on_wake(&mut self, tag: u64) -> Result<(), RunEnd> {
-        let was_healed = self.injector.healed;
+        let (was_healed, planned_heal) = (self.injector.healed, self.injector.heal_at);
         // The quickstart's crash, partition and heal all happen in this call.
         self.injector.on_wake(tag, self.world);
+        // A quiet period moves the heal.
+        if self.injector.heal_at != planned_heal {
+            self.ending.at = self.settled_at();
+        }
         let is_heal = self.injector.healed && !was_healed;
         for property in self.properties {
             property.on_wake(self, Alarm(tag))?;
@@ -243,7 +247,7 @@ impl<'a> Driver<'a> {
             self.start_faults();
         } else if let Some(reached) = self.agenda.heal_watch.take_if(|known| known.id == watch) {
             if !self.injector.healed {
-                self.injector.heal_early(&reached.name, self.world);
+                self.injector.heal_early(format!("`{}`", reached.name), self.world);
                 self.ending.at = self.settled_at();
             }
         } else {

@@ -54,7 +54,7 @@ impl FaultInjector {
     /// Whether a stop, the new fault, or an earlier one without a duration keeps the host down.
     fn stays_down(&self, host: NodeId, earlier: u64) -> bool {
         let expires = |number: u64| {
-            let mut actions = self.agenda.values();
+            let mut actions = self.agenda.values().map(|entry| &entry.action);
             actions.any(|action| matches!(action, Action::Release { active } if *active == number))
         };
         let is_held = self.active.iter().any(|(number, fault)| {

@@ -18,6 +18,7 @@ mod partitions;
 mod phases;
 mod plan;
 mod priorities;
+mod quiet;
 mod random;
 mod random_targets;
 mod rare_events;
@@ -44,6 +45,7 @@ pub(crate) use self::fire::Attempt;
 use self::holds::ActiveFault;
 pub(crate) use self::holds::{Span, join_cut, list};
 use self::plan::FaultState;
+pub(crate) use self::quiet::QuietPeriods;
 use self::random::Draw;
 use self::rare_events::EventWatch;
 use self::triggered::{EVENT_TAG, Strike};
@@ -53,8 +55,8 @@ use crate::setup::topology::Topology;
 use crate::trace::recording::FaultSource;
 use crate::world::World;
 use seedbed_format::{
-    self as format, ContractMode, Every, FaultKind, FaultSpec, Nanos, Placement, Scenario,
-    SequenceStep,
+    self as format, ContractMode, Every, FaultKind, FaultSpec, Nanos, Placement, QuietPeriod,
+    Scenario, SequenceStep,
 };
 
 /// The time that a fault waits for its selector to match a host.
@@ -109,8 +111,18 @@ enum Action {
     Phases { active: u64 },
     /// Assign link priorities. Assignments are numbered from 0.
     Prioritize(u32),
+    /// Begin a quiet period.
+    Quiet(QuietPeriod),
+    /// End the quiet period, if the clients have their answers.
+    CheckProgress,
     /// The final heal.
     Heal,
+}
+
+/// An entry of the agenda.
+struct Scheduled {
+    at: SimTime,
+    action: Action,
 }
 
 /// The fault scheduler of one run.
@@ -122,7 +134,7 @@ pub(crate) struct FaultInjector {
     /// Indexed by fault id. Invariant: the steps of a sequence directly follow the sequence.
     faults: Vec<FaultState>,
     /// The scheduled actions, by the tag of their wake-up.
-    agenda: BTreeMap<u64, Action>,
+    agenda: BTreeMap<u64, Scheduled>,
     /// After the final heal, only the wake-ups with a later tag count. `None` means that none does.
     resumed_after: Option<u64>,
     /// Pending triggers: the fault id and the delay, by watch id.
@@ -152,7 +164,7 @@ pub(crate) struct FaultInjector {
     pub(crate) healed: bool,
     /// `None` until [`FaultInjector::start`], and in a scenario without a heal.
     pub(crate) heal_at: Option<SimTime>,
-    /// The milestone that has brought the heal forward.
+    /// The milestone or quiet period that has brought the heal forward, in words.
     healed_by: Option<String>,
     /// The time from which the scenario counts the times of its faults.
     origin: SimTime,
@@ -165,10 +177,16 @@ pub(crate) struct FaultInjector {
     /// The number of random faults that [`FaultInjector::inject_unplanned`] has generated.
     unplanned_draws: u32,
     kept_down: keep_down::KeptDown,
+    quiet: QuietPeriods,
 }
 
 impl FaultInjector {
-    pub(crate) fn new(scenario: &Scenario, seed: u64, built: &RunSetup) -> FaultInjector {
+    pub(crate) fn new(
+        scenario: &Scenario,
+        seed: u64,
+        built: &RunSetup,
+        quiet: QuietPeriods,
+    ) -> FaultInjector {
         let (streams, topology) = (Streams::new(seed), built.topology.clone());
         let tolerance = built.contract.tolerance;
         let mut swarm_off = VecSet::new();
@@ -191,12 +209,13 @@ impl FaultInjector {
             tolerance: Some(tolerance).filter(|_| scenario.contract == ContractMode::Within),
             are_crashes_unsafe: !built.contract.recovers_from_any_crashes(),
             core,
+            quiet,
             ..FaultInjector::default()
         }
     }
 
-    /// Schedules all faults. The heal is scheduled first, so that it precedes faults at the same
-    /// time.
+    /// Schedules all faults. The heal and the quiet periods are scheduled first, so that they
+    /// precede faults at the same time.
     pub(crate) fn start(&mut self, scenario: &Scenario, world: &mut World) {
         if scenario.faults_after.is_some() {
             self.origin = world.now();
@@ -204,6 +223,9 @@ impl FaultInjector {
         self.heal_at = scenario.end.as_ref().and_then(|end| end.heal_at).map(|at| self.time_of(at));
         if let Some(at) = self.heal_at {
             self.schedule(world, at, Action::Heal);
+        }
+        for period in &scenario.quiet_periods {
+            self.schedule(world, self.time_of(period.at), Action::Quiet(*period));
         }
         if let Some(times) = scenario.network.priorities {
             self.schedule_priorities(times, world);
@@ -217,10 +239,10 @@ impl FaultInjector {
     }
 
     /// Brings the final heal forward to now.
-    pub(crate) fn heal_early(&mut self, milestone: &str, world: &mut World) {
-        self.agenda.retain(|_, action| !matches!(action, Action::Heal));
+    pub(crate) fn heal_early(&mut self, cause: String, world: &mut World) {
+        self.agenda.retain(|_, entry| !matches!(entry.action, Action::Heal));
         self.heal_at = Some(world.now());
-        self.healed_by = Some(milestone.to_owned());
+        self.healed_by = Some(cause);
         self.schedule(world, world.now(), Action::Heal);
     }
 
@@ -231,7 +253,7 @@ impl FaultInjector {
 
     /// The inverse of [`FaultInjector::time_of`].
     fn offset_of(&self, time: SimTime) -> Nanos {
-        Nanos(time.nanos() - self.origin.nanos())
+        Nanos(time.nanos().saturating_sub(self.origin.nanos()))
     }
 
     fn place(&mut self, fault_id: usize, fault: &FaultSpec, world: &mut World) {
@@ -257,25 +279,30 @@ impl FaultInjector {
     }
 
     fn fire_at(&mut self, fault_id: usize, at: SimTime, world: &mut World) {
-        let action = match &self.faults[fault_id].fault {
+        self.schedule(world, at, self.first_action(fault_id, at));
+    }
+
+    fn first_action(&self, fault_id: usize, at: SimTime) -> Action {
+        match &self.faults[fault_id].fault {
             FaultSpec::Sequence(_) => Action::Step { fault_id, step: 0, deadline: None },
             _ => Action::Fire { fault_id, deadline: at + SELECTOR_TIMEOUT },
-        };
-        self.schedule(world, at, action);
+        }
     }
 
     fn schedule(&mut self, world: &mut World, at: SimTime, action: Action) {
-        self.agenda.insert(world.schedule_wake(at), action);
+        self.agenda.insert(world.schedule_wake(at), Scheduled { at, action });
     }
 
     /// Executes the action scheduled under `tag`.
     pub(crate) fn on_wake(&mut self, tag: u64, world: &mut World) {
-        match self.agenda.remove(&tag) {
+        match self.agenda.remove(&tag).map(|entry| entry.action) {
             None if tag == EVENT_TAG && !self.healed => self.on_event(world),
             None => {}
             Some(Action::Heal) => self.heal_everything(world),
             // After the final heal, only the faults of later steps start or end.
             Some(_) if self.healed && self.resumed_after.is_none_or(|last| tag <= last) => {}
+            Some(Action::Quiet(period)) => self.begin_quiet_period(period, world),
+            Some(Action::CheckProgress) => self.check_progress(world),
             Some(Action::Prioritize(number)) => self.assign_priorities(number, world),
             Some(Action::Release { active }) => self.release(active, world),
             Some(Action::GiveUp { hold }) => self.give_up(hold, world),
@@ -313,7 +340,7 @@ impl FaultInjector {
             && !self.healed
         {
             self.faults[fault_id].awaits_condition = false;
-            self.fire_at(fault_id, world.now() + after, world);
+            self.fire_after(fault_id, after, world);
         }
     }
 
@@ -434,6 +461,7 @@ pub fn can_postpone_heal(scenario: &Scenario, time: Nanos) -> bool {
     let margin = if is_random { WRITE_TIMEOUT } else { Duration::ZERO };
     // Link priorities change at times between the start and the heal.
     let is_fixed = scenario.faults_after.is_none()
+        && scenario.quiet_periods.is_empty()
         && scenario.end.as_ref().is_some_and(|end| end.heal_when.is_none());
     is_fixed
         && scenario.network.priorities.is_none()

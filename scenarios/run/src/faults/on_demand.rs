@@ -92,7 +92,7 @@ impl FaultInjector {
 
     /// Cancels the random faults and rolling restarts that the chosen faults would still cause.
     fn cancel_future(&mut self, is_chosen: &dyn Fn(usize) -> bool) {
-        self.agenda.retain(|_, action| match action {
+        self.agenda.retain(|_, entry| match &entry.action {
             Action::Draw { draw, .. } => !is_chosen(self.draws[*draw].fault_id),
             Action::Roll { firing, .. } => !is_chosen(firing.fault_id),
             _ => true,

@@ -28,7 +28,7 @@ pub(super) struct FaultState {
     /// The number of times it took effect. Invariant: 0 while `attempts` is 0.
     pub(super) took: u64,
     /// For a `random` with `stable`: the earliest time of its next fault.
-    pub(super) quiet_until: SimTime,
+    pub(super) stable_until: SimTime,
 }
 
 impl FaultState {
@@ -74,7 +74,7 @@ impl FaultInjector {
             awaits_condition: false,
             attempts: 0,
             took: 0,
-            quiet_until: SimTime::ZERO,
+            stable_until: SimTime::ZERO,
         });
         for (index, inner) in fault.inner() {
             let path = format!("{path}.steps[{index}].{}", inner.key());
@@ -98,15 +98,15 @@ impl FaultInjector {
         self.spans.iter().map(interval).collect()
     }
 
-    /// Explains a required fault that `end.heal_when` has prevented.
+    /// Explains a required fault that an early heal has prevented.
     fn why_too_late(&self, fault: &FaultState) -> Option<String> {
-        let milestone = self.healed_by.as_ref()?;
+        let cause = self.healed_by.as_ref()?;
         if fault.attempts > 0 || fault.optional || fault.switched_off || fault.source.in_script {
             return None;
         }
         let window = self.offset_of(self.heal_at?).approximate();
         Some(format!(
-            "never fired, because `{milestone}` ended the faults after {window}: let the faults \
+            "never fired, because {cause} ended the faults after {window}: let the faults \
              begin sooner, or the test last longer"
         ))
     }

@@ -15,7 +15,7 @@ use super::hosts::{describe_clock, step_clocks};
 use super::sockets::NEW_ADDRESS;
 use super::triggered::Strike;
 use super::waiting::WRITE_TIMEOUT;
-use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
+use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT, Scheduled};
 use crate::setup::build::duration;
 use crate::world::World;
 
@@ -141,7 +141,7 @@ impl FaultInjector {
         }
         self.reseed_triggered();
         let begun_until = world.now() + SELECTOR_TIMEOUT;
-        let ahead = |(tag, action): (&u64, &Action)| match action {
+        let ahead = |(tag, entry): (&u64, &Scheduled)| match &entry.action {
             Action::Draw { draw, deadline } if *deadline > begun_until => Some((*tag, *draw)),
             _ => None,
         };
@@ -168,15 +168,15 @@ impl FaultInjector {
         if random.trigger.is_some() {
             return self.await_rare_event(draw);
         }
-        // With `stable`, a fault waits for a quiet period after the previous one. It is dropped if
-        // that period ends after `until`. The first fault never waits, so at least one fires.
-        let quiet_until = self.faults[fault_id].quiet_until;
-        if world.now() < quiet_until {
-            if quiet_until < self.time_of(random.until) {
+        // With `stable`, a fault waits for some time after the previous one. It is dropped if
+        // that time ends after `until`. The first fault never waits, so at least one fires.
+        let stable_until = self.faults[fault_id].stable_until;
+        if world.now() < stable_until {
+            if stable_until < self.time_of(random.until) {
                 self.schedule(
                     world,
-                    quiet_until,
-                    Action::Draw { draw, deadline: quiet_until + SELECTOR_TIMEOUT },
+                    stable_until,
+                    Action::Draw { draw, deadline: stable_until + SELECTOR_TIMEOUT },
                 );
             }
             return;
@@ -225,7 +225,7 @@ impl FaultInjector {
         {
             let waits = if fired == FireResult::Pending { WRITE_TIMEOUT } else { Duration::ZERO };
             let lasts = duration(drawn.lasts) + duration(stable) + waits;
-            self.faults[fault_id].quiet_until = world.now() + lasts;
+            self.faults[fault_id].stable_until = world.now() + lasts;
         }
         self.draws[draw] = drawn;
         fired

@@ -102,8 +102,8 @@ impl FaultInjector {
         // An omitted fault still waits for its event, because the next fault may follow it.
         if self.random_of(draw).includes(number) {
             let spans = self.spans.len();
-            let is_quiet = world.now() < self.faults[fault_id].quiet_until;
-            if is_quiet || self.fire_draw(draw, Some(strike), world) == FireResult::NoEffect {
+            let is_stable = world.now() < self.faults[fault_id].stable_until;
+            if is_stable || self.fire_draw(draw, Some(strike), world) == FireResult::NoEffect {
                 return self.await_rare_event(draw);
             }
             self.attribute_spans(spans, fault_id, Some(number));

@@ -113,7 +113,7 @@ impl FaultInjector {
         }
     }
 
-    /// Cancels pending crashes at the final heal.
+    /// Cancels pending crashes at the final heal, or at a quiet period.
     pub(super) fn cancel_pending(&mut self, world: &mut World) {
         for (hold, waiting) in std::mem::take(&mut self.waiting) {
             if waiting.crashes.is_some() {

@@ -23,7 +23,7 @@ pub(super) fn counts_below(limit: f64) -> impl Iterator<Item = u64> {
 }
 
 pub(super) fn fewer_workloads(case: &Case) -> Vec<Value> {
-    let lists = [Section::Silences, Section::Workloads];
+    let lists = [Section::QuietPeriods, Section::Silences, Section::Workloads];
     lists.map(|list| shorter_lists(&case.scenario, &list.place(), 0)).concat()
 }
 
