@@ -31,6 +31,7 @@
 //! - A worker that is wrongly presumed dead may complete a reassigned task. For a map task, the
 //!   first report wins. For a reduce task, the coordinator logs which attempt it chose and commits
 //!   only that one.
+//! - A worker that loses an assignment or a map output gets fewer tasks, until it completes one.
 //! - A restarted coordinator recovers jobs and chosen attempts from its journal, and all other
 //!   state from the workers.
 //! - When no task is waiting, idle workers run backup attempts of slow tasks (section 3.6). This

@@ -43,6 +43,7 @@ impl Coordinator {
 
         ctx.send(worker, JobMessage::CompletionAck(attempt));
         self.forget_attempt(worker, attempt, task);
+        self.set_suspect(worker, false);
         if let Some(tasks) = self.jobs[task.job as usize].tasks(task.kind) {
             if tasks.has_result(task.number) {
                 ctx.note(|| format!("already has a result for {task}"));

@@ -18,9 +18,18 @@ use crate::params::MapReduceParams;
 /// had another cause.
 const CRASHES_BEFORE_SKIP: u32 = 2;
 
+/// On average, a suspect worker gets tasks at one in this number of its heartbeats.
+const HEARTBEATS_PER_OFFER: u64 = 3;
+
 impl Coordinator {
     /// Section 3.1, step 2: fills a worker's free slots.
     pub(super) fn assign_tasks<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, worker: NodeId) {
+        // A worker may send heartbeats, although no assignment or fetch reaches it. Heartbeats
+        // arrive in a fixed order, so without chance it would get the same task back for ever.
+        let is_suspect = self.workers.get(&worker).is_some_and(|state| state.is_suspect);
+        if is_suspect && ctx.rng().below(HEARTBEATS_PER_OFFER) > 0 {
+            return;
+        }
         let now = ctx.monotonic_clock();
         while let Some(task) = self.pick_task(ctx.params, worker, now) {
             let tasks = self.jobs[task.job as usize].tasks(task.kind);

@@ -24,6 +24,8 @@ pub(super) struct WorkerState {
     pub(super) attempts: VecMap<AttemptId, AssignedTask>,
     /// How many map output locations the worker had when it last asked for more.
     pub(super) known_locations: Option<LocationCursor>,
+    /// Whether it has lost an assignment or a map output since it last completed a task.
+    pub(super) is_suspect: bool,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -62,6 +64,7 @@ impl Coordinator {
             last_heartbeat: now,
             attempts: VecMap::new(),
             known_locations: None,
+            is_suspect: false,
         });
         assert_eq!(state.incarnation, incarnation, "a restarted worker keeps no earlier state");
         assert!(state.last_heartbeat <= now, "the time of the last heartbeat never decreases");
@@ -109,6 +112,13 @@ impl Coordinator {
         }
         for RunningAttempt { attempt, task } in lost {
             self.forget_attempt(worker, attempt, task);
+            self.set_suspect(worker, true);
+        }
+    }
+
+    pub(super) fn set_suspect(&mut self, worker: NodeId, is_suspect: bool) {
+        if let Some(state) = self.workers.get_mut(&worker) {
+            state.is_suspect = is_suspect;
         }
     }
 
@@ -187,6 +197,7 @@ impl Coordinator {
         // The report is out of date if the task has since run on another worker.
         if job.is_running() && job.maps.has_result_from(task.number, worker) {
             job.maps.reset(task.number);
+            self.set_suspect(worker, true);
         }
     }
 
