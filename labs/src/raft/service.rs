@@ -196,12 +196,15 @@ pub fn generated_servers() -> Declaration {
     Declaration::new()
         .nodes(one_of([3, 3, 4, 5]))
         .network(json!({ "latency": { "uniform": ["100us", between("1ms", "20ms")] } }))
-        .without_faults([
-            RandomKind::ClockStep,
-            RandomKind::ClockDrift,
-            RandomKind::ClockStrobe,
-            RandomKind::ClockFreeze,
-        ])
+        .without_faults(
+            [
+                RandomKind::ClockStep,
+                RandomKind::ClockDrift,
+                RandomKind::ClockStrobe,
+                RandomKind::ClockFreeze,
+            ],
+            "the handout assumes correct clocks",
+        )
 }
 
 /// The measure `log_length`.

@@ -8,7 +8,7 @@
 //! let declaration = Declaration::new()
 //!     .nodes(one_of([3, 5]))
 //!     .network(json!({ "loss": between("0%", "2%") }))
-//!     .without_faults([RandomKind::BitRot]);
+//!     .without_faults([RandomKind::BitRot], "the protocol has no files");
 //! ```
 
 pub use seedbed_interface::{Declaration, RandomKind};

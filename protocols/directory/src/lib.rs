@@ -30,7 +30,7 @@ use seedbed_common::{
     default_contract, entry, options,
 };
 use seedbed_services::files::{self, FileOp, FileRet, FileSystem, Files, INPUT};
-use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, View, codec};
+use seedbed_sim::{Context, Node, NodeId, OpId, Rng, VecMap, View, codec};
 use serde::{Deserialize, Serialize};
 
 use self::server::{FILE_PREFIX, FileServer, path_of};
@@ -281,6 +281,17 @@ impl Protocol for Directory {
             completion_time: Duration::from_secs(2) + 20 * params.retry.duration(),
             ..default_contract::<Self>(hosts)
         }
+    }
+
+    /// The server, and about half of the other hosts.
+    fn liveness_core(
+        _: &DirectoryParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let (server, _) = *hosts.first()?;
+        let all = hosts.iter().map(|(host, _)| *host);
+        Some(all.filter(|host| *host == server || rng.below(2) == 0).collect())
     }
 
     fn place_inputs(

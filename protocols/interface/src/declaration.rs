@@ -16,8 +16,10 @@ use crate::units::Nanos;
 /// ```
 /// # use seedbed_interface::{Declaration, RandomKind};
 /// let any_faults = Declaration::new().nodes(3).checks(["promised"]);
-/// let without_crashes =
-///     any_faults.clone().without_faults([RandomKind::Crash]).checks(["promised", "nothing-lost"]);
+/// let without_crashes = any_faults
+///     .clone()
+///     .without_faults([RandomKind::Crash], "a crash loses values that only one host has")
+///     .checks(["promised", "nothing-lost"]);
 /// let declaration = Declaration::one_of([any_faults, without_crashes]);
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +37,7 @@ pub struct DeclaredFields {
     /// Invariant: only [`JsonField::Params`] occurs more than once.
     pub values: Vec<DeclaredValue>,
     /// See [`Declaration::without_faults`].
-    pub without_faults: Vec<RandomKind>,
+    pub without_faults: Vec<OmittedFaults>,
     /// See [`Declaration::warm_up`].
     pub warm_up: Option<Nanos>,
     /// See [`Declaration::work_time`].
@@ -44,6 +46,15 @@ pub struct DeclaredFields {
     pub core_only: bool,
     /// See [`Declaration::calm`].
     pub is_calm: bool,
+}
+
+/// Kinds of faults that generated scenarios leave out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OmittedFaults {
+    /// The kinds.
+    pub kinds: Vec<RandomKind>,
+    /// The reason. The `about` of each such scenario quotes it.
+    pub reason: &'static str,
 }
 
 /// The value of a [`JsonField`].
@@ -171,9 +182,11 @@ impl Declaration {
         self.set(JsonField::Checks, checks.into())
     }
 
-    /// Omits these kinds of faults, in addition to those of earlier calls.
-    pub fn without_faults(self, kinds: impl AsRef<[RandomKind]>) -> Self {
-        self.edit(&|fields| fields.without_faults.extend_from_slice(kinds.as_ref()))
+    /// Omits these kinds of faults, in addition to those of earlier calls. That includes the
+    /// base settings with the same effect: thin links, slow disks, and wrong clocks.
+    pub fn without_faults(self, kinds: impl AsRef<[RandomKind]>, reason: &'static str) -> Self {
+        let omitted = OmittedFaults { kinds: kinds.as_ref().to_vec(), reason };
+        self.edit(&|fields| fields.without_faults.push(omitted.clone()))
     }
 
     /// Delays all faults, and the heal, by this time.
@@ -181,7 +194,8 @@ impl Declaration {
         self.edit(&|fields| fields.warm_up = Some(time))
     }
 
-    /// Heals only a core of the hosts, in clusters of at least three.
+    /// Heals only a core of the hosts, in clusters of at least three. Without this, a third of the
+    /// seeds do so, if their only check is `promised` and the contract promises progress then.
     pub fn core_only(self) -> Self {
         self.edit(&|fields| fields.core_only = true)
     }

@@ -26,7 +26,7 @@ pub mod units;
 
 pub use backlog::Backlog;
 pub use contract::{BeyondTolerance, Circumstance, Contract, Guarantee, PropertySet, Waiver};
-pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField};
+pub use declaration::{Declaration, DeclaredFields, DeclaredValue, JsonField, OmittedFaults};
 pub use decode::{DecodeError, DecodeErrorKind, decode};
 pub use defaults::{ScenarioDefaults, ScenarioOutline};
 pub use encode::encode;

@@ -95,7 +95,7 @@ impl ClockTolerance {
     pub const HEALTHY: Self = ClockTolerance { steps: false, drift_ppm: Self::HEALTHY_PPM };
     /// Timers only pace the work, and detect failures. They may run at half speed, but not stop.
     pub const TIMEOUTS_ONLY: Self = Self::monotonic(Self::FROZEN_PPM / 2);
-    /// No guarantee depends on any clock. Generated scenarios have clock faults only with this.
+    /// No guarantee depends on any clock.
     pub const ANY: Self = Self::monotonic(Self::FROZEN_PPM);
 
     /// No guarantee depends on the wall clock. The monotonic clock may drift by this much.

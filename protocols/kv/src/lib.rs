@@ -148,15 +148,13 @@ impl Protocol for Kv {
         world.project(RAFT, Kv::raft, Raft::backlogs)
     }
 
-    fn generated_fields(params: &KvParams) -> Declaration {
+    fn generated_fields(_: &KvParams) -> Declaration {
         // Replies expire within a run only if the timeout is far below its usual range.
         let timeout = one_of([json!("60s"), json!("0s"), between("50ms", "2s")]);
         // Without `noop`, reads may wait for ever.
         let raft = generated::options(&json!(true));
         let options = json!({ "raft": raft, "session_timeout": timeout });
-        let usual = with_all_operations(Declaration::new().params(options));
-        let alternatives = generated::heals(usual, &params.raft);
-        generated::with_drift(Declaration::one_of(alternatives), &params.raft)
+        with_all_operations(Declaration::new().params(options))
     }
 }
 

@@ -6,11 +6,12 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, Contract, Exemption, FileRange, Flow, HostInfo, InitialFile, InputFile, OptionsError,
-    Picture, Properties, Protocol, ProtocolInfo, RoleKind, Status, default_contract,
+    Backlog, CLIENTS_FINISHED, Circumstance, Contract, Exemption, FileRange, Flow, HostInfo,
+    InitialFile, InputFile, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
+    Status, Waiver, default_contract,
 };
 use seedbed_services::files::{self, FileSystem};
-use seedbed_sim::{Milestone, NodeId, View};
+use seedbed_sim::{Milestone, NodeId, Rng, View};
 
 use crate::bugs::BUGS;
 use crate::coordinator::Coordinator;
@@ -71,15 +72,22 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         let margin =
             check_margin("heartbeat", params.heartbeat, "`worker_timeout`", params.worker_timeout);
         let detection = 2 * params.worker_timeout.duration();
+        let mut waivers = Vec::new();
+        if params.backup_after.is_none() {
+            let reason = "without backup tasks, a worker with a hung disk keeps its task for ever";
+            waivers.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly));
+        }
+        let backup_after = params.backup_after.unwrap_or_default().duration();
         Contract {
             tolerance: files.tolerance,
+            waivers,
             beyond_tolerance: files.beyond_tolerance,
             suitable_options: margin
                 .and(check_slots(params.map_slots, "map_slots"))
                 .and(check_slots(params.reduce_slots, "reduce_slots"))
                 .and(files.suitable_options.map_err(|error| error.inside("files"))),
-            // The time to detect failed workers. The tasks report their own progress.
-            completion_time: files.completion_time + detection,
+            // The time to detect failed or hung workers. The tasks report their own progress.
+            completion_time: (files.completion_time + detection).max(backup_after),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -141,6 +149,23 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let ranges = world.project(FILES, MapReduce::files, |inner| F::checked_ranges(inner, host));
         Some(ranges?.into_iter().map(|(path, range)| (format!("{FILES}/{path}"), range)).collect())
+    }
+
+    /// A core of the file system, the coordinator, and at least one worker.
+    fn liveness_core(
+        params: &Self::Params,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let file_params = F::embedded_params(&params.files, COORDINATOR);
+        let mut core = F::liveness_core(&file_params, hosts, rng)?;
+        for needed in [COORDINATOR, WORKER] {
+            let candidates = Vec::from_iter(hosts.iter().filter(|(_, role)| *role == needed));
+            core.extend(rng.pick(&candidates).map(|(host, _)| *host));
+        }
+        core.sort_unstable();
+        core.dedup();
+        Some(core)
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {

@@ -3,7 +3,7 @@
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_services::log::{generated_clients, generated_operator};
 
-use crate::params::{RaftParams, Reads};
+use crate::params::RaftParams;
 
 /// A snapshot of the `log` service has all commands. With smaller chunks than this, large commands
 /// would make its transfer longer than all the rest of a run.
@@ -19,9 +19,9 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     if params.snapshot_chunk.0 < CHUNK_BYTES_FOR_PAYLOADS {
         clients["log"]["payload"] = Json::Null;
     } else if params.snapshot_entries.is_none() && params.snapshot_size.is_none() {
-        // A crash can tear only a record that spans sectors.
+        // A crash can tear only a record that spans sectors. Large commands also fill thin links.
         let usual = clients["log"]["payload"].take();
-        clients["log"]["payload"] = one_of([usual, between("300B", "700B")]);
+        clients["log"]["payload"] = one_of([usual, between("300B", "4KiB")]);
     }
     // Changes must overlap elections, however long those take.
     let mut operator = generated_operator();
@@ -36,14 +36,15 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
     let usual =
         Declaration::new().params(options(&noop)).workloads([clients.clone()]).checks(["promised"]);
-    // With both an operator and bit rot, the contract would waive the progress of clients.
-    let with_operator =
-        usual.clone().without_faults([RandomKind::BitRot]).workloads([clients, operator]);
-    let mut alternatives = heals(usual, params);
+    let with_operator = usual
+        .clone()
+        .without_faults([RandomKind::BitRot], "the voters may need a host that bit rot has stopped")
+        .workloads([clients, operator]);
+    let mut alternatives = vec![usual.clone(), usual];
     if params.noop {
         alternatives.push(with_operator);
     }
-    with_drift(Declaration::one_of(alternatives), params)
+    Declaration::one_of(alternatives)
 }
 
 /// Raft's options. Most of them take snapshots often enough for a short run.
@@ -62,26 +63,4 @@ pub fn options(noop: &Json) -> Json {
         options["noop"] = noop.clone();
     }
     one_of(alternatives)
-}
-
-/// `usual` with a heal of all hosts, and with a heal of only a core if the options allow that.
-pub fn heals(usual: Declaration, params: &RaftParams) -> Vec<Declaration> {
-    let mut alternatives = vec![usual.clone()];
-    // Such a heal tests progress. The contract waives that without these two, or with bit rot.
-    if params.pre_vote && params.check_quorum {
-        alternatives.push(usual.without_faults([RandomKind::BitRot]).core_only());
-    }
-    alternatives
-}
-
-/// Seeds give leases no clock faults, so the clocks get the largest drift that the options allow.
-pub fn with_drift(declaration: Declaration, params: &RaftParams) -> Declaration {
-    if params.reads != Reads::Lease {
-        return declaration;
-    }
-    let drift = params.clock_drift_ppm;
-    declaration.hosts([
-        json!({ "select": "all", "clock": { "drift": format!("{drift}ppm") } }),
-        json!({ "select": "n1", "clock": { "drift": format!("-{drift}ppm") } }),
-    ])
 }

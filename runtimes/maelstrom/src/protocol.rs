@@ -16,7 +16,6 @@ use crate::params::{ExtraFault, MaelstromParams};
 use crate::program::INITIALIZES;
 use crate::service::{KEEPS_RUNNING, WELL_FORMED, reported};
 
-/// These faults would do nothing to most nodes, which keep no files.
 const DISK_FAULTS: [RandomKind; 6] = [
     RandomKind::DiskSlow,
     RandomKind::DiskStuck,
@@ -125,7 +124,7 @@ impl Protocol for MaelstromHost {
             .workloads(json!([{ params.workload.name(): load }]))
             .checks(["promised"])
             .warm_up(Nanos::from_millis(200))
-            .without_faults(DISK_FAULTS);
+            .without_faults(DISK_FAULTS, "most nodes keep no files");
         if !params.tolerates.contains(&ExtraFault::Duplicates) {
             fields = fields.network(json!({ "duplicate": "0%" }));
         }

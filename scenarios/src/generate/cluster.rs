@@ -1,15 +1,16 @@
 //! Generates the hosts and the healthy network.
 //!
 //! These settings last beyond the heal, so they are mild: the protocol must make progress with
-//! them. Slow networks and disks come from faults.
+//! them. `hardware.rs` makes them harsher for some seeds.
 
-use seedbed_interface::{AnyParams, ClockTolerance};
+use seedbed_interface::AnyParams;
 use seedbed_sim::TransportNeeds;
 use serde_json::{Value, json};
 
+use super::scope::FaultScope;
 use super::{ChosenFields, Draft, Generator, chance, is_stream, merge_missing, pick};
+use crate::format::Nanos;
 use crate::format::generate::{GeneratorStreams, draw_between};
-use crate::format::{Nanos, SignedNanos};
 
 /// Generated faults name single hosts and links, which suits only clusters up to this size.
 pub(super) const HOSTS_MAX: u64 = 100;
@@ -101,8 +102,8 @@ fn generate_zones(nodes: &Value, streams: GeneratorStreams) -> Option<Value> {
 }
 
 impl Draft<'_> {
-    /// The value of `hosts`: the latency of the disks, and the offsets of the clocks.
-    pub(super) fn host_settings(&self) -> Value {
+    /// The value of `hosts`. Without a `scope`, all disks are fast and all clocks are right.
+    pub(super) fn host_settings(&self, scope: Option<&FaultScope>) -> Value {
         let mut rng = self.streams.open("hosts");
         let slowest = (self.pace.shortest / 5).min(LATENCY_MAX);
         let sync = draw_between(&mut rng, slowest / 50, slowest);
@@ -112,13 +113,9 @@ impl Draft<'_> {
             json!({ "uniform": [Nanos(sync / 10), Nanos(sync)] })
         };
         let mut settings = vec![json!({ "select": "all", "disk": { "latency": latency } })];
-
-        if self.has_clock_faults() && chance(&mut rng, 1, 3) {
-            for host in &self.hosts {
-                let offset = draw_between(&mut rng, 0, self.pace.bound) as i64;
-                let offset = SignedNanos(if chance(&mut rng, 1, 2) { offset } else { -offset });
-                settings.push(json!({ "select": host, "clock": { "offset": offset } }));
-            }
+        if let Some(scope) = scope {
+            settings.extend(self.wrong_clocks(scope));
+            settings.extend(self.slow_disks(scope));
         }
         settings.extend_from_slice(&self.declared.hosts);
         Value::from(settings)
@@ -166,11 +163,6 @@ impl Draft<'_> {
         // longer than the protocol's timeouts, no leader would last.
         let retransmit = Nanos((self.pace.shortest / 5).clamp(1, 2 * LATENCY_MAX));
         merge_missing(network, json!({ "retransmit": retransmit }));
-    }
-
-    /// Whether seeds may generate wrong clocks. They do not yet fit them to a partial tolerance.
-    pub(super) fn has_clock_faults(&self) -> bool {
-        self.contract.tolerance.clocks == ClockTolerance::ANY
     }
 
     /// Streams never duplicate a message.

@@ -1,11 +1,11 @@
 //! Makes the choices of the declarations for one seed.
 
-use seedbed_interface::{Declaration, DeclaredValue, JsonField};
+use seedbed_interface::{Declaration, DeclaredValue, JsonField, OmittedFaults};
 use serde_json::Value;
 
 use super::merge_missing;
+use crate::format::Nanos;
 use crate::format::generate::{GeneratorStreams, resolve_choices};
-use crate::format::{Nanos, RandomKind};
 
 /// The declared fields of one scenario, without choices. [`Declaration`] describes them.
 ///
@@ -21,7 +21,7 @@ pub(super) struct ChosenFields {
     pub(super) inputs: Option<Value>,
     pub(super) workloads: Option<Vec<Value>>,
     pub(super) checks: Option<Vec<Value>>,
-    pub(super) without_faults: Vec<RandomKind>,
+    pub(super) without_faults: Vec<OmittedFaults>,
     pub(super) warm_up: Option<Nanos>,
     pub(super) work_time: Option<Nanos>,
     pub(super) core_only: bool,
@@ -59,7 +59,7 @@ impl ChosenFields {
                     resolve_choices(&mut value, &format!("{stream}.{}", field.key()), streams);
                     self.set(*field, value);
                 }
-                self.without_faults.extend(&fields.without_faults);
+                self.without_faults.extend_from_slice(&fields.without_faults);
                 self.warm_up = fields.warm_up.or(self.warm_up);
                 self.work_time = fields.work_time.or(self.work_time);
                 self.core_only |= fields.core_only;

@@ -6,9 +6,11 @@
 //! options.rs    `params`, and the options of workloads, from their schemas
 //! pace.rs       the time scale of the protocol with these options
 //! cluster.rs    hosts, zones, disks, clocks and the network
+//! scope.rs      the kinds of faults that the seed may use
+//! hardware.rs   wrong clocks, slow disks and thin links
 //! workloads.rs  the clients and the checks
 //! silences.rs   the silences and bursts of the clients
-//! faults/       the faults
+//! faults/       the faults, and the quiet periods between them
 //! ```
 //!
 //! A value comes from the first of these that has it: the scenario, the protocol's
@@ -18,8 +20,10 @@
 mod cluster;
 mod declared;
 mod faults;
+mod hardware;
 mod options;
 mod pace;
+mod scope;
 mod silences;
 mod validate;
 mod workloads;
@@ -40,6 +44,7 @@ use crate::format::{Nanos, Nodes, RandomKind, Silence};
 use declared::ChosenFields;
 use options::OptionTree;
 use pace::Pace;
+use scope::FaultScope;
 use validate::Declarer;
 
 /// The most events in a generated run. A run that needs more is unknown, and does not stall the
@@ -81,6 +86,8 @@ struct GivenFields {
     has_own_workloads: bool,
     /// Whether it sets `checks`, `network`, `hosts`, `buggify` or `end`.
     has_own_settings: bool,
+    /// Whether quiet periods may move its faults and its heal.
+    has_free_timeline: bool,
     /// Whether it leaves the whole run to the seed, apart from `params`.
     is_bare: bool,
 }
@@ -88,6 +95,9 @@ struct GivenFields {
 /// The other fields of a scenario that can delay an operation.
 const TIMING_FIELDS: [&str; 7] =
     ["silences", "boot_spread", "script", "actions", "faults_after", "zones", "spare"];
+
+/// The fields with which a scenario plans the course of its run.
+const TIMELINE_FIELDS: [&str; 5] = ["end", "quiet_periods", "script", "search", "actions"];
 
 impl GivenFields {
     /// Treats an invalid value as absent. Decoding the complete scenario reports it later.
@@ -109,6 +119,7 @@ impl GivenFields {
             has_own_faults,
             has_own_workloads,
             has_own_settings,
+            has_free_timeline: wants(End) && !TIMELINE_FIELDS.into_iter().any(has),
             is_bare: !(has_own_load || has_own_settings || has_own_timing || has_own_nodes),
         }
     }
@@ -124,6 +135,8 @@ struct Draft<'a> {
     declared: ChosenFields,
     /// The names of the hosts, without spare and auxiliary ones.
     hosts: Vec<String>,
+    /// The role of each of them.
+    roles: Vec<String>,
     pace: Pace,
 }
 
@@ -171,7 +184,7 @@ impl Generator {
         }
 
         let given = GivenFields::read(scenario, request, has_own_nodes);
-        let hosts = self.member_names(&scenario["nodes"], given.spare)?;
+        let (hosts, roles) = self.members(&scenario["nodes"], given.spare)?;
         let times = self.params.times(&scenario["params"]);
         let bound =
             pace::bound_of(&*params, hosts.len()) + declared.work_time.unwrap_or_default().0;
@@ -195,13 +208,25 @@ impl Generator {
         }
 
         let contract = params.contract(hosts.len());
-        let draft = Draft { generator: self, streams, params, contract, declared, hosts, pace };
-        merge_missing(scenario, draft.remaining_fields(&given, request));
+        let draft =
+            Draft { generator: self, streams, params, contract, declared, hosts, roles, pace };
+        let (fields, scope) = draft.remaining_fields(&given, request);
+        merge_missing(scenario, fields);
+        let omissions = scope.describe_omissions();
+        if !given.has_own_faults
+            && let Some(Value::String(about)) = scenario.get_mut("about")
+        {
+            *about += &omissions;
+        }
         Ok(())
     }
 
-    /// The names of the hosts, without spare and auxiliary ones.
-    fn member_names(&self, nodes: &Value, spare: u64) -> Result<Vec<String>, OptionsError> {
+    /// The names and the roles of the hosts, without spare and auxiliary ones.
+    fn members(
+        &self,
+        nodes: &Value,
+        spare: u64,
+    ) -> Result<(Vec<String>, Vec<String>), OptionsError> {
         if nodes.is_null() {
             return Err(OptionsError::new(
                 "generate",
@@ -224,7 +249,8 @@ impl Generator {
                 "`generate` needs a host that is not auxiliary",
             ));
         }
-        Ok(members.iter().map(|host| format!("n{}", host.number)).collect())
+        let names = members.iter().map(|host| format!("n{}", host.number)).collect();
+        Ok((names, members.into_iter().map(|host| host.role.unwrap_or_default()).collect()))
     }
 
     fn read_params(&self, given: &Value) -> Result<Rc<dyn AnyParams>, OptionsError> {
@@ -290,63 +316,74 @@ impl Generator {
 }
 
 impl Draft<'_> {
-    /// The fields that depend on the options and the hosts.
-    fn remaining_fields(&self, given: &GivenFields, request: &GenerateRequest<'_>) -> Value {
+    /// The fields that depend on the options and the hosts, and the faults that they may have.
+    fn remaining_fields(
+        &self,
+        given: &GivenFields,
+        request: &GenerateRequest<'_>,
+    ) -> (Value, FaultScope) {
         let wants = |field| request.fields.contains(&field);
         let GivenFields { has_own_faults, has_own_workloads, has_own_settings, .. } = *given;
-        let mut without = request.without.clone();
-        without.extend(&self.declared.without_faults);
-        without.extend(self.contract.tolerance.excluded);
+        let mut scope = self.fault_scope(&request.without);
         // Any field of the scenario's own could give a leader a good reason to step down.
         let may_generate_all = !has_own_faults && !has_own_workloads && !has_own_settings;
-        let allows_all_faults = without.is_empty() && !self.declared.is_calm;
+        let allows_all_faults = scope.omits_nothing() && !self.declared.is_calm;
         let tests_leader = may_generate_all && allows_all_faults && self.tests_stable_leader();
+        let has_storm = !has_own_faults && !tests_leader && !self.declared.is_calm;
 
         let mut generated = json!({ "limits": { "events": EVENTS_MAX } });
-        if wants(GeneratedField::End) {
-            generated["end"] =
-                json!({ "heal_at": Nanos(self.pace.heal_at), "settle": Nanos(self.pace.bound) });
-        }
-        if wants(GeneratedField::Hosts) {
-            generated["hosts"] = self.host_settings();
-        }
-        if wants(GeneratedField::Network) {
-            generated["network"] = self.network(tests_leader || has_own_faults);
-        }
         if !has_own_workloads {
             generated["workloads"] = self.workloads(tests_leader);
         }
-        if wants(GeneratedField::Checks) {
-            // The declared checks may rely on the declared workloads, and on the absence of faults.
-            let has_declared_world = if self.declared.is_calm {
-                given.is_bare
-            } else {
-                !has_own_workloads && (!has_own_faults || self.declared.without_faults.is_empty())
-            };
-            generated["checks"] = self.checks(has_declared_world, tests_leader);
-        }
-        if tests_leader {
-            generated["faults"] = self.follower_faults();
-        } else if !has_own_faults && self.declared.is_calm {
-            generated["faults"] = json!([]);
-        } else if !has_own_faults {
-            generated["faults"] = self.faults(&without, given.spare, given.is_stream);
-            if self.is_core_only() && wants(GeneratedField::End) {
+        let value_bytes = hardware::largest_size(&generated["workloads"]);
+        if wants(GeneratedField::End) {
+            generated["end"] =
+                json!({ "heal_at": Nanos(self.pace.heal_at), "settle": Nanos(self.pace.bound) });
+            if has_storm && may_generate_all {
+                self.choose_lasting_faults(&mut scope, &generated["workloads"]);
+            }
+            if has_storm && scope.is_core_only {
                 generated["end"]["core_only"] = json!(true);
+            }
+        }
+        if wants(GeneratedField::Hosts) {
+            generated["hosts"] = self.host_settings(has_storm.then_some(&scope));
+        }
+        if wants(GeneratedField::Network) {
+            generated["network"] = self.network(tests_leader || has_own_faults);
+            if has_storm && let Some(links) = self.thin_links(&scope, value_bytes) {
+                merge_missing(&mut generated["network"], json!({ "links": links }));
+            }
+            if given.is_stream {
+                self.adapt_to_streams(&mut generated["network"]);
+            }
+        }
+        if wants(GeneratedField::Checks) {
+            generated["checks"] = self.checks(self.has_declared_world(given), tests_leader, &scope);
+        }
+        if has_storm {
+            let periods = if given.has_free_timeline { self.quiet_periods() } else { Vec::new() };
+            generated["faults"] = self.faults(&scope, given, &periods, value_bytes);
+            if !periods.is_empty() {
+                generated["quiet_periods"] = json!(periods);
             }
             if chance(&mut self.streams.open("buggify"), 1, 3) {
                 generated["buggify"] = json!(true);
             }
+        } else if !has_own_faults {
+            generated["faults"] = if tests_leader { self.follower_faults() } else { json!([]) };
         }
-        if given.is_stream && wants(GeneratedField::Network) {
-            self.adapt_to_streams(&mut generated["network"]);
-        }
-        generated
+        (generated, scope)
     }
 
-    /// Whether the protocol asks for a heal that reaches only a core of the hosts.
-    fn is_core_only(&self) -> bool {
-        self.declared.core_only && self.hosts.len() >= 3
+    /// The declared checks may rely on the declared workloads, and on the absence of faults.
+    fn has_declared_world(&self, given: &GivenFields) -> bool {
+        if self.declared.is_calm {
+            return given.is_bare;
+        }
+        let may_have_omitted_faults =
+            given.has_own_faults && !self.declared.without_faults.is_empty();
+        !given.has_own_workloads && !may_have_omitted_faults
     }
 }
 
@@ -354,7 +391,8 @@ impl Draft<'_> {
 pub(crate) fn excludes_crashes(params: &dyn AnyParams, seed: u64) -> bool {
     let (service, protocol) = (params.generated_fields_of_service(), params.generated_fields());
     let declared = ChosenFields::new(&service, &protocol, GeneratorStreams::new(seed));
-    declared.is_calm || declared.without_faults.contains(&RandomKind::Crash)
+    let mut omissions = declared.without_faults.iter();
+    declared.is_calm || omissions.any(|omitted| omitted.kinds.contains(&RandomKind::Crash))
 }
 
 /// Whether valid options also suit each other. The number of hosts is not yet known.

@@ -4,6 +4,7 @@ use seedbed_interface::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use serde_json::{Value, json};
 
 use super::options::OptionTree;
+use super::scope::FaultScope;
 use super::{Draft, chance};
 use crate::format::PROMISED;
 use crate::format::generate::{Magnitude, draw_between};
@@ -83,7 +84,12 @@ impl Draft<'_> {
     }
 
     /// The value of `checks`. The declared checks apply only if `has_declared_world`.
-    pub(super) fn checks(&self, has_declared_world: bool, tests_leader: bool) -> Value {
+    pub(super) fn checks(
+        &self,
+        has_declared_world: bool,
+        tests_leader: bool,
+        scope: &FaultScope,
+    ) -> Value {
         let declared = self.declared.checks.as_ref().filter(|_| has_declared_world);
         let mut checks = declared.cloned().unwrap_or_else(|| vec![json!(PROMISED)]);
         if promised_checks(self.generator.protocol, &self.contract).is_empty() {
@@ -107,7 +113,7 @@ impl Draft<'_> {
             checks.push(json!(STEADY_TRAFFIC));
         }
         let may_resume =
-            self.guarantees(OPERATIONS_RESUME) && has_declared_world && !self.is_core_only();
+            self.guarantees(OPERATIONS_RESUME) && has_declared_world && !scope.is_core_only;
         if may_resume && chance(&mut self.streams.open(OPERATIONS_RESUME), 1, 3) {
             checks.push(optional(OPERATIONS_RESUME));
         }

@@ -239,11 +239,10 @@ impl Protocol for LastWriterWins {
         vec![Exemption::not_offered(&["configure"], "the store has no shards")]
     }
 
-    /// With a crash, the contract would leave no history check.
     fn generated_fields(_: &LastWriterWinsParams) -> Declaration {
         let all_operations = with_all_operations(Declaration::new()).checks(["promised"]);
         Declaration::one_of([Declaration::new(), all_operations])
-            .without_faults([RandomKind::Crash])
+            .without_faults([RandomKind::Crash], "no history check holds after a crash")
     }
 
     fn view(&self, picture: &mut Picture) {

@@ -56,14 +56,10 @@ fn without_loss() -> Declaration {
     use RandomKind::{Bandwidth, Clog, Loss, PartialPartition, Partition, SwizzleClog};
     // The first message must not arrive before its receiver has booted.
     let latency = json!({ "uniform": ["11ms", "20ms"] });
-    Declaration::new().network(json!({ "latency": latency, "loss": "0%" })).without_faults([
-        Bandwidth,
-        Clog,
-        Loss,
-        PartialPartition,
-        Partition,
-        SwizzleClog,
-    ])
+    Declaration::new().network(json!({ "latency": latency, "loss": "0%" })).without_faults(
+        [Bandwidth, Clog, Loss, PartialPartition, Partition, SwizzleClog],
+        "the protocol never repeats a message",
+    )
 }
 
 /// The members that have the role, in order.

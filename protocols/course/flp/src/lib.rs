@@ -49,7 +49,6 @@ mod message;
 mod node;
 mod rules;
 
-use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
@@ -146,12 +145,6 @@ impl<R: Rules> Protocol for Rounds<R> {
             ("proposer", RoleKind::Candidate)
         };
         Status { name: name.into(), epoch: None, kind }
-    }
-
-    /// In a quarter of the seeds, only a quorum of the hosts recovers.
-    fn generated_fields(_: &Params) -> Declaration {
-        let usual = Declaration::new();
-        Declaration::one_of([usual.clone(), usual.clone(), usual.clone(), usual.core_only()])
     }
 
     /// Any n - f hosts.

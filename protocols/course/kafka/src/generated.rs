@@ -64,7 +64,7 @@ pub(crate) fn declaration(params: &KafkaParams) -> Declaration {
     let one_broker_lost = base
         .nodes(json!({ "broker": replicas }))
         .checks(["promised"])
-        .without_faults(PARTIAL_FAILURES)
+        .without_faults(PARTIAL_FAILURES, "a partly failed broker can stay leader")
         .network(json!({ "priorities": null }))
         .warm_up(start)
         .core_only();

@@ -86,7 +86,7 @@ fn generated_fields<P: Protocol>(params: &P::Params) -> Declaration {
         .checks(["promised", "membership-agrees"]);
     for waiver in P::contract(params, GENERATED_HOSTS_MAX).waivers {
         if let [Circumstance::Faults(kinds)] = waiver.circumstances[..] {
-            fields = fields.without_faults(kinds);
+            fields = fields.without_faults(kinds, waiver.reason);
         }
     }
     fields

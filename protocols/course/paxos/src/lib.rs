@@ -64,7 +64,6 @@ mod proposer;
 pub mod safety;
 mod view;
 
-use seedbed_common::generate::Declaration;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Picture, Properties,
@@ -145,12 +144,6 @@ impl Protocol for Paxos {
 
     fn view(&self, picture: &mut Picture) {
         view::draw(self, picture);
-    }
-
-    /// In a quarter of the seeds, only a quorum of the hosts recovers.
-    fn generated_fields(_: &Params) -> Declaration {
-        let usual = Declaration::new();
-        Declaration::one_of([usual.clone(), usual.clone(), usual.clone(), usual.core_only()])
     }
 
     /// Any majority.

@@ -56,7 +56,10 @@ fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
     if withdraws && are_withdrawals_final(params) {
         checks.push("nothing-revived");
     }
-    Declaration::one_of([any_faults, load.without_faults([RandomKind::Crash]).checks(checks)])
+    Declaration::one_of([
+        any_faults,
+        load.without_faults([RandomKind::Crash], "a crash can lose a value").checks(checks),
+    ])
 }
 
 /// Section 2.1: some host must keep each certificate for longer than any outage, and a reactivated

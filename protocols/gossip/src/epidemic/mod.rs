@@ -68,7 +68,7 @@ use seedbed_common::{
 };
 use seedbed_common::{Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
-use seedbed_sim::Milestone;
+use seedbed_sim::{Milestone, NodeId, Rng};
 
 pub use bugs::Bug;
 pub use message::{EpidemicMessage, RumorFeedback, Update};
@@ -138,6 +138,19 @@ impl Protocol for Epidemic {
         }
     }
 
+    /// Any two hosts or more. Each chooses the others as its partners sooner or later.
+    fn liveness_core(
+        _: &EpidemicParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+        rng.shuffle(&mut core);
+        core.truncate((rng.below(hosts.len() as u64) as usize).max(2));
+        core.sort_unstable();
+        Some(core)
+    }
+
     fn generated_fields(params: &EpidemicParams) -> Declaration {
         generated::fields(params)
     }
@@ -158,8 +171,9 @@ fn waivers(params: &EpidemicParams) -> Vec<Waiver> {
         Waiver::new("nothing-revived", "promised only if death certificates outlast every outage"),
     ];
     if params.nearness.is_some() {
-        let reason = "with `nearness`, hosts that leave open gaps which gossip rarely crosses";
+        let reason = "with `nearness`, unreachable hosts open gaps which gossip rarely crosses";
         all.push(Waiver::new("replicas-equal", reason).when(Circumstance::Leave));
+        all.push(Waiver::new("replicas-equal", reason).when(Circumstance::CoreOnly));
     }
     all
 }

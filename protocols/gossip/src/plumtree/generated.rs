@@ -35,7 +35,8 @@ fn faults_and_checks(params: &PlumtreeParams) -> Declaration {
         return Declaration::new().checks(["promised"]);
     }
     let any_faults = Declaration::new().checks(["promised"]);
-    let without_crashes =
-        Declaration::new().without_faults([RandomKind::Crash]).checks(["promised", "nothing-lost"]);
+    let without_crashes = Declaration::new()
+        .without_faults([RandomKind::Crash], "a crash can lose a value")
+        .checks(["promised", "nothing-lost"]);
     Declaration::one_of([any_faults, without_crashes])
 }

@@ -340,7 +340,7 @@ impl TestableService for AtomicCommit {
                 "latency": { "uniform": ["50us", "300us"] },
                 "loss": "0%", "duplicate": "0%", "reorder": "0%", "priorities": null,
             }))
-            .without_faults(CAUSES_OF_ABORTS)
+            .without_faults(CAUSES_OF_ABORTS, "these faults justify an abort")
             .checks(["promised", "non-trivial"]);
         let mut alternatives = vec![usual; 9];
         alternatives.push(calm);

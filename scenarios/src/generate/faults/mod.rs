@@ -4,21 +4,23 @@
 //! at once, frequent faults would mask the rare combinations (Groce et al., *Swarm testing*, ISSTA
 //! 2012).
 
+mod quiet;
+mod timed;
 mod triggered;
 
 use std::ops::Range;
 
-use seedbed_interface::{FaultClass, Tolerance};
+use seedbed_interface::Tolerance;
 use seedbed_sim::Rng;
 use serde_json::Value;
 
 use super::pace::Pace;
-use super::{Draft, chance, pick};
+use super::scope::FaultScope;
+use super::{Draft, GivenFields, chance, pick};
 use crate::format::generate::draw_between;
 use crate::format::{
-    Clog, Crash, CrashLoss, CrashMoment, Delay, Direction, DiskSlow, DiskStuck, Duplicate,
-    FaultKind, FaultSpec, Join, Latency, Loss, Nanos, Partition, Pause, Probability, RandomFaults,
-    RandomKind, Reorder, RollingRestart, Selector, Targets,
+    Clog, CrashLoss, CrashMoment, FaultKind, FaultSpec, Join, Latency, Nanos, Partition, Pause,
+    Probability, QuietPeriod, RandomFaults, RandomKind, Selector, Targets,
 };
 
 /// The value of `optional`. A sweep counts the faults that took effect, over all seeds.
@@ -31,26 +33,28 @@ const CRASH_MODELS: [CrashLoss; 4] =
 /// A pattern of faults: its name, its chances in 12, and the function that generates it.
 type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
 
-const PATTERNS: [FaultPattern; 19] = [
-    ("storm", 11, storm),
-    ("aimed storm", 4, aimed_storm),
-    ("quick restarts", 4, quick_restarts),
-    ("outage", 2, outage),
-    ("blank disks", 2, blank_disks),
-    ("rolling restart", 12, rolling_restart),
-    ("slow network", 4, slow_network),
-    ("lossy network", 3, lossy_network),
-    ("late copies", 4, late_copies),
-    ("some messages", 4, some_messages),
-    ("slow disks", 3, slow_disks),
-    ("hung disk", 1, hung_disk),
-    ("frozen host", 3, frozen_host),
+const PATTERNS: [FaultPattern; 21] = [
+    ("storm", 11, timed::storm),
+    ("aimed storm", 4, timed::aimed_storm),
+    ("quick restarts", 4, timed::quick_restarts),
+    ("outage", 2, timed::outage),
+    ("blank disks", 2, timed::blank_disks),
+    ("rolling restart", 12, timed::rolling_restart),
+    ("slow network", 4, timed::slow_network),
+    ("lossy network", 3, timed::lossy_network),
+    ("late copies", 4, timed::late_copies),
+    ("some messages", 4, timed::some_messages),
+    ("slow disks", 3, timed::slow_disks),
+    ("thin links", 2, timed::thin_links),
+    ("clock steps", 3, timed::clock_steps),
+    ("hung disk", 1, timed::hung_disk),
+    ("frozen host", 3, timed::frozen_host),
     ("triggered restarts", 5, triggered::restarts),
     ("triggered failovers", 4, triggered::failovers),
     ("triggered links", 3, triggered::links),
     ("triggered outage", 2, triggered::outage),
-    ("damaged restart", 2, damaged_restart),
-    ("lasting", 12, lasting_faults),
+    ("damaged restart", 2, timed::damaged_restart),
+    ("lasting", 12, timed::lasting_faults),
 ];
 
 /// The limits within which the patterns generate.
@@ -66,19 +70,25 @@ struct FaultDraft<'a> {
     has_rolling_restart: bool,
     /// Whether the heal reaches only a core of the hosts.
     is_core_only: bool,
+    /// The start of the last quiet period. No earlier fault outlasts it.
+    last_quiet_period: Option<Nanos>,
+    /// The size of the largest values that clients send.
+    value_bytes: u64,
 }
 
 impl Draft<'_> {
-    /// The value of `faults`. Each of the `spare` hosts joins at some time.
-    pub(super) fn faults(&self, without: &[RandomKind], spare: u64, is_stream: bool) -> Value {
+    /// The value of `faults`. Each spare host joins at some time.
+    pub(super) fn faults(
+        &self,
+        scope: &FaultScope,
+        given: &GivenFields,
+        quiet_periods: &[QuietPeriod],
+        value_bytes: u64,
+    ) -> Value {
         let tolerance = self.contract.tolerance;
         let mut kinds: Vec<RandomKind> = weighted_kinds().map(|(kind, _)| kind).collect();
-        kinds.retain(|kind| is_tolerated(*kind, tolerance) && !without.contains(kind));
-        if !self.has_clock_faults() {
-            let class_of = |kind: &RandomKind| FaultKind::from(*kind).fault_class();
-            kinds.retain(|kind| !class_of(kind).is_some_and(FaultClass::is_of_clocks));
-        }
-        if is_stream || !self.can_duplicate() {
+        kinds.retain(|kind| scope.allows(*kind));
+        if given.is_stream || !self.can_duplicate() {
             kinds.retain(|kind| *kind != RandomKind::Duplicate);
         }
         // A protocol without disks loses its state if all hosts are down at once.
@@ -88,29 +98,32 @@ impl Draft<'_> {
             && !tolerance.lacks_recovery
             && (tolerance.crashes > 0 || of_larger_cluster.crashes > 0)
             && survives_any_crashes
-            && !without.contains(&RandomKind::Crash);
+            && !scope.omits(RandomKind::Crash);
         let has_rolling_restart = (survives_outage || kinds.contains(&RandomKind::Crash))
             && chance(&mut self.streams.open("graceful stops"), 1, 6);
         // A rolling restart does not wait for crashed hosts, so both could exceed the tolerance.
         if has_rolling_restart && !survives_outage {
             kinds.retain(|kind| !FaultKind::from(*kind).traits().may_crash_host);
         }
-        let (pace, is_core_only) = (self.pace, self.is_core_only());
         let limits = FaultDraft {
             draft: self,
-            pace,
+            pace: self.pace,
             tolerance,
             kinds,
             survives_outage,
             has_rolling_restart,
-            is_core_only,
+            is_core_only: scope.is_core_only,
+            last_quiet_period: quiet_periods.last().map(|period| period.at),
+            value_bytes,
         };
 
         let mut faults = Vec::new();
         for (name, twelfths, generate) in PATTERNS {
             let mut rng = self.streams.open(name);
             if chance(&mut rng, twelfths, 12) {
-                faults.extend(named(name, generate(&limits, &mut rng)));
+                let whole = generate(&limits, &mut rng).into_iter();
+                let parts = whole.flat_map(|fault| quiet::split_at(quiet_periods, fault));
+                faults.extend(named(name, parts.collect()));
             }
         }
         if !survives_any_crashes && !tolerance.amnesia && tolerance.crashes > 0 {
@@ -123,7 +136,7 @@ impl Draft<'_> {
             let at = Some(limits.any_time(&mut rng));
             Join { at, select: targets(&host), ..Join::default() }.into()
         };
-        faults.extend(named("join", (1..=spare).map(join).collect()));
+        faults.extend(named("join", (1..=given.spare).map(join).collect()));
         faults.iter().map(FaultSpec::to_json).collect()
     }
 
@@ -177,16 +190,6 @@ fn weighted_kinds() -> impl Iterator<Item = (RandomKind, u64)> {
         traits.filter_map(|traits| Some((traits.random?, traits.weight))).collect();
     kinds.sort_unstable();
     kinds.into_iter()
-}
-
-fn is_tolerated(kind: RandomKind, tolerance: Tolerance) -> bool {
-    let kind = FaultKind::from(kind);
-    if tolerance.needs_synchrony() && !kind.traits().keeps_synchrony {
-        return false;
-    }
-    let can_crash = tolerance.crashes > 0 && !tolerance.lacks_recovery;
-    (can_crash || !kind.traits().may_crash_host)
-        && kind.fault_class().is_none_or(|class| tolerance.tolerates(class))
 }
 
 /// Gives each fault a name, which also selects its random stream, and makes it optional.
@@ -300,251 +303,4 @@ fn random_faults(
 fn some_of<T: Copy + PartialEq>(rng: &mut Rng, items: &[T]) -> Vec<T> {
     let certain = pick(rng, items);
     items.iter().copied().filter(|item| chance(rng, 1, 2) || *item == certain).collect()
-}
-
-fn storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    let thinning = pick(rng, &[1, 1, 2]);
-    limits.random(rng, thinning).map(FaultSpec::Random).into_iter().collect()
-}
-
-/// Faults of few kinds that hit the same host, or the same selector, again and again.
-fn aimed_storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    let select = Some(limits.any_target(rng));
-    limits.random(rng, 4).map(|storm| RandomFaults { select, ..storm }.into()).into_iter().collect()
-}
-
-/// Restarts that are faster than any timeout. In a burst, a crash follows right after a restart.
-fn quick_restarts(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::Crash) {
-        return Vec::new();
-    }
-    let Pace { shortest, faults_from, heal_at, .. } = limits.pace;
-    let is_burst = chance(rng, 1, 3);
-    let from = if is_burst { limits.any_time(rng).0 } else { faults_from };
-    let until = if is_burst { (from + 2 * shortest).min(heal_at) } else { heal_at };
-    let times = if is_burst { rng.range(2..7) } else { draw_between(rng, 5, 60) };
-    let longest = draw_between(rng, shortest / 20, shortest);
-    let mut random = random_faults(vec![RandomKind::Crash], from..until, times, longest, rng);
-    if is_burst || chance(rng, 1, 3) {
-        random.select = Some(limits.any_target(rng));
-    }
-    vec![random.into()]
-}
-
-/// Crashes of most or all hosts at once.
-fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.survives_outage {
-        return Vec::new();
-    }
-    let crash = |_| {
-        FaultSpec::Crash(Crash {
-            at: Some(limits.any_time(rng)),
-            select: Targets(vec![pick(rng, &[Selector::All, Selector::Majority])]),
-            lose: pick(rng, &CRASH_MODELS),
-            duration: Some(Nanos(limits.near_scale(rng))),
-            ..Crash::default()
-        })
-    };
-    (0..3).map(crash).collect()
-}
-
-/// A host comes back with an empty disk.
-fn blank_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.tolerance.amnesia || !limits.allows(RandomKind::Crash) {
-        return Vec::new();
-    }
-    vec![FaultSpec::Crash(Crash {
-        at: Some(limits.any_time(rng)),
-        select: Targets(vec![Selector::Random]),
-        lose: CrashLoss::Everything,
-        duration: Some(Nanos(limits.near_scale(rng))),
-        ..Crash::default()
-    })]
-}
-
-/// A host restarts right after bit rot, because many protocols read their files only at boot.
-fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::BitRot) || !limits.allows(RandomKind::Crash) {
-        return Vec::new();
-    }
-    let (at, host) = (limits.any_time(rng), pick(rng, &limits.draft.hosts));
-    let down = limits.pace.shortest;
-    // Unlike an explicit crash, a random one stays within the tolerance.
-    let fault = |kind: RandomKind, lasts: u64| {
-        FaultSpec::Random(RandomFaults {
-            from: at,
-            until: Nanos(at.0 + 1),
-            select: Some(targets(&host)),
-            kinds: vec![kind],
-            times: (1, 1),
-            duration: (Nanos(lasts), Nanos(lasts)),
-            ..RandomFaults::default()
-        })
-    };
-    let damaged = 2 * down + limits.near_scale(rng);
-    vec![fault(RandomKind::BitRot, damaged), fault(RandomKind::Crash, down)]
-}
-
-/// Graceful restarts of all hosts in turn. Most hosts have their turn before the heal.
-fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.has_rolling_restart {
-        return Vec::new();
-    }
-    let at = limits.any_time(rng).min(limits.any_time(rng));
-    let mut hosts = limits.draft.hosts.clone();
-    rng.shuffle(&mut hosts);
-    let turn = ((limits.pace.heal_at - at.0) / hosts.len() as u64).max(1);
-    vec![FaultSpec::RollingRestart(RollingRestart {
-        at: Some(at),
-        select: host_list(&hosts),
-        down: Nanos(limits.near_scale(rng).min(turn)),
-        gap: Nanos(limits.near_scale(rng).min(turn)),
-        ..RollingRestart::default()
-    })]
-}
-
-/// Latencies that come close to the protocol's timeouts, or exceed them.
-fn slow_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::Delay) {
-        return Vec::new();
-    }
-    let longest = draw_between(rng, limits.pace.scale / 10, 2 * limits.pace.scale).max(1);
-    let delay = Delay { by: up_to(longest), ..Delay::default() };
-    vec![limits.for_a_period(delay.into(), rng)]
-}
-
-fn lossy_network(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::Loss) {
-        return Vec::new();
-    }
-    let loss = Loss { chance: percent(draw_between(rng, 5, 40)), ..Loss::default() };
-    vec![limits.for_a_period(loss.into(), rng)]
-}
-
-/// Single messages arrive after a restart or an election. Some are copies of messages that came in
-/// time, because `reorder` holds back only one of the two.
-fn late_copies(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::Reorder) {
-        return Vec::new();
-    }
-    let at = Nanos(limits.pace.faults_from);
-    // All of them arrive before the heal. A later write could fall between two final reads.
-    let span = limits.pace.heal_at - at.0;
-    let longest = draw_between(rng, limits.pace.scale.min(span / 2), span / 2);
-    let mut faults = vec![FaultSpec::Reorder(Reorder {
-        at: Some(at),
-        duration: Some(Nanos((span - longest).max(1))),
-        chance: percent(draw_between(rng, 3, 30)),
-        by: Some(up_to(longest)),
-        ..Reorder::default()
-    })];
-    if limits.allows(RandomKind::Duplicate) && chance(rng, 2, 3) {
-        let chance = percent(draw_between(rng, 20, 80));
-        faults.push(Duplicate { at: Some(at), chance, ..Duplicate::default() }.into());
-    }
-    faults
-}
-
-/// Delays or loses the messages of one kind, or those in one direction.
-fn some_messages(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    let fault = if chance(rng, 2, 3) && limits.allows(RandomKind::Delay) {
-        Delay { by: up_to(limits.near_scale(rng)), ..Delay::default() }.into()
-    } else if limits.allows(RandomKind::Loss) {
-        Loss { chance: percent(draw_between(rng, 30, 100)), ..Loss::default() }.into()
-    } else {
-        return Vec::new();
-    };
-    let mut fault = limits.for_a_period(fault, rng);
-    if let FaultSpec::Delay(Delay { kinds, from, to, .. })
-    | FaultSpec::Loss(Loss { kinds, from, to, .. }) = &mut fault
-    {
-        let kind = rng.pick(&limits.draft.generator.words.kinds).filter(|_| chance(rng, 2, 3));
-        *kinds = kind.map(|kind| vec![kind.clone()]);
-        if kind.is_none() || chance(rng, 1, 3) {
-            let end = if pick(rng, &[true, false]) { from } else { to };
-            *end = Some(limits.any_target(rng));
-        }
-    }
-    vec![fault]
-}
-
-/// Syncs that take longer than a round trip, so that crashes and messages overtake them.
-fn slow_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::DiskSlow) {
-        return Vec::new();
-    }
-    let by = draw_between(rng, limits.pace.shortest / 5, 2 * limits.pace.scale).max(1);
-    let select = Targets(vec![pick(rng, &[Selector::All, Selector::Random])]);
-    let slow = DiskSlow { select, by: Some(Nanos(by)), ..DiskSlow::default() };
-    vec![limits.for_a_period(slow.into(), rng)]
-}
-
-/// The leader's disk hangs for a large part of the run. A leader waits several timeouts for its
-/// disk, and the faults of a storm seldom last that long.
-fn hung_disk(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::DiskStuck) || !limits.draft.has_selector("leader") {
-        return Vec::new();
-    }
-    let at = limits.any_time(rng).min(limits.any_time(rng));
-    let remaining = limits.pace.heal_at - at.0;
-    let length = Nanos(draw_between(rng, remaining / 2, remaining).max(1));
-    let (at, duration) = (Some(at), Some(length));
-    vec![DiskStuck { at, duration, select: targets("leader"), ..DiskStuck::default() }.into()]
-}
-
-/// A host sleeps while the others move on, and is still cut off when it wakes up. It then acts on
-/// old leases and caches.
-fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.allows(RandomKind::Pause) || !limits.allows(RandomKind::Partition) {
-        return Vec::new();
-    }
-    let Pace { scale, heal_at, .. } = limits.pace;
-    let mut faults = Vec::new();
-    for _ in 0..2 {
-        let (at, host) = (limits.any_time(rng), pick(rng, &limits.draft.hosts));
-        let asleep = draw_between(rng, scale, 8 * scale).min(heal_at / 3).max(1);
-        let cut_off = asleep + limits.near_scale(rng);
-        faults.push(FaultSpec::Pause(Pause {
-            at: Some(at),
-            select: targets(&host),
-            duration: Some(Nanos(asleep)),
-            ..Pause::default()
-        }));
-        faults.push(FaultSpec::Partition(Partition {
-            at: Some(at),
-            isolate: Some(targets(&host)),
-            duration: Some(Nanos(cut_off)),
-            ..Partition::default()
-        }));
-    }
-    faults
-}
-
-/// Faults shortly before a heal that reaches only a core. Outside of it, they last for ever.
-fn lasting_faults(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    let mut faults = Vec::new();
-    let count = if limits.is_core_only { rng.range(1..3) } else { 0 };
-    for number in 0..count {
-        let target = limits.any_target(rng);
-        let others = Targets(vec![pick(rng, &[Selector::Rest, Selector::Rest, Selector::Random])]);
-        let at = Some(Nanos(limits.pace.heal_at - limits.near_scale(rng)));
-        let mut choices: Vec<FaultSpec> = Vec::new();
-        // A second crash could exceed the tolerance.
-        if limits.allows(RandomKind::Crash) && number == 0 {
-            choices.push(Crash { at, select: target.clone(), ..Crash::default() }.into());
-        }
-        if limits.allows(RandomKind::DiskStuck) {
-            choices.push(DiskStuck { at, select: target.clone(), ..DiskStuck::default() }.into());
-        }
-        if limits.allows(RandomKind::Partition) {
-            let isolate = Some(target.clone());
-            choices.push(Partition { at, isolate, ..Partition::default() }.into());
-            for (from, to) in [(&target, &others), (&others, &target)] {
-                let one_way = Some(Direction { from: from.clone(), to: to.clone() });
-                choices.push(Partition { at, one_way, ..Partition::default() }.into());
-            }
-        }
-        faults.extend(rng.pick(&choices).cloned());
-    }
-    faults
 }

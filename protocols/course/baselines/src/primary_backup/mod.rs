@@ -142,12 +142,12 @@ impl Protocol for PrimaryBackup {
     fn generated_fields(params: &PrimaryBackupParams) -> Declaration {
         let all_healed = with_all_operations(Declaration::new())
             .checks(["backups-agree"])
-            .without_faults([RandomKind::Crash]);
+            .without_faults([RandomKind::Crash], "a crash can lose the only state");
         // Only a primary that never returns shows whether a backup takes over.
         let one_paused = Declaration::new()
             .workloads([generated_load(&["get", "append"])])
             .checks(json!([]))
-            .without_faults(SUSPICIONS_WITHOUT_PAUSE)
+            .without_faults(SUSPICIONS_WITHOUT_PAUSE, "two primaries can block the core")
             .core_only();
         let usual = Declaration::one_of([all_healed, one_paused]);
         let has_margin = params.timeout.0 >= HEARTBEATS_WITH_MARGIN * params.heartbeat.0;
@@ -159,7 +159,7 @@ impl Protocol for PrimaryBackup {
             .workloads([generated_load(&["get", "append", "delete", "compare_and_set"])])
             .network(json!({ "loss": "0%", "reorder": "0%", "priorities": null }))
             .checks(["linearizable", "backups-agree"])
-            .without_faults(CAUSES_OF_SUSPICION);
+            .without_faults(CAUSES_OF_SUSPICION, "a wrong suspicion loses writes");
         Declaration::one_of([usual.clone(), usual, calm])
     }
 }

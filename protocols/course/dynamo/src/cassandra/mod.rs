@@ -145,7 +145,7 @@ impl Protocol for Cassandra {
             }
             // With a periodic commit log and a crash, the contract would leave no history check.
             if params.sync_period.is_some() {
-                fields = fields.without_faults([RandomKind::Crash]);
+                fields = fields.without_faults([RandomKind::Crash], "a crash loses writes");
             }
             fields
         };

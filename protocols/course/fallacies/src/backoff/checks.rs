@@ -34,7 +34,7 @@ impl Protocol for Contender {
         let latency = json!({ "uniform": ["11ms", "20ms"] });
         without_loss()
             .network(json!({ "latency": latency, "loss": "0%", "duplicate": "0%" }))
-            .without_faults([RandomKind::Duplicate])
+            .without_faults([RandomKind::Duplicate], "the writes have no ids")
             .params(json!({ "base": between("1ms", "100ms"), "cap": between("10ms", "2s") }))
             .nodes(json!({ "server": 1, "writer": between(1, 10) }))
             .checks(["all-written"])

@@ -66,7 +66,7 @@ impl StateMachine for Store {
             .checks(["promised", "logs-agree"]);
         let core_only = usual
             .clone()
-            .without_faults(FAULTS_OF_LINKS)
+            .without_faults(FAULTS_OF_LINKS, "a host outside the core can disturb it")
             .network(json!({ "priorities": null }))
             .core_only();
         Declaration::one_of([usual.clone(), usual, converging, core_only])
