@@ -93,6 +93,38 @@ pub struct Failure {
     pub external: Option<ExternalInputs>,
     /// The program that made the run.
     pub build: Build,
+    /// Present in an entry of a campaign's record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub campaign: Option<Sightings>,
+}
+
+/// Where and when a campaign has seen the failures of one signature.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Sightings {
+    /// The first commit of the tested project with such a failure.
+    pub first_commit: String,
+    /// The latest one.
+    pub last_commit: String,
+    /// The shortest failing run before shrinking.
+    pub shortest: SweptRun,
+    /// Whether the file's scenario is the result of shrinking.
+    pub is_shrunk: bool,
+}
+
+/// One run of a sweep.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SweptRun {
+    /// The name of its scenario.
+    pub scenario: String,
+    /// Its seed.
+    #[serde(with = "crate::run::seed")]
+    pub seed: u64,
+    /// The number of events until the violation.
+    pub events: u64,
+    /// The commit in which the seed gives this run.
+    pub commit: String,
 }
 
 /// A failure, with extra details for terminal output.
@@ -156,6 +188,7 @@ impl FailureReport {
             inputs: inputs.collect(),
             external: ExternalInputs::of(&output.programs, &output.footprint),
             build: build.clone(),
+            campaign: None,
         };
         FailureReport {
             failure,

@@ -6,6 +6,7 @@ use super::*;
 
 fn failure() -> Failure {
     Failure {
+        campaign: None,
         format_version: FAILURE_VERSION,
         scenario: json!({"name": "flood/two", "nodes": 2, "network": {"loss": 0.01}}),
         protocol: "flood".to_owned(),

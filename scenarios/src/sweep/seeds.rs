@@ -67,7 +67,7 @@ impl SeedRange {
         if let Some(count) = text.strip_prefix("random:") {
             return match number(count)? {
                 count @ ..=RANDOM_MAX => Ok(SeedRange::Random(count)),
-                _ => Err(format!("at most {RANDOM_MAX} seeds can be random: use --seed-from")),
+                _ => Err(format!("at most {RANDOM_MAX} seeds can be random: use --campaign")),
             };
         }
         let Some((from, until)) = text.split_once("..") else {

@@ -59,7 +59,7 @@ fn each_command_has_all_flags_of_its_groups() {
     let commands = commands_below(&program());
     for (flags, names) in [
         ("seed protocol program set", "run,play,replay,explain,shrink,export,report"),
-        ("seeds seed-from for jobs fail-fast junit out overwrite", many_runs),
+        ("seeds campaign for jobs fail-fast junit out overwrite", many_runs),
         ("jobs", "run,replay,explain,shrink"),
         ("junit", "merge,check-history"),
         ("out overwrite", "run,shrink,export,report,merge,check-history,copy"),

@@ -4,6 +4,7 @@
 //! This crate depends on no protocol, so editing a protocol does not recompile it.
 
 mod assertions;
+mod campaign;
 mod canary;
 mod ci;
 pub mod commands;
@@ -19,7 +20,6 @@ pub mod pages;
 mod panics;
 mod program_failure;
 pub mod progress;
-mod regressions;
 mod renamed;
 mod reruns;
 mod seed_pages;

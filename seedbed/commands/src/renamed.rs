@@ -12,7 +12,12 @@ struct RenamedFlag {
     new: &'static str,
 }
 
-const FLAGS: [RenamedFlag; 5] = [
+const FLAGS: [RenamedFlag; 6] = [
+    RenamedFlag {
+        commands: &["sweep", "test", "maelstrom", "grade"],
+        old: "--seed-from",
+        new: "--campaign",
+    },
     RenamedFlag { commands: &["run", "export", "shrink"], old: "--output", new: "--out" },
     RenamedFlag { commands: &["run", "sweep"], old: "--bin", new: "--bin-width TIME" },
     RenamedFlag { commands: &["check-history"], old: "--input", new: "--from" },

@@ -98,9 +98,8 @@ impl TestArgs {
                 console.print_stderr("note: that run did not pass, so it is the only one\n");
                 unit = calm;
                 finished_run = Some(Box::new(trial));
-                many = ManyRunsFlags::default();
-                many.seeds = Some(SeedRange::Count(1));
-                many.junit = self.many.junit.clone();
+                let (seeds, junit) = (Some(SeedRange::Count(1)), self.many.junit.clone());
+                many = ManyRunsFlags { seeds, junit, ..ManyRunsFlags::default() };
             }
         }
 

@@ -105,7 +105,7 @@ fn mapreduce_counts_the_words_of_the_documents_under_crashes() {
 fn a_request_for_the_rest_gets_the_command_that_builds_it() {
     for (arguments, code) in [
         ("run paxos/quickstart", 3),
-        ("sweep paxos/quickstart --seeds 1000 --jobs 2 --seed-from main --require-reached", 3),
+        ("sweep paxos/quickstart --seeds 1000 --jobs 2 --campaign main --require-reached", 3),
         ("validate mapreduce/on-gfs", 3),
         ("sweep --protocol kafka", 2),
         ("sweep paxos", 3),

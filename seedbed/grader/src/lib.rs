@@ -62,7 +62,10 @@ impl Execute for LabCommand {
 #[derive(Debug, Args)]
 #[command(mut_arg("program", with_note("Grades this program instead of the Rust package")))]
 #[command(mut_arg("seeds", with_note("Defaults to each test's own number")))]
-#[command(mut_arg("seed_from", with_note("A teacher gets seeds that no student has seen")))]
+#[command(mut_arg("campaign", |flag| flag.help(
+    "Takes fresh seeds from a name, such as the number of a CI run. A teacher gets seeds that no \
+     student has seen"
+)))]
 #[command(mut_arg(
     "for",
     with_note("Each test gets the same share of it, and gives no points if it does not finish")

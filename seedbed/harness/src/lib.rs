@@ -3,6 +3,7 @@
 //!
 //! Every package with a simulation test compiles this crate, so it has no flags, plots or pages.
 
+pub mod campaign;
 mod consent;
 mod error;
 mod exit_codes;

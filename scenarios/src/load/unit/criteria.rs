@@ -80,6 +80,12 @@ impl Criteria {
         (self.expects_violation() && !has_panicked) || self.is_known(signature)
     }
 
+    /// Whether a failure at this point of the grid is neither planted, expected nor known.
+    #[must_use]
+    pub fn is_bug_to_fix(&self, point: &VecMap<String, Value>, signature: &str) -> bool {
+        !self.planted && !point_plants_bug(point) && !self.tolerates(signature)
+    }
+
     /// Whether `known` lists failures with this signature.
     #[must_use]
     pub fn is_known(&self, signature: &str) -> bool {

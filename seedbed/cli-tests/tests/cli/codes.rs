@@ -45,7 +45,7 @@ fn two_for_a_wrong_command_line() {
         "sweep fine.json --vary nodes",
         "sweep fine.json --vary nodes=3,[",
         "sweep fine.json --vary nodes=3,no",
-        "sweep fine.json --seed-from abc --seeds 1..4",
+        "sweep fine.json --campaign abc --seeds 1..4",
         "replay",
         "replay fine.json --seed 1 --digest 12",
         "run fine.json --series",

@@ -114,9 +114,9 @@ fn seeds_are_counted_from_a_text() {
             .map(|line| serde_json::from_str::<Value>(line).unwrap()["seed"].as_u64().unwrap());
         seeds.collect()
     };
-    lab.expect(0, "sweep fine.json --seeds 3 --seed-from abc123 --out one");
-    lab.expect(0, "sweep fine.json --seeds 3 --seed-from abc123 --out two");
-    lab.expect(0, "sweep fine.json --seeds 3 --seed-from abc124 --out three");
+    lab.expect(0, "sweep fine.json --seeds 3 --campaign abc123 --out one");
+    lab.expect(0, "sweep fine.json --seeds 3 --campaign abc123 --out two");
+    lab.expect(0, "sweep fine.json --seeds 3 --campaign abc124 --out three");
     let one = seeds("one");
     assert_eq!(one, seeds("two"));
     assert_ne!(one, seeds("three"));

@@ -3,18 +3,21 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use seedbed_harness::machine::cores;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::sweep::{
-    Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge, peek_header,
+    MergeOutcome, Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge,
+    peek_header,
 };
 
 use super::sweep_text;
-use crate::files::read_results;
-use crate::flags::{JunitFlag, OutputFlags, ReachedFlag, with_note};
+use crate::campaign::Campaign;
+use crate::files::{read_failure, read_results};
+use crate::flags::{CampaignFlag, JunitFlag, OutputFlags, ReachedFlag, with_note};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::text::WITH_DEFAULT_WORKLOAD;
-use crate::{CommandError, Console, Exit, Format, assertions, ci, junit};
+use crate::{CommandError, Console, Exit, Format, Testbed, assertions, ci, junit};
 
 /// The arguments of `merge`.
 #[derive(Debug, Args)]
@@ -25,6 +28,7 @@ use crate::{CommandError, Console, Exit, Format, assertions, ci, junit};
     )
 ))]
 #[command(mut_arg("out", |flag| flag.required(true)))]
+#[command(mut_arg("campaign", with_note("The seeds are those of the shards")))]
 pub struct MergeArgs {
     /// The --out folders of the shards, finished or not.
     #[arg(required = true, value_name = "DIR")]
@@ -35,10 +39,12 @@ pub struct MergeArgs {
     junit: JunitFlag,
     #[command(flatten)]
     reached: ReachedFlag,
+    #[command(flatten)]
+    campaign: CampaignFlag,
 }
 
 impl MergeArgs {
-    pub fn execute(&self, console: &Console) -> Result<Exit, CommandError> {
+    pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let out = self.claim_outputs()?;
         let merged = merge(&self.shards, out)?;
         let results = Results::of_sweep(&peek_header(&out.join("results.jsonl"))?, &merged.summary);
@@ -79,6 +85,10 @@ impl MergeArgs {
             let exit = sweep_text::report_unreached(console, &findings);
             problems.add(exit, SweepProblems::UNREACHED);
         }
+        if let Some(name) = self.campaign.name() {
+            let campaign = Campaign::new(Some(name), testbed, console, cores());
+            update_record(&campaign, &merged, &mut problems)?;
+        }
         if let Some(file) = &self.junit.file {
             let mut tests = problems.for_junit();
             for verdict in &merged.verdicts {
@@ -117,4 +127,25 @@ impl MergeArgs {
         }
         Ok(out)
     }
+}
+
+/// Brings the record into the state in which one sweep of all seeds would have left it.
+fn update_record(
+    campaign: &Campaign<'_>,
+    merged: &MergeOutcome,
+    problems: &mut SweepProblems,
+) -> Result<(), CommandError> {
+    let units = Vec::from_iter(merged.verdicts.iter().map(|verdict| verdict.unit.clone()));
+    campaign.retry_entries(&units, problems)?;
+    let mut failures = Vec::new();
+    for path in &merged.failures {
+        let failure = read_failure(path)?;
+        let unit = units.iter().find(|unit| unit.scenario == failure.scenario_name());
+        if unit.is_some_and(|unit| unit.criteria.is_bug_to_fix(&failure.point, &failure.signature))
+        {
+            failures.push(failure);
+        }
+    }
+    campaign.add(failures.iter().collect(), problems);
+    Ok(())
 }

@@ -171,7 +171,7 @@ impl Execute for Command {
             Command::Export(arguments) => arguments.execute(testbed, console),
             Command::Shrink(arguments) => arguments.execute(testbed, console),
             Command::Sweep(arguments) => arguments.execute(testbed, console),
-            Command::Merge(arguments) => arguments.execute(console),
+            Command::Merge(arguments) => arguments.execute(testbed, console),
             Command::Compare(arguments) => arguments.execute(console),
             Command::Report(arguments) => arguments.execute(testbed, console),
             Command::Doctor => doctor::execute(testbed, console, info),

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use seedbed_harness::campaign::unexpected_failures;
 use seedbed_harness::outcome::{describe_mismatches, is_unexpected, representative};
 use seedbed_reports::results::{Results, Source};
 use seedbed_scenarios::failure::FailureReport;
-use seedbed_scenarios::format::{Errors, Nanos, Study, VariedField};
+use seedbed_scenarios::format::{Nanos, Study, VariedField};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::RunOutput;
@@ -22,11 +23,12 @@ use serde_json::json;
 
 use super::sweep_request::SweepRequest;
 use super::{determinism, sweep_text};
+use crate::campaign::Campaign;
 use crate::flags::{
     ManyRunsFlags, OUTPUT, OutputFlags, ReachedFlag, ScenarioOverrides, SeriesFlags, VerboseFlag,
     with_note,
 };
-use crate::junit::is_report;
+use crate::junit::{TestResult, is_report};
 use crate::next_steps::suggest_next_steps;
 use crate::pages::{draw_pages, save_pages, write_pages};
 use crate::progress::Reporter;
@@ -36,10 +38,7 @@ use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{conclude_with_defaults, describe_defaults};
-use crate::{
-    CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, filters, junit,
-    regressions,
-};
+use crate::{CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, filters, junit};
 
 const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
 
@@ -89,7 +88,7 @@ pub struct SweepArgs {
     #[arg(long, requires = "out", conflicts_with = "overwrite", help_heading = OUTPUT)]
     pub resume: bool,
     /// Runs only the seeds that failed in this results file.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "seed_from", "shard"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "campaign", "shard"])]
     rerun: Option<PathBuf>,
     /// Aborts the sweep if one run takes this long, and records its seed. --resume then skips that
     /// seed. Defaults to 30m.
@@ -166,17 +165,16 @@ impl SweepArgs {
         let options = self.options();
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
-        let (known, exit) = regressions::replay_all(&testbed.with_inputs_of(&plan.units), console)?;
+        let with_inputs = testbed.with_inputs_of(&plan.units);
+        let campaign =
+            Campaign::new(self.many.campaign.name(), &with_inputs, console, options.jobs);
         let mut problems = SweepProblems::default();
-        problems.add(exit, "a regression test did not pass");
+        let mut tests = campaign.retry_entries(&plan.unit_infos(), &mut problems)?;
         if asked.has_folder {
             canary::check(testbed)?;
         }
         self.warn_of_wider_bins(&plan, console);
-        if let Some(out) = self.output.out.as_ref().filter(|_| self.output.overwrite) {
-            discard_results(out)?;
-            seed_pages::discard(out);
-        }
+        self.discard_overwritten()?;
         let runs = ReusingRunner::new(testbed, self.front_end.finished_run.as_deref());
         let mut outcome =
             run_sweep(&plan, &header, &build, &runs, &options, &reporter, self.check_determinism)?;
@@ -189,8 +187,10 @@ impl SweepArgs {
         self.report_outcome(testbed, console, &results, &plan, &outcome, &mut problems)?;
         let unreached = self.unreached(console, shard, &outcome);
         problems.add(sweep_text::report_unreached(console, &unreached), SweepProblems::UNREACHED);
-        let copied = self.copy_results(console, &known, &plan, &outcome, &invalid, &unreached);
-        problems.add(copied, SweepProblems::UNWRITTEN);
+        tests.extend(invalid.iter().map(ci::test_of_invalid));
+        tests.extend(ci::tests_of_unreached(&unreached));
+        problems.add(self.copy_results(console, &plan, &outcome, tests), SweepProblems::UNWRITTEN);
+        campaign.add(unexpected_failures(&plan, &outcome), &mut problems);
         if !invalid.is_empty() {
             let exit = console.report(CommandError::Scenarios(invalid));
             problems.add(exit, SweepProblems::INVALID_FILES);
@@ -223,6 +223,14 @@ impl SweepArgs {
             None => {}
         }
         self.output.claim_files(&self.many.junit.file)
+    }
+
+    fn discard_overwritten(&self) -> Result<(), CommandError> {
+        if let Some(out) = self.output.out.as_ref().filter(|_| self.output.overwrite) {
+            discard_results(out)?;
+            seed_pages::discard(out);
+        }
+        Ok(())
     }
 
     /// Prints the results, and then any error that has ended the sweep.
@@ -353,27 +361,22 @@ impl SweepArgs {
         Vec::new()
     }
 
-    /// Writes new regressions, the JUnit file and the GitHub summary. Errors here are
+    /// Writes the JUnit file, which begins with `tests`, and the GitHub summary. Errors here are
     /// reported but do not discard the sweep's result.
     fn copy_results(
         &self,
         console: &Console,
-        known: &BTreeSet<String>,
         plan: &SweepPlan,
         outcome: &SweepOutcome,
-        invalid: &[Errors],
-        unreached: &[UnmetCriterion],
+        mut tests: Vec<TestResult>,
     ) -> Exit {
-        let kept = regressions::keep_new(known, plan, &outcome.written, console);
-        let mut exit = kept.map_or_else(|error| console.report(error), |()| Exit::Success);
+        let mut exit = Exit::Success;
         if let Some(file) = &self.many.junit.file {
-            let mut tests: Vec<_> = invalid.iter().map(ci::test_of_invalid).collect();
-            tests.extend(ci::tests_of_unreached(unreached));
             tests.extend(ci::tests_of_sweep(console, plan, outcome));
             for (unit, verdict) in plan.units.iter().zip(&outcome.verdicts) {
                 tests.extend(assertions::tests(&sweep_text::unit_name(plan, unit), verdict));
             }
-            exit = exit.or(junit::write(console, file, "scenarios", &tests));
+            exit = junit::write(console, file, "scenarios", &tests);
         }
         if let Err(error) = ci::report_to_github(console, plan, outcome) {
             console.print_stderr(&format!("GITHUB_STEP_SUMMARY: {error}\n"));

@@ -4,6 +4,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use seedbed_harness::machine::{cores, entropy};
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::sweep::{SeedRange, Seeds, first_seed_of};
@@ -17,9 +18,9 @@ pub struct ManyRunsFlags {
     /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`.
     #[arg(long, value_name = "SEEDS", value_parser = SeedRange::parse, help_heading = EFFORT)]
     pub seeds: Option<SeedRange>,
-    /// Derives the first seed from a text, such as a commit hash.
-    #[arg(long, value_name = "TEXT", help_heading = EFFORT)]
-    seed_from: Option<String>,
+    /// `--campaign`.
+    #[command(flatten)]
+    pub campaign: CampaignFlag,
     /// `--for`.
     #[command(flatten)]
     pub time_limit: TimeLimitFlag,
@@ -36,9 +37,9 @@ pub struct ManyRunsFlags {
 }
 
 impl ManyRunsFlags {
-    /// The seed of `--seed-from`, or 0.
+    /// The first seed of `--campaign`, or 0.
     pub fn first_seed(&self) -> u64 {
-        self.seed_from.as_deref().map_or(0, first_seed_of)
+        self.campaign.name().map_or(0, first_seed_of)
     }
 
     /// The seeds of `--seeds`, if the command line has that flag.
@@ -46,20 +47,38 @@ impl ManyRunsFlags {
         self.seeds.map(|range| self.seeds_of(range)).transpose()
     }
 
-    /// Applies `--seed-from` to a number or range of seeds.
+    /// Applies `--campaign` to a number or range of seeds.
     pub fn seeds_of(&self, range: SeedRange) -> Result<Seeds, CommandError> {
         let from = self.first_seed();
         match range {
             SeedRange::Count(count) if from.checked_add(count).is_none() => {
-                Err(CommandError::usage("--seed-from plus --seeds must not exceed 2^64"))
+                Err(CommandError::usage("--campaign plus --seeds must not exceed 2^64"))
             }
             SeedRange::Count(count) => Ok(Seeds::Range { from, count }),
-            _ if self.seed_from.is_some() => Err(CommandError::usage(
-                "--seed-from needs a count (`--seeds N`), not a range or random seeds",
+            _ if self.campaign.name.is_some() => Err(CommandError::usage(
+                "--campaign needs a count (`--seeds N`), not a range or random seeds",
             )),
             SeedRange::Span { from, until } => Ok(Seeds::Range { from, count: until - from }),
             SeedRange::Random(count) => Ok(Seeds::Random { base: entropy(), count }),
         }
+    }
+}
+
+/// The flag `--campaign`.
+#[derive(Clone, Debug, Default, Args)]
+pub struct CampaignFlag {
+    /// Takes fresh seeds from a name, such as the number of a CI run. Adds each new kind of failure
+    /// to the folder `seedbed-regressions`.
+    // An unset variable must not give each night the same seeds.
+    #[arg(id = "campaign", long, value_name = "NAME", help_heading = EFFORT)]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    name: Option<String>,
+}
+
+impl CampaignFlag {
+    /// The name, if there is one.
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
     }
 }
 

@@ -9,7 +9,7 @@ mod selection;
 
 use clap::Arg;
 
-pub use many_runs::{JobsFlag, ManyRunsFlags, ReachedFlag, TimeLimitFlag};
+pub use many_runs::{CampaignFlag, JobsFlag, ManyRunsFlags, ReachedFlag, TimeLimitFlag};
 pub(crate) use one_run::OneRunArgs;
 pub use one_run::{NamedRun, RunFlags, StoredFailure};
 pub use output::{JunitFlag, OutputFlags, SeriesFlags, TraceFlags, VerboseFlag};

@@ -1,5 +1,6 @@
 //! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
 
+mod campaign;
 mod cargo_options;
 mod message;
 mod replay;
@@ -24,8 +25,10 @@ use seedbed_scenarios::sweep::{
 use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
 
+use self::campaign::CAMPAIGN;
 use self::replay::{print_note, print_uncaptured};
 pub use self::simulation::run_test;
+use crate::campaign::unexpected_failures;
 use crate::machine::{cores, entropy};
 use crate::outcome::{describe_mismatches, representative};
 use crate::testbed::{GENERATED, generated_name};
@@ -113,7 +116,7 @@ impl TestSweep {
 
     /// Returns an empty text if the sweep passes.
     fn find_problems(&self) -> Result<String, CommandError> {
-        let (testbed, plan) = self.plan()?;
+        let (testbed, plan) = self.plan(campaign::first_seed())?;
         let unit = &plan.units[0];
         let describe =
             |path: &Path, report: &_| message::describe(&testbed, self.library, path, report);
@@ -129,8 +132,10 @@ impl TestSweep {
         // cargo may have been called from another folder.
         let folder = env::current_dir().unwrap_or_default().join("failures");
         let folder = folder.join(message::test_name().replace("::", "-"));
+        let mut text = campaign::retry_recorded(&testbed, unit, &folder, &describe)?;
         let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
-        let mut text = find_nondeterminism(&testbed, &plan, REPEATED);
+        campaign::record_failures(&testbed, unit, unexpected_failures(&plan, &outcome));
+        text += &find_nondeterminism(&testbed, &plan, REPEATED);
         text += &describe_mismatches(&plan, &outcome.broken);
         if self.require_reached && outcome.summary.fail == 0 {
             text.extend(
@@ -154,7 +159,8 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if no seed does.
     pub fn expect_violation(&self, property: &str) -> Result<(), String> {
-        let (testbed, plan) = self.plan().map_err(|error| error.to_text())?;
+        // Fresh seeds could miss the bug.
+        let (testbed, plan) = self.plan(None).map_err(|error| error.to_text())?;
         let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
         let seen = Mutex::new((false, BTreeSet::new()));
         parallel_for(cores(), seeds.len(), &|index| {
@@ -202,7 +208,8 @@ impl TestSweep {
         }
     }
 
-    fn plan(&self) -> Result<(Testbed, SweepPlan), CommandError> {
+    /// `first_seed` is that of a campaign.
+    fn plan(&self, first_seed: Option<u64>) -> Result<(Testbed, SweepPlan), CommandError> {
         let testbed = Testbed::new(self.registry.clone(), self.library.commit, Vec::new());
         let mut units = self.load_units(&testbed)?;
         units.retain(|unit| unit.protocol == self.protocol);
@@ -214,9 +221,15 @@ impl TestSweep {
         }
         let chosen = env::var(SEEDS).ok().map(|text| SeedRange::parse(&text)).transpose();
         let chosen = chosen.map_err(|error| CommandError::usage(format!("{SEEDS}: {error}")))?;
+        let from = first_seed.unwrap_or(0);
         let seeds = match chosen.or(self.seeds.map(SeedRange::Count)) {
-            None => Seeds::Own { from: 0 },
-            Some(SeedRange::Count(count)) => Seeds::Range { from: 0, count },
+            None => Seeds::Own { from },
+            Some(SeedRange::Count(count)) => Seeds::Range { from, count },
+            Some(_) if first_seed.is_some() => {
+                return Err(CommandError::usage(format!(
+                    "with {CAMPAIGN}, {SEEDS} must be a count"
+                )));
+            }
             Some(SeedRange::Span { from, until }) => Seeds::Range { from, count: until - from },
             Some(SeedRange::Random(count)) => Seeds::Random { base: entropy(), count },
         };

@@ -12,14 +12,14 @@ use seedbed_scenarios::failure::shrink::{ShrinkOptions, shrink};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::sweep::{SweepOutcome, trace_failure};
+use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, trace_failure};
 use seedbed_scenarios::util::text::{count_of, seconds};
 
 use super::message::{FailureText, test_name};
 use super::replay::{print_note, replay_if_asked};
 use super::{
-    LibraryBuild, ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result,
-    sweep,
+    LibraryBuild, ScenarioSource, TestSweep, campaign, describe_findings, find_nondeterminism,
+    into_result, sweep,
 };
 use crate::files::save_failure;
 use crate::outcome::{describe_mismatches, is_unexpected};
@@ -76,7 +76,7 @@ fn suggest_profile(name: &str, lines: &str) {
 
 /// Returns an empty text if the test passes.
 fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
-    let (testbed, plan) = test.plan()?;
+    let (testbed, plan) = test.plan(campaign::first_seed())?;
     let unit = &plan.units[0];
     let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
     let describe_replay =
@@ -84,6 +84,20 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
         return Ok(text);
     }
+    let recorded = campaign::retry_recorded(&testbed, unit, &failure_folder(), &describe_replay)?;
+    // A test reports one failure, but a campaign also looks for new ones.
+    if !recorded.is_empty() && campaign::first_seed().is_none() {
+        return Ok(recorded);
+    }
+    Ok(recorded + &run_seeds(&testbed, &plan, test.library)?)
+}
+
+fn run_seeds(
+    testbed: &Testbed,
+    plan: &SweepPlan,
+    library: LibraryBuild,
+) -> Result<String, CommandError> {
+    let unit = &plan.units[0];
     // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
     if let Some(first) = plan.jobs().next() {
         let record = testbed.run(unit, first.seed, &RunOptions::default()).record;
@@ -93,19 +107,19 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
         }
     }
     // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.
-    let outcome = sweep(&testbed, &plan, &Build::default(), failure_folder(), Some(1))?;
-    let broken = describe_mismatches(&plan, &outcome.broken);
+    let outcome = sweep(testbed, plan, &Build::default(), failure_folder(), Some(1))?;
+    let broken = describe_mismatches(plan, &outcome.broken);
     for written in &outcome.written {
         fs::remove_file(&written.path).map_err(CommandError::disk(&written.path))?;
     }
     // Other threads may have finished later seeds. The message must not depend on that.
-    let failures = outcome.written.iter().filter(|run| is_unexpected(&plan, run));
+    let failures = outcome.written.iter().filter(|run| is_unexpected(plan, run));
     let failures = failures.filter(|run| !run.report.failure.is_too_slow());
     Ok(match failures.map(|written| written.job.seed).min() {
-        Some(seed) => broken + &shrink_and_describe(&testbed, test.library, unit, seed)?,
+        Some(seed) => broken + &shrink_and_describe(testbed, library, unit, seed)?,
         None => {
-            let differences = find_nondeterminism(&testbed, &plan, REPEATED);
-            let problems = broken + &differences + &describe_findings(&plan, &outcome);
+            let differences = find_nondeterminism(testbed, plan, REPEATED);
+            let problems = broken + &differences + &describe_findings(plan, &outcome);
             if problems.is_empty() {
                 print_pass(&outcome);
             }
@@ -140,6 +154,7 @@ fn shrink_and_describe(
 ) -> Result<String, CommandError> {
     let build = testbed.build()?;
     let (_, mut report) = trace_failure(testbed, unit, seed, &build);
+    campaign::record_failures(testbed, unit, vec![&report.failure]);
     let mut summary = String::new();
     if let Some(shrunk) = shrink(&testbed.runner, &report.failure, None, SHRINKING, &mut |_| ())
         && shrunk.after.random_faults() < shrunk.before.random_faults()

@@ -65,7 +65,7 @@ fn check_rust(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
     let additions =
         "mod replication; fn mistake(_: &str) -> bool { false } use mistake as design;\n";
     shell.write_file("src/main.rs", shell.read_file("src/main.rs")? + additions)?;
-    cmd!(shell, "{seedbed} grade --seed-from handout").run()?;
+    cmd!(shell, "{seedbed} grade --campaign handout").run()?;
     Ok(cmd!(shell, "{seedbed} grade --lab raft re-election --times 2").run()?)
 }
 

@@ -60,7 +60,7 @@ fn repeat_generated(run: &UnitRun) -> Result<()> {
 fn sweep_fresh(run: &UnitRun) -> Result<()> {
     let (shell, seedbed, seed) = (&run.shell, &run.seedbed, run.first_seed.to_string());
     let families = run.turn.share_of(families()?.iter().map(|name| format!("builtin:/{name}")));
-    let sweep = cmd!(shell, "{seedbed} sweep {families...} --seed-from {seed} --for 90s");
+    let sweep = cmd!(shell, "{seedbed} sweep {families...} --campaign {seed} --for 90s");
     let status =
         Command::from(sweep.args(["--check-determinism", "--out"]).arg(&run.out)).status()?;
     let verdicts = [Exit::Success, Exit::Unproven, Exit::Violated].map(|exit| Some(exit as i32));

@@ -1,0 +1,67 @@
+//! The part of a campaign that runs inside `cargo test`.
+
+use std::env;
+use std::path::Path;
+
+use seedbed_scenarios::failure::{Failure, FailureReport};
+use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::sweep::{first_seed_of, trace_failure};
+
+use super::replay::print_note;
+use crate::campaign::{CampaignRecord, CampaignWriter, EntryStatus};
+use crate::files::save_failure;
+use crate::machine::cores;
+use crate::text::escape;
+use crate::{CommandError, Exit, Testbed};
+
+/// The variable that has the name of a campaign, as `--campaign` does.
+pub(super) const CAMPAIGN: &str = "SEEDBED_CAMPAIGN";
+
+/// The first seed of the campaign, if there is one.
+pub(super) fn first_seed() -> Option<u64> {
+    env::var(CAMPAIGN).ok().filter(|name| !name.is_empty()).map(|name| first_seed_of(&name))
+}
+
+fn record_of<'a>(testbed: &'a Testbed, unit: &'a Unit) -> CampaignRecord<'a> {
+    CampaignRecord { testbed, test: Some(unit), jobs: cores() }
+}
+
+/// Tries the recorded failures of a test. Describes those that fail it, with files in `folder`.
+pub(super) fn retry_recorded(
+    testbed: &Testbed,
+    unit: &Unit,
+    folder: &Path,
+    describe: &dyn Fn(&Path, &FailureReport) -> String,
+) -> Result<String, CommandError> {
+    let record = record_of(testbed, unit);
+    let mut text = String::new();
+    for entry in record.retry_entries()? {
+        let entry = entry?;
+        if first_seed().is_some() {
+            CampaignWriter::new(record).confirm(&entry)?;
+        }
+        if entry.exit(&|signature| unit.criteria.is_known(signature)) == Exit::Success {
+            eprintln!("{}", escape(&entry.to_string()));
+            continue;
+        }
+        text += &format!("{entry}\n");
+        if let (Some(failure), EntryStatus::Ongoing(run)) = (&entry.failure, &entry.status) {
+            let recorded = testbed.unit_of_failure(&entry.path, failure)?;
+            let (_, report) = trace_failure(testbed, &recorded, run.seed, &testbed.build()?);
+            let path = save_failure(&folder.join("recorded"), &unit.file_stem, &report.failure)?;
+            text += &describe(&path, &report);
+        }
+    }
+    Ok(text)
+}
+
+/// In a campaign, adds these failures to the record. An error must not hide them, so it is a note.
+pub(super) fn record_failures(testbed: &Testbed, unit: &Unit, failures: Vec<&Failure>) {
+    if first_seed().is_none() || failures.is_empty() {
+        return;
+    }
+    let writer = CampaignWriter::new(record_of(testbed, unit));
+    if let Err(error) = writer.add_all(failures, &|| false, &mut |line| print_note(&line)) {
+        print_note(&format!("cannot record the failure: {}", error.to_text()));
+    }
+}
