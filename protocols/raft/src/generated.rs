@@ -1,7 +1,7 @@
 //! The declarations for the generated scenarios of Raft and of the store.
 
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
-use seedbed_services::log::{generated_clients, generated_operator};
+use seedbed_services::log::{generated_clients, generated_operator, generated_readers};
 
 use crate::params::RaftParams;
 
@@ -34,8 +34,10 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
         clients["log"]["reads"] = json!("50%");
     }
     let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
-    let usual =
-        Declaration::new().params(options(&noop)).workloads([clients.clone()]).checks(["promised"]);
+    let usual = Declaration::new()
+        .params(options(&noop))
+        .workloads([clients.clone(), generated_readers()])
+        .checks(["promised"]);
     let with_operator = usual
         .clone()
         .without_faults([RandomKind::BitRot], "the voters may need a host that bit rot has stopped")

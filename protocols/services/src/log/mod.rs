@@ -335,7 +335,9 @@ impl TestableService for Log {
     }
 
     fn generated_fields(_: &[&str]) -> Declaration {
-        Declaration::new().workloads([generated_clients()]).checks(["promised"])
+        Declaration::new()
+            .workloads([generated_clients(), generated_readers()])
+            .checks(["promised"])
     }
 
     fn view(entry: &Committed, picture: &mut Picture) {
@@ -356,11 +358,18 @@ pub fn generated_clients() -> Value {
     }})
 }
 
+/// In a third of the seeds, a client that only reads. The other clients seldom read at a leader
+/// that is cut off, because their appends hang there.
+#[must_use]
+pub fn generated_readers() -> Value {
+    one_of([Value::Null, Value::Null, json!({ "log": { "clients": 1, "reads": "100%" } })])
+}
+
 /// The [`generated_fields`](seedbed_common::Protocol::generated_fields) of a log that can change
 /// its members. Half of the scenarios then have an operator.
 pub fn generated_with_operator() -> Declaration {
     Declaration::new()
-        .workloads([generated_clients(), maybe(generated_operator())])
+        .workloads([generated_clients(), generated_readers(), maybe(generated_operator())])
         .checks(["promised"])
 }
 

@@ -2,8 +2,10 @@
 //!
 //! Each seed uses only some kinds of faults, and only some of the patterns below. With all of them
 //! at once, frequent faults would mask the rare combinations (Groce et al., *Swarm testing*, ISSTA
-//! 2012).
+//! 2012). A *broad* seed mixes about seven patterns. A *focused* one has fewer, and repeats one
+//! rare combination of faults.
 
+mod combined;
 mod quiet;
 mod timed;
 mod triggered;
@@ -30,31 +32,35 @@ const OPTIONAL: &str = "generated";
 const CRASH_MODELS: [CrashLoss; 4] =
     [CrashLoss::Torn, CrashLoss::Nothing, CrashLoss::Reorder, CrashLoss::Strict];
 
-/// A pattern of faults: its name, its chances in 12, and the function that generates it.
-type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
+/// A pattern of faults: its name, its chances in 24 for a broad seed and for a focused one, and the
+/// function that generates it.
+type FaultPattern = (&'static str, u64, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
 
-const PATTERNS: [FaultPattern; 21] = [
-    ("storm", 11, timed::storm),
-    ("aimed storm", 4, timed::aimed_storm),
-    ("quick restarts", 4, timed::quick_restarts),
-    ("outage", 2, timed::outage),
-    ("blank disks", 2, timed::blank_disks),
-    ("rolling restart", 12, timed::rolling_restart),
-    ("slow network", 4, timed::slow_network),
-    ("lossy network", 3, timed::lossy_network),
-    ("late copies", 4, timed::late_copies),
-    ("some messages", 4, timed::some_messages),
-    ("slow disks", 3, timed::slow_disks),
-    ("thin links", 2, timed::thin_links),
-    ("clock steps", 3, timed::clock_steps),
-    ("hung disk", 1, timed::hung_disk),
-    ("frozen host", 3, timed::frozen_host),
-    ("triggered restarts", 5, triggered::restarts),
-    ("triggered failovers", 4, triggered::failovers),
-    ("triggered links", 3, triggered::links),
-    ("triggered outage", 2, triggered::outage),
-    ("damaged restart", 2, timed::damaged_restart),
-    ("lasting", 12, timed::lasting_faults),
+const PATTERNS: [FaultPattern; 24] = [
+    ("storm", 22, 8, timed::storm),
+    ("aimed storm", 8, 2, timed::aimed_storm),
+    ("quick restarts", 8, 3, timed::quick_restarts),
+    ("outage", 4, 1, timed::outage),
+    ("blank disks", 4, 1, timed::blank_disks),
+    ("rolling restart", 24, 24, timed::rolling_restart),
+    ("slow network", 8, 2, timed::slow_network),
+    ("lossy network", 6, 2, timed::lossy_network),
+    ("late copies", 8, 3, timed::late_copies),
+    ("some messages", 8, 2, timed::some_messages),
+    ("slow disks", 6, 2, timed::slow_disks),
+    ("thin links", 4, 1, timed::thin_links),
+    ("clock steps", 6, 2, timed::clock_steps),
+    ("restless clocks", 4, 10, timed::restless_clocks),
+    ("hung disk", 2, 1, timed::hung_disk),
+    ("frozen host", 6, 2, timed::frozen_host),
+    ("triggered restarts", 10, 6, triggered::restarts),
+    ("triggered failovers", 8, 3, triggered::failovers),
+    ("triggered links", 6, 2, triggered::links),
+    ("triggered outage", 4, 1, triggered::outage),
+    ("damaged restart", 4, 1, timed::damaged_restart),
+    ("pair", 0, 19, combined::pair),
+    ("unreliable kinds", 0, 12, combined::unreliable_kinds),
+    ("lasting", 24, 24, timed::lasting_faults),
 ];
 
 /// The limits within which the patterns generate.
@@ -118,9 +124,10 @@ impl Draft<'_> {
         };
 
         let mut faults = Vec::new();
-        for (name, twelfths, generate) in PATTERNS {
+        let is_focused = chance(&mut self.streams.open("focus"), 2, 5);
+        for (name, broad, focused, generate) in PATTERNS {
             let mut rng = self.streams.open(name);
-            if chance(&mut rng, twelfths, 12) {
+            if chance(&mut rng, if is_focused { focused } else { broad }, 24) {
                 let whole = generate(&limits, &mut rng).into_iter();
                 let parts = whole.flat_map(|fault| quiet::split_at(quiet_periods, fault));
                 faults.extend(named(name, parts.collect()));
@@ -254,8 +261,18 @@ impl FaultDraft<'_> {
         let selectors = &self.draft.generator.words.selectors;
         match rng.pick(selectors) {
             Some((name, _)) if chance(rng, 2, 3) => targets(name),
-            _ => targets(&pick(rng, &self.draft.hosts)),
+            _ => targets(self.any_host(rng)),
         }
+    }
+
+    /// Each role is equally likely, so a single coordinator is hit as often as all workers.
+    fn any_host(&self, rng: &mut Rng) -> &str {
+        let Draft { hosts, roles, .. } = self.draft;
+        let mut distinct = Vec::from_iter(roles);
+        distinct.dedup();
+        let role = pick(rng, &distinct);
+        let candidates = hosts.iter().zip(roles).filter(|(_, own)| *own == role);
+        pick(rng, &Vec::from_iter(candidates)).0
     }
 
     /// A `random` fault with some of the kinds, or with the most usual kind.

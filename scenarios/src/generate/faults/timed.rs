@@ -5,9 +5,9 @@ use seedbed_sim::Rng;
 use super::{CRASH_MODELS, FaultDraft, host_list, percent, random_faults, targets, up_to};
 use crate::format::generate::draw_between;
 use crate::format::{
-    ClockStep, Crash, CrashLoss, Delay, Direction, DiskSlow, DiskStuck, Duplicate, FaultSpec, Loss,
-    Nanos, Partition, Pause, RandomFaults, RandomKind, Reorder, RollingRestart, Selector,
-    SignedNanos, Targets, Throttle,
+    ClockStep, Crash, CrashLoss, Delay, Direction, DiskSlow, DiskStuck, Duplicate, Every,
+    FaultSpec, Loss, Nanos, Partition, Pause, RandomFaults, RandomKind, Reorder, RollingRestart,
+    Selector, SignedNanos, Targets, Throttle,
 };
 use crate::generate::hardware::{bandwidth_for, with_any_sign};
 use crate::generate::pace::Pace;
@@ -227,6 +227,21 @@ pub(super) fn clock_steps(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSp
         }));
     }
     faults
+}
+
+/// Wall clocks jump all the time. That masks no other fault, and meets each of them.
+pub(super) fn restless_clocks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
+    if !limits.allows(RandomKind::ClockStep) {
+        return Vec::new();
+    }
+    let Pace { bound, faults_from, heal_at, .. } = limits.pace;
+    let period = Nanos((heal_at / draw_between(rng, 15, 40)).max(1));
+    vec![FaultSpec::ClockStep(ClockStep {
+        every: Some(Every { period, from: Some(Nanos(faults_from)), until: None, times: None }),
+        select: Targets(vec![pick(rng, &[Selector::Majority, Selector::All])]),
+        by: SignedNanos(with_any_sign(draw_between(rng, bound / 10, bound), rng)),
+        ..ClockStep::default()
+    })]
 }
 
 /// The leader's disk hangs for a large part of the run. A leader waits several timeouts for its

@@ -1,0 +1,136 @@
+//! The patterns that make rare faults coincide.
+//!
+//! A storm chooses each fault by itself, so two given kinds seldom meet at one host or message.
+//! Each of these patterns picks one combination for its seed, and repeats it throughout the run.
+
+use seedbed_sim::Rng;
+
+use super::{CRASH_MODELS, FaultDraft, percent, targets, up_to};
+use crate::format::generate::draw_between;
+use crate::format::{
+    ClockStep, Crash, Delay, Direction, DiskSlow, Duplicate, Every, FailedSync, FaultKind,
+    FaultSpec, Loss, Nanos, Partition, Pause, RandomKind, Reorder, Selector, SignedNanos, Targets,
+    WriteErrors,
+};
+use crate::generate::hardware::with_any_sign;
+use crate::generate::pace::Pace;
+use crate::generate::{chance, pick};
+
+/// The first fault of a pair takes its host away from the others.
+const FIRST_KINDS: [RandomKind; 7] = {
+    use RandomKind::{Crash, PartialPartition, Partition, Pause};
+    [Partition, Partition, Partition, PartialPartition, Pause, Crash, Crash]
+};
+/// Clocks and disk errors are rare in a storm, so they have most of the weight here.
+const SECOND_KINDS: [RandomKind; 9] = {
+    use RandomKind::{ClockStep, Crash, Delay, DiskSlow, FailedSync, WriteErrors};
+    [ClockStep, ClockStep, WriteErrors, WriteErrors, FailedSync, DiskSlow, Delay, Crash, Crash]
+};
+
+/// Two kinds of faults hit one host or selector, at once or in turn, again and again.
+pub(super) fn pair(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
+    let Pace { bound, faults_from, heal_at, .. } = limits.pace;
+    let span = heal_at - faults_from;
+    // The others have time to take over, and the host has time to catch up.
+    let length = draw_between(rng, bound / 20, bound / 2).min(span / 2).max(span / 100).max(1);
+    let period = Nanos(length + draw_between(rng, length / 4, length));
+    let distance = if chance(rng, 1, 2) { 0 } else { rng.below(period.0) };
+
+    let hits_leader = limits.draft.has_selector("leader") && chance(rng, 1, 2);
+    let target = if hits_leader { targets("leader") } else { limits.any_target(rng) };
+    let mut faults = Vec::new();
+    for (kinds, offset) in [(&FIRST_KINDS[..], 0), (&SECOND_KINDS[..], distance)] {
+        // Unlike a random crash, an explicit one may exceed the tolerance.
+        let is_safe =
+            |kind| limits.survives_outage || !FaultKind::from(kind).traits().may_crash_host;
+        let mut kinds = kinds.to_vec();
+        kinds.retain(|kind| limits.allows(*kind) && is_safe(*kind));
+        if let Some(kind) = rng.pick(&kinds) {
+            let from = Some(Nanos((faults_from + offset).min(heal_at - 1)));
+            let every = Every { period, from, until: None, times: None };
+            faults.push(repeated(*kind, target.clone(), every, length, rng));
+        }
+    }
+    faults
+}
+
+fn repeated(
+    kind: RandomKind,
+    select: Targets,
+    every: Every,
+    length: u64,
+    rng: &mut Rng,
+) -> FaultSpec {
+    let (every, duration) = (Some(every), Some(Nanos(length)));
+    let others = Targets(vec![Selector::Rest]);
+    let (from, to) =
+        if chance(rng, 1, 2) { (select.clone(), others) } else { (others, select.clone()) };
+    // After a single error, a host that ignores it goes on working.
+    let times = pick(rng, &[None, Some(1)]);
+    let chance = percent(draw_between(rng, 20, 100));
+    let shorter = Nanos(draw_between(rng, length / 50, length).max(1));
+    match kind {
+        RandomKind::Partition => {
+            Partition { every, duration, isolate: Some(select), ..Partition::default() }.into()
+        }
+        RandomKind::PartialPartition => {
+            let one_way = Some(Direction { from, to });
+            Partition { every, duration, one_way, ..Partition::default() }.into()
+        }
+        RandomKind::Pause => Pause { every, duration, select, ..Pause::default() }.into(),
+        RandomKind::Crash => {
+            let lose = pick(rng, &CRASH_MODELS);
+            Crash { every, duration: Some(shorter), select, lose, ..Crash::default() }.into()
+        }
+        RandomKind::ClockStep => {
+            let by = SignedNanos(with_any_sign(draw_between(rng, length, 10 * length), rng));
+            ClockStep { every, select, by, ..ClockStep::default() }.into()
+        }
+        RandomKind::WriteErrors => {
+            WriteErrors { every, duration, select, chance, times, ..WriteErrors::default() }.into()
+        }
+        RandomKind::FailedSync => {
+            FailedSync { every, duration, select, chance, times, ..FailedSync::default() }.into()
+        }
+        RandomKind::DiskSlow => {
+            DiskSlow { every, duration, select, by: Some(shorter), ..DiskSlow::default() }.into()
+        }
+        RandomKind::Delay => {
+            let (from, by) = (Some(select), up_to(length));
+            Delay { every, duration, from, by, ..Delay::default() }.into()
+        }
+        other => unreachable!("no pair has {other:?}"),
+    }
+}
+
+/// A quarter of the kinds of messages come late, and may also come twice or never. The other kinds
+/// let the protocol move on meanwhile.
+pub(super) fn unreliable_kinds(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
+    let mut kinds = limits.draft.generator.words.kinds.clone();
+    kinds.retain(|_| chance(rng, 1, 4));
+    if kinds.is_empty() || !limits.allows(RandomKind::Reorder) {
+        return Vec::new();
+    }
+    let Pace { bound, faults_from, heal_at, .. } = limits.pace;
+    // All of them arrive before the heal. A later write could fall between two final reads.
+    let span = heal_at - faults_from;
+    let longest = draw_between(rng, bound / 20, bound / 2).min(span / 3).max(1);
+    let (at, kinds) = (Some(Nanos(faults_from)), Some(kinds));
+    let mut faults = vec![FaultSpec::Reorder(Reorder {
+        at,
+        duration: Some(Nanos((span - longest).max(1))),
+        kinds: kinds.clone(),
+        chance: percent(draw_between(rng, 30, 80)),
+        by: Some(up_to(longest)),
+        ..Reorder::default()
+    })];
+    if limits.allows(RandomKind::Duplicate) && chance(rng, 2, 3) {
+        let (kinds, chance) = (kinds.clone(), percent(draw_between(rng, 50, 100)));
+        faults.push(Duplicate { at, kinds, chance, ..Duplicate::default() }.into());
+    }
+    if limits.allows(RandomKind::Loss) && chance(rng, 1, 2) {
+        let chance = percent(draw_between(rng, 20, 50));
+        faults.push(Loss { at, kinds, chance, ..Loss::default() }.into());
+    }
+    faults
+}
