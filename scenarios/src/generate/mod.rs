@@ -28,12 +28,13 @@ mod silences;
 mod validate;
 mod workloads;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::RwLock;
 
 use seedbed_interface::ranges::invalid;
 use seedbed_interface::{
-    AnyParams, AnyProtocol, Contract, Declaration, DeclaredValue, OptionsError, Vocabulary, decode,
+    AnyParams, AnyProtocol, Contract, Declaration, OptionsError, Vocabulary, decode,
 };
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
@@ -63,8 +64,8 @@ pub(crate) struct Generator {
     params: OptionTree,
     /// The name and the options of each workload of the service.
     workloads: Vec<(&'static str, OptionTree)>,
-    /// The alternatives that have passed validation. Most seeds repeat one of them.
-    validated: RwLock<Vec<Vec<DeclaredValue>>>,
+    /// The alternatives that have passed validation, as text. Most seeds repeat one of them.
+    validated: RwLock<BTreeSet<String>>,
 }
 
 /// Ranks the candidates for `params`. The least is the best.

@@ -47,13 +47,17 @@ impl Generator {
                 return Ok(());
             }
         };
-        if values.is_empty() || self.validated.read().expect("not poisoned").contains(values) {
+        let mut text = String::new();
+        for DeclaredValue { field, json, location } in values {
+            text += &format!("{location} {}: {json}\n", field.key());
+        }
+        if values.is_empty() || self.validated.read().expect("not poisoned").contains(&text) {
             return Ok(());
         }
         Validator { generator: self, catalog, declarer, values }.check()?;
         let mut validated = self.validated.write().expect("not poisoned");
         if validated.len() < REMEMBERED_MAX {
-            validated.push(values.clone());
+            validated.insert(text);
         }
         Ok(())
     }
