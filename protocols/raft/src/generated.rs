@@ -1,7 +1,7 @@
 //! The declarations for the generated scenarios of Raft and of the store.
 
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
-use seedbed_services::log::{generated_clients, generated_operator, generated_readers};
+use seedbed_services::log::{generated_clients, generated_operator, with_some_readers};
 
 use crate::params::RaftParams;
 
@@ -21,7 +21,8 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     } else if params.snapshot_entries.is_none() && params.snapshot_size.is_none() {
         // A crash can tear only a record that spans sectors. Large commands also fill thin links.
         let usual = clients["log"]["payload"].take();
-        clients["log"]["payload"] = one_of([usual, between("300B", "4KiB")]);
+        clients["log"]["payload"] =
+            one_of([&usual, &usual, &between("300B", "700B"), &between("1KiB", "4KiB")]);
     }
     // Changes must overlap elections, however long those take.
     let mut operator = generated_operator();
@@ -36,7 +37,7 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
     let usual = Declaration::new()
         .params(options(&noop))
-        .workloads([clients.clone(), generated_readers()])
+        .workloads(with_some_readers(clients.clone()))
         .checks(["promised"]);
     let with_operator = usual
         .clone()

@@ -335,9 +335,7 @@ impl TestableService for Log {
     }
 
     fn generated_fields(_: &[&str]) -> Declaration {
-        Declaration::new()
-            .workloads([generated_clients(), generated_readers()])
-            .checks(["promised"])
+        Declaration::new().workloads(with_some_readers(generated_clients())).checks(["promised"])
     }
 
     fn view(entry: &Committed, picture: &mut Picture) {
@@ -358,18 +356,22 @@ pub fn generated_clients() -> Value {
     }})
 }
 
-/// In a third of the seeds, a client that only reads. The other clients seldom read at a leader
-/// that is cut off, because their appends hang there.
+/// A list of workloads with these `clients`. A quarter of the seeds add a client that only reads.
+/// The others seldom read at a leader that is cut off, because their appends hang there.
 #[must_use]
-pub fn generated_readers() -> Value {
-    one_of([Value::Null, Value::Null, json!({ "log": { "clients": 1, "reads": "100%" } })])
+pub fn with_some_readers(mut clients: Value) -> Value {
+    let usual = json!([clients]);
+    // Each read returns the whole log, so many reads need small commands.
+    clients["log"]["payload"] = Value::Null;
+    let with_reader = json!([clients, { "log": { "clients": 1, "reads": "100%" } }]);
+    one_of([&usual, &usual, &usual, &with_reader])
 }
 
 /// The [`generated_fields`](seedbed_common::Protocol::generated_fields) of a log that can change
 /// its members. Half of the scenarios then have an operator.
 pub fn generated_with_operator() -> Declaration {
     Declaration::new()
-        .workloads([generated_clients(), generated_readers(), maybe(generated_operator())])
+        .workloads([generated_clients(), maybe(generated_operator())])
         .checks(["promised"])
 }
 
