@@ -100,11 +100,7 @@ pub fn conclude_with_defaults(console: &Console, units: &[Unit]) {
 
 /// The scenario that a seed has generated.
 pub fn describe_generated(scenario: &Value) -> String {
-    let mut scenario = scenario.clone();
-    if let Some(fields) = scenario.as_object_mut() {
-        fields.remove("about");
-    }
-    format!("// The seed has generated this scenario.\n{}", scenario_text(&scenario))
+    format!("// The seed has generated this scenario.\n{}", scenario_text(scenario))
 }
 
 /// A scenario as valid JSON, with one field or fault per line.
