@@ -176,12 +176,17 @@ impl Supervisor {
             Sysno::flock => self.lock_whole_file(call),
             Sysno::getdents64 => self.list_folder(call),
             Sysno::statfs | Sysno::fstatfs => self.describe_file_system(call),
-            Sysno::mmap => self.map(call).map(|pass| self.map_random_device(call).unwrap_or(pass)),
+            Sysno::mmap => self.map_file_or_code(call),
             Sysno::mprotect => self.make_writable(call),
             Sysno::msync => self.sync_mappings(call),
             Sysno::execve | Sysno::execveat => Err(self.load_program(call).err()?),
             _ => return self.path_call(call, None).transpose(),
         })
+    }
+
+    fn map_file_or_code(&mut self, call: &Call) -> CallResult {
+        let usual = self.map(call)?;
+        Ok(self.map_random_device(call).unwrap_or(usual))
     }
 
     /// Whether the thread's next turn probably changes the simulated disk.
