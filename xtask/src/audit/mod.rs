@@ -61,9 +61,7 @@ pub struct AuditArgs {
 impl AuditArgs {
     pub fn run(&self) -> Result<()> {
         let (shell, units) = (crate::shell()?, parts::units()?);
-        let mut record = Record::update(|record| {
-            record.units.retain(|name, _| units.iter().any(|unit| unit.name == *name));
-        })?;
+        let mut record = Record::read()?;
         let mut chosen = select(&units, &self.names)?;
         if self.time.is_some() {
             chosen =
@@ -73,6 +71,9 @@ impl AuditArgs {
             return status::print_units(&chosen, &record);
         }
 
+        record = Record::update(|record| {
+            record.units.retain(|name, _| units.iter().any(|unit| unit.name == *name));
+        })?;
         let head = record::head(&shell)?;
         if let Some(number) = self.pass {
             record.open_pass = Some(plan::new_pass(&units, &record, &head, number));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
@@ -67,11 +68,19 @@ impl Record {
     /// Changes the file, and returns its new content. Neither an interruption nor a second audit
     /// at the same time can lose a result.
     pub fn update(change: impl FnOnce(&mut Record)) -> Result<Record> {
-        let lock = fs::File::create(crate::shell()?.create_dir("target")?.join("audit.lock"))?;
+        let lock = crate::shell()?.create_dir("target")?.join("audit.lock");
+        Record::update_file(&crate::root().join(RECORD), &lock, change)
+    }
+
+    pub fn update_file(
+        path: &Path,
+        lock: &Path,
+        change: impl FnOnce(&mut Record),
+    ) -> Result<Record> {
+        let lock = fs::File::create(lock)?;
         lock.lock()?;
-        let mut record = Record::read()?;
+        let mut record = read_json(path)?;
         change(&mut record);
-        let path = crate::root().join(RECORD);
         let draft = path.with_extension("new");
         fs::write(&draft, serde_json::to_string_pretty(&record)? + "\n")?;
         fs::rename(draft, path)?;

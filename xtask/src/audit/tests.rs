@@ -139,3 +139,21 @@ fn a_unit_fails_at_its_time_limit_but_not_at_an_interruption() {
     assert_eq!(run("sleep 600", 0, false), Some(CheckResult::Failed));
     assert_eq!(run("sleep 600", 600, true), None);
 }
+
+#[test]
+fn audits_at_the_same_time_keep_all_results() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, lock) = (folder.path().join("audit.json"), folder.path().join("lock"));
+    std::fs::write(&file, serde_json::to_string(&Record::default()).unwrap()).unwrap();
+    let add_results = |audit: u32| {
+        for unit in 0..50 {
+            let new = record_of(&[(&format!("{audit}/{unit}"), CheckResult::Passed)]);
+            Record::update_file(&file, &lock, |record| record.units.extend(new.units)).unwrap();
+        }
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| add_results(1));
+        add_results(2);
+    });
+    assert_eq!(Record::update_file(&file, &lock, |_| ()).unwrap().units.len(), 100);
+}
