@@ -27,6 +27,7 @@ jobs:
           name: audit
           path: |
             xtask/audit.json
+            xtask/seedbed-regressions
             target/audit/**/log
             target/audit/**/failures
             seedbed/fuzz/artifacts

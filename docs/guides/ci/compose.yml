@@ -20,9 +20,13 @@ jobs:
           mkdir -p .seedbed/images
           docker compose build web && docker save -o .seedbed/images/shop-web_latest.tar shop-web:latest
           docker pull postgres:15 && docker save -o .seedbed/images/postgres_15.tar postgres:15
-      # The results contain the variables of the services. Give this step no real secrets.
-      - run: seedbed test --trust --seeds 100 --seed-from ${{ github.sha }} --out "$RUNNER_TEMP/results"
+      # The results and the record contain the variables of the services. Give this step no real secrets.
+      - run: seedbed test --trust --seeds 100 --campaign ${{ github.run_id }} --out "$RUNNER_TEMP/results"
       # Download this artifact and open index.html.
       - uses: actions/upload-artifact@v4
         if: always()
         with: { name: results, path: "${{ runner.temp }}/results" }
+      # Commit the files of this artifact to seedbed-regressions. Every later run then tries them first.
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with: { name: seedbed-regressions, path: seedbed-regressions, if-no-files-found: ignore }

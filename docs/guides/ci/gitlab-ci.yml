@@ -12,7 +12,7 @@ sweep:
   stage: test
   parallel: 4
   script:
-    - ./target/release/seedbed sweep scenarios/library/*/storm.json --seeds 20000 --shard auto --out part-$CI_NODE_INDEX --junit junit.xml
+    - ./target/release/seedbed sweep scenarios/library/*/storm.json --seeds 20000 --campaign $CI_PIPELINE_ID --shard auto --out part-$CI_NODE_INDEX --junit junit.xml
   artifacts:
     when: always
     paths: ["part-*"]
@@ -22,7 +22,8 @@ merge:
   stage: deploy
   when: always
   script:
-    - ./target/release/seedbed merge part-1 part-2 part-3 part-4 --out all
+    - ./target/release/seedbed merge part-1 part-2 part-3 part-4 --campaign $CI_PIPELINE_ID --out all
   artifacts:
     when: always
-    paths: ["all"]
+    # Commit the files of seedbed-regressions. Every later run then tries them first.
+    paths: ["all", "seedbed-regressions"]

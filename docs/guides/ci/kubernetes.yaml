@@ -19,13 +19,17 @@ spec:
       containers:
         - name: sweep
           image: registry.example/your-tests
+          # The pods add their failures to /results/seedbed-regressions.
+          workingDir: /results
           env:
+            - name: JOB_UID
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" } }
             # Kubernetes provides the index of a pod, but not the number of pods.
             - { name: SEEDBED_SHARD_TOTAL, value: "16" }
           command:
             - sh
             - -c
-            - seedbed sweep /scenarios --seeds 100000 --shard auto --out /results/part-$JOB_COMPLETION_INDEX --resume
+            - seedbed sweep /scenarios --seeds 100000 --campaign $JOB_UID --shard auto --out $JOB_UID/part-$JOB_COMPLETION_INDEX --resume
           volumeMounts:
             - { name: results, mountPath: /results }
       volumes:

@@ -1,7 +1,10 @@
 # .github/workflows/sweep.yml, as written by `seedbed new`. It needs a committed Cargo.lock, and a `git`
 # dependency on seedbed in Cargo.toml.
 name: sweep
-on: [push, pull_request]
+on:
+  push:
+  pull_request:
+  schedule: [{ cron: "0 3 * * *" }]
 permissions: { contents: read }
 jobs:
   sweep:
@@ -12,7 +15,7 @@ jobs:
       # Caches seedbed and the other dependencies, so that later builds compile only your package.
       - uses: Swatinem/rust-cache@v2
       - run: cargo test
-      - run: cargo run -- sweep scenarios --seed-from ${{ github.sha }} --for 5m --out sweep
+      - run: cargo run -- sweep scenarios --campaign ${{ github.run_id }} --for 5m --out sweep
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -20,3 +23,7 @@ jobs:
           path: |
             sweep
             failures
+      # Commit the files of this artifact to seedbed-regressions. Every later run then tries them first.
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with: { name: seedbed-regressions, path: seedbed-regressions, if-no-files-found: ignore }

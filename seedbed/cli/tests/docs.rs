@@ -410,7 +410,7 @@ fn ci_templates_have_valid_commands() {
         if ["sweep ", "merge ", "replay "].iter().any(|known| command.starts_with(known)) {
             let command = command.split([';', '\'', '#']).next().unwrap_or_default();
             let command = command.replace("${{ matrix.part }}", "1").replace("$part", "1");
-            let command = command.replace("${{ github.sha }}", "abc").replace("auto", "1/2");
+            let command = command.replace("${{ github.run_id }}", "abc").replace("auto", "1/2");
             shell.succeed(&format!("seedbed {} --help", command.replace(['$', '"', '(', ')'], "")));
             count += 1;
         }
@@ -428,4 +428,43 @@ fn the_sweeps_of_the_ci_templates_pass() {
             shell.succeed(&format!("seedbed sweep {paths} --seeds 1"));
         }
     }
+}
+
+/// Two nights have the same commit, and differ only in the variable that names the run.
+#[test]
+fn two_nights_of_each_ci_template_run_different_seeds() {
+    const GITHUB: &str = "${{ github.run_id }}";
+    for (file, variable) in [
+        ("docs/guides/ci/github-actions.yml", GITHUB),
+        ("docs/guides/ci/compose.yml", GITHUB),
+        ("docs/guides/ci/gitlab-ci.yml", "$CI_PIPELINE_ID"),
+        ("docs/guides/ci/kubernetes.yaml", "$JOB_UID"),
+        ("docs/guides/ci/slurm.sh", "$name"),
+        ("seedbed/cli/template/sweep.yml", GITHUB),
+        ("seedbed/cli/template/tokio/sweep.yml", GITHUB),
+    ] {
+        let [first, second] = ["41", "42"].map(|run| seeds_of(&read(file).replace(variable, run)));
+        assert!(!first.is_empty() && first.iter().all(|seed| !second.contains(seed)), "{file}");
+    }
+}
+
+/// The first seeds of each sweep in a template, with a small scenario in place of its own.
+fn seeds_of(template: &str) -> Vec<u64> {
+    let folder = TempDir::new().expect("a temporary folder");
+    let template = template.replace("SEEDBED_CAMPAIGN:", "--campaign");
+    let sets_effort =
+        |line: &&str| ["--seeds", "--for", "_SEEDS"].iter().any(|word| line.contains(word));
+    let mut seeds = Vec::new();
+    for line in template.lines().filter(sets_effort) {
+        let campaign = line.split_whitespace().skip_while(|word| *word != "--campaign").take(2);
+        let mut sweep = Command::new(env!("CARGO_BIN_EXE_seedbed"));
+        sweep.args("sweep paxos/quickstart --seeds 3 --for 1h --out out --overwrite".split(' '));
+        sweep.args(campaign).current_dir(&folder).output().expect("a sweep");
+        let results = fs::read_to_string(folder.path().join("out/results.jsonl")).expect(line);
+        for row in results.lines().skip(1) {
+            let row: serde_json::Value = serde_json::from_str(row).expect("a row");
+            seeds.push(row["seed"].as_u64().expect("a seed"));
+        }
+    }
+    seeds
 }

@@ -18,6 +18,9 @@ use crate::results::{
 const SUBJECTS: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/src/generate"];
 const LIBRARY: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/library"];
 
+/// The sweeps of a campaign run here, and keep their failures in its `seedbed-regressions`.
+const CAMPAIGN_FOLDER: &str = "xtask";
+
 pub fn units() -> Vec<Unit> {
     let mut units = vec![
         Unit::new("protocols/determinism", 1.5, repeat_generated).about(SUBJECTS),
@@ -59,6 +62,7 @@ fn repeat_generated(run: &UnitRun) -> Result<()> {
 /// scenario are for its own seeds, so this judges only single runs.
 fn sweep_fresh(run: &UnitRun) -> Result<()> {
     let (shell, seedbed, seed) = (&run.shell, &run.seedbed, run.first_seed.to_string());
+    shell.change_dir(CAMPAIGN_FOLDER);
     let families = run.turn.share_of(families()?.iter().map(|name| format!("builtin:/{name}")));
     let sweep = cmd!(shell, "{seedbed} sweep {families...} --campaign {seed} --for 90s");
     let status =
@@ -110,9 +114,11 @@ fn check_release_digests(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 
 /// Each protocol must pass and reach all its parts. Fewer seeds may miss a rare milestone.
 fn sweep_generated(run: &UnitRun) -> Result<()> {
-    let (shell, seedbed, seeds) = (&run.shell, &run.seedbed, run.seeds(1_000));
+    let (shell, seedbed, campaign) = (&run.shell, &run.seedbed, run.first_seed.to_string());
+    shell.change_dir(CAMPAIGN_FOLDER);
     check_each(&run.turn.share_of(list_protocols(shell, seedbed)?), |name| {
-        let sweep = cmd!(shell, "{seedbed} sweep --protocol {name} --seeds {seeds}");
+        let sweep =
+            cmd!(shell, "{seedbed} sweep --protocol {name} --seeds 1000 --campaign {campaign}");
         check_sweep_into(sweep.arg("--require-reached"), &run.out.join(name))
     })
 }
