@@ -4,6 +4,7 @@ use seedbed_scenarios::run::Verdict;
 use serde_json::{Value, json};
 
 use crate::consensus::{passing, try_run};
+use crate::templates::{runner, unit};
 
 /// Runs the scenario that `seed` once generated. Each change of the generator would lose the case.
 fn passing_saved(protocol: &str, seed: u64) {
@@ -327,4 +328,39 @@ fn a_host_that_fails_to_recover_has_not_lost_its_writes() {
 #[test]
 fn traffic_may_grow_while_hosts_join() {
     passing_saved("plumtree", 91_009_729);
+}
+
+/// The coordinator once gave the lost task back to that worker at each of its heartbeats.
+#[test]
+fn a_job_ends_although_a_worker_can_only_send() {
+    passing_saved("mapreduce", 856);
+}
+
+#[test]
+fn each_core_protocol_gets_every_class_of_fault_and_base_setting() {
+    let classes = [
+        "\"clock_step\"",
+        "\"drift\"",
+        "\"offset\"",
+        "\"links\"",
+        "thin links",
+        "\"disk_slow\"",
+        "\"core_only\"",
+        "\"lasting\"",
+        "\"quiet_periods\"",
+        "\"coincidence 2\"",
+    ];
+    let runner = runner();
+    for (protocol, params) in [
+        ("raft", json!({ "reads": "lease" })),
+        ("kv", json!({})),
+        ("epidemic", json!({})),
+        ("mapreduce", json!({})),
+    ] {
+        let unit = unit(&runner, protocol, json!({ "generate": true, "params": params }));
+        let all = String::from_iter((0..100).map(|seed| unit.for_seed(seed).json.to_string()));
+        for class in classes {
+            assert!(all.contains(class), "{protocol} never gets {class}");
+        }
+    }
 }

@@ -32,6 +32,7 @@ mod partitions;
 mod placements;
 mod progress;
 mod qualities;
+mod quiet_periods;
 mod reseeds;
 mod scripts;
 mod search;

@@ -127,3 +127,19 @@ fn a_pass_counts_its_seeds() {
         output_of(&format!("SEEDBED_SEEDS=2 cargo test -p {PACKAGE} -- a_pause_outlasts"));
     assert_in_order(&message, &["2 seeds passed; checked"]);
 }
+
+#[test]
+fn a_campaign_records_a_failure_that_only_its_test_tries_again() {
+    let test = |setting: &str, name: &str| {
+        output_of(&format!("cd campaign && {setting} cargo test -p {PACKAGE} -- {name}"))
+    };
+    output_of("rm -rf campaign && mkdir campaign");
+    let night = test("SEEDBED_CAMPAIGN=1", "forgetful_counter");
+    assert_in_order(&night, &["new: seedbed-regressions/", "forgetful_counter", "right: 2"]);
+    assert!(field(&night, "seed").find(',') > Some(5), "the seed is fresh: {night}");
+
+    let later = test("", "forgetful_counter");
+    assert_in_order(&later, &["ongoing: seedbed-regressions/", "right: 2"]);
+    assert_in_order(&output_of(field(&later, "replay")), &["replayed exactly"]);
+    assert_in_order(&test("SEEDBED_SEEDS=2", "a_pause_outlasts"), &["2 seeds passed"]);
+}

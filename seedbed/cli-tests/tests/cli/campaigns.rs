@@ -1,34 +1,136 @@
-//! Sweeps save failures in `seedbed-regressions` and replay them first.
+//! A campaign takes fresh seeds, and keeps its failures in `seedbed-regressions`.
 
 use std::fs;
+use std::process::Stdio;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::TestDir;
 use crate::replays::forge;
+use crate::{TestDir, said};
 
-#[test]
-fn a_failure_is_kept_and_fails_each_sweep_until_it_is_mended() {
+const FOLDER: &str = "seedbed-regressions";
+
+fn project() -> TestDir {
     let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({}));
-    lab.expect(100, "sweep fails.json");
-    assert!(!lab.path("seedbed-regressions").exists(), "saving regressions is opt-in");
-    fs::create_dir(lab.path("seedbed-regressions")).unwrap();
-    let said = lab.run("sweep fails.json");
-    assert_eq!(said.stderr.matches("saved seedbed-regressions/fails-").count(), 1, "{said:?}");
-    // A failure with the same signature is not saved again.
-    let said = lab.run("sweep fails.json");
-    assert!(said.stderr.contains("fails again: n") && !said.stderr.contains("saved"), "{said:?}");
-    // Saved failures are replayed even when the sweep runs a different scenario.
-    lab.expect(100, "sweep fine.json");
-    let file = crate::first_failure(&lab.path("seedbed-regressions"));
-    let file = format!("seedbed-regressions/{file}");
+    lab
+}
+
+/// Runs a command in a commit, and returns its stderr.
+fn in_commit(lab: &TestDir, commit: &str, code: i32, line: &str) -> String {
+    let said = said(lab.command(line).env("GITHUB_SHA", commit).output().unwrap());
+    assert_eq!(said.code, code, "{said:?}");
+    said.stderr
+}
+
+fn entries(lab: &TestDir) -> Vec<String> {
+    let files = fs::read_dir(lab.path(FOLDER)).unwrap();
+    let names = files.map(|file| format!("{FOLDER}/{}", file.unwrap().file_name().display()));
+    names.filter(|name| name.ends_with(".json")).collect()
+}
+
+fn only_entry(lab: &TestDir) -> String {
+    let [file] = <[String; 1]>::try_from(entries(lab)).unwrap();
+    file
+}
+
+fn sightings(lab: &TestDir) -> Value {
+    lab.read_json(&only_entry(lab))["campaign"].take()
+}
+
+#[test]
+fn a_failure_is_new_then_ongoing_and_then_no_longer_seen() {
+    let lab = project();
+    let text = in_commit(&lab, "one", 100, "sweep fails.json --campaign 1");
+    let file = only_entry(&lab);
+    assert!(text.contains(&format!("new: {file}")), "{text}");
+    assert!(lab.read(&file).len() < 2_000, "an entry is small");
+    assert_eq!(sightings(&lab)["is_shrunk"], true);
+    lab.expect_words(100, &format!("replay {file}"), "replayed exactly");
+
+    // The sweep's own scenario does not fail.
+    let text = in_commit(&lab, "two", 100, "sweep fine.json --campaign 2 --junit junit.xml");
+    assert!(text.contains(&format!("ongoing: {file}")), "{text}");
+    assert!(lab.read("junit.xml").contains(r#"failures="1""#));
+
     forge(&lab, &file, |failure| failure["scenario"]["params"]["say_99_in"] = json!(0));
     fs::rename(lab.path("forged.json"), lab.path(&file)).unwrap();
-    let said = lab.run("sweep fine.json");
-    assert_eq!(said.code, 0, "{said:?}");
-    assert!(said.stderr.contains("regressions: 1 replayed, none fails again"), "{said:?}");
+    let text = in_commit(&lab, "three", 0, "sweep fine.json --campaign 3");
+    let line = format!("no longer seen in 51 seeds: {file} (first commit one, last two)");
+    assert!(text.contains(&line), "{text}");
+
+    let text = in_commit(&lab, "four", 100, "sweep fails.json --campaign 4");
+    assert!(text.contains("ongoing, with another scenario"), "{text}");
+    lab.expect_words(100, "sweep fine.json", "(first commit one, last four)");
+}
+
+#[test]
+fn without_a_campaign_the_record_is_only_read() {
+    let lab = project();
+    fs::create_dir(lab.path(FOLDER)).unwrap();
+    lab.expect(100, "sweep fails.json");
+    assert!(entries(&lab).is_empty());
+    in_commit(&lab, "one", 100, "sweep fails.json --campaign 1");
+    let before = lab.read(&only_entry(&lab));
+    assert!(in_commit(&lab, "two", 100, "sweep fails.json").contains("ongoing"));
+    assert_eq!(lab.read(&only_entry(&lab)), before);
+    lab.expect(2, "sweep fine.json --campaign=");
+}
+
+#[test]
+fn a_campaign_takes_over_a_plain_failure_file() {
+    let lab = project();
+    lab.expect(100, "sweep fails.json");
+    let file = crate::first_failure(&lab.path("failures"));
+    lab.write(&format!("{FOLDER}/old.json"), &lab.read(&format!("failures/{file}")));
+    in_commit(&lab, "one", 100, "sweep fails.json --campaign 1");
+    assert!(only_entry(&lab).ends_with("old.json"));
+    assert_eq!(sightings(&lab)["first_commit"], "one");
+}
+
+#[test]
+fn a_known_failure_is_not_recorded_and_its_entry_fails_no_sweep() {
+    let lab = project();
+    let known = json!([{ "failure": "no-99", "reason": "issue 7" }]);
+    lab.scenario("known.json", "tiny", json!({ "params": { "say_99_in": 100 }, "known": known }));
+    lab.expect_words(0, "sweep known.json --campaign 1", "known");
+    assert!(!lab.path(FOLDER).exists());
+    lab.expect(100, "sweep fails.json --campaign 1");
+    lab.expect_words(0, "sweep known.json", "ongoing");
+}
+
+#[test]
+fn shards_at_the_same_time_and_their_merge_record_the_shortest_seed() {
+    let (whole, lab) = (project(), project());
+    let sweep = "sweep fails.json --seeds 80 --campaign 7";
+    whole.expect(100, sweep);
+    let start = |shard| {
+        let mut command = lab.command(&format!("{sweep} --shard {shard}/4 --out part-{shard}"));
+        command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+    };
+    for mut shard in [1, 2, 3, 4].map(start) {
+        assert_eq!(shard.wait().unwrap().code(), Some(100));
+    }
+    assert_eq!(sightings(&lab), sightings(&whole));
+
+    fs::remove_dir_all(lab.path(FOLDER)).unwrap();
+    lab.expect_words(100, "merge part-1 part-2 part-3 part-4 --out all --campaign 7", "new: ");
+    assert_eq!(lab.read(&only_entry(&lab)), whole.read(&only_entry(&whole)));
+}
+
+#[test]
+fn a_torn_draft_does_no_harm_and_a_damaged_entry_is_not_replaced() {
+    let lab = project();
+    lab.expect(100, "sweep fails.json --campaign 1");
+    let file = only_entry(&lab);
+    lab.write(&file.replace(".json", ".new"), "{ \"scenario");
+    in_commit(&lab, "two", 100, "sweep fails.json --campaign 2");
+    assert_eq!(sightings(&lab)["last_commit"], "two");
+
+    lab.write(&file, "<<<<<<< HEAD");
+    assert!(lab.run("sweep fails.json --campaign 3").stderr.contains("line 1, column 1"));
+    assert_eq!((lab.read(&file).as_str(), entries(&lab).len()), ("<<<<<<< HEAD", 2));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! End-to-end tests of the command line: output, files and exit codes.
 
+mod campaigns;
 mod codes;
 mod determinism;
 mod generated;
@@ -9,7 +10,6 @@ mod losses;
 mod one_run;
 mod outputs;
 mod plots;
-mod regressions;
 mod replays;
 mod reruns;
 mod series;

@@ -124,6 +124,9 @@ fn a_change_of_the_surroundings_proves_no_fix() {
     fs::rename(folder.path("failures"), folder.path("seedbed-regressions")).unwrap();
     let output = folder.run("sweep scenario.json --seeds 1 --allow-run ./main");
     assert_says(&output, 5, &["no change of the program"]);
+    // The record alone starts no program.
+    let output = folder.run("sweep raft/quickstart --seeds 1 --campaign 1");
+    assert_says(&output, 0, &["not tried", "--allow-run"]);
 }
 
 #[test]
