@@ -33,7 +33,8 @@ const THIS_BUILD: LibraryBuild = LibraryBuild {
 /// ```
 ///
 /// The seeds run on all cores. With `SEEDBED_SEEDS=5000` or `SEEDBED_SEEDS=17..18` in the
-/// environment, those seeds run instead.
+/// environment, those seeds run instead. `SEEDBED_CAMPAIGN=NAME` takes fresh seeds from a name,
+/// and keeps each new kind of failure in `seedbed-regressions`. Every sweep tries those first.
 pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
     Sweep(TestSweep {
         registry: Registry::new().with::<P>().0,
