@@ -197,6 +197,11 @@ impl Generator {
             pace.heal_at += warm_up.0;
         }
 
+        let mut rng = streams.open("long period");
+        if given.has_free_timeline && !given.has_own_faults && chance(&mut rng, 1, 8) {
+            pace.long_outage = Some(pace.add_long_period(&times, &mut rng));
+        }
+
         let has_generated_clients = !given.has_own_workloads && !self.workloads.is_empty();
         if has_generated_clients && wants(GeneratedField::End) && given.heal_at.is_none() {
             let silences = match declared.warm_up {

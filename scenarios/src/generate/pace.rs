@@ -15,6 +15,9 @@ const MILLISECOND: u64 = 1_000_000;
 pub(super) const TYPICAL_HOSTS: usize = 5;
 /// Options with at most this cost are always acceptable.
 const COST_MAX: u64 = 600;
+/// A long period outlasts an option of up to this many shortest periods, even if that exceeds the
+/// protocol's bound. Longer ones would make the run too slow.
+const PERIODS_MAX: u64 = 400;
 
 /// The times of one scenario, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +32,16 @@ pub(super) struct Pace {
     pub(super) faults_from: u64,
     /// Invariant: `faults_from < heal_at`.
     pub(super) heal_at: u64,
+    /// Whether the seed has few patterns of faults, and repeats one rare combination.
+    pub(super) is_focused: bool,
+    pub(super) long_outage: Option<LongPeriod>,
+}
+
+/// A period that outlasts one of the protocol's longer timeouts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LongPeriod {
+    pub(super) at: Nanos,
+    pub(super) duration: Nanos,
 }
 
 impl Pace {
@@ -45,13 +58,31 @@ impl Pace {
         scales.push(bound / 16);
         let scale = pick(rng, &scales);
 
-        let length = draw_between(rng, 10 * scale, 60 * scale).clamp(bound / 4, 2 * bound);
+        // A combination needs time for several repetitions.
+        let is_focused = chance(rng, 2, 5);
+        let least = if is_focused { bound + bound / 2 } else { bound / 4 };
+        let length = draw_between(rng, 10 * scale, 60 * scale).clamp(least, 2 * bound);
         let heal_at = heal_at.map_or(length, |given| given.0).max(2);
         // Most runs begin calmly, so that clients store something that faults can lose.
         let earliest = if chance(rng, 1, 8) { 0 } else { heal_at / 12 };
         let faults_from = draw_between(rng, earliest, heal_at / 4);
         assert!(faults_from < heal_at, "faults must start before the heal");
-        Pace { bound, shortest, scale, faults_from, heal_at }
+        Pace { bound, shortest, scale, faults_from, heal_at, is_focused, long_outage: None }
+    }
+
+    /// Chooses a period, and delays the heal until some time after it.
+    pub(super) fn add_long_period(&mut self, times: &[u64], rng: &mut Rng) -> LongPeriod {
+        let longest = self.bound.max(PERIODS_MAX * self.shortest);
+        let mut expiries = times.to_vec();
+        expiries.retain(|time| (self.shortest..=longest).contains(time));
+        expiries.push(self.bound / 4);
+        // Ordinary faults and the pauses of any workload outlast the short options.
+        let expiry = (0..3).map(|_| pick(rng, &expiries)).fold(0, u64::max);
+        // A periodic task may need a second period to notice the expiry.
+        let length = draw_between(rng, expiry, 2 * expiry + self.shortest);
+        let at = draw_between(rng, self.heal_at / 4, self.heal_at / 4 * 3).max(self.faults_from);
+        self.heal_at = self.heal_at.max(at + length + self.heal_at / 4);
+        LongPeriod { at: Nanos(at), duration: Nanos(length) }
     }
 }
 

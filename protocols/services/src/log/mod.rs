@@ -356,14 +356,14 @@ pub fn generated_clients() -> Value {
     }})
 }
 
-/// A list of workloads with these `clients`. A quarter of the seeds add a client that only reads.
+/// A list of workloads with these `clients`. A quarter of the seeds add clients that only read.
 /// The others seldom read at a leader that is cut off, because their appends hang there.
 #[must_use]
 pub fn with_some_readers(mut clients: Value) -> Value {
     let usual = json!([clients]);
     // Each read returns the whole log, so many reads need small commands.
     clients["log"]["payload"] = Value::Null;
-    let with_reader = json!([clients, { "log": { "clients": 1, "reads": "100%" } }]);
+    let with_reader = json!([clients, { "log": { "reads": "100%" } }]);
     one_of([&usual, &usual, &usual, &with_reader])
 }
 

@@ -9,41 +9,52 @@ use super::{CRASH_MODELS, FaultDraft, percent, targets, up_to};
 use crate::format::generate::draw_between;
 use crate::format::{
     ClockStep, Crash, Delay, Direction, DiskSlow, Duplicate, Every, FailedSync, FaultKind,
-    FaultSpec, Loss, Nanos, Partition, Pause, RandomKind, Reorder, Selector, SignedNanos, Targets,
-    WriteErrors,
+    FaultSpec, Loss, Nanos, Partition, Pause, RandomKind, ReadErrors, Reorder, Selector,
+    SignedNanos, Targets, WriteErrors,
 };
 use crate::generate::hardware::with_any_sign;
 use crate::generate::pace::Pace;
 use crate::generate::{chance, pick};
 
-/// The first fault of a pair takes its host away from the others.
+/// The first fault of a coincidence takes its host away from the others.
 const FIRST_KINDS: [RandomKind; 7] = {
     use RandomKind::{Crash, PartialPartition, Partition, Pause};
     [Partition, Partition, Partition, PartialPartition, Pause, Crash, Crash]
 };
-/// Clocks and disk errors are rare in a storm, so they have most of the weight here.
-const SECOND_KINDS: [RandomKind; 9] = {
-    use RandomKind::{ClockStep, Crash, Delay, DiskSlow, FailedSync, WriteErrors};
-    [ClockStep, ClockStep, WriteErrors, WriteErrors, FailedSync, DiskSlow, Delay, Crash, Crash]
+/// Disk errors are rare in a storm, so they have much of the weight here.
+const FURTHER_KINDS: [RandomKind; 10] = {
+    use RandomKind::{ClockStep, Crash, Delay, DiskSlow, FailedSync, ReadErrors, WriteErrors};
+    [
+        ClockStep,
+        ReadErrors,
+        WriteErrors,
+        WriteErrors,
+        FailedSync,
+        DiskSlow,
+        Delay,
+        Delay,
+        Crash,
+        Crash,
+    ]
 };
 
-/// Two kinds of faults hit one host or selector, at once or in turn, again and again.
-pub(super) fn pair(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
+/// Two to four faults hit one host or selector, at once or in turn, again and again.
+pub(super) fn coincidence(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let Pace { bound, faults_from, heal_at, .. } = limits.pace;
     let span = heal_at - faults_from;
     // The others have time to take over, and the host has time to catch up.
     let length = draw_between(rng, bound / 20, bound / 2).min(span / 2).max(span / 100).max(1);
     let period = Nanos(length + draw_between(rng, length / 4, length));
-    let distance = if chance(rng, 1, 2) { 0 } else { rng.below(period.0) };
 
     let hits_leader = limits.draft.has_selector("leader") && chance(rng, 1, 2);
     let target = if hits_leader { targets("leader") } else { limits.any_target(rng) };
     let mut faults = Vec::new();
-    for (kinds, offset) in [(&FIRST_KINDS[..], 0), (&SECOND_KINDS[..], distance)] {
+    for position in 0..rng.range(2..5) {
+        let offset = if position == 0 || chance(rng, 1, 2) { 0 } else { rng.below(period.0) };
         // Unlike a random crash, an explicit one may exceed the tolerance.
         let is_safe =
             |kind| limits.survives_outage || !FaultKind::from(kind).traits().may_crash_host;
-        let mut kinds = kinds.to_vec();
+        let mut kinds = if position == 0 { FIRST_KINDS.to_vec() } else { FURTHER_KINDS.to_vec() };
         kinds.retain(|kind| limits.allows(*kind) && is_safe(*kind));
         if let Some(kind) = rng.pick(&kinds) {
             let from = Some(Nanos((faults_from + offset).min(heal_at - 1)));
@@ -51,6 +62,8 @@ pub(super) fn pair(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
             faults.push(repeated(*kind, target.clone(), every, length, rng));
         }
     }
+    // A selector no longer finds a host that is down.
+    faults.sort_by_key(|fault| matches!(fault, FaultSpec::Crash(_)));
     faults
 }
 
@@ -89,6 +102,9 @@ fn repeated(
         RandomKind::WriteErrors => {
             WriteErrors { every, duration, select, chance, times, ..WriteErrors::default() }.into()
         }
+        RandomKind::ReadErrors => {
+            ReadErrors { every, duration, select, chance, times, ..ReadErrors::default() }.into()
+        }
         RandomKind::FailedSync => {
             FailedSync { every, duration, select, chance, times, ..FailedSync::default() }.into()
         }
@@ -96,10 +112,10 @@ fn repeated(
             DiskSlow { every, duration, select, by: Some(shorter), ..DiskSlow::default() }.into()
         }
         RandomKind::Delay => {
-            let (from, by) = (Some(select), up_to(length));
-            Delay { every, duration, from, by, ..Delay::default() }.into()
+            let (from, to, by) = (Some(from), Some(to), up_to(length));
+            Delay { every, duration, from, to, by, ..Delay::default() }.into()
         }
-        other => unreachable!("no pair has {other:?}"),
+        other => unreachable!("no coincidence has {other:?}"),
     }
 }
 

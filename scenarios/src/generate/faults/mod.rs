@@ -36,7 +36,7 @@ const CRASH_MODELS: [CrashLoss; 4] =
 /// function that generates it.
 type FaultPattern = (&'static str, u64, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
 
-const PATTERNS: [FaultPattern; 24] = [
+const PATTERNS: [FaultPattern; 25] = [
     ("storm", 22, 8, timed::storm),
     ("aimed storm", 8, 2, timed::aimed_storm),
     ("quick restarts", 8, 3, timed::quick_restarts),
@@ -58,7 +58,8 @@ const PATTERNS: [FaultPattern; 24] = [
     ("triggered links", 6, 2, triggered::links),
     ("triggered outage", 4, 1, triggered::outage),
     ("damaged restart", 4, 1, timed::damaged_restart),
-    ("pair", 0, 19, combined::pair),
+    ("long outage", 24, 24, timed::long_outage),
+    ("coincidence", 0, 19, combined::coincidence),
     ("unreliable kinds", 0, 12, combined::unreliable_kinds),
     ("lasting", 24, 24, timed::lasting_faults),
 ];
@@ -124,10 +125,9 @@ impl Draft<'_> {
         };
 
         let mut faults = Vec::new();
-        let is_focused = chance(&mut self.streams.open("focus"), 2, 5);
         for (name, broad, focused, generate) in PATTERNS {
             let mut rng = self.streams.open(name);
-            if chance(&mut rng, if is_focused { focused } else { broad }, 24) {
+            if chance(&mut rng, if self.pace.is_focused { focused } else { broad }, 24) {
                 let whole = generate(&limits, &mut rng).into_iter();
                 let parts = whole.flat_map(|fault| quiet::split_at(quiet_periods, fault));
                 faults.extend(named(name, parts.collect()));

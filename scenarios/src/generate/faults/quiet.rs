@@ -21,11 +21,14 @@ impl Draft<'_> {
     /// The value of `quiet_periods`, in order of time.
     pub(in crate::generate) fn quiet_periods(&self) -> Vec<QuietPeriod> {
         let mut rng = self.streams.open("quiet periods");
-        let Pace { faults_from, heal_at, .. } = self.pace;
+        let Pace { faults_from, heal_at, long_outage, .. } = self.pace;
         let (span, count) = (heal_at - faults_from, pick(&mut rng, &PERIOD_COUNTS));
         let mut periods = Vec::new();
         for _ in 0..count {
-            let at = faults_from + span / 100 * rng.range(15..100);
+            let mut at = faults_from + span / 100 * rng.range(15..100);
+            if let Some(outage) = long_outage.filter(|outage| outage.at.0 < at) {
+                at = at.max(outage.at.0 + outage.duration.0).min(heal_at - 1);
+            }
             let duration = draw_between(&mut rng, span / 10, span / 4) / count;
             periods.push(QuietPeriod { at: Nanos(at), duration: Nanos(duration.max(1)) });
         }

@@ -10,7 +10,7 @@ use crate::format::{
     Selector, SignedNanos, Targets, Throttle,
 };
 use crate::generate::hardware::{bandwidth_for, with_any_sign};
-use crate::generate::pace::Pace;
+use crate::generate::pace::{LongPeriod, Pace};
 use crate::generate::{chance, pick};
 
 /// In nanoseconds.
@@ -283,6 +283,19 @@ pub(super) fn frozen_host(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSp
         }));
     }
     faults
+}
+
+/// A host is away until the others have dropped its session, its lease or their tombstones.
+pub(super) fn long_outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
+    let Some(LongPeriod { at, duration }) = limits.pace.long_outage else { return Vec::new() };
+    let (at, duration, select) = (Some(at), Some(duration), limits.any_target(rng));
+    if limits.allows(RandomKind::Partition) && chance(rng, 3, 4) {
+        vec![Partition { at, duration, isolate: Some(select), ..Partition::default() }.into()]
+    } else if limits.allows(RandomKind::Pause) {
+        vec![Pause { at, duration, select, ..Pause::default() }.into()]
+    } else {
+        Vec::new()
+    }
 }
 
 /// Faults shortly before a heal that reaches only a core. Outside of it, they last for ever.
