@@ -41,6 +41,15 @@ fn check_latest(host: NodeId, node: &Raft, from: Index) -> InvariantResult {
              index {later}"
         ));
     }
+    // Section 7: without a later entry, the configuration is that of the snapshot.
+    let (members, snapshot) = (node.configs().latest(), node.snapshot());
+    let is_from_snapshot = 0 < used && used <= snapshot.index && !node.has_disk_failed;
+    if is_from_snapshot && *members != snapshot.members {
+        let stored = &snapshot.members;
+        return violation(format!(
+            "{host} uses the members {members}, but its snapshot has {stored}"
+        ));
+    }
     ensure(used <= log.base() || is_members(used), move || {
         let message =
             format!("{host} uses the configuration from index {used}, which is not in its log");
