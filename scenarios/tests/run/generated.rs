@@ -364,3 +364,9 @@ fn each_core_protocol_gets_every_class_of_fault_and_base_setting() {
         }
     }
 }
+
+/// Each operation once had the same ballot while the wall clock was before its epoch.
+#[test]
+fn serial_operations_end_although_the_clock_stands_still() {
+    passing_saved("cassandra", 168);
+}

@@ -28,6 +28,8 @@ pub struct Cassandra {
     pub(super) paxos: LsmTree<Text, PaxosState>,
     // The operations that this host coordinates. Each request number is in at most one map.
     pub(super) serial_operations: VecMap<u64, SerialOperation>,
+    /// The time in the latest ballot of this host, in microseconds. It always increases.
+    pub(super) last_ballot_us: u64,
     pub(super) reads: VecMap<u64, PendingRead>,
     pub(super) writes: VecMap<u64, PendingWrite>,
 }
@@ -69,6 +71,7 @@ impl Node for Cassandra {
             storage,
             paxos,
             serial_operations: VecMap::new(),
+            last_ballot_us: 0,
             reads: VecMap::new(),
             writes: VecMap::new(),
         }

@@ -90,7 +90,10 @@ impl Cassandra {
             return ctx.try_elsewhere(operation.client.id, None);
         }
         let now_us = u64::try_from(ctx.wall_clock().nanos() / 1000).unwrap_or(0);
-        let ballot = Ballot { round: now_us.max(operation.ballot.round + 1), host: ctx.me() };
+        // Acceptors ignore a repeated ballot, so a clock that stands still must not repeat one.
+        self.last_ballot_us = now_us.max(self.last_ballot_us + 1);
+        let ballot =
+            Ballot { round: self.last_ballot_us.max(operation.ballot.round + 1), host: ctx.me() };
         operation.ballot = ballot;
         operation.ballots_tried += 1;
         let phase = Phase::Preparing { promises: Vec::new() };
