@@ -370,3 +370,8 @@ fn each_core_protocol_gets_every_class_of_fault_and_base_setting() {
 fn serial_operations_end_although_the_clock_stands_still() {
     passing_saved("cassandra", 168);
 }
+
+#[test]
+fn the_lease_of_a_chubby_master_survives_the_drift_of_the_contract() {
+    passing_saved("colossus", 261);
+}

@@ -115,7 +115,8 @@ options! {
         /// How often a host checks its leases and repeats its unanswered messages.
         #[range("1ms..1000h", usual = "10ms..2s")]
         pub retry: Nanos = Nanos::from_millis(100),
-        /// The options of the cell's Raft. `noop` and `reads` have no effect.
+        /// The options of the cell's Raft. `noop` and `reads` have no effect, and `clock_drift_ppm`
+        /// counts as at least 9900.
         #[nested(RaftParams::schema)]
         pub raft: RaftParams = RaftParams::default(),
         /// A published bug to plant.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::lease::LEASE_CLOCKS;
 use seedbed_common::parts::roles::hosts_for;
 use seedbed_multi_raft::{Envelope, GroupId, GroupTimer, Groups, group_host};
 use seedbed_raft::{Raft, RaftParams, Reads};
@@ -51,7 +52,9 @@ impl Node for Chubby {
 
         // Section 2.2: the master answers reads alone. Raft's leader lease is the paper's *master
         // lease*, which excludes a second master.
-        let raft = RaftParams { reads: Reads::Lease, ..params.raft.clone() };
+        // The master's lease must survive as much drift as those of the sessions.
+        let clock_drift_ppm = params.raft.clock_drift_ppm.max(LEASE_CLOCKS.drift_ppm);
+        let raft = RaftParams { reads: Reads::Lease, clock_drift_ppm, ..params.raft.clone() };
         let groups = Groups::boot_single(ctx, &replicas, raft, params.bug);
         let library = Library::new(ctx, params, replicas);
         let store = GuardedStore::open(ctx).unwrap_or_else(|_| {
