@@ -75,7 +75,9 @@ fn repeated(
     rng: &mut Rng,
 ) -> FaultSpec {
     let (every, duration) = (Some(every), Some(Nanos(length)));
-    let others = Targets(vec![Selector::Rest]);
+    // Only a partition knows the selector `rest`.
+    let others =
+        Targets(vec![if kind == RandomKind::Delay { Selector::All } else { Selector::Rest }]);
     let (from, to) =
         if chance(rng, 1, 2) { (select.clone(), others) } else { (others, select.clone()) };
     // After a single error, a host that ignores it goes on working.
