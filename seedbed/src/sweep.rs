@@ -62,8 +62,8 @@ pub fn sweep_protocol<P: Protocol>() -> Sweep {
 /// The function that `#[seedbed::test]` expands to.
 #[doc(hidden)]
 #[track_caller]
-pub fn run_test(test: TestDefinition) {
-    if let Err(message) = testing::run_test(test, THIS_BUILD) {
+pub fn run_test(test: TestDefinition, should_panic: bool) {
+    if let Err(message) = testing::run_test(test, THIS_BUILD, should_panic) {
         panic!("{message}");
     }
 }

@@ -40,8 +40,9 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
     let sim = (!parameters.stream().is_empty()).then(|| quote!(_sim));
     let call = quote_spanned!(name.span()=> #name(#sim).await);
     let goals = sometimes_names(rest.clone());
-    let is_ignored = attributes.iter().any(|attribute| attribute.path().is_ident("ignore"));
-    let platform = (!is_ignored).then(ignore_elsewhere);
+    let has = |name| attributes.iter().any(|attribute| attribute.path().is_ident(name));
+    let should_panic = has("should_panic");
+    let platform = (!has("ignore")).then(ignore_elsewhere);
     Ok(quote! {
         #[::core::prelude::v1::test]
         #platform
@@ -55,7 +56,7 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
                     #(::seedbed_tokio::sometimes!(false, #goals);)*
                     ::seedbed_tokio::plumbing::BodyOutput::into_result(#call)
                 }))
-            }));
+            }), #should_panic);
         }
     })
 }

@@ -4,7 +4,8 @@
 use std::process::Command;
 
 use seedbed::prelude::{Protocol, ProtocolInfo, Serialize, json, sweep};
-use seedbed_tokio::{Host, Program, RandomFaults, Result, Sim, hosted};
+use seedbed_tokio::plumbing::install_body;
+use seedbed_tokio::{Host, Program, RandomFaults, Result, Sim, TestOptions, hosted};
 
 use crate::support::{counter, ms, next_number};
 
@@ -130,16 +131,23 @@ fn a_pass_counts_its_seeds() {
 
 #[test]
 fn a_campaign_records_a_failure_that_only_its_test_tries_again() {
+    const OWN: &str = "a_campaign_records";
+    // The second process runs the expansion of a failing test without `should_panic`.
+    if std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {
+        let body = || install_body(|_| Box::pin(async { Err("unfixed".into()) }));
+        return seedbed::run_test(TestOptions::new("messages::open_bug").define(body), false);
+    }
     let test = |setting: &str, name: &str| {
         output_of(&format!("cd campaign && {setting} cargo test -p {PACKAGE} -- {name}"))
     };
     output_of("rm -rf campaign && mkdir campaign");
-    let night = test("SEEDBED_CAMPAIGN=1", "forgetful_counter");
-    assert_in_order(&night, &["new: seedbed-regressions/", "forgetful_counter", "right: 2"]);
+    assert!(!test("SEEDBED_CAMPAIGN=1", "forgetful_counter").contains("new: "));
+    let night = test("SEEDBED_CAMPAIGN=1", OWN);
+    assert_in_order(&night, &["new: seedbed-regressions/", "open_bug", "unfixed"]);
     assert!(field(&night, "seed").find(',') > Some(5), "the seed is fresh: {night}");
 
-    let later = test("", "forgetful_counter");
-    assert_in_order(&later, &["ongoing: seedbed-regressions/", "right: 2"]);
+    let later = test("", OWN);
+    assert_in_order(&later, &["ongoing: seedbed-regressions/", "unfixed"]);
     assert_in_order(&output_of(field(&later, "replay")), &["replayed exactly"]);
     assert_in_order(&test("SEEDBED_SEEDS=2", "a_pause_outlasts"), &["2 seeds passed"]);
 }

@@ -17,51 +17,64 @@ use crate::{CommandError, Exit, Testbed};
 /// The variable that has the name of a campaign, as `--campaign` does.
 pub(super) const CAMPAIGN: &str = "SEEDBED_CAMPAIGN";
 
-/// The first seed of the campaign, if there is one.
-pub(super) fn first_seed() -> Option<u64> {
-    env::var(CAMPAIGN).ok().filter(|name| !name.is_empty()).map(|name| first_seed_of(&name))
+/// The campaign in which a test takes part.
+#[derive(Clone, Copy)]
+pub(super) struct TestCampaign {
+    /// Without one, the test has its usual seeds, and only reads the record.
+    pub(super) first_seed: Option<u64>,
+}
+
+impl TestCampaign {
+    pub(super) const NONE: TestCampaign = TestCampaign { first_seed: None };
+
+    pub(super) fn of_environment() -> TestCampaign {
+        let name = env::var(CAMPAIGN).ok().filter(|name| !name.is_empty());
+        TestCampaign { first_seed: name.map(|name| first_seed_of(&name)) }
+    }
+
+    /// Tries the recorded failures of a test. Describes those that fail it, with files in `folder`.
+    pub(super) fn retry_recorded(
+        self,
+        testbed: &Testbed,
+        unit: &Unit,
+        folder: &Path,
+        describe: &dyn Fn(&Path, &FailureReport) -> String,
+    ) -> Result<String, CommandError> {
+        let record = record_of(testbed, unit);
+        let mut text = String::new();
+        for entry in record.retry_entries()? {
+            let entry = entry?;
+            if self.first_seed.is_some() {
+                CampaignWriter::new(record).confirm(&entry)?;
+            }
+            if entry.exit(&|signature| unit.criteria.is_known(signature)) == Exit::Success {
+                eprintln!("{}", escape(&entry.to_string()));
+                continue;
+            }
+            text += &format!("{entry}\n");
+            if let (Some(failure), EntryStatus::Ongoing(run)) = (&entry.failure, &entry.status) {
+                let recorded = testbed.unit_of_failure(&entry.path, failure)?;
+                let (_, report) = trace_failure(testbed, &recorded, run.seed, &testbed.build()?);
+                let path =
+                    save_failure(&folder.join("recorded"), &unit.file_stem, &report.failure)?;
+                text += &describe(&path, &report);
+            }
+        }
+        Ok(text)
+    }
+
+    /// In a campaign, adds these failures to the record. An error gives only a note.
+    pub(super) fn record_failures(self, testbed: &Testbed, unit: &Unit, failures: Vec<&Failure>) {
+        if self.first_seed.is_none() || failures.is_empty() {
+            return;
+        }
+        let writer = CampaignWriter::new(record_of(testbed, unit));
+        if let Err(error) = writer.add_all(failures, &|| false, &mut |line| print_note(&line)) {
+            print_note(&format!("cannot record the failure: {}", error.to_text()));
+        }
+    }
 }
 
 fn record_of<'a>(testbed: &'a Testbed, unit: &'a Unit) -> CampaignRecord<'a> {
     CampaignRecord { testbed, test: Some(unit), jobs: cores() }
-}
-
-/// Tries the recorded failures of a test. Describes those that fail it, with files in `folder`.
-pub(super) fn retry_recorded(
-    testbed: &Testbed,
-    unit: &Unit,
-    folder: &Path,
-    describe: &dyn Fn(&Path, &FailureReport) -> String,
-) -> Result<String, CommandError> {
-    let record = record_of(testbed, unit);
-    let mut text = String::new();
-    for entry in record.retry_entries()? {
-        let entry = entry?;
-        if first_seed().is_some() {
-            CampaignWriter::new(record).confirm(&entry)?;
-        }
-        if entry.exit(&|signature| unit.criteria.is_known(signature)) == Exit::Success {
-            eprintln!("{}", escape(&entry.to_string()));
-            continue;
-        }
-        text += &format!("{entry}\n");
-        if let (Some(failure), EntryStatus::Ongoing(run)) = (&entry.failure, &entry.status) {
-            let recorded = testbed.unit_of_failure(&entry.path, failure)?;
-            let (_, report) = trace_failure(testbed, &recorded, run.seed, &testbed.build()?);
-            let path = save_failure(&folder.join("recorded"), &unit.file_stem, &report.failure)?;
-            text += &describe(&path, &report);
-        }
-    }
-    Ok(text)
-}
-
-/// In a campaign, adds these failures to the record. An error must not hide them, so it is a note.
-pub(super) fn record_failures(testbed: &Testbed, unit: &Unit, failures: Vec<&Failure>) {
-    if first_seed().is_none() || failures.is_empty() {
-        return;
-    }
-    let writer = CampaignWriter::new(record_of(testbed, unit));
-    if let Err(error) = writer.add_all(failures, &|| false, &mut |line| print_note(&line)) {
-        print_note(&format!("cannot record the failure: {}", error.to_text()));
-    }
 }

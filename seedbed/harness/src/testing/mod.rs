@@ -25,7 +25,7 @@ use seedbed_scenarios::sweep::{
 use seedbed_scenarios::util::threads::parallel_for;
 use serde_json::{Value, json};
 
-use self::campaign::CAMPAIGN;
+use self::campaign::{CAMPAIGN, TestCampaign};
 use self::replay::{print_note, print_uncaptured};
 pub use self::simulation::run_test;
 use crate::campaign::unexpected_failures;
@@ -116,7 +116,8 @@ impl TestSweep {
 
     /// Returns an empty text if the sweep passes.
     fn find_problems(&self) -> Result<String, CommandError> {
-        let (testbed, plan) = self.plan(campaign::first_seed())?;
+        let campaign = TestCampaign::of_environment();
+        let (testbed, plan) = self.plan(campaign)?;
         let unit = &plan.units[0];
         let describe =
             |path: &Path, report: &_| message::describe(&testbed, self.library, path, report);
@@ -132,9 +133,9 @@ impl TestSweep {
         // cargo may have been called from another folder.
         let folder = env::current_dir().unwrap_or_default().join("failures");
         let folder = folder.join(message::test_name().replace("::", "-"));
-        let mut text = campaign::retry_recorded(&testbed, unit, &folder, &describe)?;
+        let mut text = campaign.retry_recorded(&testbed, unit, &folder, &describe)?;
         let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
-        campaign::record_failures(&testbed, unit, unexpected_failures(&plan, &outcome));
+        campaign.record_failures(&testbed, unit, unexpected_failures(&plan, &outcome));
         text += &find_nondeterminism(&testbed, &plan, REPEATED);
         text += &describe_mismatches(&plan, &outcome.broken);
         if self.require_reached && outcome.summary.fail == 0 {
@@ -160,7 +161,7 @@ impl TestSweep {
     /// Returns the message of the test's panic if no seed does.
     pub fn expect_violation(&self, property: &str) -> Result<(), String> {
         // Fresh seeds could miss the bug.
-        let (testbed, plan) = self.plan(None).map_err(|error| error.to_text())?;
+        let (testbed, plan) = self.plan(TestCampaign::NONE).map_err(|error| error.to_text())?;
         let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
         let seen = Mutex::new((false, BTreeSet::new()));
         parallel_for(cores(), seeds.len(), &|index| {
@@ -208,8 +209,7 @@ impl TestSweep {
         }
     }
 
-    /// `first_seed` is that of a campaign.
-    fn plan(&self, first_seed: Option<u64>) -> Result<(Testbed, SweepPlan), CommandError> {
+    fn plan(&self, campaign: TestCampaign) -> Result<(Testbed, SweepPlan), CommandError> {
         let testbed = Testbed::new(self.registry.clone(), self.library.commit, Vec::new());
         let mut units = self.load_units(&testbed)?;
         units.retain(|unit| unit.protocol == self.protocol);
@@ -221,11 +221,11 @@ impl TestSweep {
         }
         let chosen = env::var(SEEDS).ok().map(|text| SeedRange::parse(&text)).transpose();
         let chosen = chosen.map_err(|error| CommandError::usage(format!("{SEEDS}: {error}")))?;
-        let from = first_seed.unwrap_or(0);
+        let from = campaign.first_seed.unwrap_or(0);
         let seeds = match chosen.or(self.seeds.map(SeedRange::Count)) {
             None => Seeds::Own { from },
             Some(SeedRange::Count(count)) => Seeds::Range { from, count },
-            Some(_) if first_seed.is_some() => {
+            Some(_) if campaign.first_seed.is_some() => {
                 return Err(CommandError::usage(format!(
                     "with {CAMPAIGN}, {SEEDS} must be a count"
                 )));

@@ -15,11 +15,12 @@ use seedbed_scenarios::run::{RunOptions, Verdict};
 use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, trace_failure};
 use seedbed_scenarios::util::text::{count_of, seconds};
 
+use super::campaign::TestCampaign;
 use super::message::{FailureText, test_name};
 use super::replay::{print_note, replay_if_asked};
 use super::{
-    LibraryBuild, ScenarioSource, TestSweep, campaign, describe_findings, find_nondeterminism,
-    into_result, sweep,
+    LibraryBuild, ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result,
+    sweep,
 };
 use crate::files::save_failure;
 use crate::outcome::{describe_mismatches, is_unexpected};
@@ -34,11 +35,17 @@ const REPEATED: usize = 1;
 /// optimised build would cost more than it saves.
 const SLOW: Duration = Duration::from_secs(20);
 
-/// Runs a `#[seedbed::test]`.
+/// Runs a `#[seedbed::test]`. One that `should_panic` takes no part in a campaign: fresh seeds
+/// could miss its bug, and nothing is to be fixed.
 ///
 /// # Errors
 /// Returns the message of the test's panic.
-pub fn run_test(test: TestDefinition, library: LibraryBuild) -> Result<(), String> {
+pub fn run_test(
+    test: TestDefinition,
+    library: LibraryBuild,
+    should_panic: bool,
+) -> Result<(), String> {
+    let campaign = if should_panic { TestCampaign::NONE } else { TestCampaign::of_environment() };
     let test_sweep = TestSweep {
         registry: Registry::new().with(test.protocol).with_constructor(test.constructor),
         library,
@@ -60,7 +67,7 @@ pub fn run_test(test: TestDefinition, library: LibraryBuild) -> Result<(), Strin
                 }
             });
         }
-        into_result(find_problems(&test_sweep))
+        into_result(find_problems(&test_sweep, campaign))
     })
 }
 
@@ -75,8 +82,8 @@ fn suggest_profile(name: &str, lines: &str) {
 }
 
 /// Returns an empty text if the test passes.
-fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
-    let (testbed, plan) = test.plan(campaign::first_seed())?;
+fn find_problems(test: &TestSweep, campaign: TestCampaign) -> Result<String, CommandError> {
+    let (testbed, plan) = test.plan(campaign)?;
     let unit = &plan.units[0];
     let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
     let describe_replay =
@@ -84,18 +91,19 @@ fn find_problems(test: &TestSweep) -> Result<String, CommandError> {
     if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
         return Ok(text);
     }
-    let recorded = campaign::retry_recorded(&testbed, unit, &failure_folder(), &describe_replay)?;
+    let recorded = campaign.retry_recorded(&testbed, unit, &failure_folder(), &describe_replay)?;
     // A test reports one failure, but a campaign also looks for new ones.
-    if !recorded.is_empty() && campaign::first_seed().is_none() {
+    if !recorded.is_empty() && campaign.first_seed.is_none() {
         return Ok(recorded);
     }
-    Ok(recorded + &run_seeds(&testbed, &plan, test.library)?)
+    Ok(recorded + &run_seeds(&testbed, &plan, test.library, campaign)?)
 }
 
 fn run_seeds(
     testbed: &Testbed,
     plan: &SweepPlan,
     library: LibraryBuild,
+    campaign: TestCampaign,
 ) -> Result<String, CommandError> {
     let unit = &plan.units[0];
     // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
@@ -116,7 +124,7 @@ fn run_seeds(
     let failures = outcome.written.iter().filter(|run| is_unexpected(plan, run));
     let failures = failures.filter(|run| !run.report.failure.is_too_slow());
     Ok(match failures.map(|written| written.job.seed).min() {
-        Some(seed) => broken + &shrink_and_describe(testbed, library, unit, seed)?,
+        Some(seed) => broken + &shrink_and_describe(testbed, library, unit, seed, campaign)?,
         None => {
             let differences = find_nondeterminism(testbed, plan, REPEATED);
             let problems = broken + &differences + &describe_findings(plan, &outcome);
@@ -151,10 +159,11 @@ fn shrink_and_describe(
     library: LibraryBuild,
     unit: &Unit,
     seed: u64,
+    campaign: TestCampaign,
 ) -> Result<String, CommandError> {
     let build = testbed.build()?;
     let (_, mut report) = trace_failure(testbed, unit, seed, &build);
-    campaign::record_failures(testbed, unit, vec![&report.failure]);
+    campaign.record_failures(testbed, unit, vec![&report.failure]);
     let mut summary = String::new();
     if let Some(shrunk) = shrink(&testbed.runner, &report.failure, None, SHRINKING, &mut |_| ())
         && shrunk.after.random_faults() < shrunk.before.random_faults()
