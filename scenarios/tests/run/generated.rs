@@ -333,7 +333,7 @@ fn traffic_may_grow_while_hosts_join() {
 /// The coordinator once gave the lost task back to that worker at each of its heartbeats.
 #[test]
 fn a_job_ends_although_a_worker_can_only_send() {
-    passing_saved("mapreduce", 856);
+    passing("../tests/samples/deaf-worker", json!({}), 0);
 }
 
 #[test]
