@@ -60,7 +60,8 @@ impl Pace {
 
         // A combination needs time for several repetitions.
         let is_focused = chance(rng, 2, 5);
-        let least = if is_focused { bound + bound / 2 } else { bound / 4 };
+        let focused_min = (100 * shortest).clamp(bound / 2, bound + bound / 2);
+        let least = if is_focused { focused_min } else { bound / 4 };
         let length = draw_between(rng, 10 * scale, 60 * scale).clamp(least, 2 * bound);
         let heal_at = heal_at.map_or(length, |given| given.0).max(2);
         // Most runs begin calmly, so that clients store something that faults can lose.
