@@ -42,9 +42,9 @@ pub trait Workload<S: Service> {
         rng: &mut Rng,
     ) -> Next<S::Op>;
 
-    /// Returns an operation that repeats `last`, which has timed out in a quiet period. Only services
-    /// without retries need this. The history gets a new operation, so a value that must be unique
-    /// needs a replacement.
+    /// Returns an operation that repeats `last`, which has timed out in a quiet period. The history
+    /// gets a new operation, so a value that must be unique needs a replacement. A service with
+    /// retries needs this only after a session has expired.
     ///
     /// A run fails if no repetition ever gets an answer. With `None`, the client calls `next`.
     fn repeat(

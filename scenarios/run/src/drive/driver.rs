@@ -257,6 +257,9 @@ impl<'a> Driver<'a> {
 
     /// All faults have ended, so the deadlines for progress begin.
     fn on_heal(&mut self) {
+        if let Some(message) = self.injector.quiet.warning.take() {
+            self.warnings.insert(Warning::SlowRecovery, message);
+        }
         let due = self.world.now().saturating_add(self.progress.estimate);
         self.announce_final_operations(due.min(self.ending.at));
         for property in self.properties {

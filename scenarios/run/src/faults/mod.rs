@@ -177,7 +177,7 @@ pub(crate) struct FaultInjector {
     /// The number of random faults that [`FaultInjector::inject_unplanned`] has generated.
     unplanned_draws: u32,
     kept_down: keep_down::KeptDown,
-    quiet: QuietPeriods,
+    pub(crate) quiet: QuietPeriods,
 }
 
 impl FaultInjector {

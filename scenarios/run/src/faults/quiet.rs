@@ -31,6 +31,8 @@ pub(crate) struct QuietPeriods {
     /// Whether the protocol promises that clients get their answers.
     is_progress_promised: bool,
     current: Option<OpenPeriod>,
+    /// Present if a period has dropped the later faults.
+    pub(crate) warning: Option<String>,
 }
 
 struct OpenPeriod {
@@ -39,6 +41,8 @@ struct OpenPeriod {
     deadline: SimTime,
     /// The agenda of the injector, with the times that it had at the start of the period.
     postponed: Vec<Scheduled>,
+    /// Whether the run has switched to another seed, which must choose those faults again.
+    is_reseeded: bool,
 }
 
 impl QuietPeriods {
@@ -50,7 +54,13 @@ impl QuietPeriods {
         let settle = scenario.end.as_ref().and_then(|end| end.settle).unwrap_or_default();
         let patience =
             contract.recovery_time().max(settle.duration()).max(Duration::from_millis(1));
-        QuietPeriods { patience, is_progress_promised, current: None }
+        QuietPeriods { patience, is_progress_promised, current: None, warning: None }
+    }
+
+    pub(super) fn note_reseed(&mut self) {
+        if let Some(period) = &mut self.current {
+            period.is_reseeded = true;
+        }
     }
 }
 
@@ -74,7 +84,7 @@ impl FaultInjector {
         let (start, patience) = (world.now(), self.quiet.patience);
         let until = start.saturating_add(period.duration.duration());
         let deadline = until.saturating_add(patience);
-        self.quiet.current = Some(OpenPeriod { start, deadline, postponed });
+        self.quiet.current = Some(OpenPeriod { start, deadline, postponed, is_reseeded: false });
         // A client can lose a few requests in a row before the patience is over.
         world.clients_mut().require_answers(until, patience / 4);
         self.stay_quiet(period.duration.duration(), world);
@@ -98,7 +108,9 @@ impl FaultInjector {
         } else if self.is_answer_promised(world) {
             let start = Nanos(start.nanos()).approximate();
             let cause = format!("a quiet period at {start} in which {client} got no answer");
-            world.trace_fault(FaultKind::Heal, &[], &format!("no more faults after {cause}"));
+            let warning = format!("the faults ended early, after {cause}");
+            world.trace_fault(FaultKind::Heal, &[], &warning);
+            self.quiet.warning = Some(warning);
             self.quiet.current = None;
             self.core = None;
             self.heal_early(cause, world);
@@ -111,9 +123,11 @@ impl FaultInjector {
     /// An operation may be bound to a host that cannot run, or be of a kind that need not succeed.
     fn is_answer_promised(&self, world: &World) -> bool {
         let can_run = |host: &NodeId| !world.has_left(*host) && !world.disk(*host).has_bit_rot();
+        let used = world.service.tally_operations(world.records());
+        let refusable = world.service.refusable_operations();
         self.quiet.is_progress_promised
             && self.topology.hosts.iter().all(can_run)
-            && world.service.refusable_operations().is_empty()
+            && used.iter().all(|tally| !refusable.contains(&tally.kind))
             && !world.operator.has_interfered
     }
 
@@ -129,6 +143,9 @@ impl FaultInjector {
                 *deadline = deadline.saturating_add(length);
             }
             self.schedule(world, at.saturating_add(length), action);
+        }
+        if period.is_reseeded {
+            self.redraw_future(world);
         }
         if (0..self.draws.len()).any(|draw| self.random_of(draw).trigger.is_some()) {
             self.watch_events(world);

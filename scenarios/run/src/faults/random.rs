@@ -140,6 +140,11 @@ impl FaultInjector {
             self.faults[fault_id].rng = self.stream_of_draw(fault_id, 0);
         }
         self.reseed_triggered();
+        self.quiet.note_reseed();
+        self.redraw_future(world);
+    }
+
+    pub(super) fn redraw_future(&mut self, world: &mut World) {
         let begun_until = world.now() + SELECTOR_TIMEOUT;
         let ahead = |(tag, entry): (&u64, &Scheduled)| match &entry.action {
             Action::Draw { draw, deadline } if *deadline > begun_until => Some((*tag, *draw)),

@@ -16,7 +16,8 @@ use crate::util::time::SimTime;
 /// A timeout is at least the time for which the client has tried, divided by this number. No
 /// timeout can therefore stay too short for a slow system.
 const WAIT_PER_TIMEOUT: u32 = 8;
-/// After this many answers with an unknown outcome, the client takes its session for expired.
+/// After this many answers with an unknown outcome, the client takes its session for expired. It
+/// then repeats the operation as a client without retries does.
 const UNKNOWN_ANSWERS_MAX: u64 = 3;
 
 /// The latest quiet period.
@@ -78,7 +79,7 @@ impl ClientDriver<'_> {
             return false;
         }
         if client.attempts.undecided >= UNKNOWN_ANSWERS_MAX {
-            client.needs_answer_since = None;
+            client.attempts.undecided = 0;
             return false;
         }
         let at =
@@ -105,6 +106,9 @@ impl ClientDriver<'_> {
         // An answer to any later operation of the workload will do, if it has more.
         if !matches!(client.state, ClientState::Working) {
             client.needs_answer_since = None;
+        } else if client.due.is_empty() {
+            // That operation does not wait for the rate.
+            client.due.push_back(self.core.now);
         }
         false
     }
