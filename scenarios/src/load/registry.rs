@@ -137,6 +137,13 @@ impl Registry {
         self
     }
 
+    /// Undoes [`Registry::trusting_all`]. Programs that were allowed by name stay allowed.
+    #[must_use]
+    pub fn without_trust(mut self) -> Registry {
+        self.launcher.allowed.is_unlimited = false;
+        self
+    }
+
     /// The external programs that scenarios may start.
     #[must_use]
     pub fn allowed_programs(&self) -> &AllowedPrograms {

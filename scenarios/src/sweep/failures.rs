@@ -7,15 +7,17 @@ use std::{fs, io};
 use super::plan::{Job, SweepPlan};
 use crate::failure::{Build, Failure, FailureReport};
 use crate::load::{Runner, Unit};
-use crate::run::{RunOptions, RunOutput, TraceLevel};
+use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
 
-/// The maximum number of failure files per signature.
+/// The number of failure files per signature. A protocol without one of them gets one more.
 pub const FAILURES_PER_SIGNATURE: usize = 10;
 
 /// The shortest failures of each signature so far.
 #[derive(Debug, Default)]
 pub(super) struct ShortestFailures {
     by_signature: BTreeMap<String, BTreeMap<Priority, Candidate>>,
+    /// The shortest unexpected failure of each signature and protocol. A campaign needs them all.
+    of_protocols: BTreeMap<String, BTreeMap<String, Priority>>,
 }
 
 /// `(is_expected, events, seed, unit)`. Unexpected failures come first, so that planted bugs cannot
@@ -56,13 +58,19 @@ impl ShortestFailures {
         &mut self,
         signature: &str,
         is_expected: bool,
-        events: u64,
+        record: &RunRecord,
         new: Candidate,
     ) {
         let best = self.by_signature.entry(signature.to_owned()).or_default();
-        best.insert((is_expected, events, new.0.seed, new.0.unit), new);
-        if best.len() > FAILURES_PER_SIGNATURE {
-            best.pop_last();
+        let of_protocols = self.of_protocols.entry(signature.to_owned()).or_default();
+        let priority = (is_expected, record.events, new.0.seed, new.0.unit);
+        if !is_expected {
+            let shortest = of_protocols.entry(record.protocol.clone()).or_insert(priority);
+            *shortest = priority.min(*shortest);
+        }
+        best.insert(priority, new);
+        if let Some(&limit) = best.keys().nth(FAILURES_PER_SIGNATURE) {
+            best.retain(|key, _| *key < limit || of_protocols.values().any(|own| own == key));
         }
     }
 

@@ -366,7 +366,7 @@ impl SweepState {
         self.tally.add(criteria, job, row);
         if let Some(signature) = &row.signature {
             let is_expected = criteria.expects_violation() || criteria.is_known(signature);
-            self.failures.offer(signature, is_expected, row.record.events, (job, report));
+            self.failures.offer(signature, is_expected, &row.record, (job, report));
             // Only unexpected violations count towards `--fail-fast`.
             if !is_expected && row.record.verdict == Verdict::Fail {
                 self.failed += 1;

@@ -42,9 +42,14 @@ impl<'a> Campaign<'a> {
         units: &[UnitInfo],
         problems: &mut SweepProblems,
     ) -> Result<Vec<TestResult>, CommandError> {
-        let is_known = |signature: &str| units.iter().any(|unit| unit.criteria.is_known(signature));
+        let is_known = |protocol: &str, signature: &str| {
+            units.iter().any(|unit| unit.protocol == protocol && unit.criteria.is_known(signature))
+        };
         let mut tests = Vec::new();
-        for entry in self.record.retry_entries()?.take_while(|_| !is_stopped()) {
+        let mut entries = self.record.retry_entries()?;
+        while !is_stopped()
+            && let Some(entry) = entries.next()
+        {
             let entry = match entry {
                 Ok(entry) => entry,
                 Err(error) => {
@@ -57,7 +62,7 @@ impl<'a> Campaign<'a> {
             self.write(problems, |writer| writer.confirm(&entry));
             let exit = entry.exit(&is_known);
             let status = if exit == Exit::Violated {
-                problems.add(exit, "a recorded failure is ongoing");
+                problems.add(exit, "a recorded scenario still fails");
                 TestStatus::Violated
             } else if exit != Exit::Success {
                 problems.add(exit, "a recorded failure is undecided");
@@ -78,7 +83,12 @@ impl<'a> Campaign<'a> {
     /// Adds the failures of the sweep to the record, and names the new entries.
     pub fn add(&self, failures: Vec<&Failure>, problems: &mut SweepProblems) {
         let mut print = |line| self.console.print_stderr(&format!("{line}\n"));
-        self.write(problems, |writer| writer.add_all(failures, &is_stopped, &mut print));
+        self.write(problems, |writer| writer.add_all(failures, &mut print));
+    }
+
+    /// Shrinks the entries that need it. That takes time, so the sweep's results come first.
+    pub fn shrink(&self, problems: &mut SweepProblems) {
+        self.write(problems, |writer| writer.shrink_all(&is_stopped));
     }
 
     /// An error does not discard the sweep's result.

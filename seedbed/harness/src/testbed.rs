@@ -55,12 +55,17 @@ impl Testbed {
         Testbed { runner: RegistryRunner::new(registry), commit, files, probe_machine: None }
     }
 
-    /// Returns a copy that may also read the inputs of these units.
-    pub fn with_inputs_of(&self, units: &[Unit]) -> Testbed {
+    /// Returns a copy for files that the command line has not named. They get the inputs and the
+    /// programs of these units, which must have consent, but not all that `--trust` allows.
+    pub fn with_permissions_of(&self, units: &[Unit]) -> Testbed {
         let found = units.iter().flat_map(|unit| unit.scenario.loaded_inputs.found.values());
         let allowed =
             found.map(|found| &found.at).chain(&self.files.disk.allowed).cloned().collect();
-        Testbed::new(self.runner.registry.clone(), self.commit, allowed)
+        let registry = &self.runner.registry;
+        let plans =
+            units.iter().flat_map(|unit| registry.plans(&unit.scenario).unwrap_or_default());
+        Testbed::new(registry.clone().without_trust(), self.commit, allowed)
+            .allowing_programs(plans.flat_map(|plan| plan.programs))
     }
 
     /// Returns a copy that may also start these programs.

@@ -60,9 +60,20 @@ fn a_failure_is_new_then_ongoing_and_then_no_longer_seen() {
     let line = format!("no longer seen in 51 seeds: {file} (first commit one, last two)");
     assert!(text.contains(&line), "{text}");
 
-    let text = in_commit(&lab, "four", 100, "sweep fails.json --campaign 4");
-    assert!(text.contains("ongoing, with another scenario"), "{text}");
-    lab.expect_words(100, "sweep fine.json", "(first commit one, last four)");
+    // Another bug with that signature does not replace the regression test.
+    let fixed = lab.read(&file);
+    assert!(in_commit(&lab, "four", 100, "sweep fails.json --campaign 4").contains("new: "));
+    assert_eq!((lab.read(&file), entries(&lab).len()), (fixed, 2));
+}
+
+#[test]
+fn a_fix_that_only_changes_the_failure_does_not_pass() {
+    let lab = project();
+    lab.expect(100, "sweep fails.json --campaign 1");
+    let file = only_entry(&lab);
+    forge(&lab, &file, |failure| failure["scenario"]["params"] = json!({ "panic_outside": true }));
+    fs::rename(lab.path("forged.json"), lab.path(&file)).unwrap();
+    lab.expect_words(100, "sweep fine.json", "fails differently");
 }
 
 #[test]

@@ -86,7 +86,8 @@ impl MergeArgs {
             problems.add(exit, SweepProblems::UNREACHED);
         }
         if let Some(name) = self.campaign.name() {
-            let campaign = Campaign::new(Some(name), testbed, console, cores());
+            let limited = testbed.with_permissions_of(&[]);
+            let campaign = Campaign::new(Some(name), &limited, console, cores());
             update_record(&campaign, &merged, &mut problems)?;
         }
         if let Some(file) = &self.junit.file {
@@ -147,5 +148,6 @@ fn update_record(
         }
     }
     campaign.add(failures.iter().collect(), problems);
+    campaign.shrink(problems);
     Ok(())
 }

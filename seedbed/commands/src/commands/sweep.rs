@@ -165,9 +165,8 @@ impl SweepArgs {
         let options = self.options();
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
-        let with_inputs = testbed.with_inputs_of(&plan.units);
-        let campaign =
-            Campaign::new(self.many.campaign.name(), &with_inputs, console, options.jobs);
+        let limited = testbed.with_permissions_of(&plan.units);
+        let campaign = Campaign::new(self.many.campaign.name(), &limited, console, options.jobs);
         let mut problems = SweepProblems::default();
         let mut tests = campaign.retry_entries(&plan.unit_infos(), &mut problems)?;
         if asked.has_folder {
@@ -179,6 +178,7 @@ impl SweepArgs {
         let mut outcome =
             run_sweep(&plan, &header, &build, &runs, &options, &reporter, self.check_determinism)?;
         drop(reporter);
+        campaign.add(unexpected_failures(&plan, &outcome), &mut problems);
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
             let exit = determinism::check(testbed, &plan, &mut outcome, options.jobs)?;
             problems.add(exit, "the check of determinism was interrupted");
@@ -190,7 +190,7 @@ impl SweepArgs {
         tests.extend(invalid.iter().map(ci::test_of_invalid));
         tests.extend(ci::tests_of_unreached(&unreached));
         problems.add(self.copy_results(console, &plan, &outcome, tests), SweepProblems::UNWRITTEN);
-        campaign.add(unexpected_failures(&plan, &outcome), &mut problems);
+        campaign.shrink(&mut problems);
         if !invalid.is_empty() {
             let exit = console.report(CommandError::Scenarios(invalid));
             problems.add(exit, SweepProblems::INVALID_FILES);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::failure::replay::may_be_fixed;
-use seedbed_scenarios::failure::{Failure, Sightings};
+use seedbed_scenarios::failure::{Failure, Sightings, signature};
 use seedbed_scenarios::format::{Expect, FileKind};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
@@ -20,11 +20,15 @@ const FURTHER_SEEDS: u64 = 50;
 /// The same for external programs, whose runs take seconds.
 const FURTHER_SEEDS_OF_PROGRAMS: u64 = 3;
 
+const ALL_UNKNOWN: &str = "the verdict of each run is unknown; `replay` says why";
+
 /// The state of a recorded failure in this build.
 #[derive(Debug)]
 pub enum EntryStatus {
     /// This run of its scenario fails.
     Ongoing(Box<RunRecord>),
+    /// No run fails as recorded, but this one fails in another way.
+    FailsDifferently(Box<RunRecord>),
     /// This many seeds do not show it.
     NoLongerSeen(u64),
     /// No seed shows it, but for this reason that proves nothing.
@@ -45,13 +49,16 @@ pub struct RetriedEntry {
 }
 
 impl RetriedEntry {
-    /// Its effect on a sweep. `is_known` says whether the sweep lists a signature as known.
-    pub fn exit(&self, is_known: &dyn Fn(&str) -> bool) -> Exit {
-        match self.status {
-            _ if self.failure.as_ref().is_some_and(|failure| is_known(&failure.signature)) => {
-                Exit::Success
+    /// Its effect on a sweep. `is_known` gets the protocol and the signature of a failing run.
+    pub fn exit(&self, is_known: &dyn Fn(&str, &str) -> bool) -> Exit {
+        match &self.status {
+            EntryStatus::Ongoing(run) | EntryStatus::FailsDifferently(run) => {
+                if is_known(&run.protocol, &signature_of(run)) {
+                    Exit::Success
+                } else {
+                    Exit::Violated
+                }
             }
-            EntryStatus::Ongoing(_) => Exit::Violated,
             EntryStatus::Undecided(_) => Exit::Unproven,
             EntryStatus::NoLongerSeen(_) | EntryStatus::NotTried(_) => Exit::Success,
         }
@@ -67,10 +74,12 @@ impl fmt::Display for RetriedEntry {
                 format!(" (first commit {first_commit}, last {last_commit})")
             });
         match &self.status {
-            EntryStatus::Ongoing(record) => {
+            EntryStatus::Ongoing(record) | EntryStatus::FailsDifferently(record) => {
+                let is_same = matches!(self.status, EntryStatus::Ongoing(_));
+                let state = if is_same { "ongoing" } else { "fails differently" };
                 let message = record.message.as_deref().unwrap_or_default();
                 let sentence = message.lines().next().unwrap_or_default();
-                write!(f, "ongoing: {path}{commits}\n  seed {}: {sentence}", record.seed)
+                write!(f, "{state}: {path}{commits}\n  seed {}: {sentence}", record.seed)
             }
             EntryStatus::NoLongerSeen(seeds) => {
                 write!(f, "no longer seen in {}: {path}{commits}", count_of(*seeds, "seed"))
@@ -107,28 +116,41 @@ impl CampaignRecord<'_> {
     }
 
     fn retry_failure(&self, path: &Path, failure: &Failure) -> Result<EntryStatus, CommandError> {
-        let Failure { protocol, property, external, .. } = failure;
+        let Failure { protocol, external, .. } = failure;
         if self.testbed.runner.catalog.protocol_name(protocol).is_none() {
             return Ok(EntryStatus::NotTried(format!(
                 "this program lacks the protocol `{protocol}`"
             )));
         }
-        let unit = self.testbed.unit_of_failure(path, failure)?;
+        let unit = match self.testbed.unit_of_failure(path, failure) {
+            // Its input files have changed, or this command may not read them.
+            Err(error) if !failure.inputs.is_empty() => {
+                return Ok(EntryStatus::NotTried(error.to_text()));
+            }
+            other => other?,
+        };
+        let mut other_failure = None;
         let further = if external.is_some() { FURTHER_SEEDS_OF_PROGRAMS } else { FURTHER_SEEDS };
         let (mut has_verdict, mut has_changed) = (false, false);
         for offset in 0..=further {
             let seed = failure.seed.wrapping_add(offset);
             let output = self.testbed.run(&unit, seed, &RunOptions::default());
-            if output.record.violates(property) {
+            if shows(&output.record, failure) {
                 return Ok(EntryStatus::Ongoing(Box::new(output.record)));
             }
             has_verdict |= output.record.verdict != Verdict::Unknown;
             has_changed |= may_be_fixed(failure, &output);
+            if output.record.verdict == Verdict::Fail {
+                other_failure.get_or_insert(Box::new(output.record));
+            }
+        }
+        if let Some(record) = other_failure {
+            return Ok(EntryStatus::FailsDifferently(record));
         }
         let doubt = if !has_changed {
             "the run differs, but no change of the program explains it; `replay` names the changes"
         } else if !has_verdict {
-            "the verdict of each run is unknown; `replay` says why"
+            ALL_UNKNOWN
         } else {
             return Ok(EntryStatus::NoLongerSeen(further + 1));
         };
@@ -137,7 +159,7 @@ impl CampaignRecord<'_> {
 
     /// The `expect` of a shrunk scenario names the failure that must not return.
     fn retry_scenario(&self, path: &Path) -> Result<EntryStatus, CommandError> {
-        let mut runs = 0;
+        let (mut runs, mut has_verdict) = (0, false);
         for unit in self.testbed.load_units(path, &[], &|_| ())? {
             for seed in unit.scenario.default_seed.into_iter().chain(0..unit.criteria.own_seeds()) {
                 let record = self.testbed.run(&unit, seed, &RunOptions::default()).record;
@@ -145,19 +167,31 @@ impl CampaignRecord<'_> {
                     return Ok(EntryStatus::Ongoing(Box::new(record)));
                 }
                 runs += 1;
+                has_verdict |= record.verdict != Verdict::Unknown;
             }
+        }
+        if !has_verdict {
+            return Ok(EntryStatus::Undecided(ALL_UNKNOWN.to_owned()));
         }
         Ok(EntryStatus::NoLongerSeen(runs))
     }
 }
 
+fn signature_of(record: &RunRecord) -> String {
+    let RunRecord { property, message, .. } = record;
+    signature(property.as_deref().unwrap_or_default(), message.as_deref().unwrap_or_default())
+}
+
+/// Whether a run fails as the entry says.
+pub(super) fn shows(record: &RunRecord, entry: &Failure) -> bool {
+    record.verdict == Verdict::Fail && signature_of(record) == entry.signature
+}
+
 fn fails_again(unit: &Unit, record: &RunRecord) -> bool {
     match &unit.scenario.expect {
-        // Without a text, it also counts if the run violated another property first.
-        Expect::Violation(expected) if expected.message_contains.is_none() => {
-            record.violates(&expected.property)
+        Expect::Violation(expected) if expected.message_contains.is_some() => {
+            record.shows(expected)
         }
-        Expect::Violation(expected) => record.shows(expected),
-        Expect::Pass => record.verdict == Verdict::Fail,
+        _ => record.verdict == Verdict::Fail,
     }
 }

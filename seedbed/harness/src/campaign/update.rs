@@ -3,6 +3,8 @@
 //! Each change reads its entry again under the lock, so sweeps at the same time lose nothing. A
 //! failure is saved before it is shrunk, so an interruption loses only the shrinking.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,8 +16,9 @@ use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, trace_failure};
 
 use super::folder::{LockedFolder, entry_paths};
+use super::retry::shows;
 use super::{CampaignRecord, EntryStatus, RetriedEntry};
-use crate::CommandError;
+use crate::{CommandError, Exit};
 
 /// The budget for shrinking one entry. The command `shrink` can go on from there.
 const SHRINK_SECONDS: f64 = 30.0;
@@ -30,6 +33,8 @@ pub struct CampaignWriter<'a> {
     record: CampaignRecord<'a>,
     /// The commit of the tested project.
     commit: String,
+    /// The entries that have failed in this sweep.
+    seen: RefCell<BTreeSet<PathBuf>>,
 }
 
 impl<'a> CampaignWriter<'a> {
@@ -41,7 +46,8 @@ impl<'a> CampaignWriter<'a> {
         };
         let of_job = COMMIT_VARIABLES.into_iter().find_map(|name| env::var(name).ok());
         let commit = of_job.or_else(of_git).unwrap_or_else(|| "unknown".to_owned());
-        CampaignWriter { record, commit: commit.trim().chars().take(COMMIT_DIGITS).collect() }
+        let commit = commit.trim().chars().take(COMMIT_DIGITS).collect();
+        CampaignWriter { record, commit, seen: RefCell::default() }
     }
 
     /// Notes that an entry still fails in this commit, and with which seed.
@@ -52,6 +58,7 @@ impl<'a> CampaignWriter<'a> {
         let testbed = self.record.testbed;
         let unit = testbed.unit_of_failure(&entry.path, old)?;
         let new = trace_failure(testbed, &unit, run.seed, &testbed.build()?).1.failure;
+        self.seen.borrow_mut().insert(entry.path.clone());
         self.change(&entry.path, |stored, seen| {
             seen.last_commit.clone_from(&self.commit);
             if stored.scenario == old.scenario && stored.signature == new.signature {
@@ -60,22 +67,25 @@ impl<'a> CampaignWriter<'a> {
         })
     }
 
-    /// Adds the shortest failure of each signature, and shrinks it unless `is_stopped`. Calls
-    /// `report` with a line about each entry that has got a new scenario.
+    /// Adds the shortest failure of each signature. Calls `report` with a line about each new entry.
     pub fn add_all(
         &self,
         mut failures: Vec<&Failure>,
-        is_stopped: &dyn Fn() -> bool,
         report: &mut dyn FnMut(String),
     ) -> Result<(), CommandError> {
         failures.retain(|failure| !failure.is_too_slow());
         failures.sort_by_key(|run| (&run.protocol, &run.signature, run.event, run.seed));
         failures.dedup_by_key(|run| (&run.protocol, &run.signature));
-        let mut paths = Vec::new();
         for failure in failures {
-            paths.push(self.add(failure, report)?);
+            let path = self.add(failure, report)?;
+            self.seen.borrow_mut().insert(path);
         }
-        for path in paths.iter().take_while(|_| !is_stopped()) {
+        Ok(())
+    }
+
+    /// Shrinks the new entries, and those that an earlier sweep had no time for.
+    pub fn shrink_all(&self, is_stopped: &dyn Fn() -> bool) -> Result<(), CommandError> {
+        for path in self.seen.take().iter().take_while(|_| !is_stopped()) {
             self.shrink_entry(path)?;
         }
         Ok(())
@@ -93,31 +103,37 @@ impl<'a> CampaignWriter<'a> {
         };
         let mut seen = stored.campaign.take().unwrap_or_else(|| self.first_sighting(&stored));
         seen.last_commit.clone_from(&self.commit);
-        if self.has_stopped_failing(&path, &stored) {
-            report(format!("ongoing, with another scenario: {}", path.display()));
-            stored = new.clone();
-            seen = Sightings { first_commit: seen.first_commit, ..fresh };
-        } else if (new.event, new.seed) < (seen.shortest.events, seen.shortest.seed) {
+        if (new.event, new.seed) < (seen.shortest.events, seen.shortest.seed) {
             seen.shortest = fresh.shortest;
         }
         folder.write(&path, Failure { campaign: Some(seen), ..stored })?;
         Ok(path)
     }
 
-    /// Skips damaged files. The sweep has reported those, and must not replace them.
+    /// The entry that still fails as `new` does. Signatures are coarse, so an entry that passes may
+    /// be the regression test of another bug. It stays as it is, and so does a damaged file.
     fn find_entry(&self, new: &Failure) -> Result<Option<(PathBuf, Failure)>, CommandError> {
+        let programs = |run: &Failure| run.external.as_ref().map(|inputs| inputs.programs.clone());
         Ok(entry_paths()?.into_iter().find_map(|path| {
             let old = Failure::read(&path).ok().filter(|old| self.record.includes(old))?;
-            (old.protocol == new.protocol && old.signature == new.signature).then_some((path, old))
+            let is_alike = old.protocol == new.protocol
+                && old.signature == new.signature
+                && programs(&old) == programs(new)
+                && old.inputs == new.inputs;
+            (is_alike && self.may_still_fail(&path, &old)).then_some((path, old))
         }))
     }
 
-    /// False if the entry cannot run here.
-    fn has_stopped_failing(&self, path: &Path, entry: &Failure) -> bool {
+    fn may_still_fail(&self, path: &Path, entry: &Failure) -> bool {
         let testbed = self.record.testbed;
-        testbed.unit_of_failure(path, entry).is_ok_and(|unit| {
-            !testbed.run(&unit, entry.seed, &RunOptions::default()).record.violates(&entry.property)
-        })
+        match testbed.unit_of_failure(path, entry) {
+            Ok(unit) => {
+                shows(&testbed.run(&unit, entry.seed, &RunOptions::default()).record, entry)
+            }
+            // `merge` may lack the permission for the entry's programs or input files.
+            Err(CommandError::Other(Exit::CommandLine, _)) => true,
+            Err(_) => !entry.inputs.is_empty(),
+        }
     }
 
     fn shrink_entry(&self, path: &Path) -> Result<(), CommandError> {

@@ -45,14 +45,18 @@ impl TestCampaign {
         for entry in record.retry_entries()? {
             let entry = entry?;
             if self.first_seed.is_some() {
-                CampaignWriter::new(record).confirm(&entry)?;
+                let writer = CampaignWriter::new(record);
+                writer.confirm(&entry)?;
+                writer.shrink_all(&|| false)?;
             }
-            if entry.exit(&|signature| unit.criteria.is_known(signature)) == Exit::Success {
+            if entry.exit(&|_, signature| unit.criteria.is_known(signature)) == Exit::Success {
                 eprintln!("{}", escape(&entry.to_string()));
                 continue;
             }
             text += &format!("{entry}\n");
-            if let (Some(failure), EntryStatus::Ongoing(run)) = (&entry.failure, &entry.status) {
+            if let (Some(failure), EntryStatus::Ongoing(run) | EntryStatus::FailsDifferently(run)) =
+                (&entry.failure, &entry.status)
+            {
                 let recorded = testbed.unit_of_failure(&entry.path, failure)?;
                 let (_, report) = trace_failure(testbed, &recorded, run.seed, &testbed.build()?);
                 let path =
@@ -69,7 +73,8 @@ impl TestCampaign {
             return;
         }
         let writer = CampaignWriter::new(record_of(testbed, unit));
-        if let Err(error) = writer.add_all(failures, &|| false, &mut |line| print_note(&line)) {
+        let added = writer.add_all(failures, &mut |line| print_note(&line));
+        if let Err(error) = added.and_then(|()| writer.shrink_all(&|| false)) {
             print_note(&format!("cannot record the failure: {}", error.to_text()));
         }
     }
