@@ -96,7 +96,7 @@ impl Epidemic {
     fn updates_since(&self, ctx: &EpidemicCtx<'_>, first_cycle: u64) -> Vec<Update> {
         let recent = self.known.iter().filter(|(_, arrived_in)| **arrived_in >= first_cycle);
         let published = recent.map(|(value, _)| Update::published(*value));
-        let withdrawn = self.certificates.active().map(|value| self.update_about(ctx, value));
+        let withdrawn = self.certificates.active_updates(ctx.monotonic_clock());
         let mut updates = Vec::with_capacity(self.known.len());
         updates.extend(published);
         updates.extend(withdrawn);

@@ -11,6 +11,7 @@ use seedbed_common::planted;
 use seedbed_sim::{NodeId, VecMap, codec};
 use serde::Serialize;
 
+use super::Update;
 use super::bugs::Bug;
 use super::params::EpidemicParams;
 
@@ -94,6 +95,15 @@ impl Certificates {
     pub fn active(&self) -> impl Iterator<Item = u64> + '_ {
         let active = self.0.iter().filter(|(_, certificate)| !certificate.is_dormant);
         active.map(|(value, _)| *value)
+    }
+
+    /// Those certificates, as a message carries them.
+    pub(super) fn active_updates(&self, now: Duration) -> impl Iterator<Item = Update> + '_ {
+        let active = self.0.iter().filter(|(_, certificate)| !certificate.is_dormant);
+        active.map(move |(&value, certificate)| {
+            let age = now.saturating_sub(certificate.since);
+            Update { value, withdrawn_ns: Some(age.as_nanos() as u64) }
+        })
     }
 
     /// Drops expired certificates, or makes them dormant if this host is a keeper. Returns the
