@@ -375,3 +375,9 @@ fn serial_operations_end_although_the_clock_stands_still() {
 fn the_lease_of_a_chubby_master_survives_the_drift_of_the_contract() {
     passing_saved("colossus", 261);
 }
+
+/// `writes-kept` once took such a write for atomic.
+#[test]
+fn a_write_with_an_unknown_outcome_may_reach_one_of_two_chunks() {
+    passing_saved("gfs", 2_542_747_873_940_713);
+}

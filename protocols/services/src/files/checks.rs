@@ -116,7 +116,8 @@ struct Region<'a> {
     possible: Vec<&'a [u8]>,
 }
 
-/// Each region holds its last acknowledged write, or a write whose outcome is unknown.
+/// Each region holds its last acknowledged write, or a write whose outcome is unknown. Such a
+/// write may have reached only some of its chunks, so each byte counts by itself.
 pub(super) fn writes_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     const CHECK: &str = "writes-kept";
     let history = file_history(records);
@@ -149,7 +150,11 @@ pub(super) fn writes_kept(records: &[HistoryRecord<Files>]) -> Verdict {
             let Some(last) = region.last_acknowledged else { continue };
             checked = true;
             let rest = content.get(*offset..).unwrap_or_default();
-            if !region.possible.iter().any(|bytes| rest.starts_with(bytes)) {
+            let is_possible = |(position, byte): (usize, &u8)| {
+                region.possible.iter().any(|bytes| bytes.get(position) == Some(byte))
+            };
+            let found = rest.get(..last.bytes.len());
+            if !found.is_some_and(|found| found.iter().enumerate().all(is_possible)) {
                 let summary = format!("the region at offset {offset} does not hold its last write");
                 return Verdict::Fail(Explanation::new(CHECK, summary, &history, [last.id, read]));
             }
