@@ -381,3 +381,9 @@ fn the_lease_of_a_chubby_master_survives_the_drift_of_the_contract() {
 fn a_write_with_an_unknown_outcome_may_reach_one_of_two_chunks() {
     passing_saved("gfs", 2_542_747_873_940_713);
 }
+
+/// The time for which the master held a `keep-alive` once had no margin for drift.
+#[test]
+fn a_session_ends_after_its_lease_although_the_master_has_a_fast_clock() {
+    passing_saved("chubby", 2_542_747_873_941_093);
+}

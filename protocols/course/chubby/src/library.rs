@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use seedbed_common::parts::lease::lease_with_drift;
 use seedbed_common::parts::numbering::first_number;
 use seedbed_common::{Content, planted};
 use seedbed_multi_raft::{Envelope, RetryClock};
@@ -280,7 +281,9 @@ impl ClientSession {
     ) {
         // Section 2.8: the library does not know how long the reply was in flight. It assumes that
         // the master replied at the earliest possible time, so its lease ends before the master's.
-        let start = grant.sent + grant.held;
+        // The master has measured `held`, and its clock may be the faster one.
+        let margin = lease_with_drift(grant.held) - grant.held;
+        let start = grant.sent + grant.held - margin;
         planted!(connection, LeaseFromReply => let start = ctx.monotonic_clock());
         self.lease_until = self.lease_until.max(Some(start + grant.length));
 
