@@ -387,3 +387,9 @@ fn a_write_with_an_unknown_outcome_may_reach_one_of_two_chunks() {
 fn a_session_ends_after_its_lease_although_the_master_has_a_fast_clock() {
     passing_saved("chubby", 2_542_747_873_941_093);
 }
+
+/// The grace period counts on the wall clock.
+#[test]
+fn a_clock_that_jumps_beyond_the_grace_period_may_purge_a_tombstone() {
+    passing_saved("cassandra", 2_542_747_873_940_744);
+}

@@ -98,7 +98,9 @@ impl Protocol for Cassandra {
     }
 
     fn contract(params: &CassandraParams, hosts: usize) -> Contract {
-        let mut waivers = Vec::new();
+        let reason = "a step of a clock can end the grace period of a tombstone";
+        let steps = Circumstance::Faults(&[RandomKind::ClockStep]);
+        let mut waivers = vec![Waiver::new("acked-rows-kept", reason).when(steps)];
         if params.sync_period.is_some() {
             let reason = "with `sync_period`, a crash loses acknowledged writes";
             let crashes = Circumstance::Faults(&[RandomKind::Crash]);
