@@ -393,3 +393,9 @@ fn a_session_ends_after_its_lease_although_the_master_has_a_fast_clock() {
 fn a_clock_that_jumps_beyond_the_grace_period_may_purge_a_tombstone() {
     passing_saved("cassandra", 2_542_747_873_940_744);
 }
+
+/// A slow host restarted just before the final reads.
+#[test]
+fn a_final_read_of_one_replica_need_not_be_linearizable() {
+    passing_saved("cassandra", 2_542_747_873_940_586);
+}

@@ -1,5 +1,6 @@
 //! Converts a `kv` history for the checkers, which treat each key as a separate object.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::stores::{self, KvHistory, VersionedKvHistory};
@@ -13,13 +14,14 @@ use seedbed_common::{
 };
 use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, VecMap, ensure};
 
-use super::{Kv, KvOp, KvRet, Text};
+use super::{Consistency, Kv, KvOp, KvRet, Text};
 
 pub(super) fn linearizable() -> CheckKind<Kv> {
     CheckKind::new(
         seedbed_checkers::linearizable::NAME,
         "each key behaves like a single copy that executes one operation at a time",
         |records| {
+            let records = &*without_weaker_final_reads(records);
             let mut keys = KeyUsage::of(records);
             // A single copy has no siblings, so these operations are gets and puts.
             let unmodelled = std::mem::take(&mut keys.unmodelled);
@@ -37,6 +39,21 @@ pub(super) fn linearizable() -> CheckKind<Kv> {
             stores::linearizable_kv(&plain, Budget::default()).merge(verdict)
         },
     )
+}
+
+/// If clients must ask for the level `serial`, a final read without it may be stale.
+fn without_weaker_final_reads(records: &[HistoryRecord<Kv>]) -> Cow<'_, [HistoryRecord<Kv>]> {
+    let is_serial_read = |record: &HistoryRecord<Kv>| match &record.event {
+        HistoryEvent::Invoke { op: KvOp::With(Consistency::Serial, op), .. } => op.is_read(),
+        _ => false,
+    };
+    let serial = BTreeSet::from_iter(
+        records.iter().filter(|record| is_serial_read(record)).map(|record| record.op),
+    );
+    if serial.is_empty() {
+        return Cow::Borrowed(records);
+    }
+    records.iter().filter(|record| !record.last || serial.contains(&record.op)).cloned().collect()
 }
 
 /// The history of a key omits the scans that should not return it, so this needs its own check.

@@ -57,6 +57,7 @@ options! {
         pub attempt_timeout: Option<Nanos> = None,
         /// After the heal, every client also gets this many keys several times, from random hosts.
         /// This finds stale copies that the final `read-all` bypasses, such as those in a cache.
+        /// With `"read_level": "serial"`, `linearizable` judges no other final reads.
         #[range("0..1000", usual = "0..10")]
         pub final_gets: u32 = 0,
     }
@@ -149,10 +150,14 @@ impl LoadOptions {
         }
         let mut plan = operations.plan(self.clients, config);
         let count = self.final_gets.min(self.keys);
+        let is_serial = self.read_level == Some(Consistency::Serial);
         plan.final_operations = Box::new(move |hosts| {
             let mut gets = Vec::new();
             for number in 1..=count {
-                let get = KvOp::Get(format!("k{number}").into());
+                let mut get = KvOp::Get(format!("k{number}").into());
+                if is_serial {
+                    get = KvOp::With(Consistency::Serial, Box::new(get));
+                }
                 gets.extend(std::iter::repeat_n((get, Target::Any), hosts.len()));
             }
             gets

@@ -172,6 +172,7 @@ impl Protocol for Cassandra {
                 "clients": between(2, 5),
                 "keys": between(1, 2),
                 "read_level": "serial",
+                "final_gets": 2,
                 "mix": mix,
             }}]);
             let fields = with(serial, &["linearizable"]).spare(0);
