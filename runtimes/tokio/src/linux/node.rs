@@ -14,7 +14,7 @@ use std::time::Duration;
 use seedbed_describe::Decoders;
 use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
 use seedbed_sim::runtime::{Obstacle, Runtime};
-use seedbed_sim::{ConnectionEvent, Context, NodeId, Op, OpId, VecMap};
+use seedbed_sim::{Answer, ConnectionEvent, Context, NodeId, Op, OpId, VecMap};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
@@ -156,7 +156,9 @@ pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event:
             if P::DEDUPLICATES || process.run.started_operations.borrow_mut().insert(id) {
                 instance.accept_request(id, op);
             } else {
-                ctx.note(|| format!("ignores {id}, because an earlier attempt may take effect"));
+                ctx.note(|| format!("skips {id}, because an earlier attempt may take effect"));
+                // In a quiet period, the client would otherwise repeat this id for ever.
+                ctx.answer(id, Answer::Unknown);
             }
         }
     }

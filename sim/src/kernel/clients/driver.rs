@@ -208,10 +208,7 @@ impl ClientDriver<'_> {
         };
         let key = RecordKey { op: id, generation: client.generation, last };
         self.note_quiet_period(number);
-        let deadline = match self.pool.retry {
-            Retry::Never => now + self.adapt_timeout(number, timeout),
-            Retry::SameOperation => now + timeout,
-        };
+        let deadline = now + self.adapt_timeout(number, timeout);
         let event = HistoryEvent::Invoke { op: op.clone(), intended };
         self.history.record(self.core, self.nodes, key, event);
         let client = &mut self.pool.clients[number as usize];
