@@ -39,7 +39,7 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
     let schema = schema();
     let mut possible: VecSet<&String> =
         schema["properties"].as_object().expect("an object").keys().collect();
-    // A search excludes faults and workloads. The tests of templates cover the other fields.
+    // A search excludes faults, and a script quiet periods. Other tests cover these fields.
     let absent = [
         "search",
         "generate",
@@ -48,6 +48,7 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
         "vary",
         "optional_workloads",
         "faults_after",
+        "quiet_periods",
         "names",
     ];
     possible.retain(|key| !absent.contains(&key.as_str()));

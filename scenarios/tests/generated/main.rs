@@ -111,6 +111,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.generate", "`tests/run/templates.rs` covers it"),
     ("Scenario.generate_without", "it needs `generate`"),
     ("Scenario.faults_after", "`tests/run/ends.rs` covers it"),
+    ("Scenario.quiet_periods", "`tests/run/quiet_periods.rs` covers it"),
     ("End.heal_when", "`tests/run/ends.rs` covers it"),
     ("Scenario.optional_workloads", "`tests/run/evidence.rs` covers it"),
     ("Scenario.actions", "the tests of the playground cover it"),
@@ -145,6 +146,7 @@ fn is_exempt(form: &str) -> bool {
         || ACTION_DEFINITIONS.contains(&owner)
         || (owner == "Step" && knowledge::TARGETED_STEPS.contains(&rest.trim()))
         || INPUT_DEFINITIONS.contains(&owner)
+        || owner == "QuietPeriod"
         || EXEMPT_FORMS.iter().any(|(uncovered, _)| *uncovered == form)
 }
 

@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 17] = [
+const FIXED: [&str; 18] = [
     "$schema",
     "$comment",
     "actions",
@@ -41,6 +41,7 @@ const FIXED: [&str; 17] = [
     "vary",
     "optional_workloads",
     "faults_after",
+    "quiet_periods",
     "format_version",
     "name",
     "names",

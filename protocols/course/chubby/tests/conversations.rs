@@ -28,14 +28,14 @@ fn the_master_holds_a_keep_alive_until_the_lease_is_nearly_over() {
  1000 o1#1 asks: acquire leader
  1000 n2 -> n1: keep-alive (session n2#1, wants an immediate reply)
  1001 n1 -> n2: lease (session n2#1, lease of 4s, epoch 1)
- 1002 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1)
+ 1002 n2 -> n1: keep-alive (session n2#1, hold for 2.997s, epoch 1)
  1002 n2 -> n1: call (session n2#1, acquire leader, call 0)
  1003 n1 -> n2: result (session n2#1, token 1, call 0)
  1004 o1#1 returns token 1
  4100 n1 -> n2: lease (session n2#1, lease of 4s, epoch 1)
- 4101 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1)
+ 4101 n2 -> n1: keep-alive (session n2#1, hold for 2.936s, epoch 1)
  7100 n1 -> n2: lease (session n2#1, lease of 4s, epoch 1)
- 7101 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1)
+ 7101 n2 -> n1: keep-alive (session n2#1, hold for 2.938s, epoch 1)
  8005 o1#2 asks: release leader with token 1
  8005 n2 -> n1: call (session n2#1, release leader with token 1, call 1)
  8006 n1 -> n2: result (session n2#1, done, call 1)
@@ -72,7 +72,7 @@ fn a_write_waits_for_the_invalidation_of_a_cached_copy() {
  2010 o1#5 asks: write config "v2"
  2010 n3 -> n1: call (session n3#1, write config "v2", call 1)
  2011 n1 -> n2: lease (session n2#1, invalidate config, lease of 4s, epoch 1)
- 2012 n2 -> n1: keep-alive (session n2#1, hold for 2.998s, epoch 1, acknowledges notification 1)
+ 2012 n2 -> n1: keep-alive (session n2#1, hold for 2.977s, epoch 1, acknowledges notification 1)
  2013 n1 -> n3: result (session n3#1, done, call 1)
  2014 o1#5 returns done
  2015 o1#6 asks: read config

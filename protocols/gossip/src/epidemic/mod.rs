@@ -171,7 +171,7 @@ fn waivers(params: &EpidemicParams) -> Vec<Waiver> {
         Waiver::new("nothing-revived", "promised only if death certificates outlast every outage"),
     ];
     if params.nearness.is_some() {
-        let reason = "with `nearness`, unreachable hosts open gaps which gossip rarely crosses";
+        let reason = "with `nearness`, gossip rarely crosses the gaps that lost hosts leave";
         all.push(Waiver::new("replicas-equal", reason).when(Circumstance::Leave));
         all.push(Waiver::new("replicas-equal", reason).when(Circumstance::CoreOnly));
     }

@@ -234,5 +234,5 @@ fn a_bad_scenario_does_not_stop_the_others() {
     lab.write("seedbed-regressions/damaged.json", "{");
     lab.expect_words(3, "sweep s --seeds 5 --junit junit.xml --out out", "5 pass");
     lab.expect_words(3, "merge out --out all", "invalid files (3)");
-    assert!(lab.read("junit.xml").contains(r#"failures="1" errors="3""#));
+    assert!(lab.read("junit.xml").contains(r#"failures="1" errors="4""#));
 }

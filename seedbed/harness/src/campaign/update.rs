@@ -67,7 +67,7 @@ impl<'a> CampaignWriter<'a> {
         })
     }
 
-    /// Adds the shortest failure of each signature. Calls `report` with a line about each new entry.
+    /// Adds the shortest failure of each signature. Calls `report` with a line for each new entry.
     pub fn add_all(
         &self,
         mut failures: Vec<&Failure>,
