@@ -31,7 +31,7 @@ pub use seedbed_common::{
     Guarantee, Measure, NamedSelector, OperationMix, OptionsError, Picture, Properties,
     PropertySet, Protocol, ProtocolInfo, RoleKind, Schema, ShapeKind, Status, TestableService,
     Tile, Tolerance, Waiver, WorkloadKind, WorkloadPlan, bugs, default_contract, options, planted,
-    service, workload_options,
+    random_hosts, service, workload_options,
 };
 #[doc(no_inline)]
 pub use serde::{Deserialize, Serialize};

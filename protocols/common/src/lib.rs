@@ -27,7 +27,7 @@ pub use protocol::service::{
     CheckKind, CleanupOps, HistoryMeasure, HistoryMeasureFn, HistoryRecord, TestableService,
     WorkloadKind, WorkloadPlan, parse_options,
 };
-pub use protocol::{NamedSelector, Protocol, default_contract};
+pub use protocol::{NamedSelector, Protocol, default_contract, random_hosts};
 pub use seedbed_interface::{
     AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClientValue,
     ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,

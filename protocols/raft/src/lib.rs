@@ -193,7 +193,7 @@ use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::Picture;
 use seedbed_common::{
     AnyProtocol, Backlog, Contract, FileRange, OptionsError, Properties, Protocol, ProtocolInfo,
-    RoleKind, Status, entry,
+    RoleKind, Status, entry, random_hosts,
 };
 
 use seedbed_sim::{NodeId, Rng, View};
@@ -273,11 +273,7 @@ impl Protocol for Raft {
         hosts: &[(NodeId, &str)],
         rng: &mut Rng,
     ) -> Option<Vec<NodeId>> {
-        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
-        rng.shuffle(&mut core);
-        core.truncate(hosts.len() / 2 + 1);
-        core.sort_unstable();
-        Some(core)
+        Some(random_hosts(hosts, hosts.len() / 2 + 1, rng))
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {

@@ -101,6 +101,7 @@ pub trait Protocol:
 
     /// Picks a random *core*: a set of hosts that can make progress even if all others fail.
     /// `hosts` lists each host with its role. Returns `None` if the protocol defines no cores.
+    /// If any majority will do, use [`random_hosts`].
     fn liveness_core(
         params: &Self::Params,
         hosts: &[(NodeId, &str)],
@@ -244,4 +245,13 @@ impl<N: Node> NamedSelector<N> {
             world.project(directory, project, |inner| resolve(inner))
         })
     }
+}
+
+/// Picks up to `count` hosts for [`Protocol::liveness_core`], and sorts them.
+pub fn random_hosts(hosts: &[(NodeId, &str)], count: usize, rng: &mut Rng) -> Vec<NodeId> {
+    let mut picked: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
+    rng.shuffle(&mut picked);
+    picked.truncate(count);
+    picked.sort_unstable();
+    picked
 }

@@ -52,7 +52,7 @@ mod rules;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
-    ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry, options,
+    ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry, options, random_hosts,
 };
 use seedbed_sim::{Milestone, NodeId, Rng};
 
@@ -153,10 +153,6 @@ impl<R: Rules> Protocol for Rounds<R> {
         hosts: &[(NodeId, &str)],
         rng: &mut Rng,
     ) -> Option<Vec<NodeId>> {
-        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
-        rng.shuffle(&mut core);
-        core.truncate(params.quorum(hosts.len()));
-        core.sort_unstable();
-        Some(core)
+        Some(random_hosts(hosts, params.quorum(hosts.len()), rng))
     }
 }

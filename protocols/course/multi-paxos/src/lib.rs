@@ -111,7 +111,7 @@ use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Backlog, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
     Guarantee, Measure, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    Status, Tolerance, Waiver, default_contract, entry, options,
+    Status, Tolerance, Waiver, default_contract, entry, options, random_hosts,
 };
 use seedbed_common::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -288,11 +288,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
 
     /// Any majority of the initial members.
     fn liveness_core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
-        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
-        rng.shuffle(&mut core);
-        core.truncate(hosts.len() / 2 + 1);
-        core.sort_unstable();
-        Some(core)
+        Some(random_hosts(hosts, hosts.len() / 2 + 1, rng))
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {

@@ -68,6 +68,7 @@ use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, ClockTolerance, Contract, Guarantee, OPERATIONS_RESUME, Picture, Properties,
     Protocol, ProtocolInfo, RoleKind, Status, Tolerance, default_contract, entry, options,
+    random_hosts,
 };
 use seedbed_sim::{Milestone, NodeId, Rng};
 
@@ -148,10 +149,6 @@ impl Protocol for Paxos {
 
     /// Any majority.
     fn liveness_core(_: &Params, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Option<Vec<NodeId>> {
-        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
-        rng.shuffle(&mut core);
-        core.truncate(hosts.len() / 2 + 1);
-        core.sort_unstable();
-        Some(core)
+        Some(random_hosts(hosts, hosts.len() / 2 + 1, rng))
     }
 }

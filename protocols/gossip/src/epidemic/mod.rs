@@ -64,7 +64,7 @@ use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
     BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
-    ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract,
+    ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract, random_hosts,
 };
 use seedbed_common::{Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -144,11 +144,8 @@ impl Protocol for Epidemic {
         hosts: &[(NodeId, &str)],
         rng: &mut Rng,
     ) -> Option<Vec<NodeId>> {
-        let mut core: Vec<NodeId> = hosts.iter().map(|(host, _)| *host).collect();
-        rng.shuffle(&mut core);
-        core.truncate((rng.below(hosts.len() as u64) as usize).max(2));
-        core.sort_unstable();
-        Some(core)
+        let size = (rng.below(hosts.len() as u64) as usize).max(2);
+        Some(random_hosts(hosts, size, rng))
     }
 
     fn generated_fields(params: &EpidemicParams) -> Declaration {

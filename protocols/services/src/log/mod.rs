@@ -361,7 +361,7 @@ pub fn generated_clients() -> Value {
 #[must_use]
 pub fn with_some_readers(mut clients: Value) -> Value {
     let usual = json!([clients]);
-    // Each read returns the whole log, so many reads need small commands.
+    // Each read returns the whole log. Frequent reads therefore need small commands.
     clients["log"]["payload"] = Value::Null;
     let with_reader = json!([clients, { "log": { "reads": "100%" } }]);
     one_of([&usual, &usual, &usual, &with_reader])
