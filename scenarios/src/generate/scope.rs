@@ -63,14 +63,14 @@ impl Draft<'_> {
         }
     }
 
-    /// In a third of the seeds, lets faults outlast the heal, if that costs no promise.
+    /// In three of five seeds, lets faults outlast the heal, if that costs no promise.
     pub(super) fn choose_lasting_faults(&self, scope: &mut FaultScope, workloads: &Value) {
         // Any other check may need all hosts.
         let checks_only_promises =
             self.declared.checks.iter().flatten().all(|name| name == PROMISED);
         let mut rng = self.streams.open("core");
         let is_possible = checks_only_promises && self.hosts.len() >= 3;
-        if scope.is_core_only || !is_possible || !chance(&mut rng, 1, 3) {
+        if scope.is_core_only || !is_possible || !chance(&mut rng, 3, 5) {
             return;
         }
         let hosts = (0..).map(NodeId::host).zip(self.roles.iter().map(String::as_str));
