@@ -171,3 +171,15 @@ pub(super) fn remove_displaced(
     }
     Ok(())
 }
+
+#[test]
+fn shorter_failures_of_another_protocol_do_not_displace_the_only_one() {
+    let mut failures = ShortestFailures::default();
+    for seed in (0..30).rev() {
+        let protocol = if seed == 29 { "kv" } else { "raft" }.to_owned();
+        let record = RunRecord { protocol, events: seed, ..RunRecord::default() };
+        failures.offer("one-leader", false, &record, (Job { unit: 0, position: seed, seed }, None));
+    }
+    let seeds: Vec<u64> = failures.best().map(|(job, _)| job.seed).collect();
+    assert_eq!(seeds, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 29]);
+}
