@@ -161,7 +161,9 @@ impl Raft {
         let Recovered { storage, term, voted_for, snapshot, base, entries } = recovered;
         let log = Log::new(ctx.incarnation(), base, entries);
         // Section 7: a snapshot stores the configuration, because the log may no longer have it.
-        let members_at_base = match &snapshot {
+        let stored = snapshot.as_ref();
+        planted!(in params.bug, RestartForgetsMembers => let stored = None);
+        let members_at_base = match stored {
             Some(snapshot) if snapshot.index > 0 => snapshot.members.clone(),
             _ => {
                 let voters = params.members.as_deref().unwrap_or(ctx.members());

@@ -190,6 +190,10 @@ bugs! {
         about: "A configuration stays in effect after its entry is truncated from the log.",
         source: "andrewjstone/rafter#34, canonical/raft#323",
     }
+    RestartForgetsMembers = "restart-forgets-members" breaks "members-from-log" {
+        about: "A restarted host takes the initial members instead of those of its snapshot.",
+        source: "the paper, section 7, ignoring the configuration in the snapshot",
+    }
     RemovedTooEarly = "removed-too-early" breaks "agree" {
         about: "A host stops campaigning before its removal is committed, even if no other host \
              has the removal entry.",

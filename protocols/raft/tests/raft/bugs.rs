@@ -86,6 +86,7 @@ fn plan_for(bug: Bug) -> Plan {
         | Bug::JointDecidedByUnion
         | Bug::ChangeBeforeOwnCommit
         | Bug::ChangesOverlap
+        | Bug::RestartForgetsMembers
         | Bug::RemovedMembersStay => plan = plan.compacting().operated(),
         Bug::ReadBeforeOwnCommit | Bug::ReadWithoutRound => plan = plan.operated(),
         // Some followers wait ten times as long as others.
