@@ -68,6 +68,7 @@ use std::time::Duration;
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::lease::LEASE_CLOCKS;
+use seedbed_common::parts::roles::NODE;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Backlog, Contract, Exemption, Guarantee, NamedSelector, OPERATIONS_RESUME,
@@ -76,7 +77,7 @@ use seedbed_common::{
 };
 use seedbed_multi_raft::{self as multi_raft, GroupId, raft_safety};
 use seedbed_raft::{Raft, RaftParams, reported_milestones};
-use seedbed_sim::{Context, Milestone, View};
+use seedbed_sim::{Context, Milestone, NodeId, Rng, View};
 
 pub use bugs::{BUGS, Bug};
 pub use message::ChubbyMessage;
@@ -152,7 +153,7 @@ impl Protocol for Chubby {
         options: ChubbyParams::schema,
         bugs: BUGS,
         roles: &[
-            (seedbed_common::parts::roles::NODE, "runs an application, with the client library"),
+            (NODE, "runs an application, with the client library"),
             REPLICA,
             (STORE, "the guarded store; by default, the last `node` host"),
         ],
@@ -178,6 +179,7 @@ impl Protocol for Chubby {
     }
 
     fn contract(params: &ChubbyParams, hosts: usize) -> Contract {
+        let raft = Raft::contract(&params.raft, hosts);
         Contract {
             // Any number of hosts may crash. The cell stops while it has no majority.
             tolerance: Tolerance { crashes: hosts, clocks: LEASE_CLOCKS, ..Tolerance::default() },
@@ -187,9 +189,8 @@ impl Protocol for Chubby {
                 "linearizable",
                 OPERATIONS_RESUME,
             ]),
-            suitable_options: Raft::contract(&params.raft, hosts)
-                .suitable_options
-                .map_err(|error| error.inside("raft")),
+            waivers: multi_raft::core_waivers(&raft),
+            suitable_options: raft.suitable_options.map_err(|error| error.inside("raft")),
             convergence_time: convergence_time(params),
             ..default_contract::<Self>(hosts)
         }
@@ -212,6 +213,31 @@ impl Protocol for Chubby {
             return Err(OptionsError::new("lease", message));
         }
         Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
+    }
+
+    /// All hosts but one, which is a replica or runs an application.
+    fn liveness_core(
+        _: &ChubbyParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        let with_role = |wanted: &str| -> Vec<NodeId> {
+            hosts.iter().filter(|(_, role)| *role == wanted).map(|(host, _)| *host).collect()
+        };
+        let (replica_role, _) = REPLICA;
+        let replicas = with_role(replica_role);
+        let mut dispensable = with_role(NODE);
+        if replicas.is_empty() && dispensable.len() < 3 {
+            // These hosts are the cell, whose majority needs them all.
+            dispensable.clear();
+        }
+        // The last one serves the clients, and may have the guarded store.
+        dispensable.pop();
+        if replicas.len() >= 3 {
+            dispensable.extend(replicas);
+        }
+        let lost = rng.pick(&dispensable);
+        Some(hosts.iter().map(|(host, _)| *host).filter(|host| Some(host) != lost).collect())
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {

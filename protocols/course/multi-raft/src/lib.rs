@@ -21,7 +21,7 @@ mod requests;
 
 use std::fmt;
 
-use seedbed_common::{Backlog, NamedSelector, RoleKind, Status};
+use seedbed_common::{Backlog, Circumstance, Contract, NamedSelector, RoleKind, Status, Waiver};
 use seedbed_sim::{Embeds, VecSet, View};
 use serde::Serialize;
 
@@ -118,6 +118,13 @@ pub fn selectors<N: GroupHost>() -> Vec<NamedSelector<N>> {
         }
         by_first_group.iter().map(|(_, host)| *host).collect()
     })]
+}
+
+/// The waivers in the contract of a group's Raft that apply whenever the heal reaches only a core.
+pub fn core_waivers(raft: &Contract) -> Vec<Waiver> {
+    let mut waivers = raft.waivers.clone();
+    waivers.retain(|waiver| waiver.circumstances == [Circumstance::CoreOnly]);
+    waivers
 }
 
 /// The entries and snapshot bytes that the followers of all groups lack.

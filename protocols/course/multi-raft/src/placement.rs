@@ -1,11 +1,11 @@
 //! The hosts of each group, and the group of each key.
 
 use seedbed_common::generate::{Declaration, between, json, one_of};
-use seedbed_common::options;
 use seedbed_common::parts::journal;
 use seedbed_common::units::Nanos;
-use seedbed_sim::NodeId;
+use seedbed_common::{options, random_hosts};
 use seedbed_sim::rng::mix;
+use seedbed_sim::{NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
 use crate::GroupId;
@@ -64,6 +64,11 @@ impl GroupParams {
     /// The number of hosts that may crash, in any combination, without stopping a group.
     pub fn minority(&self, hosts: usize) -> usize {
         hosts.min(self.replicas as usize).saturating_sub(1) / 2
+    }
+
+    /// Picks random hosts that have a majority of every group.
+    pub fn liveness_core(&self, hosts: &[(NodeId, &str)], rng: &mut Rng) -> Vec<NodeId> {
+        random_hosts(hosts, hosts.len() - self.minority(hosts.len()), rng)
     }
 
     /// The clusters of generated scenarios, for a protocol that has these options as `groups`.

@@ -62,7 +62,7 @@ use seedbed_common::{
 use seedbed_multi_raft::{self as multi_raft, GroupParams, raft_safety};
 use seedbed_raft::{Raft, reported_milestones};
 use seedbed_services::kv::generated_load;
-use seedbed_sim::{Context, Invariant, Milestone, View};
+use seedbed_sim::{Context, Invariant, Milestone, NodeId, Rng, View};
 
 use crate::generated::{PROMPT, all_succeed, calm, prompt_checks};
 pub use bugs::{BUGS, Bug};
@@ -123,6 +123,7 @@ impl Protocol for ShardedKv {
                 ..Tolerance::default()
             },
             guarantees: Guarantee::all(["linearizable", OPERATIONS_RESUME]),
+            waivers: multi_raft::core_waivers(&raft),
             suitable_options: raft.suitable_options.map_err(|error| error.inside("groups.raft")),
             // The time for elections. It does not cover a backlog of many configurations, or
             // shards that take seconds to transfer.
@@ -152,6 +153,14 @@ impl Protocol for ShardedKv {
         all
     }
 
+    fn liveness_core(
+        params: &ShardedParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        Some(params.groups.liveness_core(hosts, rng))
+    }
+
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
         multi_raft::backlogs(world)
     }
@@ -176,6 +185,8 @@ impl Protocol for ShardedKv {
             fields.clone().workloads([load, reshard.clone()]).checks([check, "shards-settled"])
         };
         let mut alternatives = vec![with(generated_load(&SINGLE_KEY_OPERATIONS), "promised"); 4];
+        // `shards-settled` needs all hosts, so faults outlast the heal only without it.
+        alternatives.extend(vec![alternatives[0].clone().checks(["promised"]); 3]);
 
         // The store rejects an operation on several shards. These workloads often stay within one.
         let mut load = generated_load(&[&SINGLE_KEY_OPERATIONS[..], &["put_many"]].concat());

@@ -14,7 +14,9 @@ pub(super) fn declaration(params: &SpannerParams) -> Declaration {
     let usual = fields
         .clone()
         .hosts(clocks(between("100ms", "2s"), between("100us", "30ms")))
-        .checks(["promised", "all-resolved"]);
+        .checks(["promised"]);
+    // `all-resolved` needs all hosts, so faults outlast the heal only without it.
+    let usual = Declaration::one_of([usual.clone().checks(["promised", "all-resolved"]), usual]);
     let shortest_wait = params.retry.min(params.lock_timeout);
     if shortest_wait <= with_commit_notice(PROMPT, params) {
         return usual;

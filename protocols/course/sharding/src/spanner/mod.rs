@@ -97,7 +97,7 @@ use seedbed_common::{
 };
 use seedbed_multi_raft::{self as multi_raft, GroupParams};
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_sim::{Context, Milestone, View};
+use seedbed_sim::{Context, Milestone, NodeId, Rng, View};
 use serde::{Deserialize, Serialize};
 
 pub use bugs::Bug;
@@ -204,6 +204,7 @@ impl Protocol for Spanner {
                 clocks: PropertySet::Only(need_no_clocks),
                 ..BeyondTolerance::default()
             },
+            waivers: multi_raft::core_waivers(&raft),
             suitable_options: raft.suitable_options.map_err(|error| error.inside("groups.raft")),
             convergence_time: convergence_time(params, hosts),
             ..default_contract::<Self>(hosts)
@@ -235,6 +236,14 @@ impl Protocol for Spanner {
 
     fn exemptions() -> Vec<Exemption> {
         crate::raft_exemptions()
+    }
+
+    fn liveness_core(
+        params: &SpannerParams,
+        hosts: &[(NodeId, &str)],
+        rng: &mut Rng,
+    ) -> Option<Vec<NodeId>> {
+        Some(params.groups.liveness_core(hosts, rng))
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
