@@ -181,7 +181,6 @@ impl Progress {
         // Replies may arrive out of order. A late one must not lower the match index.
         let has_advanced = index > self.matched;
         self.matched = self.matched.max(index);
-        let may_repeat = self.may_repeat();
         match &mut self.flow {
             // An acknowledgement covers all earlier messages, even if their replies were lost.
             Flow::Pipeline { in_flight, bytes } => {
@@ -195,10 +194,11 @@ impl Progress {
                 assert!(self.matched < self.next, "the pipeline continues after the match");
                 assert_eq!(in_flight.is_empty(), *bytes == 0, "only batches count as in flight");
             }
+            // A late or duplicated reply must cause no message. Each message would cause another
+            // such reply, and a network that duplicates would multiply them.
+            Flow::Probe { is_in_flight: true } if !has_advanced => {}
             // The probe has found the point where the logs match.
             Flow::Probe { .. } if index + 1 >= self.next => self.begin_pipeline(),
-            // The reply belongs to an earlier message, so the search continues.
-            Flow::Probe { is_in_flight } if may_repeat => *is_in_flight = false,
             // The follower has everything that the snapshot covers.
             Flow::Install(install) if index >= install.last.index => {
                 self.throttle.restart();
@@ -302,6 +302,18 @@ mod tests {
         send(&mut progress, 6, 1);
         assert!(progress.record_match(6));
         assert_eq!((progress.matched, progress.next, in_flight(&progress)), (6, 7, Some(0)));
+    }
+
+    #[test]
+    fn an_old_acknowledgement_does_not_answer_a_probe() {
+        let mut progress = pipelining(6);
+        send(&mut progress, 8, 1);
+        progress.record_conflict(8, 7);
+        send(&mut progress, 8, 1);
+        for index in [5, 6] {
+            assert!(!progress.record_match(index) && !progress.may_send(4));
+        }
+        assert!(progress.record_match(8) && progress.may_send(4));
     }
 
     #[test]
