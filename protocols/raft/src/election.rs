@@ -47,8 +47,9 @@ impl Raft {
         planted!(self, RemovedTooEarly => return false);
         // Thesis, section 4.2.2 and figure 4.6: a host campaigns until its removal commits, because
         // it might be the only host with the removal entry. Its own vote then does not count.
-        let is_change_pending = self.configs.latest_index() > self.commit;
-        is_change_pending && self.configs.at(self.commit).is_voter(me)
+        // After a restart, the commit index may lag by several configurations.
+        let change = self.configs.latest_index();
+        change > self.commit && self.configs.at(change - 1).is_voter(me)
     }
 
     /// Section 5.2: no leader has been heard for a whole timeout, or the election had no winner.

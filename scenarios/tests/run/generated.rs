@@ -399,3 +399,9 @@ fn a_clock_that_jumps_beyond_the_grace_period_may_purge_a_tombstone() {
 fn a_final_read_of_one_replica_need_not_be_linearizable() {
     passing_saved("cassandra", 2_542_747_873_940_586);
 }
+
+/// The host was not a voter at the commit index that it had recovered.
+#[test]
+fn a_restarted_host_campaigns_until_its_removal_commits() {
+    passing_saved("raft", 1_246_471_025_936_147);
+}
