@@ -405,3 +405,9 @@ fn a_final_read_of_one_replica_need_not_be_linearizable() {
 fn a_restarted_host_campaigns_until_its_removal_commits() {
     passing_saved("raft", 1_246_471_025_936_147);
 }
+
+/// A worker that could only send repeated its completion for ever.
+#[test]
+fn a_map_output_that_cannot_be_fetched_moves_to_another_worker() {
+    passing_saved("mapreduce", 1_246_471_025_937_818);
+}

@@ -42,8 +42,11 @@ impl Coordinator {
         }
 
         ctx.send(worker, JobMessage::CompletionAck(attempt));
+        // A worker that can only send repeats its report for ever, so a repeat proves nothing.
+        if self.workers.get(&worker).is_some_and(|state| state.attempts.contains_key(&attempt)) {
+            self.set_suspect(worker, false);
+        }
         self.forget_attempt(worker, attempt, task);
-        self.set_suspect(worker, false);
         if let Some(tasks) = self.jobs[task.job as usize].tasks(task.kind) {
             if tasks.has_result(task.number) {
                 ctx.note(|| format!("already has a result for {task}"));
@@ -89,6 +92,11 @@ impl Coordinator {
         // Section 3.3: the report of an already completed map task is ignored.
         planted!(ctx, LateReportWins => job.maps.reset(task.number));
         if job.maps.has_result(task.number) {
+            return;
+        }
+
+        // A repeated report must not bring back an output that could not be fetched.
+        if job.maps.is_unreachable(task.number, completion.attempt) {
             return;
         }
 

@@ -49,6 +49,9 @@ struct TaskState {
     #[serde(skip)]
     counters: Option<Counters>,
     is_completed: bool,
+    /// The attempts whose output a reduce task could not fetch.
+    #[serde(skip)]
+    unreachable: VecSet<AttemptId>,
     /// How often each input line has crashed a worker, by the line's offset.
     crashes_by_line: VecMap<u64, u32>,
 }
@@ -100,6 +103,10 @@ impl Tasks {
 
     pub(super) fn has_result_from(&self, number: u32, worker: NodeId) -> bool {
         self.tasks[number as usize].result.as_ref().is_some_and(|result| result.worker == worker)
+    }
+
+    pub(super) fn is_unreachable(&self, number: u32, attempt: AttemptId) -> bool {
+        self.tasks[number as usize].unreachable.contains(&attempt)
     }
 
     /// The counters of each task that has ever had a result.
@@ -179,6 +186,15 @@ impl Tasks {
         state.counters = Some(counters);
         self.idle.remove(&task.number);
         self.assert_indexed(task.number);
+    }
+
+    /// Discards a result whose output cannot be fetched, and remembers its attempt.
+    pub(super) fn reset_unreachable(&mut self, number: u32) {
+        let task = &mut self.tasks[number as usize];
+        if let Some(result) = &task.result {
+            task.unreachable.insert(result.attempt);
+        }
+        self.reset(number);
     }
 
     /// Marks a task as completed, and returns its other attempts for the caller to cancel.

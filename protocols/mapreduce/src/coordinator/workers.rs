@@ -196,7 +196,7 @@ impl Coordinator {
         let Some(job) = self.jobs.get_mut(task.job as usize) else { return };
         // The report is out of date if the task has since run on another worker.
         if job.is_running() && job.maps.has_result_from(task.number, worker) {
-            job.maps.reset(task.number);
+            job.maps.reset_unreachable(task.number);
             self.set_suspect(worker, true);
         }
     }

@@ -245,10 +245,12 @@ impl Shuffle {
         for worker in workers {
             let PendingFetch { maps, .. } = self.in_flight.remove(&worker).expect("found above");
             assert!(!maps.is_empty(), "a fetch must end when replies have covered all of it");
+            // The backoff must not also thin out the reports, which move the output elsewhere.
+            let has_backed_off = self.timeout_with_backoff(worker, timeout) > timeout;
             *self.timeouts_since_success.entry(worker).or_default() += 1;
             let timeouts = self.consecutive_timeouts.entry(worker).or_default();
             *timeouts += 1;
-            if *timeouts >= TIMEOUTS_BEFORE_LOST {
+            if *timeouts >= TIMEOUTS_BEFORE_LOST || has_backed_off {
                 *timeouts = 0;
                 lost.push(WorkerOutputs { worker, maps: maps.clone() });
             }
