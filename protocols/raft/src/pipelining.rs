@@ -11,6 +11,11 @@ use serde::Serialize;
 use crate::log::{EntryId, Index};
 use crate::throttle::{LIMIT_MIN, LinkEstimate, Throttle, Transmission};
 
+/// A late or duplicated acknowledgement lets a probing leader send again, which repairs a loss
+/// before the next heartbeat. Those messages cause more such acknowledgements, so without this
+/// limit a network that duplicates would multiply them without end.
+const OLD_ACKS_MAX: u32 = 16;
+
 /// The leader's view of one follower's log.
 ///
 /// Invariant: `matched < next`, and `next` is at most one past the leader's log.
@@ -34,6 +39,9 @@ pub struct Progress {
     /// The round in which the latest message with data was sent, if that message was large.
     #[serde(skip)]
     large_round: Option<u64>,
+    /// The old acknowledgements that have arrived during a probe since `matched` last advanced.
+    #[serde(skip)]
+    old_acks: u32,
 }
 
 /// The replication mode for a follower.
@@ -97,6 +105,7 @@ impl Progress {
             flow: Flow::Probe { is_in_flight: false },
             throttle: Throttle::new(link),
             large_round: None,
+            old_acks: 0,
         }
     }
 
@@ -181,6 +190,15 @@ impl Progress {
         // Replies may arrive out of order. A late one must not lower the match index.
         let has_advanced = index > self.matched;
         self.matched = self.matched.max(index);
+        if has_advanced {
+            self.old_acks = 0;
+        } else if let Flow::Probe { is_in_flight: true } = self.flow {
+            if self.old_acks == OLD_ACKS_MAX {
+                return false;
+            }
+            self.old_acks += 1;
+        }
+        let may_repeat = self.may_repeat();
         match &mut self.flow {
             // An acknowledgement covers all earlier messages, even if their replies were lost.
             Flow::Pipeline { in_flight, bytes } => {
@@ -194,11 +212,10 @@ impl Progress {
                 assert!(self.matched < self.next, "the pipeline continues after the match");
                 assert_eq!(in_flight.is_empty(), *bytes == 0, "only batches count as in flight");
             }
-            // A late or duplicated reply must cause no message. Each message would cause another
-            // such reply, and a network that duplicates would multiply them.
-            Flow::Probe { is_in_flight: true } if !has_advanced => {}
             // The probe has found the point where the logs match.
             Flow::Probe { .. } if index + 1 >= self.next => self.begin_pipeline(),
+            // The reply belongs to an earlier message, so the search continues.
+            Flow::Probe { is_in_flight } if may_repeat => *is_in_flight = false,
             // The follower has everything that the snapshot covers.
             Flow::Install(install) if index >= install.last.index => {
                 self.throttle.restart();
@@ -305,14 +322,14 @@ mod tests {
     }
 
     #[test]
-    fn an_old_acknowledgement_does_not_answer_a_probe() {
+    fn old_acknowledgements_repeat_a_probe_only_up_to_a_limit() {
         let mut progress = pipelining(6);
-        send(&mut progress, 8, 1);
         progress.record_conflict(8, 7);
-        send(&mut progress, 8, 1);
-        for index in [5, 6] {
-            assert!(!progress.record_match(index) && !progress.may_send(4));
+        for _ in 0..=OLD_ACKS_MAX {
+            send(&mut progress, 8, 1);
+            progress.record_match(5);
         }
+        assert!(!progress.record_match(6) && !progress.may_send(4));
         assert!(progress.record_match(8) && progress.may_send(4));
     }
 

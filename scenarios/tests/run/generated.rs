@@ -411,3 +411,9 @@ fn a_restarted_host_campaigns_until_its_removal_commits() {
 fn a_map_output_that_cannot_be_fetched_moves_to_another_worker() {
     passing_saved("mapreduce", 1_246_471_025_937_818);
 }
+
+/// Each copy once caused another probe, until the run reached its limit on events.
+#[test]
+fn duplicated_acknowledgements_do_not_multiply() {
+    passing_saved("kv", 1_246_471_025_940_400);
+}
