@@ -32,8 +32,6 @@ pub(super) struct Pace {
     pub(super) faults_from: u64,
     /// Invariant: `faults_from < heal_at`.
     pub(super) heal_at: u64,
-    /// Whether the seed has few patterns of faults, and repeats one rare combination.
-    pub(super) is_focused: bool,
     pub(super) long_outage: Option<LongPeriod>,
 }
 
@@ -58,17 +56,13 @@ impl Pace {
         scales.push(bound / 16);
         let scale = pick(rng, &scales);
 
-        // A combination needs time for several repetitions.
-        let is_focused = chance(rng, 2, 5);
-        let focused_min = (100 * shortest).clamp(bound / 2, bound + bound / 2);
-        let least = if is_focused { focused_min } else { bound / 4 };
-        let length = draw_between(rng, 10 * scale, 60 * scale).clamp(least, 2 * bound);
+        let length = draw_between(rng, 10 * scale, 60 * scale).clamp(bound / 4, 2 * bound);
         let heal_at = heal_at.map_or(length, |given| given.0).max(2);
         // Most runs begin calmly, so that clients store something that faults can lose.
         let earliest = if chance(rng, 1, 8) { 0 } else { heal_at / 12 };
         let faults_from = draw_between(rng, earliest, heal_at / 4);
         assert!(faults_from < heal_at, "faults must start before the heal");
-        Pace { bound, shortest, scale, faults_from, heal_at, is_focused, long_outage: None }
+        Pace { bound, shortest, scale, faults_from, heal_at, long_outage: None }
     }
 
     /// Chooses a period, and delays the heal until some time after it.

@@ -2,8 +2,7 @@
 //!
 //! Each seed uses only some kinds of faults, and only some of the patterns below. With all of them
 //! at once, frequent faults would mask the rare combinations (Groce et al., *Swarm testing*, ISSTA
-//! 2012). A *broad* seed mixes about seven patterns. A *focused* one has fewer, and repeats one
-//! rare combination of faults.
+//! 2012). A seed mixes about seven patterns.
 
 mod combined;
 mod quiet;
@@ -32,36 +31,35 @@ const OPTIONAL: &str = "generated";
 const CRASH_MODELS: [CrashLoss; 4] =
     [CrashLoss::Torn, CrashLoss::Nothing, CrashLoss::Reorder, CrashLoss::Strict];
 
-/// A pattern of faults: its name, its chances in 24 for a broad seed and for a focused one, and the
-/// function that generates it.
-type FaultPattern = (&'static str, u64, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
+/// A pattern of faults: its name, its chance in 24, and the function that generates it.
+type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
 
 const PATTERNS: [FaultPattern; 25] = [
-    ("storm", 22, 8, timed::storm),
-    ("aimed storm", 8, 2, timed::aimed_storm),
-    ("quick restarts", 8, 3, timed::quick_restarts),
-    ("outage", 4, 1, timed::outage),
-    ("blank disks", 4, 1, timed::blank_disks),
-    ("rolling restart", 24, 24, timed::rolling_restart),
-    ("slow network", 8, 2, timed::slow_network),
-    ("lossy network", 6, 2, timed::lossy_network),
-    ("late copies", 8, 3, timed::late_copies),
-    ("some messages", 8, 2, timed::some_messages),
-    ("slow disks", 6, 2, timed::slow_disks),
-    ("thin links", 4, 1, timed::thin_links),
-    ("clock steps", 6, 2, timed::clock_steps),
-    ("restless clocks", 4, 10, timed::restless_clocks),
-    ("hung disk", 2, 1, timed::hung_disk),
-    ("frozen host", 6, 2, timed::frozen_host),
-    ("triggered restarts", 10, 6, triggered::restarts),
-    ("triggered failovers", 8, 3, triggered::failovers),
-    ("triggered links", 6, 2, triggered::links),
-    ("triggered outage", 4, 1, triggered::outage),
-    ("damaged restart", 4, 1, timed::damaged_restart),
-    ("long outage", 24, 24, timed::long_outage),
-    ("coincidence", 0, 19, combined::coincidence),
-    ("unreliable kinds", 0, 12, combined::unreliable_kinds),
-    ("lasting", 24, 24, timed::lasting_faults),
+    ("storm", 22, timed::storm),
+    ("aimed storm", 8, timed::aimed_storm),
+    ("quick restarts", 8, timed::quick_restarts),
+    ("outage", 4, timed::outage),
+    ("blank disks", 4, timed::blank_disks),
+    ("rolling restart", 24, timed::rolling_restart),
+    ("slow network", 8, timed::slow_network),
+    ("lossy network", 6, timed::lossy_network),
+    ("late copies", 8, timed::late_copies),
+    ("some messages", 8, timed::some_messages),
+    ("slow disks", 6, timed::slow_disks),
+    ("thin links", 4, timed::thin_links),
+    ("clock steps", 6, timed::clock_steps),
+    ("restless clocks", 6, timed::restless_clocks),
+    ("hung disk", 2, timed::hung_disk),
+    ("frozen host", 6, timed::frozen_host),
+    ("triggered restarts", 10, triggered::restarts),
+    ("triggered failovers", 8, triggered::failovers),
+    ("triggered links", 6, triggered::links),
+    ("triggered outage", 4, triggered::outage),
+    ("damaged restart", 4, timed::damaged_restart),
+    ("long outage", 24, timed::long_outage),
+    ("coincidence", 8, combined::coincidence),
+    ("unreliable kinds", 5, combined::unreliable_kinds),
+    ("lasting", 24, timed::lasting_faults),
 ];
 
 /// The limits within which the patterns generate.
@@ -125,9 +123,9 @@ impl Draft<'_> {
         };
 
         let mut faults = Vec::new();
-        for (name, broad, focused, generate) in PATTERNS {
+        for (name, cases, generate) in PATTERNS {
             let mut rng = self.streams.open(name);
-            if chance(&mut rng, if self.pace.is_focused { focused } else { broad }, 24) {
+            if chance(&mut rng, cases, 24) {
                 let whole = generate(&limits, &mut rng).into_iter();
                 let parts = whole.flat_map(|fault| quiet::split_at(quiet_periods, fault));
                 faults.extend(named(name, parts.collect()));
