@@ -21,7 +21,10 @@ mod requests;
 
 use std::fmt;
 
-use seedbed_common::{Backlog, Circumstance, Contract, NamedSelector, RoleKind, Status, Waiver};
+use seedbed_common::generate::RandomKind;
+use seedbed_common::{
+    Backlog, CLIENTS_FINISHED, Circumstance, Contract, NamedSelector, RoleKind, Status, Waiver,
+};
 use seedbed_sim::{Embeds, VecSet, View};
 use serde::Serialize;
 
@@ -120,10 +123,19 @@ pub fn selectors<N: GroupHost>() -> Vec<NamedSelector<N>> {
     })]
 }
 
-/// The waivers in the contract of a group's Raft that apply whenever the heal reaches only a core.
+/// The waivers for a heal that reaches only a core. `raft` is the contract of a group's Raft.
 pub fn core_waivers(raft: &Contract) -> Vec<Waiver> {
     let mut waivers = raft.waivers.clone();
     waivers.retain(|waiver| waiver.circumstances == [Circumstance::CoreOnly]);
+    let reason =
+        "no host relays replies, so a lasting cut can hide a leader that keeps its majority";
+    let cuts = Circumstance::Faults(&[
+        RandomKind::Partition,
+        RandomKind::PartialPartition,
+        RandomKind::Clog,
+        RandomKind::SwizzleClog,
+    ]);
+    waivers.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly).when(cuts));
     waivers
 }
 
