@@ -126,8 +126,11 @@ struct AppendTracker {
     in_flight: VecMap<CallId, PushedRecord>,
 }
 
+#[derive(Default)]
 struct PushedRecord {
-    content: Content,
+    pieces: Vec<Content>,
+    /// Invariant: the number of bytes in `pieces`.
+    len: u64,
     /// Known once the client has sent its write request.
     lease: Option<ChunkVersion>,
 }
@@ -150,7 +153,8 @@ impl AppendTracker {
                 self.in_flight.remove(call);
             }
             GfsMessage::WriteReply { call, outcome: Outcome::WrittenAt(offset) } => {
-                let PushedRecord { content, lease } = self.in_flight.remove(call)?;
+                let PushedRecord { pieces, lease, .. } = self.in_flight.remove(call)?;
+                let content = Content::joined(&pieces);
                 let ChunkVersion { chunk, version } = lease?;
                 return Some(AppendedRecord { chunk, version, offset: *offset, content });
             }
@@ -161,12 +165,14 @@ impl AppendTracker {
 
     /// Reassembles pushed data. A retransmission starts again at offset 0.
     fn add_piece(&mut self, call: CallId, piece: &Piece) {
-        let empty = || PushedRecord { content: Content::empty(), lease: None };
-        let record = self.in_flight.entry(call).or_insert_with(empty);
+        let record = self.in_flight.entry(call).or_default();
         if piece.offset == 0 {
-            record.content = piece.content.clone();
-        } else if piece.offset == record.content.len() {
-            record.content = Content::joined(&[record.content.clone(), piece.content.clone()]);
+            record.pieces.clear();
+            record.len = 0;
+        }
+        if piece.offset == record.len {
+            record.len += piece.content.len();
+            record.pieces.push(piece.content.clone());
         }
     }
 }
