@@ -181,11 +181,14 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             json!({}),
             json!({ "backup_after": null }),
             json!({ "backup_after": null, "reduce_after": between("0%", "50%") }),
+            // Each output gets its own fetch, so a late reply can meet the next one.
+            json!({ "backup_after": null, "reduce_after": "0%", "fetch_batch": 1 }),
         ]);
         let cluster = Declaration::new()
             .params(json!({ "map_rate": rate, "reduce_rate": rate }))
             .params(scheduling)
-            .nodes(json!({ COORDINATOR: 1, WORKER: between(3, 5) }))
+            // With few workers, no other slot hides one that is blocked.
+            .nodes(json!({ COORDINATOR: 1, WORKER: one_of([1, 2, 3, 3, 4, 5]) }))
             .checks(["promised"]);
         generated::with_jobs(&cluster)
     }

@@ -9,7 +9,7 @@ pub(super) fn fields(params: &PlumtreeParams) -> Declaration {
     // Only small views fill up in a small cluster, and only short walks reach their last hop.
     let small_views = json!({ "hyparview": {
         "active": 3,
-        "passive": between(2, 5),
+        "passive": between(1, 5),
         "active_walk": between(2, 4),
         "passive_walk": between(1, 3),
         "shuffle": between("200ms", "2s"),
