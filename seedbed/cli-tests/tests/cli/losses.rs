@@ -26,7 +26,10 @@ fn a_full_disk_leaves_whole_rows_and_resume_completes_them() {
     assert!((20..590).contains(&rows), "{rows} rows");
     lab.expect(100, &format!("{sweep} out --resume"));
     lab.expect(100, &format!("{sweep} whole"));
-    assert_eq!(contents(&lab, "out"), contents(&lab, "whole"));
+    // A run may fail after the disk is full. It then has no row, but keeps its failure file.
+    let (mut resumed, whole) = (contents(&lab, "out"), contents(&lab, "whole"));
+    resumed.retain(|name, _| whole.contains_key(name) || !name.starts_with("fails-"));
+    assert_eq!(resumed, whole);
 }
 
 #[test]
