@@ -73,7 +73,7 @@ fn describe(outcome: &Outcome) -> String {
         Outcome::Stuck { protocol, seed } => format!("found: seed {seed} of {protocol} never ends"),
         Outcome::HealthyFails { protocol, seed } => {
             format!(
-                "NO RESULT: seed {seed} of {protocol} also fails, or is too slow, without the mutant"
+                "NO RESULT: seed {seed} of {protocol} fails or times out without the mutant"
             )
         }
         Outcome::Survived(Survival { runs, unknown, changed }) => {
