@@ -1,5 +1,7 @@
 //! The invariants of the operation log (section 2.6.3).
 
+use std::collections::BTreeMap;
+
 use seedbed_common::parts::journal;
 use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{
@@ -15,7 +17,7 @@ use crate::node::Gfs;
 
 /// Section 2.6.3: an acknowledged namespace change survives a crash of the master.
 pub(super) fn names_durable() -> Box<dyn Invariant<Gfs>> {
-    let mut requested: VecMap<CallId, FileOp> = VecMap::new();
+    let mut requested: BTreeMap<CallId, FileOp> = BTreeMap::new();
     let mut durable = DurableNamespace::default();
     let about = "an acknowledged namespace change is durable on the master";
     invariant::<Gfs>("names-durable", about, Watch::SENT | Watch::RECEIVED, move |seen, world| {
@@ -144,7 +146,7 @@ pub(super) fn shadows_current() -> Box<dyn Invariant<Gfs>> {
 struct ShadowTracker {
     /// The highest log position that each shadow has confirmed.
     confirmed: VecMap<NodeId, u64>,
-    changes: VecMap<CallId, UnansweredChange>,
+    changes: BTreeMap<CallId, UnansweredChange>,
 }
 
 struct UnansweredChange {

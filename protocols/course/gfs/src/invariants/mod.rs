@@ -5,6 +5,8 @@
 
 mod log;
 
+use std::collections::BTreeMap;
+
 use seedbed_common::Content;
 use seedbed_directory::extents::{Extents, ExtentsInspector, Integrity};
 use seedbed_services::files::FileOp;
@@ -123,7 +125,7 @@ struct AppendedRecord {
 /// Follows record appends from the client's push to the primary's reply. Ignores blank records.
 #[derive(Default)]
 struct AppendTracker {
-    in_flight: VecMap<CallId, PushedRecord>,
+    in_flight: BTreeMap<CallId, PushedRecord>,
 }
 
 #[derive(Default)]
@@ -247,7 +249,7 @@ fn one_primary() -> Box<dyn Invariant<Gfs>> {
 /// Section 3.4: a snapshot waits until the leases on its chunks have ended, and the next writer
 /// gets a copy. A primary could otherwise change both files.
 fn snapshots_frozen() -> Box<dyn Invariant<Gfs>> {
-    let mut targets: VecMap<CallId, String> = VecMap::new();
+    let mut targets: BTreeMap<CallId, String> = BTreeMap::new();
     let about = "no chunkserver holds a lease on a chunk that a snapshot shares";
     let watch = Watch::SENT | Watch::RECEIVED;
     invariant::<Gfs>("snapshots-frozen", about, watch, move |seen, world| match *seen {
