@@ -72,9 +72,7 @@ fn describe(outcome: &Outcome) -> String {
         }
         Outcome::Stuck { protocol, seed } => format!("found: seed {seed} of {protocol} never ends"),
         Outcome::HealthyFails { protocol, seed } => {
-            format!(
-                "NO RESULT: seed {seed} of {protocol} fails or times out without the mutant"
-            )
+            format!("NO RESULT: seed {seed} of {protocol} fails or times out without the mutant")
         }
         Outcome::Survived(Survival { runs, unknown, changed }) => {
             format!("SURVIVED {runs} runs ({changed} changed, {unknown} unknown or vacuous)")
