@@ -208,7 +208,7 @@ bugs! {
         about: "A new leader answers reads before it has committed an entry of its term.",
         source: "etcd-io/etcd#7331, RedisLabs/redisraft#22, tikv/tikv#9240",
     }
-    ReadWithoutRound = "read-without-round" breaks "log-consistent" {
+    ReadWithoutRound = "read-without-round" breaks "heartbeat-quorum" {
         about: "A leader answers reads without confirming that it is still the leader.",
         source: "deventlab/d-engine#381",
     }

@@ -2,6 +2,7 @@
 
 use std::mem::replace;
 
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::words;
 use seedbed_sim::Observation::{Handled, Sent};
 use seedbed_sim::{
@@ -13,8 +14,10 @@ use super::elections::Victories;
 use crate::log::{Index, Term};
 use crate::members::Members;
 use crate::message::AppendOutcome::Matched;
-use crate::message::Message::{AppendEntries, AppendReply, VoteReply};
+use crate::message::Message::{AppendEntries, AppendReply, ReadIndex, ReadIndexReply, VoteReply};
+use crate::message::ReadId;
 use crate::node::Raft;
+use crate::params::Reads;
 use crate::storage::stored_state;
 
 /// Election quorum (section 5.2): a candidate wins with the votes of a majority in the same term.
@@ -117,12 +120,14 @@ fn check_acks(
 }
 
 /// Heartbeat quorum (thesis, section 6.4): a majority has answered each round that a leader
-/// considers confirmed. Reads, leases and `check_quorum` rely on these rounds.
+/// considers confirmed. Reads, leases and `check_quorum` rely on these rounds. Without a lease, the
+/// replies that confirm a follower's read must also be younger than that read.
 ///
 /// A confirmation does not change the node's fingerprint, so the invariant may miss that step. It
 /// then checks the round when the leader starts its next one.
 pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
     let mut replies = HighestReplies::default();
+    let mut reads = FollowerReads::default();
     // The term and the round of the latest AppendEntries.
     let mut latest = (0, 0);
     let about = "a leader relies on a heartbeat round only after a quorum has sent replies to it";
@@ -130,7 +135,17 @@ pub(super) fn heartbeat_quorum() -> Box<dyn Invariant<Raft>> {
     invariant::<Raft>("heartbeat-quorum", about, watches, move |seen, world| match *seen {
         Sent { from, to, message: &AppendReply { term, round, .. } } => {
             replies.record(term, to, from, round);
+            for read in reads.0.values_mut() {
+                read.witnesses.insert(from);
+            }
             Ok(())
+        }
+        Sent { from, to, message: &ReadIndex { read_id, .. } } => {
+            reads.begin(from, read_id, world.node(to));
+            Ok(())
+        }
+        Sent { from, to, message: &ReadIndexReply { read_id, read_index: Some(_), .. } } => {
+            world.node(from).map_or(Ok(()), |node| reads.check(from, node, to, read_id))
         }
         Sent { from, message: AppendEntries(append), .. }
             if latest != (append.term, append.round) =>
@@ -162,6 +177,49 @@ fn check_round(host: NodeId, node: &Raft, replies: &mut HighestReplies) -> Invar
             format!("{host} confirms heartbeat round {round} of term {term} with {senders}");
         InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
     })
+}
+
+/// The latest read of each follower.
+#[derive(Default)]
+struct FollowerReads(HostMap<FollowerRead>);
+
+struct FollowerRead {
+    id: ReadId,
+    /// The index of the leader's configuration when the read began.
+    config_index: Option<Index>,
+    /// The hosts that have replied to a leader since then.
+    witnesses: VecSet<NodeId>,
+}
+
+impl FollowerReads {
+    /// Ignores a retry, because the replies since the first request count.
+    #[inline(never)]
+    fn begin(&mut self, follower: NodeId, id: ReadId, leader: Option<&Raft>) {
+        if self.0.get(follower).is_none_or(|latest| latest.id < id) {
+            let config_index = leader.map(|leader| leader.configs().latest_index());
+            self.0.insert(follower, FollowerRead { id, config_index, witnesses: VecSet::new() });
+        }
+    }
+
+    #[inline(never)]
+    fn check(&self, host: NodeId, node: &Raft, follower: NodeId, id: ReadId) -> InvariantResult {
+        let Some(read) = self.0.get(follower).filter(|read| read.id == id) else { return Ok(()) };
+        let has_same_members = read.config_index == Some(node.configs().latest_index());
+        if !has_same_members || !node.is_leader() || node.params.reads == Reads::Lease {
+            return Ok(());
+        }
+        // The request itself shows that the follower still accepted this leader.
+        let is_witness =
+            |voter| voter == host || voter == follower || read.witnesses.contains(&voter);
+        ensure(is_quorum(node.members(), is_witness), || {
+            let senders = describe_minority(node.members(), is_witness);
+            let message = format!(
+                "{host} confirms a read of {follower}, but the only hosts that have accepted its \
+                 leadership since that read are {senders}"
+            );
+            InvariantError::new(message).hosts(&[host, follower])
+        })
+    }
 }
 
 /// For each term and leader, the highest index or round that each host has sent to that leader.
