@@ -417,3 +417,9 @@ fn a_map_output_that_cannot_be_fetched_moves_to_another_worker() {
 fn duplicated_acknowledgements_do_not_multiply() {
     passing_saved("kv", 1_246_471_025_940_400);
 }
+
+/// The cycle once stood still while the wall clock was negative.
+#[test]
+fn a_clock_that_is_set_far_back_does_not_freeze_a_rumor() {
+    passing_saved("epidemic", 331);
+}

@@ -78,7 +78,7 @@ impl Epidemic {
     }
 
     fn full_state(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {
-        let updates = self.updates_since(ctx, 0);
+        let updates = self.updates_since(ctx, i64::MIN);
         // Only this message repairs a difference of any age.
         assert!(updates.len() >= self.known.len(), "the full state has every value");
         EpidemicMessage::FullState { updates, wants_reply }
@@ -87,13 +87,13 @@ impl Epidemic {
     fn recent_updates(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {
         let window = self.params.anti_entropy.and_then(|options| options.recent);
         let window_cycles = window.map_or(0, |window| window.0 / self.params.cycle.0);
-        let first_cycle = self.current_cycle(ctx).saturating_sub(window_cycles);
+        let first_cycle = self.current_cycle(ctx).saturating_sub_unsigned(window_cycles);
         let updates = self.updates_since(ctx, first_cycle);
         EpidemicMessage::RecentUpdates { updates, checksum: self.checksum, wants_reply }
     }
 
     /// The values that arrived in `first_cycle` or later, and all active death certificates.
-    fn updates_since(&self, ctx: &EpidemicCtx<'_>, first_cycle: u64) -> Vec<Update> {
+    fn updates_since(&self, ctx: &EpidemicCtx<'_>, first_cycle: i64) -> Vec<Update> {
         let recent = self.known.iter().filter(|(_, arrived_in)| **arrived_in >= first_cycle);
         let published = recent.map(|(value, _)| Update::published(*value));
         let withdrawn = self.certificates.active_updates(ctx.monotonic_clock());

@@ -3,7 +3,7 @@
 use seedbed_common::Protocol;
 use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
 
-use super::{Epidemic, EpidemicParams};
+use super::{Epidemic, EpidemicParams, RUMORS_STOPPED};
 
 /// Distances on the ring differ much only in the larger clusters.
 const HOST_COUNTS: [usize; 10] = [1, 2, 3, 3, 3, 4, 5, 6, 9, HOSTS_MAX];
@@ -44,6 +44,10 @@ fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
         "withdrawals": if withdraws { "35%" } else { "0%" },
     }}]));
     let mut checks = vec!["promised"];
+    // With withdrawals, a value whose certificates expire too soon can come and go for ever.
+    if params.rumors.is_some() && !withdraws {
+        checks.push(RUMORS_STOPPED);
+    }
     if params.anti_entropy.is_none() {
         return load.checks(checks);
     }

@@ -175,6 +175,8 @@ fn waivers(params: &EpidemicParams) -> Vec<Waiver> {
     all
 }
 
+const RUMORS_STOPPED: &str = "rumors-stopped";
+
 fn milestones() -> Vec<Milestone<Epidemic>> {
     vec![
         first_value("rumor-heard"),
@@ -184,6 +186,12 @@ fn milestones() -> Vec<Milestone<Epidemic>> {
             |_, _, node: &Epidemic| node.knows_anything(),
         ),
         state_converged(),
+        // Section 1.4. A host without partners has no reason to lose interest.
+        Milestone::everywhere(
+            RUMORS_STOPPED,
+            "no host that is up spreads a rumor",
+            |world, _, node: &Epidemic| node.hot_rumors.is_empty() || world.host_count() == 1,
+        ),
     ]
 }
 

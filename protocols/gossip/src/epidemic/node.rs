@@ -26,7 +26,7 @@ pub struct Epidemic {
     pub(super) rumor_options: Rumors,
     /// The known values, each with the cycle in which it arrived. Invariant: none of them has a
     /// death certificate.
-    pub(super) known: VecMap<u64, u64>,
+    pub(super) known: VecMap<u64, i64>,
     /// An order-independent checksum of the known values.
     #[serde(skip)]
     pub(super) checksum: u64,
@@ -245,8 +245,9 @@ impl Epidemic {
 
 /// Time. With `synchronous`, all hosts act at multiples of the period on their wall clocks.
 impl Epidemic {
-    pub(super) fn current_cycle(&self, ctx: &EpidemicCtx<'_>) -> u64 {
-        wall_clock_ns(ctx) / self.params.cycle.0
+    pub(super) fn current_cycle(&self, ctx: &EpidemicCtx<'_>) -> i64 {
+        // A clock that was set far back is negative. Its cycles must still advance.
+        ctx.wall_clock().nanos().div_euclid(self.params.cycle.0 as i64)
     }
 
     /// The delay until the first run of a periodic task.
@@ -261,17 +262,12 @@ impl Epidemic {
     /// The delay until the next run of a periodic task.
     pub(super) fn next_delay(&self, ctx: &EpidemicCtx<'_>, period: Duration) -> Duration {
         if self.params.synchronous {
-            let now_ns = wall_clock_ns(ctx);
-            let period_ns = period.as_nanos() as u64;
-            let delay_ns = period_ns - now_ns % period_ns;
+            let period_ns = period.as_nanos() as i64;
+            let delay_ns = period_ns - ctx.wall_clock().nanos().rem_euclid(period_ns);
             assert!(delay_ns > 0, "a periodic task lets time pass");
-            Duration::from_nanos(delay_ns)
+            Duration::from_nanos(delay_ns as u64)
         } else {
             period
         }
     }
-}
-
-fn wall_clock_ns(ctx: &EpidemicCtx<'_>) -> u64 {
-    ctx.wall_clock().nanos().max(0) as u64
 }

@@ -27,7 +27,7 @@ pub(super) struct Rumor {
 /// The contacts that other hosts have made in one cycle.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct IncomingContacts {
-    pub(super) cycle: u64,
+    pub(super) cycle: i64,
     pub(super) count: u32,
 }
 
