@@ -84,7 +84,7 @@ pub(super) fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fau
     let (at, host) = (limits.any_time(rng), pick(rng, &limits.draft.hosts));
     let down = limits.pace.shortest;
     // Unlike an explicit crash, a random one stays within the tolerance.
-    let fault = |kind: RandomKind, lasts: u64| {
+    let fault = |kind: RandomKind, at: Nanos, lasts: u64| {
         FaultSpec::Random(RandomFaults {
             from: at,
             until: Nanos(at.0 + 1),
@@ -96,7 +96,16 @@ pub(super) fn damaged_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fau
         })
     };
     let damaged = 2 * down + limits.near_scale(rng);
-    vec![fault(RandomKind::BitRot, damaged), fault(RandomKind::Crash, down)]
+    let mut faults = vec![fault(RandomKind::BitRot, at, damaged)];
+    // Further crashes interrupt the repair, and the next recovery meets what that has left.
+    let mut crash_at = at.0;
+    for _ in 0..rng.range(1..5) {
+        if crash_at < limits.pace.heal_at {
+            faults.push(fault(RandomKind::Crash, Nanos(crash_at), down));
+        }
+        crash_at += down + draw_between(rng, down / 100, down);
+    }
+    faults
 }
 
 /// Graceful restarts of all hosts in turn. Most hosts have their turn before the heal.
