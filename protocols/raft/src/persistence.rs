@@ -30,7 +30,7 @@ impl Raft {
 
     /// Writes term and vote together, so that a crash cannot attach a vote to another term.
     pub(crate) fn save_term_and_vote(&mut self, ctx: &mut Ctx<'_>) {
-        // A failed write may have torn one of the two slots. Another could tear the good one.
+        // A failed write may have torn one slot. Further ones could tear the others.
         if self.has_disk_failed {
             return;
         }

@@ -423,3 +423,9 @@ fn duplicated_acknowledgements_do_not_multiply() {
 fn a_clock_that_is_set_far_back_does_not_freeze_a_rumor() {
     passing_saved("epidemic", 331);
 }
+
+/// A power failure lost the new term, and kept the failed write of the vote.
+#[test]
+fn a_failed_write_does_not_tear_the_only_durable_vote() {
+    passing_saved("raft", 1_426_665_577_278_528);
+}

@@ -1,8 +1,11 @@
 //! The file `state`: term and vote.
 //!
-//! Writes alternate between two slots in separate sectors. A slot holds a sequence number, the
-//! term, the vote and a checksum. Recovery uses the valid slot with the higher number. Each update
-//! touches a single sector, which a crash leaves either old or new.
+//! The file is one sector, which a crash leaves either old or new. Writes rotate through its
+//! slots. A slot holds a sequence number, the term, the vote and a checksum. Recovery uses the
+//! valid slot with the highest number.
+//!
+//! A failed write may tear its slot. Two slots would not be enough: a host often writes a term and
+//! then a vote before it syncs, and the second write would hit the only durable state.
 
 use seedbed_common::FileRange;
 use seedbed_sim::digest::Digest;
@@ -13,8 +16,7 @@ use crate::log::Term;
 
 pub(super) const STATE: &str = "state";
 
-/// The offset of the second slot: one sector after the first.
-const SLOT_BYTES: u64 = 512;
+const SLOTS: u64 = 16;
 /// Sequence number, term, vote, checksum.
 const STATE_BYTES: usize = 32;
 /// The checksum seed.
@@ -33,14 +35,14 @@ pub(super) fn recover(disk: &mut DiskHandle<'_>) -> Result<Option<State>, Recove
         return Ok(None);
     }
     let bytes = disk.read(STATE)?;
-    // Falling back to the older slot could undo a vote that the host has already sent.
+    // Falling back to an older slot could undo a vote that the host has already sent.
     if has_bit_flip(&bytes) {
         return Err(RecoveryError::Corrupt(STATE.to_owned()));
     }
     Ok(read_state(&bytes))
 }
 
-/// Overwrites the older slot.
+/// Overwrites the oldest slot.
 pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
     let State { sequence, term, voted_for } = state;
     assert!(sequence > 0, "a slot with the number 0 counts as blank");
@@ -51,27 +53,32 @@ pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
     for (chunk, word) in bytes.chunks_exact_mut(8).zip(words) {
         chunk.copy_from_slice(&word.to_le_bytes());
     }
-    disk.write_at(STATE, sequence % 2 * SLOT_BYTES, &bytes)
+    disk.write_at(STATE, offset_of(sequence), &bytes)
+}
+
+fn offset_of(sequence: u64) -> u64 {
+    (sequence - 1) % SLOTS * STATE_BYTES as u64
 }
 
 /// The newest valid slot.
 pub(super) fn read_state(bytes: &[u8]) -> Option<State> {
-    slots(bytes).filter_map(read_slot).max_by_key(|state| state.sequence)
+    // Invariants call this often, and one checksum is usually enough.
+    let highest = slots(bytes).max_by_key(|slot| read_words::<1>(slot))?;
+    read_slot(highest)
+        .or_else(|| slots(bytes).filter_map(read_slot).max_by_key(|state| state.sequence))
 }
 
 /// The range in which recovery detects a flipped bit: the newest slot.
 pub(super) fn checked_range(bytes: &[u8]) -> Option<FileRange> {
-    let newest = read_state(bytes)?;
-    let is_in_second_slot = slots(bytes).nth(1).and_then(read_slot) == Some(newest);
-    let start = if is_in_second_slot { SLOT_BYTES } else { 0 };
+    let start = offset_of(read_state(bytes)?.sequence);
     Some((STATE.to_owned(), start..start + STATE_BYTES as u64))
 }
 
 fn slots(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    bytes.chunks(SLOT_BYTES as usize).take(2)
+    bytes.chunks_exact(STATE_BYTES)
 }
 
-/// Whether the newest slot has exactly one flipped bit. Corruption of the older slot is harmless.
+/// Whether the newest slot has exactly one flipped bit. Corruption of an older slot is harmless.
 fn has_bit_flip(bytes: &[u8]) -> bool {
     let newest = read_state(bytes).map_or(0, |state| state.sequence);
     slots(bytes).filter_map(corrected).any(|state| state.sequence > newest)
@@ -82,7 +89,7 @@ fn corrected(slot: &[u8]) -> Option<State> {
     if read_slot(slot).is_some() {
         return None;
     }
-    with_one_bit_flipped(slot.get(..STATE_BYTES)?, read_slot)
+    with_one_bit_flipped(slot, read_slot)
 }
 
 fn read_slot(bytes: &[u8]) -> Option<State> {
@@ -100,6 +107,6 @@ fn checksum_of(sequence: u64, term: Term, vote: u64) -> u64 {
     digest.fold(vote);
     // A failed write may store only its first bytes. If the rest differed from the old slot in one
     // bit, recovery would take it for bit rot. So the last byte alternates with each use of a slot.
-    let last_byte: u64 = if (sequence / 2).is_multiple_of(2) { 0x0f } else { 0xf0 };
+    let last_byte: u64 = if (sequence / SLOTS).is_multiple_of(2) { 0x0f } else { 0xf0 };
     (last_byte << 56) | (digest.value() >> 8)
 }

@@ -245,29 +245,29 @@ fn a_torn_record_is_the_end_of_the_log() {
 
 /// The sequence number in one slot of the file `state`.
 fn sequence_in(state: &[u8], slot: usize) -> u64 {
-    u64::from_le_bytes(state[slot * 512..][..8].try_into().unwrap())
+    u64::from_le_bytes(state[slot * 32..][..8].try_into().unwrap())
 }
 
 fn newest_slot(state: &[u8]) -> usize {
-    if sequence_in(state, 1) > sequence_in(state, 0) { 1 } else { 0 }
+    (0..state.len() / 32).max_by_key(|slot| sequence_in(state, *slot)).expect("a slot")
 }
 
-/// A half-written slot was never acknowledged, so recovery uses the other slot.
+/// A half-written slot was never acknowledged, so recovery uses the previous slot.
 #[test]
 fn a_half_written_slot_is_ignored() {
     let (mut harness, _) = filled();
     let state = (harness.node().term(), harness.node().voted_for());
     let good = harness.disk().view().read("state").expect("a state").to_vec();
-    let older = 1 - newest_slot(&good);
-    let next = sequence_in(&good, older) + 2;
+    let slot = newest_slot(&good) + 1;
+    let next = sequence_in(&good, slot - 1) + 1;
     for len in 1..32 {
         harness.crash(CrashModel::Strict);
         let mut bad = good.clone();
         // The next sequence number, a later term, a different vote and a different checksum.
-        let words =
-            [next, 9, 1, !u64::from_le_bytes(good[older * 512 + 24..][..8].try_into().unwrap())];
+        let words = [next, 9, 1, u64::MAX];
         let new: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
-        bad[older * 512..][..len].copy_from_slice(&new[..len]);
+        bad.resize(512, 0);
+        bad[slot * 32..][..len].copy_from_slice(&new[..len]);
         harness.disk_mut().write_at("state", 0, &bad).expect("room");
         let effects = harness.boot();
         assert!(!effects.contains(&Effect::Crash), "{len} bytes");
@@ -282,8 +282,8 @@ fn a_flipped_bit_of_term_or_vote_is_damage() {
     let (mut harness, _) = filled();
     let good = harness.disk().view().read("state").expect("a state").to_vec();
     let newest = newest_slot(&good);
-    for (slot, byte) in (0..2).flat_map(|slot| (0..32).map(move |byte| (slot, byte))) {
-        let noticed = boots_damaged(&mut harness, "state", &good, slot * 512 + byte);
+    for (slot, byte) in (0..=newest).flat_map(|slot| (0..32).map(move |byte| (slot, byte))) {
+        let noticed = boots_damaged(&mut harness, "state", &good, slot * 32 + byte);
         assert_eq!(noticed, slot == newest, "slot {slot} byte {byte}");
         if !noticed {
             assert_eq!(

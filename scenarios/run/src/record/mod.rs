@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! "scenario": "raft/quickstart", "seed": 0, "verdict": "pass",
-//! "events": 6652, "digest": "03cb501b12ccc5e3", "faults": { "crash": 1, "partition": 1 }
+//! "events": 6652, "digest": "5e67f85f737eb644", "faults": { "crash": 1, "partition": 1 }
 //! ```
 //!
 //! The *digest* is a running hash, into which the kernel folds each event and its effects. A replay
