@@ -1,29 +1,44 @@
 //! Serves the embedded page and its requests, to that page only.
 
-use std::io::{self, Cursor, Read, Write};
+use std::convert::Infallible;
+use std::io;
 use std::net::{Ipv4Addr, TcpListener};
-use std::{mem, thread};
+use std::sync::Arc;
+use std::time::Duration;
 
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Body, Bytes, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use seedbed_play::{TEXT_BYTES_MAX, error_answer, page_files};
 use serde_json::Value;
-use tiny_http::{Header, Method, Request, Response, Server};
+use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
 
 /// With a fixed port, a link still works after the user has rebuilt the program.
 const USUAL_PORT: u16 = 7333;
 
-/// `tiny_http` allocates the announced length of an unread body when it drops the request. A failed
-/// allocation would end the server, so a longer request gets no reply, and is never dropped.
-const DISCARDED_BYTES_MAX: usize = 1 << 30;
+/// Further connections wait in the kernel. A browser opens about six.
+const CONNECTIONS_MAX: usize = 64;
+const HEADER_BYTES_MAX: usize = 64 << 10;
+/// The time that a client may take for its headers, and again for its body.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause after `accept` has failed, for example for lack of descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 const JSON: &str = "application/json";
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";
 
-type Reply = Response<Cursor<Vec<u8>>>;
-type AnswerFn<'a> = &'a (dyn Fn(&Value) -> String + Sync);
+type Request = hyper::Request<Incoming>;
+type Reply = Response<Full<Bytes>>;
+type AnswerFn = Arc<dyn Fn(&Value) -> String + Send + Sync>;
 
 pub(crate) struct PageServer {
-    server: Server,
+    listener: TcpListener,
     port: u16,
 }
 
@@ -32,78 +47,91 @@ impl PageServer {
         let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
         let listener = port.map_or_else(|| bind(USUAL_PORT).or_else(|_| bind(0)), bind)?;
         let port = listener.local_addr()?.port();
-        let server = Server::from_listener(listener, None).map_err(io::Error::other)?;
-        Ok(PageServer { server, port })
+        listener.set_nonblocking(true)?;
+        Ok(PageServer { listener, port })
     }
 
     pub(crate) fn address(&self) -> String {
         format!("http://127.0.0.1:{}/", self.port)
     }
 
-    /// Gives each request a thread, so that a long run does not delay the files of the page.
-    pub(crate) fn serve(&self, answer: AnswerFn<'_>) {
-        thread::scope(|scope| {
-            for mut request in self.server.incoming_requests() {
-                if request.body_length().is_some_and(|length| length > DISCARDED_BYTES_MAX) {
-                    mem::forget(request);
+    /// Returns only if the server cannot start.
+    pub(crate) fn serve(self, answer: AnswerFn) -> io::Result<()> {
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            let listener = tokio::net::TcpListener::from_std(self.listener)?;
+            let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+            loop {
+                let slot = slots.clone().acquire_owned().await;
+                let Ok((stream, _)) = listener.accept().await else {
+                    sleep(ACCEPT_PAUSE).await;
                     continue;
-                }
-                scope.spawn(move || {
-                    let reply = route(&mut request, answer);
-                    // The browser may have left the page.
-                    let _ = respond_and_close(request, reply);
+                };
+                let answer = answer.clone();
+                tokio::spawn(async move {
+                    serve_connection(stream, answer).await;
+                    drop(slot);
                 });
             }
-        });
+        })
     }
 }
 
-/// Asks the browser to close the connection. After a burst of connections, `tiny_http` may not read
-/// one of them until another has closed. It also ignores a `Connection` header of a response.
-fn respond_and_close(request: Request, reply: Reply) -> io::Result<()> {
-    let mut bytes = Vec::new();
-    reply.raw_print(&mut bytes, request.http_version().clone(), &[], false, None)?;
-    let headers = bytes.iter().position(|byte| *byte == b'\n').expect("a status line") + 1;
-    bytes.splice(headers..headers, *b"Connection: close\r\n");
-    let mut writer = request.into_writer();
-    writer.write_all(&bytes)?;
-    writer.flush()
+async fn serve_connection(stream: TcpStream, answer: AnswerFn) {
+    let service = service_fn(|request| {
+        let reply = route(request, answer.clone());
+        async { Ok::<_, Infallible>(reply.await) }
+    });
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(READ_TIMEOUT)
+        .max_buf_size(HEADER_BYTES_MAX)
+        .keep_alive(false)
+        .title_case_headers(true)
+        .serve_connection(TokioIo::new(stream), service);
+    // The browser may have left the page.
+    let _ = connection.await;
 }
 
-fn header<'a>(request: &'a Request, name: &'static str) -> Option<&'a str> {
-    let found = request.headers().iter().find(|header| header.field.equiv(name));
-    found.map(|header| header.value.as_str())
+fn header<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
+    request.headers().get(name).map(|value| value.to_str().unwrap_or_default())
 }
 
-fn route(request: &mut Request, answer: AnswerFn<'_>) -> Reply {
+async fn route(request: Request, answer: AnswerFn) -> Reply {
     // Another site can point its own name at 127.0.0.1 (DNS rebinding). A tunnel changes the port.
-    let host = header(request, "Host").unwrap_or_default();
+    let host = header(&request, "Host").unwrap_or_default();
     if !matches!(host.split(':').next(), Some("127.0.0.1" | "localhost")) {
         return refusal(403, "use the host name 127.0.0.1 or localhost");
     }
-    if header(request, "Origin").is_some_and(|origin| origin != format!("http://{host}")) {
+    if header(&request, "Origin").is_some_and(|origin| origin != format!("http://{host}")) {
         return refusal(403, "only the playground's own page may use this server");
     }
-    match (request.method(), request.url().split('?').next().unwrap_or_default()) {
-        (Method::Post, "/answer") => answer_body(request, answer),
-        (Method::Get, "/") => file("/index.html"),
-        (Method::Get, path) => file(path),
+    match (request.method(), request.uri().path()) {
+        (&Method::POST, "/answer") => answer_body(request, answer).await,
+        (&Method::GET, "/") => file("/index.html"),
+        (&Method::GET, path) => file(path),
         _ => refusal(405, "use GET, or POST to /answer"),
     }
 }
 
-fn answer_body(request: &mut Request, answer: AnswerFn<'_>) -> Reply {
+async fn answer_body(request: Request, answer: AnswerFn) -> Reply {
     // A form of another site cannot send this type, even in a browser that omits `Origin`.
-    if header(request, "Content-Type") != Some(JSON) {
+    if header(&request, "Content-Type") != Some(JSON) {
         return refusal(415, "the content type must be application/json");
     }
-    if request.body_length().is_some_and(|length| length > TEXT_BYTES_MAX) {
+    if request.body().size_hint().lower() > TEXT_BYTES_MAX as u64 {
         return refusal(413, &format!("a link or file may have at most {TEXT_BYTES_MAX} bytes"));
     }
-    match serde_json::from_reader(request.as_reader().take(TEXT_BYTES_MAX as u64)) {
+    let body = Limited::new(request.into_body(), TEXT_BYTES_MAX).collect();
+    let Ok(Ok(body)) = timeout(READ_TIMEOUT, body).await else {
+        return refusal(400, "the request is incomplete or too long");
+    };
+    // Each answer gets a thread, so that a long run does not delay the files of the page.
+    let work = move || match serde_json::from_slice(&body.to_bytes()) {
         Ok(json) => reply(200, JSON, answer(&json).into()),
         Err(error) => refusal(400, &format!("invalid request: {error}")),
-    }
+    };
+    let result = tokio::task::spawn_blocking(work).await;
+    result.unwrap_or_else(|error| refusal(500, &error.to_string()))
 }
 
 fn file(path: &str) -> Reply {
@@ -126,7 +154,7 @@ fn refusal(status: u16, message: &str) -> Reply {
 }
 
 fn reply(status: u16, content_type: &str, body: Vec<u8>) -> Reply {
-    let mut response = Response::from_data(body).with_status_code(status);
+    let mut response = Response::builder().status(status);
     for (name, value) in [
         ("Content-Type", content_type),
         ("Content-Security-Policy", POLICY),
@@ -134,7 +162,7 @@ fn reply(status: u16, content_type: &str, body: Vec<u8>) -> Reply {
         ("X-Content-Type-Options", "nosniff"),
         ("Cache-Control", "no-store"),
     ] {
-        response.add_header(Header::from_bytes(name, value).expect("the headers are ASCII"));
+        response = response.header(name, value);
     }
-    response.with_chunked_threshold(usize::MAX)
+    response.body(body.into()).expect("the headers are valid")
 }

@@ -115,7 +115,7 @@ impl PlayArgs {
         if !self.no_open && open::that_detached(&address).is_err() {
             console.print_stderr("note: found no browser, so open the address yourself\n");
         }
-        server.serve(&|request| backend.answer(request));
+        server.serve(Arc::new(move |request| backend.answer(request))).map_err(internal)?;
         Ok(Exit::Success)
     }
 
