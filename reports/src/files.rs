@@ -1,8 +1,9 @@
 //! Writes a plot to `NAME.svg`, `NAME.png` and `NAME.csv`.
 
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::io;
+use std::path::PathBuf;
 
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::explain::ExplainedRun;
 
 use crate::draw;
@@ -22,12 +23,12 @@ pub struct PlotFiles {
     pub sentence: Option<String>,
 }
 
-/// Writes a figure into an existing folder. A flat line gets only its CSV file, and a figure
+/// Writes a figure into a folder. A flat line gets only its CSV file, and a figure
 /// without values gets no file.
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
-pub fn plot(folder: &Path, figure: &Figure) -> io::Result<PlotFiles> {
+pub fn plot(folder: &OutputFolder, figure: &Figure) -> io::Result<PlotFiles> {
     let (name, title) = (figure.name.clone(), figure.title.clone());
     let drawn = figure.without_flat_line();
     let mut files = Vec::new();
@@ -48,7 +49,7 @@ pub fn plot(folder: &Path, figure: &Figure) -> io::Result<PlotFiles> {
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
-pub fn plot_panels(folder: &Path, name: &str, panels: &[Figure]) -> io::Result<PlotFiles> {
+pub fn plot_panels(folder: &OutputFolder, name: &str, panels: &[Figure]) -> io::Result<PlotFiles> {
     let title = "All plots of the study in one picture".to_owned();
     let panels: Vec<Figure> = panels.iter().filter(|panel| !panel.is_empty()).cloned().collect();
     if panels.is_empty() {
@@ -63,11 +64,11 @@ pub fn plot_panels(folder: &Path, name: &str, panels: &[Figure]) -> io::Result<P
     Ok(PlotFiles { name: name.to_owned(), title, files, sentence: None })
 }
 
-/// Writes the timeline of one run into an existing folder.
+/// Writes the timeline of one run into a folder.
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
-pub fn plot_timeline(folder: &Path, run: &ExplainedRun) -> io::Result<PlotFiles> {
+pub fn plot_timeline(folder: &OutputFolder, run: &ExplainedRun) -> io::Result<PlotFiles> {
     let (timeline, name, title) = (Timeline::new(run), "timeline", run.explanation.title.clone());
     let files = vec![
         write(folder, name, "svg", draw::timeline::to_svg(&timeline, &title).as_bytes())?,
@@ -78,17 +79,14 @@ pub fn plot_timeline(folder: &Path, run: &ExplainedRun) -> io::Result<PlotFiles>
 }
 
 /// Removes the files that an earlier report wrote for this plot, because they show other results.
-fn remove_earlier(folder: &Path, name: &str) {
+fn remove_earlier(folder: &OutputFolder, name: &str) {
     for ending in ["svg", "png", "csv"] {
-        // Usually the file does not exist.
-        let _ = fs::remove_file(folder.join(format!("{name}.{ending}")));
+        let _ = folder.file(format!("{name}.{ending}")).remove();
     }
 }
 
-fn write(folder: &Path, name: &str, ending: &str, bytes: &[u8]) -> io::Result<PathBuf> {
-    let path = folder.join(format!("{name}.{ending}"));
-    let named =
-        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    fs::write(&path, bytes).map_err(named)?;
-    Ok(path)
+fn write(folder: &OutputFolder, name: &str, ending: &str, bytes: &[u8]) -> io::Result<PathBuf> {
+    let file = folder.file(format!("{name}.{ending}"));
+    file.write(bytes)?;
+    Ok(file.to_path_buf())
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use seedbed_reports::draw::to_svg;
 use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
 use seedbed_reports::{MeasureRow, measure_rows, plot, plots, results, sweep};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::sweep::{Overview, recount};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -457,7 +458,7 @@ fn a_flat_line_becomes_a_sentence() {
         ("messages-by-kind", "messages sent in a run: 70 for vote."),
     ] {
         let figure = named(&figures, name);
-        let written = plot(made.folder.path(), figure).unwrap();
+        let written = plot(&OutputFolder::typed(made.folder.path()), figure).unwrap();
         assert_eq!(written.sentence.as_deref(), Some(sentence));
         let [table] = &written.files[..] else { panic!("{name} has a picture") };
         assert!(fs::read_to_string(table).unwrap().contains("\ncurve,"), "{name}");

@@ -8,15 +8,18 @@
 //! generate/  the declarations of a protocol and a seed -> a scenario
 //! load/      files and protocols -> units that are ready to run
 //! failure/   a failing seed -> its file, replay, smallest scenario and explanation
+//! output.rs  the folders and files for results
 //! sweep/     many seeds -> results and a verdict
 //! ```
 
 pub mod failure;
 mod generate;
 pub mod load;
+mod output;
 pub mod sweep;
 
 pub use load::{Registry, RunPlan};
+pub use output::{OutputFile, OutputFolder};
 pub use seedbed_format as format;
 pub use seedbed_run::{self as run, util};
 pub use seedbed_sim::{VecMap, VecSet};

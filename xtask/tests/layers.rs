@@ -24,7 +24,7 @@ const PACKAGES: [Layers; 3] = [
     Layers {
         source: "scenarios/src",
         folders: &["generate", "load", "failure", "sweep"],
-        shared: &["format", "run", "util"],
+        shared: &["format", "run", "util", "OutputFile", "OutputFolder"],
     },
 ];
 

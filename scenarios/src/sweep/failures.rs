@@ -1,13 +1,14 @@
 //! Keeps the shortest failing runs of each signature, and writes their failure files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::io;
+use std::path::Path;
 
 use super::plan::{Job, SweepPlan};
 use crate::failure::{Build, Failure, FailureReport};
 use crate::load::{Runner, Unit};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
+use crate::{OutputFile, OutputFolder};
 
 /// The number of failure files per signature. A protocol without one of them gets one more.
 pub const FAILURES_PER_SIGNATURE: usize = 10;
@@ -31,7 +32,7 @@ type Candidate = (Job, Option<Box<FailureReport>>);
 #[derive(Clone, Debug)]
 pub struct WrittenFailure {
     /// The path of the file.
-    pub path: PathBuf,
+    pub path: OutputFile,
     /// The run.
     pub job: Job,
     /// The failure and its details.
@@ -92,7 +93,7 @@ impl ShortestFailures {
     /// Writes a file for each kept failure. Returns all of them, and the first error if any.
     pub(super) fn write(
         self,
-        folder: &Path,
+        folder: &OutputFolder,
         plan: &SweepPlan,
         runs: &dyn Runner,
         build: &Build,
@@ -111,63 +112,55 @@ impl ShortestFailures {
     }
 }
 
-/// The path of a run's failure file.
-pub(super) fn failure_path(folder: &Path, file_stem: &str, seed: u64) -> PathBuf {
-    folder.join(format!("{file_stem}-{seed}.json"))
+/// The name of a run's failure file.
+pub(super) fn failure_name(file_stem: &str, seed: u64) -> String {
+    format!("{file_stem}-{seed}.json")
 }
 
 /// Writes a failure file atomically.
 ///
 /// # Errors
 /// Fails on an I/O error.
-pub fn write_failure(path: &Path, failure: &Failure) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(path);
-    let named =
-        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.display()));
-    fs::create_dir_all(folder).map_err(named)?;
-    let new = path.with_extension("json.new");
-    fs::write(&new, failure.to_text()).map_err(named)?;
-    remove_page(path);
-    fs::rename(&new, path).map_err(named)
+pub fn write_failure(file: &OutputFile, failure: &Failure) -> io::Result<()> {
+    remove_page(file);
+    file.write(failure.to_text())
 }
 
 /// A path for `failure` that does not hold the failure of another scenario, or of other settings.
 /// The scenarios `a/b` and `a-b` have the same file stem, so the later one gets the stem `a-b@2`.
 #[must_use]
-pub fn unclaimed_path(folder: &Path, file_stem: &str, failure: &Failure) -> PathBuf {
+pub fn unclaimed_path(folder: &OutputFolder, file_stem: &str, failure: &Failure) -> OutputFile {
     let is_claimed = |path: &Path| {
         Failure::read(path).is_ok_and(|other| {
             other.scenario_name() != failure.scenario_name() || other.point != failure.point
         })
     };
-    let mut path = failure_path(folder, file_stem, failure.seed);
+    let mut path = folder.file(failure_name(file_stem, failure.seed));
     let mut number = 1;
     while is_claimed(&path) {
         number += 1;
-        path = failure_path(folder, &format!("{file_stem}@{number}"), failure.seed);
+        path = folder.file(failure_name(&format!("{file_stem}@{number}"), failure.seed));
     }
     path
 }
 
 /// Removes a failure's page before the failure file is replaced. Most failures have no page.
-pub(super) fn remove_page(failure: &Path) {
-    let _ = fs::remove_file(failure.with_extension("html"));
+pub(super) fn remove_page(failure: &OutputFile) {
+    let _ = failure.with_extension("html").remove();
 }
 
 /// Removes the failure files from before a resume if shorter failures have replaced them.
 pub(super) fn remove_displaced(
-    folder: &Path,
+    folder: &OutputFolder,
     plan: &SweepPlan,
     resumed: &BTreeSet<Job>,
     written: &[WrittenFailure],
 ) -> io::Result<()> {
     let kept: BTreeSet<Job> = written.iter().map(|written| written.job).collect();
     for job in resumed.difference(&kept) {
-        let path = failure_path(folder, &plan.units[job.unit].file_stem, job.seed);
+        let path = folder.file(failure_name(&plan.units[job.unit].file_stem, job.seed));
         remove_page(&path);
-        if path.exists() {
-            fs::remove_file(path)?;
-        }
+        path.remove()?;
     }
     Ok(())
 }

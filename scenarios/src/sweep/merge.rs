@@ -15,6 +15,7 @@ use super::tally::UnitTally;
 use super::verdict::UnitVerdict;
 use super::workers::SweepState;
 use crate::failure::Failure;
+use crate::{OutputFile, OutputFolder};
 
 /// The result of a merge.
 #[derive(Debug)]
@@ -41,7 +42,7 @@ pub struct MergeOutcome {
 ///
 /// # Errors
 /// Fails if the shards belong to different sweeps, or on an I/O error.
-pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError> {
+pub fn merge(shards: &[PathBuf], out: &OutputFolder) -> Result<MergeOutcome, StoreError> {
     let own = out.canonicalize().ok();
     if own.is_some() && shards.iter().any(|shard| shard.canonicalize().ok() == own) {
         let folder = out.display();
@@ -51,7 +52,7 @@ pub fn merge(shards: &[PathBuf], out: &Path) -> Result<MergeOutcome, StoreError>
     }
     let mut shards = shards.to_vec();
     if holds_results(out) {
-        shards.push(out.to_owned());
+        shards.push(out.to_path_buf());
     }
     let header = common_header(&shards)?;
     let damaged = || {
@@ -119,11 +120,12 @@ type CopiedFailures = (Vec<PathBuf>, Vec<(UnitInfo, u64)>);
 /// files, because each shard keeps its own shortest failures.
 fn copy_failures(
     shards: &[PathBuf],
-    out: &Path,
+    out: &OutputFolder,
     units: &[UnitInfo],
     failures: ShortestFailures,
 ) -> Result<CopiedFailures, StoreError> {
-    let own = out.join("failures");
+    let own = out.folder("failures");
+    own.check()?;
     let with_page = failures.firsts();
     let wanted: Vec<(&UnitInfo, u64)> =
         failures.best().map(|(job, _)| (&units[job.unit], job.seed)).collect();
@@ -145,20 +147,20 @@ fn copy_failures(
             let place = wanted.iter().position(is_wanted);
             match place.zip(path.file_name()) {
                 Some((place, name)) if found[place].is_none() => {
-                    let copy = own.join(name);
-                    if folder != own {
-                        fs::create_dir_all(&own)?;
-                        fs::copy(&path, &copy)?;
+                    let copy = own.file(name);
+                    if folder != *own {
+                        copy.write(fs::read(&path)?)?;
                         if with_page.contains(&place) {
                             copy_page(&path, &copy);
                         }
                     }
-                    found[place] = Some(copy);
+                    found[place] = Some(copy.to_path_buf());
                 }
                 // This file is from an earlier merge, and shorter failures have replaced it.
-                None if folder == own => {
-                    remove_page(&path);
-                    fs::remove_file(&path)?;
+                None if folder == *own => {
+                    let file = own.file(path.file_name().unwrap_or_default());
+                    remove_page(&file);
+                    file.remove()?;
                 }
                 _ => {}
             }
@@ -171,11 +173,13 @@ fn copy_failures(
 
 /// Copies the page of a failure file, if it has one. Errors are ignored, because `report` can write
 /// the page again.
-fn copy_page(failure: &Path, copy: &Path) {
+fn copy_page(failure: &Path, copy: &OutputFile) {
     let page = failure.with_extension("html");
     // Skip symbolic links. Following one could copy an arbitrary file into published results.
     let is_regular = page.symlink_metadata().is_ok_and(|metadata| metadata.is_file());
-    if is_regular && fs::copy(page, copy.with_extension("html")).is_err() {
+    if is_regular
+        && fs::read(page).and_then(|html| copy.with_extension("html").write(html)).is_err()
+    {
         remove_page(copy);
     }
 }

@@ -2,8 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,14 +17,13 @@ use super::plan::{Job, SweepPlan, UnitInfo};
 use super::program_files::require_unchanged_program;
 use super::spread::Spread;
 use super::stopwatch::Stopwatch;
-use super::store::{
-    Locator, PartStore, StoreError, holds_results, lock_folder, peek_header, results_of,
-};
+use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
 use super::tally::{FaultTally, Tally, UnitTally};
 use super::turns::Turns;
 use super::unreached::{Unreached, unreached};
 use super::verdict::{UnitVerdict, evaluate};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
+use crate::OutputFolder;
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
 use crate::load::{Convergence, Point, Runner};
@@ -112,8 +109,8 @@ pub fn run_sweep(
     let mut collected = SweepState::new(&units);
     collected.tally.is_exact = header.study.is_some();
     collected.digests = keep_digests.then(Vec::new);
-    // The lock is held until the last file is written.
-    let _claim = options.out.as_deref().map(lock_folder).transpose()?;
+    // A failure must not get lost because its folder is refused afterwards.
+    options.failures.check()?;
     let resumed = resume(plan, &units, header, options, &mut collected)?;
     let (events_before, runs_before) = (collected.tally.events, collected.tally.runs());
     let begun = Stopwatch::start();
@@ -256,11 +253,8 @@ fn convergence_by_protocol(verdicts: &[UnitVerdict]) -> VecMap<String, Convergen
 }
 
 /// Writes `summary.json`.
-pub(super) fn write_summary(folder: &Path, summary: &Summary) -> Result<(), StoreError> {
-    let path = folder.join("summary.json");
-    let new = folder.join("summary.json.new");
-    fs::write(&new, summary.to_text()).map_err(StoreError::io(&new))?;
-    fs::rename(&new, &path).map_err(StoreError::io(&path))
+pub(super) fn write_summary(folder: &OutputFolder, summary: &Summary) -> Result<(), StoreError> {
+    Ok(folder.file("summary.json").write(summary.to_text())?)
 }
 
 /// The content of `summary.json`.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use seedbed_sim::VecMap;
 
-use super::failures::failure_path;
+use super::failures::failure_name;
 use super::outcome::evaluate_all;
 use super::plan::UnitInfo;
 use super::seeds::Seeds;
@@ -81,7 +81,7 @@ impl Overview<'_> {
         let protocol =
             same.clone().any(|other| other.protocol != *protocol).then_some(protocol.as_str());
         let point = same.clone().any(|other| other.point != *point).then_some(point);
-        failure_path(&out.join("failures"), &file_stem(scenario, protocol, point), seed)
+        out.join("failures").join(failure_name(&file_stem(scenario, protocol, point), seed))
     }
 }
 

@@ -5,7 +5,7 @@
 //! the rows are kept in memory, one for each stretch of rows that is already in order.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
@@ -19,9 +19,11 @@ use crate::format::open_regular;
 use crate::load::Point;
 use crate::run::RunRecord;
 use crate::util::canonical::{self, to_json};
+use crate::{OutputFile, OutputFolder};
 
 const RESULTS: &str = "results.jsonl";
 const PART: &str = "results.part.jsonl";
+const NEW_PART: &str = "results.part.jsonl.new";
 
 /// One run in a results file.
 #[derive(Clone, Debug, PartialEq)]
@@ -140,9 +142,10 @@ pub fn read_header(folder: &Path) -> Result<Option<Header>, StoreError> {
 /// Removes the results in a folder, with their failure files and pages. Other files stay.
 ///
 /// # Errors
-/// Fails if another sweep is using the folder, or on an I/O error.
-pub fn discard_results(folder: &Path) -> Result<(), StoreError> {
-    let _claim = lock_folder(folder)?;
+/// Fails on an I/O error.
+pub fn discard_results(folder: &OutputFolder) -> Result<(), StoreError> {
+    let failures = folder.folder("failures");
+    failures.check()?;
     let mut failing = BTreeSet::new();
     for path in results_of(folder) {
         // Damaged results must be replaceable too, so ignore errors.
@@ -153,45 +156,27 @@ pub fn discard_results(folder: &Path) -> Result<(), StoreError> {
             Ok(())
         });
     }
-    let mut stale: Vec<PathBuf> = Vec::new();
-    for entry in fs::read_dir(folder.join("failures")).into_iter().flatten().flatten() {
-        let path = entry.path();
+    let mut stale: Vec<OutputFile> = Vec::new();
+    for path in failures.files() {
         let Ok(failure) = Failure::read(&path) else { continue };
         let scenario = failure.scenario_name().to_owned();
         if failing.contains(&(scenario, failure.seed)) {
             stale.extend([path.with_extension("html"), path]);
         }
     }
-    stale.extend(["summary.json", RESULTS, PART].map(|name| folder.join(name)));
-    for path in stale.iter().filter(|path| path.exists()) {
-        fs::remove_file(path).map_err(StoreError::io(path))?;
+    stale.extend(["summary.json", RESULTS, PART].map(|name| folder.file(name)));
+    for file in stale {
+        file.remove()?;
     }
     Ok(())
-}
-
-/// Locks a folder against other sweeps. Dropping the returned file releases the lock. Returns
-/// `None` if the platform or the file system cannot lock folders.
-pub(super) fn lock_folder(folder: &Path) -> Result<Option<File>, StoreError> {
-    fs::create_dir_all(folder).map_err(StoreError::io(folder))?;
-    let Ok(file) = File::open(folder) else { return Ok(None) };
-    match file.try_lock() {
-        Ok(()) => Ok(Some(file)),
-        Err(TryLockError::WouldBlock) => Err(StoreError::Refused(format!(
-            "another sweep is writing to `{}`: choose another folder, or wait for it",
-            folder.display()
-        ))),
-        Err(TryLockError::Error(_)) => Ok(None),
-    }
 }
 
 /// The results of a sweep that is running.
 #[derive(Debug)]
 pub(super) struct PartStore {
-    folder: PathBuf,
+    folder: OutputFolder,
     file: File,
     length: u64,
-    /// The new lock, if the folder was deleted and recreated during the sweep.
-    lock: Option<File>,
     stretches: Vec<RowStretch>,
 }
 
@@ -216,20 +201,15 @@ impl PartStore {
     /// Starts a part file with the rows of `files`. Calls `take` for each row, and drops the row as
     /// a duplicate if the call returns false.
     pub(super) fn gather(
-        folder: &Path,
+        folder: &OutputFolder,
         header: &Header,
         locator: &Locator<'_>,
         files: impl Iterator<Item = PathBuf>,
         mut take: impl FnMut(Job, &Row) -> bool,
     ) -> Result<PartStore, StoreError> {
-        let file = create_part(folder)?;
-        let mut store = PartStore {
-            folder: folder.to_owned(),
-            file,
-            length: 0,
-            lock: None,
-            stretches: Vec::new(),
-        };
+        let file = folder.file(NEW_PART).create()?;
+        let mut store =
+            PartStore { folder: folder.clone(), file, length: 0, stretches: Vec::new() };
         store.write_line(&header.line())?;
         for path in files {
             let mut failed = None;
@@ -247,8 +227,7 @@ impl PartStore {
 
     /// Replaces the old part file. Call this only after all its rows have been copied.
     pub(super) fn publish_part(&self) -> Result<(), StoreError> {
-        let path = self.folder.join(PART);
-        fs::rename(self.folder.join(format!("{PART}.new")), &path).map_err(StoreError::io(&path))
+        Ok(self.folder.file(NEW_PART).rename(&self.folder.file(PART))?)
     }
 
     /// Recreates the part file if it was deleted. The rows are still readable through the open
@@ -258,10 +237,9 @@ impl PartStore {
         if path.exists() {
             return Ok(());
         }
-        if !self.folder.exists() {
-            self.lock = lock_folder(&self.folder)?;
-        }
-        let mut file = create_part(&self.folder)?;
+        // The whole folder may have been deleted, and the new one needs its own lock.
+        self.folder = self.folder.clone().lock()?;
+        let mut file = self.folder.file(NEW_PART).create()?;
         self.file
             .rewind()
             .and_then(|()| io::copy(&mut self.file, &mut file))
@@ -301,16 +279,12 @@ impl PartStore {
     pub(super) fn finish(mut self, header: &Header) -> Result<(), StoreError> {
         self.restore()?;
         self.stretches.sort();
-        let new = self.folder.join(format!("{RESULTS}.new"));
-        let path = self.folder.join(RESULTS);
-        self.copy_sorted(&new, header).map_err(StoreError::io(&new))?;
-        fs::rename(&new, &path).map_err(StoreError::io(&path))?;
-        let part = self.folder.join(PART);
-        fs::remove_file(&part).map_err(StoreError::io(&part))
+        self.folder.file(RESULTS).write_with(|file| self.copy_sorted(file, header))?;
+        Ok(self.folder.file(PART).remove()?)
     }
 
-    fn copy_sorted(&mut self, new: &Path, header: &Header) -> io::Result<()> {
-        let mut output = BufWriter::new(File::create(new)?);
+    fn copy_sorted(&mut self, file: &File, header: &Header) -> io::Result<()> {
+        let mut output = BufWriter::new(file);
         writeln!(output, "{}", header.line())?;
         for RowStretch { start, length, .. } in &self.stretches {
             self.file.seek(SeekFrom::Start(*start))?;
@@ -320,14 +294,6 @@ impl PartStore {
         }
         output.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
     }
-}
-
-/// Creates a part file under its temporary name.
-fn create_part(folder: &Path) -> Result<File, StoreError> {
-    fs::create_dir_all(folder).map_err(StoreError::io(folder))?;
-    let path = folder.join(format!("{PART}.new"));
-    let file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&path);
-    file.map_err(StoreError::io(&path))
 }
 
 /// Reads only the header of a results file.

@@ -17,8 +17,8 @@ fn options<'a>(fake: &'a Fake, folder: &Folder, jobs: usize) -> SweepOptions<'a>
         time_max: None,
         fail_fast: None,
         fatal_properties: &[],
-        out: Some(folder.path().to_owned()),
-        failures: folder.path().join("failures"),
+        out: Some(crate::OutputFolder::typed(folder.path())),
+        failures: crate::OutputFolder::typed(folder.path()).folder("failures"),
         resume: false,
         series: None,
         stop: &fake.stop,
@@ -469,18 +469,4 @@ fn a_run_that_does_not_end_is_given_up_and_not_made_again() {
     let resumed = SweepOptions { resume: true, ..hasty };
     assert_eq!(sweep(&plan, &fake, &resumed).unwrap().summary.unknown, 1);
     assert_eq!(fake.seeds().len(), before);
-}
-
-#[test]
-fn two_sweeps_do_not_share_a_folder() {
-    let fake = Fake::new(|_, _| (Verdict::Pass, ""));
-    let folder = Folder::new();
-    let plan = plan_of(vec![scenario("calm", json!({}))], 2);
-    let other = std::fs::File::open(folder.path()).unwrap();
-    other.lock().unwrap();
-    let refused = sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap_err().to_string();
-    assert!(refused.contains("another sweep is writing to"), "{refused}");
-    assert!(fake.seeds().is_empty(), "nothing has run");
-    drop(other);
-    sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
 }

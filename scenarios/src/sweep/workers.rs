@@ -1,7 +1,6 @@
 //! The threads of a sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,6 +15,7 @@ use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
 use super::turns::Turns;
+use crate::OutputFolder;
 use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport};
 use crate::load::{Criteria, Runner};
@@ -44,10 +44,10 @@ pub struct SweepOptions<'a> {
     pub fail_fast: Option<u64>,
     /// No new run starts after one has ended with one of these properties.
     pub fatal_properties: &'a [&'a str],
-    /// The results folder. If `None`, only failure files are written.
-    pub out: Option<PathBuf>,
+    /// The locked folder for results. If `None`, only failure files are written.
+    pub out: Option<OutputFolder>,
     /// The folder for failure files.
-    pub failures: PathBuf,
+    pub failures: OutputFolder,
     /// Completes the results that `out` already has.
     pub resume: bool,
     /// Adds series to all rows. Without it, only a sample of the rows in `out` has them.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 pub use seedbed_harness::files::{
-    expect_kind, read_failure, replace_file, save_failure, write_file,
+    expect_kind, failures_folder, read_failure, save_failure, write_file,
 };
 use seedbed_reports::results::{self, ReadError, Results};
 use seedbed_scenarios::format::FileKind;

@@ -15,10 +15,10 @@ use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::RunDigest;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput, TraceLevel, TraceWindow};
 use seedbed_scenarios::util::threads::parallel_for;
+use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::files::replace_file;
 use crate::program_failure::excerpt;
 use crate::reruns::Reruns;
 use crate::signals::STOP;
@@ -146,7 +146,7 @@ pub fn write_page(
     failure: &Failure,
 ) -> Result<(), CommandError> {
     let runs = explain_runs(testbed, program, path, failure)?;
-    replace_file(&path.with_extension("html"), page(&runs).as_bytes())
+    Ok(OutputFile::in_typed_folder(path).with_extension("html").write(page(&runs))?)
 }
 
 /// Whether `run` and `sweep` write the page of this failure automatically.
@@ -158,7 +158,7 @@ pub fn has_page(report: &FailureReport) -> bool {
 pub fn write_pages(
     testbed: &Testbed,
     console: &Console,
-    failures: &[(&Path, &FailureReport)],
+    failures: &[(&OutputFile, &FailureReport)],
     jobs: usize,
 ) {
     // A few pages at a time keep the memory small.
@@ -168,11 +168,11 @@ pub fn write_pages(
 }
 
 /// The path and the HTML of a page, or the reason why it could not be drawn.
-pub(crate) type DrawnPage = Result<(PathBuf, String), CommandError>;
+pub(crate) type DrawnPage = Result<(OutputFile, String), CommandError>;
 
 pub(crate) fn save_pages(console: &Console, pages: Vec<DrawnPage>) {
     for page in pages {
-        if let Err(error) = page.and_then(|(path, html)| replace_file(&path, html.as_bytes())) {
+        if let Err(error) = page.and_then(|(file, html)| Ok(file.write(html)?)) {
             console.report(error);
         }
     }
@@ -182,7 +182,7 @@ pub(crate) fn save_pages(console: &Console, pages: Vec<DrawnPage>) {
 pub(crate) fn draw_pages(
     testbed: &Testbed,
     console: &Console,
-    failures: &[(&Path, &FailureReport)],
+    failures: &[(&OutputFile, &FailureReport)],
     jobs: usize,
 ) -> Vec<DrawnPage> {
     if failures.is_empty() {
@@ -245,7 +245,7 @@ pub(crate) fn has_outline(output: &RunOutput) -> bool {
 /// beside that page. A long run is traced again, with fewer details.
 pub(crate) fn write_outline(
     testbed: &Testbed,
-    file: &Path,
+    file: &OutputFile,
     unit: &Unit,
     output: RunOutput,
     until_ns: Option<u64>,
@@ -257,12 +257,14 @@ pub(crate) fn write_outline(
         drop(output);
         trace_outline_until(testbed, unit, seed, until_ns)
     };
-    replace_file(file, page(std::slice::from_ref(&run)).as_bytes())?;
-    write_timeline(file.parent().unwrap_or(file), &run).map(drop)
+    file.write(page(std::slice::from_ref(&run)))?;
+    write_timeline(file.folder(), &run).map(drop)
 }
 
 /// Writes `timeline.svg`, `timeline.png` and `timeline.csv`.
-pub(crate) fn write_timeline(folder: &Path, run: &PageRun) -> Result<PlotFiles, CommandError> {
-    std::fs::create_dir_all(folder).map_err(CommandError::disk(folder))?;
-    plot_timeline(folder, &run.explained).map_err(|error| CommandError::new(Exit::Internal, error))
+pub(crate) fn write_timeline(
+    folder: &OutputFolder,
+    run: &PageRun,
+) -> Result<PlotFiles, CommandError> {
+    Ok(plot_timeline(folder, &run.explained)?)
 }

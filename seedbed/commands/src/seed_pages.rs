@@ -1,14 +1,13 @@
 //! Writes the pages of the runs that the page of a sweep names: the median and the worst ones.
 
-use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
 use seedbed_reports::results::{ExampleRun, Results};
 use seedbed_reports::sweep::example_runs;
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::explain::{Effort, explain_with};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::util::threads::parallel_for;
@@ -30,7 +29,7 @@ pub struct SeedPages<'a> {
 
 impl SeedPages<'_> {
     /// An error is reported, but does not change the verdict.
-    pub fn write(self, console: &Console, out: &Path, results: &Results) {
+    pub fn write(self, console: &Console, out: &OutputFolder, results: &Results) {
         let SeedPages { testbed, units, jobs } = self;
         let mut runs: Vec<(&Unit, ExampleRun)> = Vec::new();
         let mut events_left = EVENTS_MAX;
@@ -51,7 +50,7 @@ impl SeedPages<'_> {
             let (unit, run) = runs[index];
             // Ignore a panic here, because the panic hook has already printed it.
             if let Ok(Some(html)) = catch_unwind(AssertUnwindSafe(|| draw(testbed, unit, run))) {
-                let path = out.join(ExampleRun::FOLDER).join(run.page_name());
+                let path = out.folder(ExampleRun::FOLDER).file(run.page_name());
                 pages.lock().expect("no thread panics here").push(Ok((path, html)));
             }
             !STOP.load(Ordering::Relaxed)
@@ -73,12 +72,12 @@ fn draw(testbed: &Testbed, unit: &Unit, run: ExampleRun) -> Option<String> {
 }
 
 /// Removes the pages of an earlier sweep.
-pub fn discard(out: &Path) {
-    for entry in fs::read_dir(out.join(ExampleRun::FOLDER)).into_iter().flatten().flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
+pub fn discard(out: &OutputFolder) {
+    for file in out.folder(ExampleRun::FOLDER).files() {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
         if name.starts_with("seed-") && name.ends_with(".html") {
             // A page that stays does no harm, because its name has the digest of its run.
-            let _ = fs::remove_file(entry.path());
+            let _ = file.remove();
         }
     }
 }

@@ -2,21 +2,23 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use seedbed_scenarios::OutputFolder;
 
 use crate::CommandError;
 
-/// Creates `STORE/NAME/N` with the next free number, and points the link `STORE/latest` there.
-pub fn new_folder(store: &Path, name: &str) -> Result<PathBuf, CommandError> {
-    let parent = store.join(name);
-    fs::create_dir_all(&parent).map_err(CommandError::disk(&parent))?;
+/// Locks `STORE/NAME/N` with the next free number, and points the link `STORE/latest` there.
+pub fn new_folder(store: &OutputFolder, name: &str) -> Result<OutputFolder, CommandError> {
+    let parent = store.folder(name);
+    parent.create()?;
     let mut number = 1;
     loop {
-        let folder = parent.join(number.to_string());
-        match fs::create_dir(&folder) {
+        let folder = parent.folder(number.to_string());
+        match fs::create_dir(&*folder) {
             Ok(()) => {
                 point_latest_to(store, &Path::new(name).join(number.to_string()));
-                return Ok(folder);
+                return Ok(folder.lock()?);
             }
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
             Err(error) => return Err(CommandError::disk(&folder)(error)),

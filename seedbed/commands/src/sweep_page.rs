@@ -8,11 +8,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use seedbed_reports::results::Results;
 use seedbed_reports::sweep::{FailureLinks, page};
 use seedbed_reports::{plot_panels, plots};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
 
-use crate::files::{read_results, replace_file, write_file};
+use crate::files::read_results;
 use crate::seed_pages::SeedPages;
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{permissions, shell_path};
@@ -25,14 +26,14 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 /// complete, also draws a study's picture. An error is reported, but does not change the verdict.
 pub fn write_index(
     console: &Console,
-    out: &Path,
+    out: &OutputFolder,
     overview: Overview<'_>,
     problems: &SweepProblems,
     is_complete: bool,
     seed_pages: Option<SeedPages<'_>>,
 ) {
-    let file = out.join("index.html");
-    let written = read_results(&[out.to_owned()]).and_then(|mut results| {
+    let file = out.file("index.html");
+    let written = read_results(&[out.to_path_buf()]).and_then(|mut results| {
         results.sources[0].problems = problems.for_page();
         if is_complete {
             draw_study(console, out, &results);
@@ -40,13 +41,13 @@ pub fn write_index(
         if let Some(seed_pages) = seed_pages {
             seed_pages.write(console, out, &results);
         }
-        write(console, &file, &results, &[Some(overview)], &[])
+        Ok(file.write(draw(console, &file, &results, &[Some(overview)], &[])?)?)
     });
     match written {
         Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
         Err(error) => {
             // Remove any page left by an earlier, partial sweep, because its verdicts are stale.
-            let _ = fs::remove_file(&file);
+            let _ = file.remove();
             if let CommandError::Other(_, why) = error {
                 console.print_stderr(&format!("warning: saved the results, but no page: {why}\n"));
             }
@@ -63,7 +64,7 @@ pub fn describe_study(results: &Results, wanted: &[String]) -> String {
     text
 }
 
-fn draw_study(console: &Console, out: &Path, results: &Results) {
+fn draw_study(console: &Console, out: &OutputFolder, results: &Results) {
     for (name, panels) in plots::pictures(results, &[]) {
         match plot_panels(out, &name, &panels) {
             Ok(written) if written.files.is_empty() => {
@@ -81,21 +82,20 @@ fn draw_study(console: &Console, out: &Path, results: &Results) {
     }
 }
 
-/// Writes the page of `results` to `file`. See [`page`] for the other arguments.
-pub fn write(
+/// The page of `results`, with links that start at `file`. See [`page`] for the other arguments.
+pub fn draw(
     console: &Console,
     file: &Path,
     results: &Results,
     overviews: &[Option<Overview<'_>>],
     wanted: &[String],
-) -> Result<(), CommandError> {
+) -> Result<String, CommandError> {
     let folder = file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
     let folder = fs::create_dir_all(folder).and_then(|()| folder.canonicalize());
     let folder = folder.map_err(CommandError::disk(file))?;
     let links = |failure: &Path| links_of(&console.program, &folder, failure);
     let url = |page: &Path| Some(relative_url(&folder, &page.canonicalize().ok()?));
-    let write = if file.ends_with("index.html") { replace_file } else { write_file };
-    write(file, page(results, overviews, wanted, &links, &url).as_bytes())
+    Ok(page(results, overviews, wanted, &links, &url))
 }
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {

@@ -5,10 +5,10 @@ use std::{env, fs};
 
 use clap::Args;
 use seedbed_commands::commands::sweep::{FrontEndOptions, SweepArgs};
-use seedbed_commands::files::write_file;
 use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, with_note};
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
@@ -105,10 +105,11 @@ impl TestArgs {
 
         let file = self.save_scenario(&folder, &unit)?;
         announce(console, &application, &file);
-        let output = OutputFlags { out: Some(folder), ..self.output };
+        let output = OutputFlags { out: Some(folder.to_path_buf()), ..self.output };
         let mut sweep = SweepArgs::of_files(vec![file], many, output, self.verbose);
         sweep.resume = self.resume;
         sweep.front_end = FrontEndOptions {
+            folder: Some(folder),
             fatal_properties: START_FAILURES,
             hides_protocol: true,
             finished_run,
@@ -142,35 +143,36 @@ impl TestArgs {
         }
     }
 
-    fn save_scenario(&self, folder: &Path, unit: &Unit) -> Result<PathBuf, CommandError> {
-        let (file, text) = (folder.join(SCENARIO_FILE), text_of(&unit.json));
+    fn save_scenario(&self, folder: &OutputFolder, unit: &Unit) -> Result<PathBuf, CommandError> {
+        let (file, text) = (folder.file(SCENARIO_FILE), text_of(&unit.json));
         if !self.resume {
-            write_file(&file, text.as_bytes())?;
+            file.write(text)?;
         } else if !read_regular(&file).is_ok_and(|old| old == text.as_bytes()) {
             let message =
                 format!("{} has no results of this test: omit --resume", folder.display());
             return Err(CommandError::usage(message));
         }
-        Ok(file)
+        Ok(file.to_path_buf())
     }
 
-    fn claim_folder(&self) -> Result<PathBuf, CommandError> {
+    fn claim_folder(&self) -> Result<OutputFolder, CommandError> {
+        let store = OutputFolder::default().folder(STORE);
         if self.resume {
-            let latest = fs::read_link(Path::new(STORE).join("latest")).unwrap_or_default();
-            return Ok(self.output.out.clone().unwrap_or_else(|| Path::new(STORE).join(latest)));
+            let latest = store.folder(fs::read_link(store.join("latest")).unwrap_or_default());
+            return Ok(self.output.out.as_ref().map_or(latest, OutputFolder::typed).lock()?);
         }
         self.output.claim_files(&self.many.junit.file)?;
         if let Some(folder) = &self.output.out {
             self.output.claim_sweep_folder(folder)?;
             self.output.claim_files([&folder.join(SCENARIO_FILE)])?;
-            return Ok(folder.clone());
+            return Ok(OutputFolder::typed(folder).lock()?);
         }
-        // Results may have secrets, and images are large.
-        let ignore_file = Path::new(STORE).join(".gitignore");
+        // Logs may have secrets, and images are large.
+        let ignore_file = store.file(".gitignore");
         if ignore_file.symlink_metadata().is_err() {
-            write_file(&ignore_file, b"*\n")?;
+            ignore_file.write("*\n")?;
         }
-        store::new_folder(Path::new(STORE), "results")
+        store::new_folder(&store, "results")
     }
 }
 

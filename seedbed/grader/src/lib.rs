@@ -116,7 +116,7 @@ impl GradeArgs {
             console,
             solution: &solution,
             many: &self.many,
-            output: &self.output,
+            out: self.output.lock_folder()?,
             times: self.times.get(),
         };
         let marks = grader.grade(&lab)?;

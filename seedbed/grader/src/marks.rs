@@ -4,9 +4,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-use seedbed_commands::files::replace_file;
+use seedbed_commands::files::write_file;
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::util::text::count_of;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -236,18 +237,18 @@ impl Marks {
     pub fn publish(
         &self,
         console: &Console,
-        out: Option<&Path>,
+        out: Option<&OutputFolder>,
         junit: Option<&Path>,
     ) -> Result<(), CommandError> {
         console.print_result(|| self.to_json(), || self.describe_parts());
         let Score { points, points_max } = Score::of(self.tests());
         console.conclude(format!("score {points} of {points_max}"));
         if let Some(out) = out {
-            replace_file(&out.join("marks.json"), format!("{:#}\n", self.to_json()).as_bytes())?;
+            out.file("marks.json").write(format!("{:#}\n", self.to_json()))?;
         }
         let Some(path) = junit else { return Ok(()) };
         let text = self.to_junit().map_err(CommandError::disk(path))?;
-        replace_file(path, text.as_bytes())
+        write_file(path, text.as_bytes())
     }
 
     /// The score of each part, on one line.

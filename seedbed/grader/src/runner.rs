@@ -5,12 +5,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use indicatif::ProgressBar;
-use seedbed_commands::flags::{ManyRunsFlags, OutputFlags};
+use seedbed_commands::files::failures_folder;
+use seedbed_commands::flags::ManyRunsFlags;
 use seedbed_commands::pages::{has_page, write_pages};
 use seedbed_commands::progress::new_bar;
 use seedbed_commands::signals::STOP;
 use seedbed_commands::text::replay_command;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::sweep::{
     ActiveRun, Progress, Seeds, Shard, SweepEnd, SweepObserver, SweepOptions, SweepOutcome,
     SweepPlan, SweepSettings, WrittenFailure, header_of, run_sweep,
@@ -36,7 +38,7 @@ pub struct Grader<'a> {
     pub console: &'a Console,
     pub solution: &'a Solution,
     pub many: &'a ManyRunsFlags,
-    pub output: &'a OutputFlags,
+    pub out: Option<OutputFolder>,
     /// The factor on the number of seeds.
     pub times: u64,
 }
@@ -64,7 +66,7 @@ impl Grader<'_> {
 
     /// Prints the score, and writes the files that the command line asks for.
     pub fn publish(&self, marks: &Marks) -> Result<(), CommandError> {
-        marks.publish(self.console, self.output.out.as_deref(), self.many.junit.file.as_deref())
+        marks.publish(self.console, self.out.as_ref(), self.many.junit.file.as_deref())
     }
 
     fn seeds_of(&self, test: &LabTest) -> Result<Seeds, CommandError> {
@@ -118,7 +120,7 @@ impl Grader<'_> {
             fail_fast: self.many.fail_fast,
             fatal_properties: &[],
             out: None,
-            failures: self.output.failures_folder(),
+            failures: failures_folder(self.out.as_ref()),
             resume: false,
             series: None,
             stop: &STOP,
@@ -174,14 +176,14 @@ impl Grader<'_> {
         let (path, failure) = (&written.path, &written.report.failure);
         let page = (is_new && has_page(&written.report)).then(|| {
             write_pages(self.testbed, self.console, &[(path, &written.report)], 1);
-            path.with_extension("html")
+            path.with_extension("html").to_path_buf()
         });
         TestProblem {
             property: failure.property.clone(),
             rule: self.rule_of(&failure.property).unwrap_or(&test.rule).to_owned(),
             message: without_script_path(&failure.message).to_owned(),
             seed: failure.seed.to_string(),
-            file: Some(path.clone()),
+            file: Some(path.to_path_buf()),
             page,
             replay: Some(replay_command(self.console, path)),
             is_repeated: !is_new,

@@ -56,11 +56,22 @@ impl From<Errors> for CommandError {
     }
 }
 
+/// For the errors of an `OutputFolder`, which name their path.
+impl From<io::Error> for CommandError {
+    fn from(error: io::Error) -> CommandError {
+        match error.kind() {
+            io::ErrorKind::InvalidInput | io::ErrorKind::ResourceBusy => CommandError::usage(error),
+            _ => CommandError::new(Exit::Internal, error),
+        }
+    }
+}
+
 impl From<StoreError> for CommandError {
     fn from(error: StoreError) -> CommandError {
-        let exit = match &error {
-            StoreError::Io { error, .. } => Exit::of_unreadable_file(error),
-            StoreError::Other(_) | StoreError::Stopped(_) => Exit::Internal,
+        let exit = match error {
+            StoreError::Io { ref error, .. } => Exit::of_unreadable_file(error),
+            StoreError::Other(error) => return error.into(),
+            StoreError::Stopped(_) => Exit::Internal,
             StoreError::Damaged(_) => Exit::BadFile,
             StoreError::Refused(_) => Exit::CommandLine,
         };

@@ -1,11 +1,12 @@
 //! Reads and writes single files, with errors that say what to do.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::sweep::{holds_results, unclaimed_path, write_failure};
+use seedbed_scenarios::{OutputFile, OutputFolder};
 
 use crate::{CommandError, Exit};
 
@@ -45,7 +46,11 @@ pub fn read_failure(path: &Path) -> Result<Failure, CommandError> {
 
 /// Writes a failure file to a folder, and returns its path. An error begins with the failure, so
 /// that a full disk cannot hide it.
-pub fn save_failure(folder: &Path, stem: &str, failure: &Failure) -> Result<PathBuf, CommandError> {
+pub fn save_failure(
+    folder: &OutputFolder,
+    stem: &str,
+    failure: &Failure,
+) -> Result<OutputFile, CommandError> {
     let path = unclaimed_path(folder, stem, failure);
     let Err(error) = write_failure(&path, failure) else { return Ok(path) };
     let Failure { seed, property, message, .. } = failure;
@@ -54,7 +59,8 @@ pub fn save_failure(folder: &Path, stem: &str, failure: &Failure) -> Result<Path
     Err(CommandError::new(Exit::Internal, text))
 }
 
-/// Writes a file, and creates its folder if necessary.
+/// Writes to a path that the user has typed in full. It may be a link, a pipe or a device. All
+/// other files need an [`OutputFolder`].
 pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
     let folder = path.parent().unwrap_or(Path::new(""));
     fs::create_dir_all(folder)
@@ -62,11 +68,7 @@ pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
         .map_err(CommandError::disk(path))
 }
 
-/// Writes a file whose name the user did not choose. Replaces an existing symlink instead of
-/// following it, so that an untrusted folder cannot redirect the write.
-pub fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
-    if path.is_symlink() {
-        fs::remove_file(path).map_err(CommandError::disk(path))?;
-    }
-    write_file(path, bytes)
+/// The folder for failure files: in the folder for results, or else in the working directory.
+pub fn failures_folder(out: Option<&OutputFolder>) -> OutputFolder {
+    out.cloned().unwrap_or_default().folder("failures")
 }

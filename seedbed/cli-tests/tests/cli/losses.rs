@@ -54,7 +54,7 @@ fn two_sweeps_in_one_folder_are_refused() {
     first.kill().unwrap();
     first.wait().unwrap();
     assert_eq!(second.code, 2, "{}", second.stderr);
-    assert!(second.stderr.contains("another sweep is writing to `out`"), "{}", second.stderr);
+    assert!(second.stderr.contains("another command is writing to `out`"), "{}", second.stderr);
 }
 
 fn wait_for(lab: &TestDir, file: &str) {

@@ -232,7 +232,7 @@ impl GlomersArgs {
         let folder = self.sweep.claim_folder(console, "glomers")?;
         let mut files = Vec::new();
         for (stem, scenario) in &scenarios {
-            files.push(write_scenario(&folder.join("scenarios"), stem, scenario)?);
+            files.push(write_scenario(&folder.folder("scenarios"), stem, scenario)?);
         }
         let SweepResult { exit, rows } = self.sweep.run(testbed, console, &files, &folder)?;
 

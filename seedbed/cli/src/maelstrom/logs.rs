@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::Path;
 
 use clap::Args;
 use seedbed::prelude::{NodeId, OpId};
-use seedbed_commands::files::write_file;
 use seedbed_commands::{CommandError, Console, Testbed};
 use seedbed_reports::align_columns;
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::TraceKind;
@@ -37,7 +36,7 @@ impl LogOptions {
         console: &Console,
         unit: &Unit,
         seed: u64,
-        folder: &Path,
+        folder: &OutputFolder,
     ) -> Result<String, CommandError> {
         let options =
             RunOptions { trace: TraceLevel::Full, history: true, ..RunOptions::default() };
@@ -73,10 +72,10 @@ impl LogOptions {
             }
         }
         for (node, log) in node_logs {
-            write_file(&folder.join(format!("node-logs/{node}.log")), log.as_bytes())?;
+            folder.file(format!("node-logs/{node}.log")).write(log)?;
         }
-        write_file(&folder.join("messages.log"), messages.as_bytes())?;
-        write_file(&folder.join("history.jsonl"), output.history.unwrap_or_default().as_bytes())?;
+        folder.file("messages.log").write(messages)?;
+        folder.file("history.jsonl").write(output.history.unwrap_or_default())?;
         Ok(count_requests(&lines))
     }
 }

@@ -12,12 +12,12 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use seedbed_commands::commands::doctor;
 use seedbed_commands::commands::sweep::SweepArgs;
-use seedbed_commands::files::write_file;
 use seedbed_commands::flags::{
     ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, command_of, find_program, with_note,
 };
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, ProgramInfo, Testbed, store};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::sweep::{Row, read_rows};
 use serde_json::Value;
@@ -111,10 +111,14 @@ impl TestArgs {
     }
 }
 
-fn write_scenario(folder: &Path, stem: &str, scenario: &Value) -> Result<PathBuf, CommandError> {
-    let file = folder.join(format!("{stem}.json"));
-    write_file(&file, text_of(scenario).as_bytes())?;
-    Ok(file)
+fn write_scenario(
+    folder: &OutputFolder,
+    stem: &str,
+    scenario: &Value,
+) -> Result<PathBuf, CommandError> {
+    let file = folder.file(format!("{stem}.json"));
+    file.write(text_of(scenario))?;
+    Ok(file.to_path_buf())
 }
 
 /// The options that `maelstrom` passes on to `sweep`.
@@ -141,15 +145,15 @@ struct SweepResult {
 
 impl SweepOptions {
     /// Checks the options, and returns the folder for the results of the test `name`.
-    fn claim_folder(&self, console: &Console, name: &str) -> Result<PathBuf, CommandError> {
+    fn claim_folder(&self, console: &Console, name: &str) -> Result<OutputFolder, CommandError> {
         self.verbose.check(console)?;
         self.many.chosen_seeds()?;
         self.output.claim_files(&self.many.junit.file)?;
         let Some(folder) = &self.output.out else {
-            return store::new_folder(Path::new("store"), name);
+            return store::new_folder(&OutputFolder::default().folder("store"), name);
         };
         self.output.claim_folder(folder)?;
-        Ok(folder.clone())
+        Ok(OutputFolder::typed(folder).lock()?)
     }
 
     /// Sweeps scenario files that already have the settings of `--set`.
@@ -158,10 +162,12 @@ impl SweepOptions {
         testbed: &Testbed,
         console: &Console,
         files: &[PathBuf],
-        folder: &Path,
+        folder: &OutputFolder,
     ) -> Result<SweepResult, CommandError> {
-        let output = OutputFlags { out: Some(folder.to_owned()), ..self.output };
-        let sweep = SweepArgs::of_files(files.to_vec(), self.many.clone(), output, self.verbose);
+        let output = OutputFlags { out: Some(folder.to_path_buf()), ..self.output };
+        let mut sweep =
+            SweepArgs::of_files(files.to_vec(), self.many.clone(), output, self.verbose);
+        sweep.front_end.folder = Some(folder.clone());
         let exit = sweep.execute(testbed, console)?;
         let mut rows = Vec::new();
         read_rows(&folder.join("results.jsonl"), |row| {

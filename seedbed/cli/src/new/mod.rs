@@ -13,11 +13,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed::protocols::FAMILIES;
-use seedbed_commands::files::write_file;
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_grader::LabName;
 use seedbed_scenarios::format::names::suggest;
+use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde_json::json;
 
 use labs::Language;
@@ -212,10 +212,10 @@ impl NewArgs {
 
     /// Writes all files or none. A half-written folder would make the next attempt fail.
     fn write_all(&self, files: &[PackageFile]) -> Result<(), CommandError> {
-        let folder = self.folder();
+        let folder = OutputFolder::typed(self.folder());
         let existed = folder.exists();
         for (path, text) in files {
-            if let Err(error) = write_new_file(&folder.join(path), text) {
+            if let Err(error) = write_new_file(&folder.file(path), text) {
                 self.remove_all(files, existed);
                 return Err(error);
             }
@@ -367,13 +367,13 @@ fn folder_of(family: &str) -> String {
 }
 
 /// A file that begins with `#!` becomes executable.
-fn write_new_file(path: &Path, text: &str) -> Result<(), CommandError> {
-    write_file(path, text.as_bytes())?;
+fn write_new_file(file: &OutputFile, text: &str) -> Result<(), CommandError> {
+    file.write(text)?;
     #[cfg(unix)]
     if text.starts_with("#!/") {
         use std::os::unix::fs::PermissionsExt;
         let executable = fs::Permissions::from_mode(0o755);
-        fs::set_permissions(path, executable).map_err(CommandError::disk(path))?;
+        fs::set_permissions(&**file, executable).map_err(CommandError::disk(file))?;
     }
     Ok(())
 }

@@ -9,12 +9,12 @@ use clap::Args;
 use clap::builder::Resettable;
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
+use seedbed_scenarios::OutputFile;
 use seedbed_scenarios::format::Files;
 use seedbed_scenarios::load::library::Library;
 use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
-use crate::files::replace_file;
 use crate::flags::{OutputFlags, with_note};
 use crate::text::shell_path;
 use crate::{CommandError, Console, Exit, Testbed};
@@ -68,7 +68,7 @@ impl CopyArgs {
         };
         self.output.claim_files(files.iter().map(|file| &file.path))?;
         for file in &files {
-            replace_file(&file.path, file.text.as_bytes())?;
+            OutputFile::in_typed_folder(&file.path).write(&file.text)?;
         }
         let paths: Vec<String> = files.iter().map(|file| file.path.display().to_string()).collect();
         let (program, target) = (&console.program, shell_path(&target));

@@ -1,7 +1,6 @@
 //! `run --crash-points`: repeats a run with a crash at each of its points.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use clap::{Arg, Args};
@@ -14,7 +13,7 @@ use seedbed_scenarios::util::text::count_of;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::files::save_failure;
+use crate::files::{failures_folder, save_failure};
 use crate::flags::{JobsFlag, TimeLimitFlag, with_note};
 use crate::pages::write_pages;
 use crate::progress::new_bar;
@@ -191,7 +190,7 @@ fn report_failures(
         let (case, record) = group[0];
         let unit = points.unit_of(case);
         let (_, report) = trace_failure(testbed, &unit, record.seed, &build);
-        let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;
+        let path = save_failure(&failures_folder(None), &unit.file_stem, &report.failure)?;
         write_pages(testbed, console, &[(&path, &report)], 1);
         text += &failure_block(console, &report, &unit.scenario.name, None, &path);
         let crashes = describe_case(case);

@@ -1,10 +1,11 @@
 //! `merge`: joins the results of a sweep's shards.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use seedbed_harness::machine::cores;
 use seedbed_reports::results::Results;
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::sweep::{
     MergeOutcome, Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge,
     peek_header,
@@ -45,12 +46,12 @@ pub struct MergeArgs {
 
 impl MergeArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let out = self.claim_outputs()?;
+        let out = &self.claim_outputs()?;
         let merged = merge(&self.shards, out)?;
         let results = Results::of_sweep(&peek_header(&out.join("results.jsonl"))?, &merged.summary);
         if merged.missing.is_none() && results.sources[0].study.is_some() {
             // The summary has only rounded values.
-            console.print_aside(&describe_study(&read_results(&[out.to_owned()])?, &[]));
+            console.print_aside(&describe_study(&read_results(&[out.to_path_buf()])?, &[]));
         }
         console.print(&match console.format {
             Format::Json => merged.summary.to_text(),
@@ -112,19 +113,22 @@ impl MergeArgs {
 
     /// Checks that the merge may write its files, and returns the folder of `--out`. Even
     /// `--overwrite` keeps the runs of the same sweep, because their shard may no longer exist.
-    fn claim_outputs(&self) -> Result<&Path, CommandError> {
+    fn claim_outputs(&self) -> Result<OutputFolder, CommandError> {
         let out = self.output.out.as_deref().expect("clap requires --out");
         self.output.claim_files(&self.junit.file)?;
         if !holds_results(out) {
             self.output.claim_sweep_folder(out)?;
-        } else if holds_other_sweep(&self.shards, out)? {
+        }
+        let is_of_other_sweep = holds_other_sweep(&self.shards, out)?;
+        let out = OutputFolder::typed(out).lock()?;
+        if is_of_other_sweep {
             if !self.output.overwrite {
                 return Err(CommandError::usage(format!(
                     "`{}` has results of another sweep: name another folder, or add --overwrite",
                     out.display()
                 )));
             }
-            discard_results(out)?;
+            discard_results(&out)?;
         }
         Ok(out)
     }

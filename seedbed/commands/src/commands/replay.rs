@@ -16,7 +16,7 @@ use seedbed_scenarios::sweep::trace_failure;
 use serde_json::json;
 
 use super::run::exit_of;
-use crate::files::{save_failure, write_file};
+use crate::files::{failures_folder, save_failure, write_file};
 use crate::filters;
 use crate::flags::{
     JobsFlag, NamedRun, OUTPUT, OneRunArgs, OutputFlags, StoredFailure, TraceFlags, with_note,
@@ -182,7 +182,7 @@ impl ReplayArgs {
         drop(bar);
         if let Some(found) = records.last().filter(|record| record.reproduces(&failure.property)) {
             let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
-            let path = save_failure(Path::new("failures"), &unit.file_stem, &report.failure)?;
+            let path = save_failure(&failures_folder(None), &unit.file_stem, &report.failure)?;
             write_pages(testbed, console, &[(&path, &report)], 1);
             let block = failure_block(console, &report, &unit.scenario.name, None, &path);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));

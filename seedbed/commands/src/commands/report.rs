@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use clap::Args;
 use seedbed_reports::failure::{PageRun, page, picture};
 use seedbed_reports::plots::StudyTable;
 use seedbed_reports::{PlotFiles, plot, plot_panels, plots, results};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::TraceFile;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
@@ -162,7 +163,7 @@ impl ReportArgs {
         let mut text: String = lines.collect();
         let mut json = json!({ "html": files.html, "svg": files.svg });
         if let Some(folder) = &files.plots {
-            let timeline = write_timeline(folder, &runs[0])?;
+            let timeline = write_timeline(&OutputFolder::typed(folder).lock()?, &runs[0])?;
             text += &line_of(folder, &timeline);
             json["timeline"] = json!(timeline.files);
         }
@@ -201,7 +202,7 @@ impl ReportArgs {
             return Ok(Exit::Success);
         };
         let (figures, hints) = plots::figures(&results, &self.scenario);
-        fs::create_dir_all(folder).map_err(CommandError::disk(folder))?;
+        let folder = &OutputFolder::typed(folder).lock()?;
         let pictures = plots::pictures(&results, &self.scenario);
         let pictures = pictures.iter().map(|(name, panels)| plot_panels(folder, name, panels));
         let written = pictures.chain(figures.iter().map(|figure| plot(folder, figure)));
@@ -243,7 +244,9 @@ impl ReportArgs {
         let overviews = counted.iter().map(|counted| {
             counted.as_ref().map(|(tallies, verdicts)| Overview { tallies, verdicts })
         });
-        sweep_page::write(console, file, results, &overviews.collect::<Vec<_>>(), &self.scenario)
+        let overviews = Vec::from_iter(overviews);
+        let html = sweep_page::draw(console, file, results, &overviews, &self.scenario)?;
+        write_file(file, html.as_bytes())
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use seedbed_reports::align_columns;
+use seedbed_scenarios::OutputFile;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::shrink::{
     Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
@@ -153,9 +154,7 @@ fn is_unfinished(output: &Path) -> bool {
 
 /// Writes a file atomically.
 fn write(path: &Path, text: &str) -> Result<(), CommandError> {
-    let part = path.with_extension("part");
-    crate::files::replace_file(&part, text.as_bytes())?;
-    fs::rename(&part, path).map_err(CommandError::disk(path))
+    Ok(OutputFile::in_typed_folder(path).write(text)?)
 }
 
 fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &Console) -> String {

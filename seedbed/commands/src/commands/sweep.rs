@@ -19,11 +19,13 @@ use seedbed_scenarios::sweep::{
     read_header, read_rows, run_sweep,
 };
 use seedbed_scenarios::util::canonical;
+use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde_json::json;
 
 use super::sweep_request::SweepRequest;
 use super::{determinism, sweep_text};
 use crate::campaign::Campaign;
+use crate::files::failures_folder;
 use crate::flags::{
     ManyRunsFlags, OUTPUT, OutputFlags, ReachedFlag, ScenarioOverrides, SeriesFlags, VerboseFlag,
     with_note,
@@ -105,6 +107,8 @@ pub struct SweepArgs {
 /// The options of a sweep that have no flag.
 #[derive(Debug, Default)]
 pub struct FrontEndOptions {
+    /// The folder `--out`, if the command has locked it already.
+    pub folder: Option<OutputFolder>,
     /// See [`SweepOptions::fatal_properties`].
     pub fatal_properties: &'static [&'static str],
     /// Omits the measures, invariants and milestones, which concern the author of a protocol.
@@ -162,7 +166,7 @@ impl SweepArgs {
                 "some files are invalid; their errors follow after the valid files have run\n",
             );
         }
-        let options = self.options();
+        let options = self.options()?;
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let reporter = Reporter::new(console, plan.total);
         let limited = testbed.with_permissions_of(&plan.units);
@@ -173,7 +177,7 @@ impl SweepArgs {
             canary::check(testbed)?;
         }
         self.warn_of_wider_bins(&plan, console);
-        self.discard_overwritten()?;
+        self.discard_overwritten(&options)?;
         let runs = ReusingRunner::new(testbed, self.front_end.finished_run.as_deref());
         let mut outcome =
             run_sweep(&plan, &header, &build, &runs, &options, &reporter, self.check_determinism)?;
@@ -197,7 +201,7 @@ impl SweepArgs {
         }
         // Write these pages last. If a CI job is killed meanwhile, the results are already out.
         if outcome.write_error.is_none() {
-            self.write_other_pages(testbed, console, &plan, &outcome, &problems);
+            self.write_other_pages(testbed, console, &plan, &outcome, &problems, &options);
         }
         let exit = problems.conclude(console, &outcome.verdicts, &outcome.summary);
         conclude_with_defaults(console, &plan.units);
@@ -211,7 +215,7 @@ impl SweepArgs {
     fn check_outputs(&self, console: &Console) -> Result<(), CommandError> {
         self.verbose.check(console)?;
         match &self.output.out {
-            // `run_sweep` examines earlier results itself, while it locks their folder.
+            // `run_sweep` examines earlier results itself, once their folder is locked.
             Some(out) if holds_results(out) && !self.output.overwrite => {
                 // A resumed sweep completes the report of its first part.
                 let has_report = self.many.junit.file.as_deref().is_some_and(is_report);
@@ -225,8 +229,8 @@ impl SweepArgs {
         self.output.claim_files(&self.many.junit.file)
     }
 
-    fn discard_overwritten(&self) -> Result<(), CommandError> {
-        if let Some(out) = self.output.out.as_ref().filter(|_| self.output.overwrite) {
+    fn discard_overwritten(&self, options: &SweepOptions<'_>) -> Result<(), CommandError> {
+        if let Some(out) = options.out.as_ref().filter(|_| self.output.overwrite) {
             discard_results(out)?;
             seed_pages::discard(out);
         }
@@ -270,12 +274,13 @@ impl SweepArgs {
         plan: &SweepPlan,
         outcome: &SweepOutcome,
         problems: &SweepProblems,
+        options: &SweepOptions<'_>,
     ) {
         let (units, jobs) = (&plan.units, self.many.jobs.get());
         let mut failures = failures_with_pages(plan, outcome);
         failures.retain(|(_, report)| report.failure.external.is_none());
         write_pages(testbed, console, &failures, jobs);
-        let Some(out) = &self.output.out else { return };
+        let Some(out) = &options.out else { return };
         let is_complete = is_complete(plan, outcome);
         // Each page repeats a run, which takes seconds for a sandboxed program.
         let has_time = is_complete
@@ -423,19 +428,23 @@ impl SweepArgs {
         }
     }
 
-    fn options(&self) -> SweepOptions<'static> {
-        SweepOptions {
+    fn options(&self) -> Result<SweepOptions<'static>, CommandError> {
+        let out = match &self.front_end.folder {
+            Some(locked) => Some(locked.clone()),
+            None => self.output.lock_folder()?,
+        };
+        Ok(SweepOptions {
             jobs: self.many.jobs.get(),
             time_max: self.many.time_limit.get(),
             fail_fast: self.many.fail_fast,
             fatal_properties: self.front_end.fatal_properties,
-            failures: self.output.failures_folder(),
-            out: self.output.out.clone(),
+            failures: failures_folder(out.as_ref()),
+            out,
             resume: self.resume,
             series: self.series.options(),
             stop: &STOP,
             patience: self.stuck_after.map_or(DEFAULT_STUCK_AFTER, Nanos::duration),
-        }
+        })
     }
 }
 
@@ -443,13 +452,13 @@ impl SweepArgs {
 fn failures_with_pages<'a>(
     plan: &'a SweepPlan,
     outcome: &'a SweepOutcome,
-) -> Vec<(&'a Path, &'a FailureReport)> {
+) -> Vec<(&'a OutputFile, &'a FailureReport)> {
     let groups = outcome.summary.signatures.iter();
     let shown = groups.filter_map(|group| representative(plan, outcome, &group.signature));
     // If the time is up, skip the pages of expected failures, such as planted bugs.
     let shown =
         shown.filter(|failure| outcome.ended != SweepEnd::TimeUp || is_unexpected(plan, failure));
-    shown.map(|written| (written.path.as_path(), &written.report)).collect()
+    shown.map(|written| (&written.path, &written.report)).collect()
 }
 
 /// Whether all seeds of all shards have run.

@@ -10,7 +10,7 @@ use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
 use super::{SCENARIO, ScenarioOverrides, Selection};
-use crate::files::{read_failure, save_failure};
+use crate::files::{failures_folder, read_failure, save_failure};
 use crate::filters;
 use crate::pages::write_pages;
 use crate::text::{describe_other_result, shell_path, shell_word};
@@ -188,9 +188,9 @@ impl NamedRun {
             );
             return Err(CommandError::new(Exit::Unproven, message));
         }
-        let path = save_failure(Path::new("failures"), &self.unit.file_stem, &report.failure)?;
+        let path = save_failure(&failures_folder(None), &self.unit.file_stem, &report.failure)?;
         console.print_stderr(&format!("saved the failure in {}\n", shell_path(&path)));
         write_pages(testbed, console, &[(&path, &report)], 1);
-        Ok(StoredFailure { path, failure: report.failure })
+        Ok(StoredFailure { path: path.to_path_buf(), failure: report.failure })
     }
 }

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::SeriesOptions;
 
@@ -109,9 +110,9 @@ impl OutputFlags {
         }
     }
 
-    /// The folder for failure files, if `--out` names a folder or is absent.
-    pub fn failures_folder(&self) -> PathBuf {
-        self.out.clone().unwrap_or_default().join("failures")
+    /// Locks the folder `--out`.
+    pub fn lock_folder(&self) -> Result<Option<OutputFolder>, CommandError> {
+        Ok(self.out.as_ref().map(|path| OutputFolder::typed(path).lock()).transpose()?)
     }
 }
 

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::Failure;
 
 use crate::CommandError;
@@ -47,8 +48,11 @@ impl LockedFolder {
     pub(super) fn open() -> Result<LockedFolder, CommandError> {
         // The lock needs a file that no writer replaces, and that git accepts.
         let path = Path::new(FOLDER).join(".gitignore");
+        OutputFolder::default().folder(FOLDER).create()?;
+        if path.is_symlink() {
+            OutputFolder::default().file(&path).remove()?;
+        }
         let lock = || {
-            fs::create_dir_all(FOLDER)?;
             if let Ok(mut new) = File::create_new(&path) {
                 new.write_all(b"*.new\n*.html\n")?;
             }
@@ -77,15 +81,9 @@ impl LockedFolder {
     pub(super) fn write(&self, path: &Path, mut entry: Failure) -> Result<(), CommandError> {
         entry.checkpoints.clear();
         entry.tail.clear();
-        let draft = path.with_extension("new");
-        // An interrupted writer may have left its draft. `create_new` follows no link.
-        let _ = fs::remove_file(&draft);
-        let replace = || {
-            let mut file = File::create_new(&draft)?;
+        Ok(OutputFolder::default().file(path).write_with(|file| {
             file.write_all(entry.to_text().as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&draft, path)
-        };
-        replace().map_err(CommandError::disk(path))
+            file.sync_all()
+        })?)
     }
 }

@@ -3,6 +3,7 @@
 use std::env;
 use std::path::Path;
 
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::sweep::{first_seed_of, trace_failure};
@@ -37,7 +38,7 @@ impl TestCampaign {
         self,
         testbed: &Testbed,
         unit: &Unit,
-        folder: &Path,
+        folder: &OutputFolder,
         describe: &dyn Fn(&Path, &FailureReport) -> String,
     ) -> Result<String, CommandError> {
         let record = record_of(testbed, unit);
@@ -60,7 +61,7 @@ impl TestCampaign {
                 let recorded = testbed.unit_of_failure(&entry.path, failure)?;
                 let (_, report) = trace_failure(testbed, &recorded, run.seed, &testbed.build()?);
                 let path =
-                    save_failure(&folder.join("recorded"), &unit.file_stem, &report.failure)?;
+                    save_failure(&folder.folder("recorded"), &unit.file_stem, &report.failure)?;
                 text += &describe(&path, &report);
             }
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::path::Path;
 
+use seedbed_scenarios::OutputFile;
 use seedbed_scenarios::failure::explain::{EventGraph, ExplainedRun, FaultSpan, explain};
 use seedbed_scenarios::failure::{FailureReport, TraceFile};
 use seedbed_scenarios::format::Nanos;
@@ -11,7 +12,6 @@ use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::util::text::{abridge, seconds};
 
 use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
-use crate::files::replace_file;
 use crate::text::{panic_help, push_field, shell_path, shell_word};
 use crate::{CommandError, Testbed};
 
@@ -99,13 +99,14 @@ fn write_page_or_trace(
     failure_path: &Path,
     trace: TraceFile,
 ) -> Result<String, CommandError> {
+    let failure_path = OutputFile::in_typed_folder(failure_path);
     let page = failure_path.with_extension("html");
     if let Some(draw_page) = library.draw_page {
-        replace_file(&page, draw_page(trace).as_bytes())?;
+        page.write(draw_page(trace))?;
         return Ok(shell_path(&page));
     }
     let path = failure_path.with_extension("trace");
-    replace_file(&path, &trace.to_bytes())?;
+    path.write(trace.to_bytes())?;
     let page = shell_path(Path::new(page.file_name().unwrap_or_default()));
     Ok(format!("seedbed report {} --html {page}", shell_path(&path)))
 }

@@ -14,6 +14,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 pub use seedbed_interface::TestDefinition;
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::{Build, Failure, TraceFile};
 use seedbed_scenarios::load::{Runner, Unit};
@@ -131,8 +132,8 @@ impl TestSweep {
         }
         // Tests run in parallel, so each has a folder of its own. The path is absolute, because
         // cargo may have been called from another folder.
-        let folder = env::current_dir().unwrap_or_default().join("failures");
-        let folder = folder.join(message::test_name().replace("::", "-"));
+        let folder = OutputFolder::typed(env::current_dir().unwrap_or_default()).folder("failures");
+        let folder = folder.folder(message::test_name().replace("::", "-"));
         let mut text = campaign.retry_recorded(&testbed, unit, &folder, &describe)?;
         let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
         campaign.record_failures(&testbed, unit, unexpected_failures(&plan, &outcome));
@@ -258,7 +259,7 @@ fn sweep(
     testbed: &Testbed,
     plan: &SweepPlan,
     build: &Build,
-    failures: PathBuf,
+    failures: OutputFolder,
     fail_fast: Option<u64>,
 ) -> Result<SweepOutcome, CommandError> {
     static NEVER: AtomicBool = AtomicBool::new(false);

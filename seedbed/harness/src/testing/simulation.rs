@@ -1,12 +1,13 @@
 //! Runs a `#[seedbed::test]`: seeds until one fails, then shrinking, and then the message.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Once;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
-use std::{env, fs, thread};
+use std::{env, thread};
 
 use seedbed_interface::TestDefinition;
+use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::shrink::{ShrinkOptions, shrink};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
@@ -118,7 +119,7 @@ fn run_seeds(
     let outcome = sweep(testbed, plan, &Build::default(), failure_folder(), Some(1))?;
     let broken = describe_mismatches(plan, &outcome.broken);
     for written in &outcome.written {
-        fs::remove_file(&written.path).map_err(CommandError::disk(&written.path))?;
+        written.path.remove()?;
     }
     // Other threads may have finished later seeds. The message must not depend on that.
     let failures = outcome.written.iter().filter(|run| is_unexpected(plan, run));
@@ -147,11 +148,11 @@ fn print_pass(outcome: &SweepOutcome) {
 }
 
 /// A folder in cargo's `target`, so that a test leaves no files among the sources.
-fn failure_folder() -> PathBuf {
+fn failure_folder() -> OutputFolder {
     let program = env::current_exe().unwrap_or_default();
     let folder = program.ancestors().skip(1).find(|folder| !folder.ends_with("deps"));
     let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
-    folder.unwrap_or(Path::new(".")).join("seedbed-failures").join(package)
+    OutputFolder::typed(folder.unwrap_or(Path::new("."))).folder("seedbed-failures").folder(package)
 }
 
 fn shrink_and_describe(

@@ -1,7 +1,6 @@
 //! Repeats a failing run, and saves it.
 
-use std::path::PathBuf;
-
+use seedbed_scenarios::OutputFile;
 use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunRecord, TraceLevel};
 use seedbed_scenarios::sweep::{trace_failure, write_failure};
@@ -14,7 +13,7 @@ use crate::{CommandError, Console, Exit, Testbed};
 /// A failure that a second run has reproduced.
 pub(super) struct ConfirmedFailure {
     /// The place for its file.
-    pub(super) path: PathBuf,
+    pub(super) path: OutputFile,
     pub(super) report: FailureReport,
 }
 
@@ -44,7 +43,7 @@ pub(super) fn confirm_failure(
 impl ConfirmedFailure {
     /// Writes the file, unless the command has read its run from that file.
     pub(super) fn save(&self, run: &NamedRun, files: &RunFiles) -> Result<(), CommandError> {
-        let is_input = run.stored.as_ref().is_some_and(|stored| stored.path == self.path);
+        let is_input = run.stored.as_ref().is_some_and(|stored| stored.path == *self.path);
         if is_input && files.folder.is_none() {
             return Ok(());
         }

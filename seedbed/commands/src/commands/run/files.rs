@@ -7,18 +7,19 @@ use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::run::RunOutput;
 use seedbed_scenarios::sweep::unclaimed_path;
 use seedbed_scenarios::util::canonical;
+use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde_json::json;
 
 use super::RunArgs;
 use crate::CommandError;
-use crate::files::write_file;
+use crate::files::{failures_folder, write_file};
 use crate::flags::NamedRun;
 use crate::pages::has_outline;
 use crate::text::shell_path;
 
 /// The places to which the run of one protocol writes.
 pub(super) struct RunFiles {
-    pub(super) folder: Option<PathBuf>,
+    pub(super) folder: Option<OutputFolder>,
     pub(super) trace: Option<PathBuf>,
     pub(super) history: Option<PathBuf>,
 }
@@ -27,9 +28,9 @@ impl RunArgs {
     /// If the scenario has several protocols, each path includes the name of the protocol.
     pub(super) fn files_of(&self, run: &NamedRun, has_several: bool) -> RunFiles {
         let protocol = &run.unit.protocol;
-        let folder = self.output.out.as_ref().map(|folder| match has_several {
-            true => folder.join(protocol),
-            false => folder.clone(),
+        let folder = self.output.out.as_ref().map(|path| match has_several {
+            true => OutputFolder::typed(path).folder(protocol),
+            false => OutputFolder::typed(path),
         });
         let place = |named: &Option<PathBuf>, name: &str| match named {
             Some(path) if has_several => Some(with_protocol(path, protocol)),
@@ -47,48 +48,58 @@ impl RunFiles {
     pub(super) fn write(&self, output: &RunOutput) -> Result<Vec<String>, CommandError> {
         let mut written = BTreeSet::new();
         if let (Some(path), Some(recording)) = (&self.trace, &output.recording) {
-            write_file(path, recording.to_json_lines().as_bytes())?;
+            self.write_anywhere(path, recording.to_json_lines().as_bytes())?;
             written.insert(path.clone());
         }
         if let (Some(path), Some(history)) = (&self.history, &output.history) {
-            write_file(path, history.as_bytes())?;
+            self.write_anywhere(path, history.as_bytes())?;
             written.insert(path.clone());
         }
         if let Some(folder) = &self.folder {
-            let path = folder.join("run.json");
-            write_file(&path, format!("{}\n", canonical::line(&json!(output.record))).as_bytes())?;
-            written.insert(path);
+            let file = folder.file("run.json");
+            file.write(format!("{}\n", canonical::line(&json!(output.record))))?;
+            written.insert(file.to_path_buf());
             for (name, bytes) in &output.files {
-                write_file(&folder.join(name), bytes)?;
+                folder.file(name).write(bytes)?;
                 written.insert(folder.join(name.split_inclusive('/').next().unwrap_or(name)));
             }
         }
         Ok(written.iter().map(|path| shell_path(path)).collect())
     }
 
+    /// Writes a file that is either in the folder, or has a flag of its own.
+    fn write_anywhere(&self, path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
+        if let Some(folder) = &self.folder
+            && let Ok(name) = path.strip_prefix(&**folder)
+        {
+            return Ok(folder.file(name).write(bytes)?);
+        }
+        write_file(path, bytes)
+    }
+
     /// The file for the page of a run without a violation. Removes the page of an earlier run,
     /// because its verdict is stale.
-    pub(super) fn prepare_page(&self, output: &RunOutput) -> Option<PathBuf> {
-        let file = self.folder.as_ref()?.join("run.html");
+    pub(super) fn prepare_page(&self, output: &RunOutput) -> Option<OutputFile> {
+        let file = self.folder.as_ref()?.file("run.html");
         for name in ["run.html", "timeline.svg", "timeline.png", "timeline.csv"] {
-            let _ = std::fs::remove_file(file.with_file_name(name));
+            let _ = file.folder().file(name).remove();
         }
         (!output.record.is_kept() && has_outline(output)).then_some(file)
     }
 
     /// The file for this failure. Without `--out`, another failure never replaces the file that
     /// named the run.
-    pub(super) fn failure_path(&self, run: &NamedRun, failure: &Failure) -> PathBuf {
+    pub(super) fn failure_path(&self, run: &NamedRun, failure: &Failure) -> OutputFile {
         let stem = match run.stored.as_ref().filter(|_| self.folder.is_none()) {
             Some(stored) if stored.failure.digest == failure.digest => {
-                return stored.path.clone();
+                return OutputFile::in_typed_folder(&stored.path);
             }
             Some(stored) => {
                 format!("{}-again", stored.path.file_stem().unwrap_or_default().display())
             }
             None => run.unit.file_stem.clone(),
         };
-        unclaimed_path(&self.folder.clone().unwrap_or_default().join("failures"), &stem, failure)
+        unclaimed_path(&failures_folder(self.folder.as_ref()), &stem, failure)
     }
 }
 

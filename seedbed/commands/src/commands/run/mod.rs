@@ -80,6 +80,7 @@ impl RunArgs {
         let runs = self.run.load_all(testbed, console, FileKind::Scenario)?;
         let has_several = runs.len() > 1;
         self.claim_outputs(&runs)?;
+        let _lock = self.output.lock_folder()?;
 
         signals::catch_ctrl_c().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let mut exit = Exit::Success;

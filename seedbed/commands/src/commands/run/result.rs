@@ -39,7 +39,7 @@ impl RunArgs {
 
         // A page takes more runs, so it comes last. But the failure of an external program quotes
         // its log, which those runs collect.
-        let to_draw = failure.map(|failure| (failure.path.as_path(), &failure.report));
+        let to_draw = failure.map(|failure| (&failure.path, &failure.report));
         let draw = || draw_pages(testbed, console, to_draw.as_slice(), PAGE_THREADS);
         let early_pages = if result.output.programs.is_empty() { None } else { Some(draw()) };
 
