@@ -57,6 +57,13 @@ impl Registry {
         Registry(self.0.allowing_program(program))
     }
 
+    /// Lets scenarios have `imports`. The installed program calls this.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_imports(self, import: seedbed_scenarios::load::ImportFn) -> Registry {
+        Registry(self.0.with_imports(import))
+    }
+
     /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`. A package
     /// that depends on `seedbed-raft` in place of the feature `standard` builds no other family.
     #[must_use]

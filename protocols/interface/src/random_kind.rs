@@ -92,6 +92,8 @@ pub enum RandomKind {
     NewAddress,
     /// A partition cuts one TCP port on which a host listens. Only for programs with sockets.
     PortPartition,
+    /// A host shuts down gracefully, as in a deployment. It then restarts.
+    GracefulRestart,
 }
 
 impl RandomKind {

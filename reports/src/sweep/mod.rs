@@ -5,6 +5,7 @@
 mod assertions;
 mod coverage;
 mod opening;
+mod services;
 mod verdicts;
 
 use std::path::Path;
@@ -90,6 +91,7 @@ pub fn page(
                     (verdicts::headline(source, overview))
                     @if let ([only], [_]) = (&scenarios[..], overviews) { (opening::setup(only)) }
                     (assertions::section(overview))
+                    (services::section(overview))
                     (verdicts::urgent_sections(source, overview, links))
                 } @else {
                     h1 { "Plots of a summary" }

@@ -20,14 +20,14 @@ pub const WELL_FORMED: &str = "well-formed";
 /// still has those.
 #[derive(Clone, Debug, Serialize)]
 pub struct Misbehaviour {
-    /// The name of an invariant from [`reported`].
+    /// The name of an invariant from `reported`.
     pub property: &'static str,
     /// The explanation.
     pub message: String,
 }
 
 /// An invariant whose violations the host finds, and delivers as a [`Misbehaviour`].
-pub fn reported<N: Node<Service = Maelstrom>>(
+pub(crate) fn reported<N: Node<Service = Maelstrom>>(
     property: &'static str,
     about: &'static str,
 ) -> Box<dyn Invariant<N>> {

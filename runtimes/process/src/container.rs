@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 use std::{env, fs};
 
+use seedbed_format::imports::REFERENCE_START;
 use seedbed_format::programs::is_executable;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +27,8 @@ const LINKS_MAX: u32 = 40;
 pub struct Container {
     /// The files outside all mounts.
     pub root: Root,
+    /// A higher number stands for a new container, which has none of the changes to the root.
+    pub generation: u32,
     /// Whether the program can write only to mounts.
     pub is_read_only: bool,
     /// The mounts, in any order. They may be nested.
@@ -126,6 +129,9 @@ impl Container {
     }
 
     fn hides_code(&self, target: &str) -> bool {
+        if target.contains(REFERENCE_START) {
+            return true;
+        }
         // A link in another mount may lead the target to any place.
         let mut others = self.clone();
         others.mounts.retain(|mount| mount.target != target);
@@ -202,6 +208,10 @@ impl Container {
 /// Whether a path leads into the folder in which seedbed runs. The home folder and its parents do
 /// not count as projects, because they hold keys and passwords.
 fn is_in_project(path: &Path) -> bool {
+    // An imported value may lead anywhere.
+    if path.to_string_lossy().contains(REFERENCE_START) {
+        return false;
+    }
     let Ok(project) = env::current_dir().and_then(fs::canonicalize) else { return false };
     let home = env::home_dir().and_then(|home| home.canonicalize().ok());
     if project.parent().is_none() || home.is_some_and(|home| home.starts_with(&project)) {

@@ -105,7 +105,8 @@ pub struct Process {
     link: SupervisorLink,
     /// The input that the next step delivers.
     stdin: Vec<u8>,
-    terminates: bool,
+    signal: Option<i32>,
+    announces_heal: bool,
     commands: Commands,
     has_disk: bool,
     stdout: LineBuffer,
@@ -186,7 +187,8 @@ impl Process {
         Process {
             link,
             stdin: Vec::new(),
-            terminates: false,
+            signal: None,
+            announces_heal: false,
             commands: Commands::default(),
             has_disk: spec.has_disk,
             stdout: LineBuffer::default(),
@@ -205,9 +207,14 @@ impl Process {
         self.stdin.push(b'\n');
     }
 
-    /// Sends SIGTERM in the next step.
-    pub fn terminate(&mut self) {
-        self.terminates = true;
+    /// Sends the signal with this number in the next step.
+    pub fn send_signal(&mut self, number: i32) {
+        self.signal = Some(number);
+    }
+
+    /// Creates [`HEAL_FILE`](crate::HEAL_FILE) in the next step. That needs `reads_sdk_output`.
+    pub fn announce_heal(&mut self) {
+        self.announces_heal = true;
     }
 
     /// Takes a result of [`Sockets::take_changed`]. Returns whether the socket belongs to this
@@ -245,7 +252,8 @@ impl Process {
             monotonic_ns: ctx.monotonic_clock().as_nanos() as u64,
             wall_ns: ctx.wall_clock().nanos(),
             stdin: std::mem::take(&mut self.stdin),
-            terminates: std::mem::take(&mut self.terminates),
+            signal: self.signal.take(),
+            announces_heal: std::mem::take(&mut self.announces_heal),
             commands: std::mem::take(&mut self.commands.requests),
         };
         let mut output = match self.link.step(input, sockets) {

@@ -64,7 +64,8 @@ pub(crate) fn prepare_disk<N: Node>(
         result.unwrap_or_else(|payload| panic::resume_unwind(payload))
     });
     let prepared = result.as_ref().map_err(|problem| {
-        let command = quote_line(&spec.command.join(" ").replace('\n', " "));
+        // The arguments may have secrets.
+        let command = quote_line(&spec.command[0]);
         format!("cannot start: its setup command `{command}` {problem}")
     })?;
     disk.restore(&prepared.files);

@@ -20,6 +20,8 @@ use crate::container::Container;
 pub const DATA_FOLDER: &str = "/seedbed/data";
 /// The path under which a program sees the folder in which seedbed runs. It is read-only.
 pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
+/// The file whose existence tells a program that the faults have ended.
+pub const HEAL_FILE: &str = "/seedbed/sdk/faults-ended";
 /// The folder of [`SDK_FILE`].
 pub(crate) const SDK_FOLDER: &str = "/seedbed/sdk";
 /// The file to which Antithesis' SDKs write.
@@ -66,8 +68,10 @@ pub(crate) struct StepInput {
     pub(crate) wall_ns: i64,
     #[serde(with = "codec::bytes")]
     pub(crate) stdin: Vec<u8>,
-    /// Whether the program now gets SIGTERM.
-    pub(crate) terminates: bool,
+    /// The number of a signal that the program now gets.
+    pub(crate) signal: Option<i32>,
+    /// Whether [`HEAL_FILE`] now appears.
+    pub(crate) announces_heal: bool,
     pub(crate) commands: Vec<CommandRequest>,
 }
 

@@ -1,37 +1,39 @@
-//! The protocol `server`: an unmodified server on each host, described by the scenario alone.
+//! The protocol `application`: an unmodified program on each host, described by the scenario alone.
 //!
-//! `seedbed-process` runs the server on the host's sockets and disk. The clients are those of
-//! Maelstrom's workloads. Each request travels to a host, where the *client* translates it for the
-//! server: either by a mapping to HTTP or RESP, or through a second program.
+//! `seedbed-process` runs the program on the host's sockets and disk. A scenario describes either
+//! one *server* that each host starts at its boot, or named *services*. Services share an
+//! *orchestrator*, which plays the part of Docker Compose. No fault reaches it.
+//!
+//! The clients are those of Maelstrom's workloads. Each request travels to a host, where the
+//! *client* translates it for the program: by a mapping to HTTP or RESP, or with another program.
 //!
 //! ```text
-//! params.rs      the options of the protocol
-//! validate.rs    their checks
-//! protocol.rs    its invariants, milestones, selectors and contract
-//! host.rs        a host: its server, its client, and their sockets
-//! templates/     the placeholders in commands, files and requests
-//! log.rs         the patterns over log lines
-//! packet.rs      the messages between hosts
-//! clients/       the built-in clients, and client programs
-//! application/   the protocol `application`: the services of a whole application, without clients
+//! params/         the options of the protocol, and their checks
+//! protocol.rs     its invariants, milestones, selectors and contract
+//! host/           a host: its program, its client, and their sockets
+//! orchestrator/   the phases of a test, restarts, test commands and upgrades
+//! clients/        the built-in clients, and client programs
+//! templates/      the placeholders in commands, files and requests
+//! log.rs          the patterns over log lines
+//! packet.rs       the messages between hosts
+//! summary.rs      the sentences that say what a pass has checked
 //! ```
 
-mod application;
 mod clients;
 mod host;
 mod log;
+mod orchestrator;
 mod packet;
 mod params;
 mod protocol;
+mod summary;
 mod templates;
-mod validate;
 
-pub use application::{describe_application, find_test_commands};
+pub use params::find_test_commands;
+pub use protocol::{UPGRADE_TESTED, UPGRADED};
+pub use summary::describe_application;
 
 /// The protocols of this package, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {
-    vec![
-        seedbed_common::entry::<host::ServerHost>(),
-        seedbed_common::entry::<application::ServiceHost>(),
-    ]
+    vec![seedbed_common::entry::<host::ServiceHost>()]
 }

@@ -40,6 +40,7 @@ mod files;
 pub mod generate;
 mod host_names;
 pub mod hosts;
+pub mod imports;
 pub mod inputs;
 mod json;
 mod known;

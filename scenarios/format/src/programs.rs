@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 pub const PROJECT_PLACEHOLDER: &str = "{{ project }}";
 /// Marks a path among the programs of a scenario that needs consent to be mounted, not to run.
 pub const MOUNT_PREFIX: &str = "mount:";
+/// Begins the note with which a host reports a step of an upgrade.
+pub const DEPLOYMENT_NOTE: &str = "deployment: ";
 /// The folders in the `PATH` of every program.
 pub const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
+use seedbed_format::imports::IMPORT_PREFIX;
 use seedbed_format::programs::{MOUNT_PREFIX, find_in_path};
 use seedbed_interface::filter::FILTER_PREFIX;
 use seedbed_sim::VecMap;
@@ -40,8 +41,7 @@ impl AllowedPrograms {
         programs: impl IntoIterator<Item = &'a String>,
     ) -> Vec<String> {
         let missing = programs.into_iter().filter(|program| !self.allows(program));
-        let words = missing.map(|program| shlex::try_quote(program).unwrap_or_default());
-        words.map(|word| format!("--allow-run {word}")).collect()
+        missing.map(|program| option_for(program)).collect()
     }
 
     /// Checks that all `programs` are allowed.
@@ -71,7 +71,20 @@ impl AllowedPrograms {
     }
 }
 
+/// The option that allows a program, a mount or an import.
+#[must_use]
+pub fn option_for(program: &str) -> String {
+    let quote = |word| shlex::try_quote(word).unwrap_or_default();
+    match program.strip_prefix(IMPORT_PREFIX) {
+        Some(variable) => format!("--allow-env {}", quote(variable)),
+        None => format!("--allow-run {}", quote(program)),
+    }
+}
+
 fn describe_program(name: &str) -> String {
+    if let Some(variable) = name.strip_prefix(IMPORT_PREFIX) {
+        return format!("a service that gets your value of `{variable}`");
+    }
     if let Some(command) = name.strip_prefix(FILTER_PREFIX) {
         return format!("`{command}` as a plain process, without a sandbox");
     }
@@ -116,9 +129,10 @@ impl ExternalInputs {
             return None;
         }
         let hashed = |(name, path): (&String, &String)| Some((name.clone(), hash_path(path).ok()?));
+        let public = footprint.files.iter().filter(|(name, _)| !is_env_file(name));
         Some(ExternalInputs {
             programs: programs.to_vec(),
-            files: footprint.files.iter().filter_map(hashed).collect(),
+            files: public.filter_map(hashed).collect(),
             settings: footprint.settings.clone().into_iter().collect(),
             refused_calls: footprint.refused_calls.iter().cloned().collect(),
         })
@@ -163,11 +177,17 @@ impl ExternalInputs {
                 Err(error) => changes.push(format!("{path} cannot be read: {error}")),
             }
         }
-        for name in footprint.program_files.iter().filter(|name| !self.files.contains_key(*name)) {
+        let is_new = |name: &&String| !self.files.contains_key(*name) && !is_env_file(name);
+        for name in footprint.program_files.iter().filter(is_new) {
             changes.push(format!("{name} is read only by the new run"));
         }
         changes
     }
+}
+
+/// Programs often read `.env` themselves. Its hash would let anyone test a guess of a password.
+fn is_env_file(path: &str) -> bool {
+    path.ends_with(".env") || path.contains("/.env.")
 }
 
 /// Whether a command only runs the program under test. Another machine has another build of it,
@@ -184,7 +204,7 @@ fn is_interpreter(command: &str) -> bool {
 /// The hash of each file that belongs to the programs of a run, by name.
 pub(crate) fn hash_program_files(footprint: &Footprint) -> VecMap<String, String> {
     let hashed = |name: &String| Some((name.clone(), hash_program_file(name)?));
-    footprint.program_files.iter().filter_map(hashed).collect()
+    footprint.program_files.iter().filter(|name| !is_env_file(name)).filter_map(hashed).collect()
 }
 
 /// The hash of a program's file. A name without a slash is looked up in `PATH`.

@@ -1,6 +1,7 @@
 //! Pairs scenarios with the protocols of a program, so that they are ready to run.
 
 mod defaults;
+mod importer;
 mod isolated;
 mod launcher;
 pub mod library;
@@ -10,6 +11,7 @@ mod registry;
 pub mod trial;
 mod unit;
 
+pub use self::importer::{ImportFn, ImportedValues};
 pub use loader::{RegistryRunner, ScenarioLoader};
 pub use registry::{Registry, RunPlan};
 pub use unit::{Convergence, Criteria, Point, Reachable, Runner, ScenarioGrid, Unit, plan_units};

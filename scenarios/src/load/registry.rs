@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use crate::format;
 use crate::format::catalog::GenerateRequest;
+use crate::format::imports::IMPORT_PREFIX;
 use crate::format::{
     Band, Callback, Catalog, Document, Entry, ErrorKind, OptionsCheck, PROMISED, Path, Problem,
     ProtocolEntry, Scenario, ServiceEntry,
@@ -23,6 +24,7 @@ use crate::format::{
 use crate::generate::Generator;
 use crate::load::Reachable;
 use crate::load::defaults::defaults_of;
+use crate::load::importer::{ImportFn, permissions_of};
 use crate::load::launcher::Launcher;
 use crate::load::library::{DiskAndLibrary, Library};
 use crate::run::programs::AllowedPrograms;
@@ -49,7 +51,7 @@ pub struct Registry {
 pub struct RunPlan {
     /// The scenario.
     pub scenario: Arc<Scenario>,
-    /// The external programs that its hosts start.
+    /// The external programs that its hosts start, and all else that needs consent.
     pub programs: Vec<String>,
     protocol: Protocol,
     launcher: Launcher,
@@ -103,6 +105,24 @@ impl Registry {
         self
     }
 
+    /// Lets scenarios have `imports`. The package `seedbed-compose` has the function.
+    #[must_use]
+    pub fn with_imports(mut self, import: ImportFn) -> Registry {
+        self.launcher.import = Some(import);
+        self
+    }
+
+    /// Checks that each import of a scenario is allowed, and still has its value.
+    ///
+    /// # Errors
+    /// Names the imports for which that does not hold.
+    pub fn check_imports(&self, scenario: &Scenario) -> Result<(), String> {
+        if !scenario.imports.is_empty() {
+            self.launcher.read_imports(scenario)?;
+        }
+        Ok(())
+    }
+
     /// Sets the built-in scenarios.
     #[must_use]
     pub fn with_library(mut self, library: Library) -> Registry {
@@ -128,6 +148,12 @@ impl Registry {
     pub fn allowing_program(mut self, program: impl Into<String>) -> Registry {
         self.launcher.allowed.names.push(program.into());
         self
+    }
+
+    /// Lets scenarios import this variable or secret.
+    #[must_use]
+    pub fn allowing_import(self, name: impl fmt::Display) -> Registry {
+        self.allowing_program(format!("{IMPORT_PREFIX}{name}"))
     }
 
     /// Lets scenarios start any program, and mount any file.
@@ -246,7 +272,7 @@ impl Registry {
             let Some(&protocol) = self.known.get(name) else {
                 return Err(OptionsError::new("protocol", format!("unknown protocol `{name}`")));
             };
-            let programs = programs_of(protocol, &scenario)?;
+            let programs = [programs_of(protocol, &scenario)?, permissions_of(&scenario)].concat();
             let launcher = self.launcher.clone();
             plans.push(RunPlan { scenario: scenario.clone(), programs, protocol, launcher });
         }

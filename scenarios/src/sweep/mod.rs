@@ -14,6 +14,7 @@
 //! tally.rs      running totals
 //! checks.rs     the totals of checked and skipped properties
 //! assertions.rs the totals of the programs' own assertions
+//! services.rs   the starts, exits and requests of services
 //! verdict.rs    `expect`, `sometimes` and `measures`
 //! unreached.rs  the milestones and message kinds that no run reached
 //! outcome.rs    the entry point, and summary.json
@@ -41,6 +42,7 @@ mod overview;
 mod plan;
 mod program_files;
 mod seeds;
+mod services;
 mod shard;
 mod spread;
 mod stopwatch;
@@ -70,6 +72,7 @@ pub use outcome::{
 pub use overview::{Overview, recount};
 pub use plan::{Job, SweepPlan, UnitInfo};
 pub use seeds::{SeedRange, Seeds, first_seed_of};
+pub use services::service_table;
 pub use shard::Shard;
 pub use spread::{Spread, ViolationSpread};
 pub use store::{

@@ -1,5 +1,6 @@
 //! Running totals of a sweep, for its criteria and its summary.
 
+use seedbed_sim::runtime::Activity;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
@@ -66,6 +67,8 @@ pub struct UnitTally {
     pub refused_calls: VecSet<String>,
     /// The outcomes of the assertions in hosted code.
     pub assertions: AssertionTally,
+    /// The sums for each service of an application.
+    pub services: VecMap<String, Activity>,
     /// The histograms.
     pub spread: Spread,
     /// The values of each measure that is judged. An unfinished run has an infinite value.
@@ -224,6 +227,9 @@ impl UnitTally {
         self.succeeded.add(&record.succeeded);
         self.refused_calls.extend(record.refused_calls.iter().cloned());
         self.assertions.add(&record.assertions);
+        for (name, activity) in &record.services {
+            self.services.entry(name.clone()).or_default().add(activity);
+        }
         if let Some(report) = &record.checks {
             self.checks.add(report);
         }

@@ -224,6 +224,20 @@ fn intervals(output: &RunOutput) -> Vec<(u64, u64)> {
 }
 
 #[test]
+fn vary_density_gives_some_seeds_fewer_and_shorter_faults() {
+    let plan = plan(json!({ "faults": [{ "random": { "from": "100ms", "until": "1500ms",
+        "kinds": ["loss"], "times": [8, 8], "for": ["1ms", "80ms"], "vary_density": true } }] }));
+    let mut counts = std::collections::BTreeSet::new();
+    for seed in 0..30 {
+        let found = intervals(&plan.run(seed, &RunOptions::default()));
+        let longest = found.len() as u64 * 10_000_000;
+        assert!(found.iter().all(|(start, end)| end - start <= longest), "{found:?}");
+        counts.insert(found.len());
+    }
+    assert_eq!(Vec::from_iter(counts), [2, 4, 8]);
+}
+
+#[test]
 fn stable_keeps_a_gap_between_random_faults() {
     let storm = |kinds: Value, stable: Value| {
         let mut random = json!({ "from": "100ms", "until": "8s", "kinds": kinds,

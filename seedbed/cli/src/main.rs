@@ -18,7 +18,8 @@ use seedbed_grader::LabCommand;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    seedbed::main_with::<CompleteCommand>(seedbed::Registry::standard())
+    let registry = seedbed::Registry::standard().with_imports(seedbed_compose::read_imports);
+    seedbed::main_with::<CompleteCommand>(registry)
 }
 
 #[derive(Debug, Subcommand)]

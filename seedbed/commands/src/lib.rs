@@ -28,6 +28,7 @@ pub mod store;
 mod sweep_page;
 mod sweep_verdict;
 pub mod text;
+pub mod watch;
 
 use std::env;
 use std::process::ExitCode;
@@ -82,6 +83,7 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     };
     let console = Console::new(line.format, program);
     let registry = line.allow_run.into_iter().fold(registry, Registry::allowing_program);
+    let registry = line.allow_env.into_iter().fold(registry, Registry::allowing_import);
     let registry = if line.trust { registry.trusting_all() } else { registry };
     let mut testbed = Testbed::new(registry, commit, line.allow_read);
     testbed.probe_machine = info.probe_machine;

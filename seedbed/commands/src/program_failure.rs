@@ -1,6 +1,7 @@
 //! The failure of external programs in the terminal: its faults, its steps and its last log lines.
 
-use seedbed_scenarios::failure::explain::ExplainedRun;
+use seedbed_scenarios::failure::explain::{ExplainedRun, LineKind};
+use seedbed_scenarios::format::programs::DEPLOYMENT_NOTE;
 use seedbed_scenarios::util::text::{abridge, count_of, seconds};
 
 use crate::text::{indented, wrap};
@@ -21,6 +22,7 @@ pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
         0 => section("Faults:", &faults),
         _ => section(&format!("Faults, after {earlier} earlier ones:"), &faults),
     };
+    text += &section("Deployment:", &deployment_steps(explained));
     if explained.explanation.clue.is_some() {
         text += &section(&wrap(&explained.explanation.how, 2), &first_steps(explained));
     }
@@ -32,6 +34,16 @@ pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
 
 pub(crate) fn last_log_lines(ExplainedRun { graph, .. }: &ExplainedRun) -> Vec<String> {
     graph.format_log(&graph.log_tail(LINES_PER_HOST, LOG_LINES_MAX))
+}
+
+fn deployment_steps(ExplainedRun { graph, .. }: &ExplainedRun) -> Vec<String> {
+    let mut steps = Vec::new();
+    for line in graph.merged_log(None).iter().filter(|line| line.kind == LineKind::Note) {
+        if let Some(step) = line.text.strip_prefix(DEPLOYMENT_NOTE) {
+            steps.push(format!("{:>8}  {} {step}", seconds(line.time_ns), line.source(graph)));
+        }
+    }
+    steps
 }
 
 fn first_steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Vec<String> {

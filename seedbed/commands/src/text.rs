@@ -4,14 +4,18 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 pub use seedbed_harness::text::{panic_help, push_field, shell_path, shell_word};
+use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
+use seedbed_scenarios::format::imports::name_of;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
 use seedbed_scenarios::run::{CheckReport, RUN_PANICKED, RunRecord, Verdict};
-use seedbed_scenarios::sweep::Description;
+use seedbed_scenarios::sweep::{Description, service_table};
 pub use seedbed_scenarios::util::text::{plain, seconds};
+use seedbed_sim::VecMap;
+use seedbed_sim::runtime::Activity;
 use serde_json::Value;
 
 use crate::Console;
@@ -73,6 +77,27 @@ pub fn failure_block(
     if failure.external.is_some() {
         push_field(&mut text, "all logs", &command("export --to log"));
         push_field(&mut text, "shrink", &command("shrink"));
+    }
+    let imported = imported_names(&failure.scenario);
+    if !imported.is_empty() {
+        let note = format!(
+            "seedbed has not stored {}, so a replay needs the same values. A program's own \
+             output may still show them in the results.",
+            imported.join(", ")
+        );
+        push_wrapped(&mut text, "variables", &note);
+    }
+    text
+}
+
+/// The table of an application's services, below `title`. Empty without services.
+pub fn describe_services(title: &str, services: &VecMap<String, Activity>, runs: u64) -> String {
+    let mut rows = service_table(services, runs);
+    // The exits are too long to align them to the right.
+    let exits = Vec::from_iter(rows.iter_mut().filter_map(Vec::pop));
+    let mut text = if rows.is_empty() { String::new() } else { format!("{title}\n") };
+    for (counts, exits) in align_columns(&rows).iter().zip(exits) {
+        let _ = writeln!(text, "  {counts}  {}", wrap(&exits, counts.len() + 4));
     }
     text
 }
@@ -136,6 +161,11 @@ pub fn failure_command(console: &Console, command: &str, path: &Path) -> String 
 pub fn permissions(failure: &Failure) -> String {
     let mut options = allow_inputs(&failure.scenario);
     let programs = failure.external.as_ref().map_or(&[][..], |external| &external.programs);
+    let imported = imported_names(&failure.scenario);
+    if !imported.is_empty() {
+        let words = Vec::from_iter(imported.iter().map(|name| shell_word(name)));
+        options += &format!(" --allow-env {}", words.join(","));
+    }
     if programs.len() > LISTED_PROGRAMS_MAX {
         return options + " --trust";
     }
@@ -143,6 +173,14 @@ pub fn permissions(failure: &Failure) -> String {
         options += &format!(" --allow-run {}", shell_word(program));
     }
     options
+}
+
+/// The variables and secrets that a scenario imports.
+fn imported_names(scenario: &Value) -> Vec<&str> {
+    let keys = scenario["imports"].as_object().into_iter().flat_map(|imports| imports.keys());
+    let mut names = Vec::from_iter(keys.map(|key| name_of(key)));
+    names.dedup();
+    names
 }
 
 /// The `--allow-read` options for a scenario's inputs. A copy of the scenario needs them if it is

@@ -1,22 +1,26 @@
 //! `test`: writes the scenario of an application, and sweeps it.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
 use clap::Args;
 use seedbed_commands::commands::sweep::{FrontEndOptions, SweepArgs};
 use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, with_note};
-use seedbed_commands::text::shell_path;
+use seedbed_commands::text::{describe_services, shell_path};
+use seedbed_commands::watch::WatchedFiles;
 use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::shrink::text_of;
+use seedbed_scenarios::format::imports::{IMPORT_PREFIX, name_of};
+use seedbed_scenarios::format::programs::MOUNT_PREFIX;
 use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
-use seedbed_scenarios::run::{RunOptions, RunRecord, SeriesOptions, Verdict};
+use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use seedbed_scenarios::sweep::{SeedRange, Seeds};
-use serde_json::{Value, json};
 
 use crate::listing;
+use crate::report::describe_pass;
+use crate::secrets::shell_variables;
 use crate::translate::{Application, ProjectFlags, TestPlan, list};
 
 /// The folder for results without `--out`.
@@ -27,11 +31,6 @@ const MILLISECOND: u64 = 1_000_000;
 const SETUP_WAIT: Nanos = Nanos(300_000 * MILLISECOND);
 /// The properties of a run whose services never came up. Other seeds would most likely repeat it.
 const START_FAILURES: &[&str] = &["never-ready", "setup-failed"];
-
-const DRIVER_HELP: &str = "\
-help: to check your data too, add a service that uses the application, and exits with 1 if an
-  answer is wrong. Mark it with `x-seedbed: { driver: true }`. See docs/guides/compose.md.
-";
 
 /// The arguments of `test`.
 #[derive(Debug, Args)]
@@ -58,79 +57,160 @@ pub struct TestArgs {
     resume: bool,
 }
 
+/// The result of the runs without faults.
+enum CalmResult {
+    /// The record is that of the last one.
+    Passed(Box<RunRecord>),
+    NotPassed(Box<Unit>, Box<RunOutput>),
+}
+
 impl TestArgs {
     /// Executes the command.
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         self.verbose.check(console)?;
-        let shell = env::vars_os()
-            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-        let application =
-            Application::read(&self.project, shell.collect(), &readable_paths(testbed))?;
-        let mut plan = application.plan.clone();
+        let mut application =
+            Application::read(&self.project, shell_variables(), &readable_paths(testbed))?;
+        // The list for consent names the imports, so consent to the services covers them.
+        let imports =
+            application.imports.keys().map(|key| format!("{IMPORT_PREFIX}{}", name_of(key)));
+        let testbed = &testbed.allowing_programs(imports);
         if let Some(Seeds::Range { count, .. } | Seeds::Random { count, .. }) =
             self.many.chosen_seeds()?
         {
-            plan.seeds = count.max(1);
+            application.plan.seeds = count.max(1);
         }
-        let mut unit = self.load(testbed, &application, &plan)?;
+        let mut unit = self.load(testbed, &application)?;
         for note in &application.notes {
             console.print_stderr(&format!("note: {note}\n"));
         }
+        let has_consent = missing_options(testbed, &unit).is_empty();
+        if has_consent {
+            application.find_test_commands()?;
+            application.reject_unreadable_mounts()?;
+            unit = self.load(testbed, &application)?;
+        }
         if self.dry_run {
+            if !has_consent {
+                console
+                    .print_stderr("note: without `--trust`, seedbed looks for no test commands\n");
+            }
             console.print(&text_of(&unit.json));
             return Ok(Exit::Success);
         }
         require_consent(testbed, &application, &unit)?;
-        let folder = self.claim_folder()?;
+        let exit = self.run(testbed, console, &mut application, unit)?;
+        if !application.ignored().is_empty() {
+            console.conclude(format!("tested without {}", list(application.ignored())));
+        }
+        Ok(exit)
+    }
 
+    /// Makes one run without faults, and then sweeps the seeds.
+    fn run(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        application: &mut Application,
+        mut unit: Unit,
+    ) -> Result<Exit, CommandError> {
+        let folder = self.claim_folder()?;
+        let inputs = WatchedFiles::new(application.mounted_paths(), &folder);
         let mut many = self.many.clone();
-        let mut finished_run = None;
-        let knows_timing = plan.window.is_some() && plan.setup_wait.is_some();
-        if application.has_driver() && plan.has_faults && !knows_timing {
-            console.print_stderr("running once without faults, to time the driver\n");
-            let calm = without_faults(testbed, &unit)?;
-            let series = Some(SeriesOptions::default());
-            let trial = testbed.run(&calm, 0, &RunOptions { series, ..RunOptions::default() });
-            if trial.record.verdict == Verdict::Pass {
-                fit_to_driver(console, &mut plan, &trial.record);
-                unit = self.load(testbed, &application, &plan)?;
-            } else {
-                console.print_stderr("note: that run did not pass, so it is the only one\n");
-                unit = calm;
-                finished_run = Some(Box::new(trial));
-                let (seeds, junit) = (Some(SeedRange::Count(1)), self.many.junit.clone());
-                many = ManyRunsFlags { seeds, junit, ..ManyRunsFlags::default() };
+        let (mut passed_run, mut finished_run) = (None, None);
+        if !unit.scenario.faults.is_empty() || application.plan.upgrade.is_some() {
+            match self.run_without_faults(testbed, console, application)? {
+                CalmResult::Passed(record) => {
+                    unit = self.load(testbed, application)?;
+                    passed_run = Some(record);
+                }
+                CalmResult::NotPassed(calm, output) => {
+                    console.print_stderr("note: that run did not pass, so it is the only one\n");
+                    unit = *calm;
+                    finished_run = Some(output);
+                    let (seeds, junit) = (Some(SeedRange::Count(1)), self.many.junit.clone());
+                    many = ManyRunsFlags { seeds, junit, ..ManyRunsFlags::default() };
+                }
             }
         }
 
         let file = self.save_scenario(&folder, &unit)?;
-        announce(console, &application, &file);
+        let names = Vec::from_iter(application.hosts.iter().map(|host| host.name.as_str()));
+        console.print_stderr(&format!("testing {} with {}\n", names.join(", "), shell_path(&file)));
         let output = OutputFlags { out: Some(folder.to_path_buf()), ..self.output };
         let mut sweep = SweepArgs::of_files(vec![file], many, output, self.verbose);
         sweep.resume = self.resume;
         sweep.front_end = FrontEndOptions {
-            folder: Some(folder),
+            folder: Some(folder.clone()),
+            inputs,
             fatal_properties: START_FAILURES,
             hides_protocol: true,
             finished_run,
         };
-        let exit = sweep.execute(testbed, console)?;
-        // With `--set`, the scenario may tolerate the failure of the trial run.
-        if sweep.front_end.finished_run.is_some() && exit == Exit::Success {
-            console.conclude("no run had faults, because the first did not pass".to_owned());
-            return Ok(Exit::Unproven);
-        }
-        conclude(console, &application, &unit, exit);
-        Ok(exit)
+        Ok(match sweep.execute(testbed, console)? {
+            // With `--set`, the scenario may tolerate the failure of the first run.
+            Exit::Success if sweep.front_end.finished_run.is_some() => {
+                console.conclude("no run had faults, because the first did not pass".to_owned());
+                Exit::Unproven
+            }
+            Exit::Success => {
+                describe_pass(console, application, &unit, passed_run.as_deref(), &folder)
+            }
+            other => other,
+        })
     }
 
-    fn load(
+    /// Runs the new version alone, and fits the plan to that run. Then runs the upgrade, if any.
+    fn run_without_faults(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        application: &mut Application,
+    ) -> Result<CalmResult, CommandError> {
+        let run = |application: &Application, upgrades: bool| -> Result<_, CommandError> {
+            let circumstances =
+                if upgrades { "with the upgrade, without faults" } else { "without faults" };
+            console.print_stderr(&format!("running once {circumstances}\n"));
+            let unit = self.load_calm(testbed, application, upgrades)?;
+            let series = Some(SeriesOptions::default());
+            let output = testbed.run(&unit, 0, &RunOptions { series, ..RunOptions::default() });
+            if output.record.verdict != Verdict::Pass {
+                return Ok(CalmResult::NotPassed(Box::new(unit), Box::new(output)));
+            }
+            let title = format!("services {circumstances}:");
+            console.print_aside(&describe_services(&title, &output.record.services, 1));
+            Ok(CalmResult::Passed(Box::new(output.record)))
+        };
+        let alone = run(application, false)?;
+        let CalmResult::Passed(record) = &alone else { return Ok(alone) };
+        if application.has_driver() && application.plan.workload.is_none() {
+            fit_to_driver(console, &mut application.plan, record);
+        }
+        if application.plan.upgrade.is_none() {
+            return Ok(alone);
+        }
+        mark_jobs(application, record);
+        run(application, true)
+    }
+
+    fn load_calm(
         &self,
         testbed: &Testbed,
         application: &Application,
-        plan: &TestPlan,
+        upgrades: bool,
     ) -> Result<Unit, CommandError> {
-        let scenario = application.scenario_with(plan);
+        let mut plan = application.plan.clone();
+        plan.upgrade = plan.upgrade.filter(|_| upgrades);
+        plan.has_faults = false;
+        let is_kept = |setting: &&String| {
+            !setting.starts_with("faults") && !setting.starts_with("params.upgrade")
+        };
+        let settings = Vec::from_iter(self.set.settings.iter().filter(is_kept).cloned());
+        let scenario = application.scenario_with(&plan);
+        Ok(testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &settings)?.remove(0))
+    }
+
+    fn load(&self, testbed: &Testbed, application: &Application) -> Result<Unit, CommandError> {
+        let scenario = application.scenario();
         match testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &self.set.settings) {
             Ok(mut units) => Ok(units.remove(0)),
             Err(CommandError::Scenarios(all)) => {
@@ -162,10 +242,10 @@ impl TestArgs {
             return Ok(self.output.out.as_ref().map_or(latest, OutputFolder::typed).lock()?);
         }
         self.output.claim_files(&self.many.junit.file)?;
-        if let Some(folder) = &self.output.out {
-            self.output.claim_sweep_folder(folder)?;
+        if let Some(folder) = self.output.lock_folder()? {
+            self.output.claim_sweep_folder(&folder)?;
             self.output.claim_files([&folder.join(SCENARIO_FILE)])?;
-            return Ok(OutputFolder::typed(folder).lock()?);
+            return Ok(folder);
         }
         // Logs may have secrets, and images are large.
         let ignore_file = store.file(".gitignore");
@@ -176,11 +256,20 @@ impl TestArgs {
     }
 }
 
+/// The paths outside the project that the command line has allowed.
 fn readable_paths(testbed: &Testbed) -> Vec<PathBuf> {
-    if testbed.runner.registry.allowed_programs().is_unlimited {
+    let allowed = testbed.runner.registry.allowed_programs();
+    if allowed.is_unlimited {
         return vec![PathBuf::from("/")];
     }
-    testbed.files.disk.allowed.clone()
+    let mounts = allowed.names.iter().filter_map(|name| name.strip_prefix(MOUNT_PREFIX));
+    mounts.map(PathBuf::from).chain(testbed.files.disk.allowed.clone()).collect()
+}
+
+fn missing_options(testbed: &Testbed, unit: &Unit) -> Vec<String> {
+    let registry = &testbed.runner.registry;
+    let plans = registry.plans(&unit.scenario).expect("the unit is valid");
+    registry.allowed_programs().missing_options(plans.iter().flat_map(|plan| &plan.programs))
 }
 
 fn require_consent(
@@ -188,25 +277,16 @@ fn require_consent(
     application: &Application,
     unit: &Unit,
 ) -> Result<(), CommandError> {
-    let registry = &testbed.runner.registry;
-    for plan in registry.plans(&unit.scenario).unwrap_or_default() {
-        let missing = registry.allowed_programs().missing_options(&plan.programs);
-        if !missing.is_empty() {
-            return Err(CommandError::usage(format!(
-                "the test needs your consent to start these services:\n{}  help: add `--trust` to \
-                 allow all of this, or `{}`",
-                listing::describe(application),
-                missing.join(" ")
-            )));
-        }
+    let missing = missing_options(testbed, unit);
+    if missing.is_empty() {
+        return testbed.require_consent(std::slice::from_ref(unit));
     }
-    testbed.require_consent(std::slice::from_ref(unit))
-}
-
-fn without_faults(testbed: &Testbed, unit: &Unit) -> Result<Unit, CommandError> {
-    let mut scenario = Value::clone(&unit.json);
-    scenario["faults"] = json!([]);
-    Ok(testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &[])?.remove(0))
+    Err(CommandError::usage(format!(
+        "the test needs your consent to start these services:\n{}  help: add `--trust` to allow \
+         all of this, or `{}`",
+        listing::describe(application),
+        missing.join(" ")
+    )))
 }
 
 /// Places the faults in the time in which the driver has worked, unless the file says otherwise.
@@ -229,33 +309,12 @@ fn fit_to_driver(console: &Console, plan: &mut TestPlan, trial: &RunRecord) {
     }
 }
 
-fn announce(console: &Console, application: &Application, file: &Path) {
-    let names = Vec::from_iter(application.hosts.iter().map(|host| host.name.as_str()));
-    console.print_stderr(&format!("testing {} with {}\n", names.join(", "), shell_path(file)));
-    if !application.imported.is_empty() {
-        console.print_stderr(&format!(
-            "note: the results contain the values of {}; do not publish real secrets\n",
-            list(&application.imported)
-        ));
-    }
-}
-
-/// Says how much the verdict means.
-fn conclude(console: &Console, application: &Application, unit: &Unit, exit: Exit) {
-    if !application.ignored.is_empty() {
-        console.conclude(format!("tested without {}", list(&application.ignored)));
-    }
-    if exit != Exit::Success {
-        return;
-    }
-    if unit.scenario.faults.is_empty() {
-        console.conclude("without faults".to_owned());
-    }
-    for sentence in seedbed_server::describe_application(&unit.json["params"]) {
-        console.print_aside(&format!("{sentence}\n"));
-    }
-    if !application.has_driver() && !application.has_test_commands() {
-        console.print_aside(DRIVER_HELP);
-        console.conclude("no driver: only the health of the services was checked".to_owned());
+/// An upgrade must know its jobs in advance. They are the services that have ended in a pass.
+fn mark_jobs(application: &mut Application, passed: &RunRecord) {
+    for host in application.hosts.iter_mut().filter(|host| !host.params.is_driver) {
+        let activity = &passed.services[&host.name];
+        if activity.exits.values().sum::<u64>() == activity.starts {
+            host.params.is_job.get_or_insert(true);
+        }
     }
 }

@@ -27,13 +27,17 @@ fn on_host() -> ProjectFlags {
     ProjectFlags { root: Some("host".to_owned()), ..ProjectFlags::default() }
 }
 
+fn storing(names: &str) -> ProjectFlags {
+    ProjectFlags { store_env: names.split(' ').map(String::from).collect(), ..on_host() }
+}
+
 fn read(text: &str) -> Result<Value, String> {
     read_with(&[("compose.yaml", text)], on_host())
 }
 
 /// The service `a`.
 fn service_of(files: &[(&str, &str)]) -> Value {
-    let scenario = read_with(files, on_host()).unwrap_or_else(|error| panic!("{error}"));
+    let scenario = read_with(files, storing("A C D SET")).unwrap_or_else(|error| panic!("{error}"));
     scenario["params"]["services"]["a"].clone()
 }
 
@@ -220,8 +224,28 @@ services: {a: {command: a, scale: 2}, b: {command: b, scale: 2}}";
 fn a_test_that_would_not_run_is_reported() {
     let compose = "services: {a: {command: a}, b: {profiles: [t], x-seedbed: {driver: true}}}";
     assert_has(read(compose).unwrap()["notes"].as_str().unwrap(), &["`--profile t`"]);
+}
 
-    let compose = "services: {a: {command: a, volumes: ['./sub:/opt/antithesis/test/v1']}}";
-    let files = [("compose.yaml", compose), ("sub/finally_check", "")];
-    assert_has(&read_with(&files, on_host()).unwrap_err(), &["is in no template"]);
+#[test]
+fn a_value_that_shapes_the_test_must_be_storable() {
+    for line in ["hostname: $A", "tmpfs: /$A", "scale: $N", "entrypoint: a $WORDS"] {
+        let compose = format!("services: {{a: {{command: a, {line}}}}}");
+        let files = [("compose.yaml", &*compose), (".env", "A=one\nN=2\nWORDS=x y")];
+        assert_has(&read_with(&files, on_host()).unwrap_err(), &["--store-env"]);
+        read_with(&files, storing("A N WORDS")).unwrap();
+    }
+    let files =
+        [("compose.yaml", "services: {a: {command: a}}"), (".env", "COMPOSE_PROJECT_NAME=$SET")];
+    assert_has(&read_with(&files, on_host()).unwrap_err(), &["--store-env SET"]);
+}
+
+#[test]
+fn one_budget_covers_all_files() {
+    let doubling = String::from_iter((1..40).map(|n| format!("A{n}=x$A{0}$A{0}\n", n - 1)));
+    let error = read_with(&[("compose.yaml", "services: {}"), (".env", &doubling)], on_host());
+    assert_has(&error.unwrap_err(), &[".env:", "bytes"]);
+
+    let include = |file: &str| format!("include: [{}]", [file; 50].join(","));
+    let files = [("compose.yaml", &*include("a")), ("a", &include("b")), ("b", "services: {}")];
+    assert_has(&read_with(&files, on_host()).unwrap_err(), &["a:1:", "reads of files"]);
 }

@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 /// The other fields of a scenario whose content reaches a program.
-const OTHER_INPUTS: [&str; 4] = ["actions", "inputs", "script", "search"];
+const OTHER_INPUTS: [&str; 5] = ["actions", "imports", "inputs", "script", "search"];
 
 /// One indented line for each option, including those of `hosts` and of faults.
 pub(crate) fn describe_program_inputs(scenario: &Value) -> String {

@@ -28,7 +28,8 @@ pub fn describe_mismatches(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
         0 => String::new(),
         count => format!("  also non-deterministic: {}\n", count_of(count, "other run")),
     };
-    let help = match unit.json["params"].get("command") {
+    let params = &unit.json["params"];
+    let help = match params.get("command").or(params.get("services")) {
         Some(_) => "the program may use RDRAND, or a file that it reads has changed meanwhile",
         None => "look for the order of a HashMap, a static, a real clock, or `thread_rng`",
     };

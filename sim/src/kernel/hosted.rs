@@ -14,7 +14,7 @@ use crate::node::assertions::{
 };
 use crate::node::effects::RawEffect;
 use crate::node::footprint::Footprint;
-use crate::node::hosted::{HostedEvent, Startup};
+use crate::node::hosted::{Activity, HostedEvent, Startup};
 use crate::node::isolation::Obstacle;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
@@ -133,6 +133,12 @@ impl<'a> ProgramReports<'a> {
             let startup = host.machine.startup()?;
             (host.is_up && startup.problem.is_some()).then_some((NodeId::host(index), startup))
         })
+    }
+
+    /// The activity of each host whose runtime counts it.
+    pub fn activities(self) -> impl Iterator<Item = (NodeId, &'a Activity)> {
+        let hosts = (0..).map(NodeId::host).zip(&self.core.hosts);
+        hosts.filter_map(|(id, host)| Some((id, host.machine.activity()?)))
     }
 
     /// The combined footprint of all hosts.

@@ -1,8 +1,11 @@
 //! The events of a hosted program that only its runtime can see.
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use crate::network::payload::Payload;
 use crate::node::Node;
@@ -49,6 +52,34 @@ pub struct Startup {
     pub has_been_ready: bool,
     /// At its end, a run waits this long for the host.
     pub time_max: Duration,
+}
+
+/// The starts, exits and requests of a host's program. No event depends on these counts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Activity {
+    /// The starts of the program, including those after a crash of its host.
+    pub starts: u64,
+    /// The number of exits of each kind, such as `code 1 after a fault`.
+    pub exits: BTreeMap<String, u64>,
+    /// The requests that it has received.
+    pub requests: u64,
+    /// The requests that it has answered.
+    pub answers: u64,
+    /// The answers that report an error.
+    pub errors: u64,
+}
+
+impl Activity {
+    /// Adds the counts of another run.
+    pub fn add(&mut self, other: &Activity) {
+        self.starts += other.starts;
+        self.requests += other.requests;
+        self.answers += other.answers;
+        self.errors += other.errors;
+        for (kind, count) in &other.exits {
+            *self.exits.entry(kind.clone()).or_default() += count;
+        }
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -11,7 +11,7 @@ use crate::node::connections::ConnectionTable;
 use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
 use crate::node::footprint::Footprint;
-use crate::node::hosted::Startup;
+use crate::node::hosted::{Activity, Startup};
 use crate::node::isolation::Obstacle;
 use crate::node::logs::{self, LogCapture};
 use crate::node::shared::{Buggify, Shared};
@@ -81,6 +81,7 @@ struct RareState {
     assertions: AssertionReports,
     footprint: Footprint,
     startup: Startup,
+    activity: Option<Activity>,
 }
 
 /// The disk reads of one step.
@@ -293,6 +294,14 @@ impl Machine {
 
     pub(crate) fn startup_mut(&mut self) -> &mut Startup {
         &mut self.rare.get_or_insert_default().startup
+    }
+
+    pub(crate) fn activity(&self) -> Option<&Activity> {
+        self.rare.as_ref()?.activity.as_ref()
+    }
+
+    pub(crate) fn activity_mut(&mut self) -> &mut Activity {
+        self.rare.get_or_insert_default().activity.get_or_insert_default()
     }
 
     pub(crate) fn clear_connections(&mut self, has_power: bool, now: SimTime) {

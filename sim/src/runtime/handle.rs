@@ -10,7 +10,7 @@ use crate::node::assertions::{ASSERTIONS_INVARIANT, Assertion, AssertionReports}
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
 use crate::node::footprint::Footprint;
-use crate::node::hosted::{HostedEvent, Startup};
+use crate::node::hosted::{Activity, HostedEvent, Startup};
 use crate::node::isolation::Obstacle;
 use crate::node::shared::Shared;
 use crate::util::host_names::HostNames;
@@ -57,6 +57,11 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
     /// a running host has a [problem](Startup::problem).
     pub fn startup(self) -> &'a mut Startup {
         self.ctx.machine.startup_mut()
+    }
+
+    /// The counts for this host's row in reports. They survive restarts.
+    pub fn activity(self) -> &'a mut Activity {
+        self.ctx.machine.activity_mut()
     }
 
     /// Hands a command to the caller of the kernel, before the next event.

@@ -30,5 +30,5 @@ pub use crate::node::assertions::{
 };
 pub use crate::node::files::Inodes;
 pub use crate::node::footprint::Footprint;
-pub use crate::node::hosted::{PacketFormat, RECOVERS, RuntimeSpec, Startup};
+pub use crate::node::hosted::{Activity, PacketFormat, RECOVERS, RuntimeSpec, Startup};
 pub use crate::node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};

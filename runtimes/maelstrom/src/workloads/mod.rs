@@ -26,6 +26,8 @@ options! {
         /// The number of clients.
         #[range("1..1000000", usual = "1..1000")]
         clients: u32 = 5,
+        /// The numbers of the hosts that the clients ask, such as `[1, 3]`. Defaults to all.
+        hosts: Vec<u32> = Vec::new(),
         /// The rate of requests, summed over all clients.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Rate = Rate { count: 5, per: Nanos::from_secs(1) },
@@ -119,8 +121,10 @@ fn plan(workload: WorkloadName, options: &LoadOptions) -> WorkloadPlan<Maelstrom
     let config = client_config(options.clients, Some(options.rate), options.timeout);
     let config = ClientConfig { attempt_timeout: config.timeout, ..config };
     let LoadOptions { final_reads, restart_probes, .. } = *options;
+    let hosts = options.hosts.clone();
     let client = move |_| {
-        Box::new(MaelstromClient { generator: generator.clone(), final_reads, restart_probes })
+        let (generator, hosts) = (generator.clone(), hosts.clone());
+        Box::new(MaelstromClient { generator, hosts, final_reads, restart_probes })
             as Box<dyn Workload<_>>
     };
     WorkloadPlan { is_sticky: true, ..WorkloadPlan::new(options.clients, config, client) }
@@ -155,8 +159,18 @@ fn own_node(client: &ClientView<'_>) -> Option<NodeId> {
 
 struct MaelstromClient {
     generator: Rc<RefCell<dyn Generator>>,
+    hosts: Vec<u32>,
     final_reads: bool,
     restart_probes: bool,
+}
+
+impl MaelstromClient {
+    /// The members that the option `hosts` allows.
+    fn asked_members(&self, client: &ClientView<'_>) -> Vec<NodeId> {
+        let is_listed = |host: &NodeId| self.hosts.contains(&(host.index() as u32 + 1));
+        let members = client.members.iter().copied();
+        members.filter(|host| self.hosts.is_empty() || is_listed(host)).collect()
+    }
 }
 
 impl Workload<Maelstrom> for MaelstromClient {
@@ -166,6 +180,7 @@ impl Workload<Maelstrom> for MaelstromClient {
         last: LastCall<'_>,
         rng: &mut Rng,
     ) -> Next<Request> {
+        let client = &ClientView { members: &self.asked_members(client), ..*client };
         let Some(node) = own_node(client) else { return Next::Done };
         Next::Invoke(self.generator.borrow_mut().next(client.number, last, rng), Target::Host(node))
     }
@@ -178,6 +193,7 @@ impl Workload<Maelstrom> for MaelstromClient {
         if !self.final_reads && !self.restart_probes {
             return None;
         }
+        let client = &ClientView { members: &self.asked_members(client), ..*client };
         let (request, node) = self.generator.borrow_mut().next_final(client, last)?;
         // A correct follower may refuse a probe.
         let is_probe = !self.final_reads || matches!(request, Request::Send { .. });

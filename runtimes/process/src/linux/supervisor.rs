@@ -28,7 +28,7 @@ use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Tracee, Waiter};
 use super::usage::UsageWatch;
 use super::{cannot, image, watchdog};
-use crate::wire::{CommandId, Launch, StepOutput};
+use crate::wire::{CommandId, HEAL_FILE, Launch, StepInput, StepOutput};
 
 /// The most turns in one step. The host's outputs and inputs wait until its step ends.
 const TURNS_PER_STEP: u32 = 200;
@@ -190,9 +190,26 @@ impl Supervisor {
         if self.adopt(first) { Ok(()) } else { Err(self.streams.startup_error()) }
     }
 
+    fn on_host_requests(&mut self, input: &mut StepInput) {
+        if let Some(signal) = input.signal {
+            let first = self.processes.iter().find(|(_, process)| process.parent.is_none());
+            self.send_signal(*first.expect("the program runs").0, None, signal);
+        }
+        if input.announces_heal {
+            // This fails only if the program has taken the name itself.
+            let _ = std::fs::File::create_new(HEAL_FILE);
+        }
+        for request in input.commands.drain(..) {
+            if self.output.ending.is_none() {
+                self.on_command_request(request);
+                self.close_unused();
+            }
+        }
+    }
+
     /// Runs threads until all of them wait, or until the step is long enough.
     pub(super) fn step(&mut self, start: StepStart) -> StepOutput {
-        let StepStart { input, sockets, syncs } = start;
+        let StepStart { mut input, sockets, syncs } = start;
         // The usage of a program grows only during its steps.
         kernel::take_tick();
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
@@ -201,16 +218,7 @@ impl Supervisor {
         self.streams.add_input(&input.stdin);
         self.on_socket_events(&sockets);
         self.on_finished_syncs(&syncs);
-        if input.terminates {
-            let first = self.processes.iter().find(|(_, process)| process.parent.is_none());
-            self.send_signal(*first.expect("the program runs").0, None, libc::SIGTERM);
-        }
-        for request in input.commands {
-            if self.output.ending.is_none() {
-                self.on_command_request(request);
-                self.close_unused();
-            }
-        }
+        self.on_host_requests(&mut input);
         let mut previous = None;
         for _ in 0..TURNS_PER_STEP {
             if self.output.ending.is_some() || self.sockets.delivery_delay_ns(self.clock.now()) > 0

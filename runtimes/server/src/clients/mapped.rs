@@ -17,8 +17,8 @@ use seedbed_sim::{Answer, Op, OpId, Ret};
 use serde_json::{Value, json};
 
 use super::{Parsed, http, resp};
-use crate::host::{HostContext, HostTimer, ServerHost, host_variables, reject_options, render};
-use crate::params::{DefiniteError, RequestMapping, ServerParams};
+use crate::host::{HostContext, HostTimer, ServiceHost, host_variables, reject_options, render};
+use crate::params::{ApplicationParams, ClientParams, DefiniteError, RequestMapping};
 use crate::templates::{Templates, Variables};
 
 pub(crate) struct MappedClient {
@@ -33,6 +33,8 @@ pub(crate) struct MappedClient {
     mappings: BTreeMap<String, RequestMapping>,
     host_variables: Variables,
     exchanges: BTreeMap<SocketId, Exchange>,
+    /// Whether any request has reached the server. `None` before the first attempt has ended.
+    pub(crate) has_connected: Option<bool>,
 }
 
 /// A request that waits for its response.
@@ -75,10 +77,10 @@ impl MappedClient {
     /// Returns `None` if the options have no mapping.
     pub(crate) fn new(
         ctx: &mut HostContext<'_>,
-        params: &ServerParams,
+        params: &ApplicationParams,
+        client: &ClientParams,
         sockets: &Sockets,
     ) -> Option<MappedClient> {
-        let client = &params.client;
         let authority = client.http.as_ref().or(client.resp.as_ref())?;
         let authority = render(ctx, params, &Templates::new(), authority);
         let server = authority.split_once(':').and_then(|(host, port)| {
@@ -102,6 +104,7 @@ impl MappedClient {
             mappings: client.requests.clone(),
             host_variables: host_variables(ctx, params),
             exchanges: BTreeMap::new(),
+            has_connected: None,
         })
     }
 
@@ -110,7 +113,7 @@ impl MappedClient {
         ctx: &mut HostContext<'_>,
         sockets: &mut Sockets,
         id: OpId,
-        op: &Op<ServerHost>,
+        op: &Op<ServiceHost>,
     ) {
         let (kind, mut variables) = (op.kind(), self.host_variables.clone());
         if let Value::Object(fields) = op.fields() {
@@ -157,6 +160,7 @@ impl MappedClient {
     ) {
         let Some(mut exchange) = self.exchanges.remove(&socket) else { return };
         let transferred = exchange.transfer(sockets, socket);
+        *self.has_connected.get_or_insert(false) |= exchange.sent > 0;
         let (id, authority) = (exchange.id, &self.authority);
         match (self.parse(exchange.kind, &exchange.response, transferred.is_ok()), transferred) {
             (Parsed::Incomplete, Err(SocketError::WouldBlock)) => {
@@ -245,7 +249,7 @@ impl MappedClient {
         &self,
         kind: &str,
         variables: &Variables,
-    ) -> Result<Option<Answer<Ret<ServerHost>>>, String> {
+    ) -> Result<Option<Answer<Ret<ServiceHost>>>, String> {
         let templates = Templates::new();
         for rule in &self.mappings[kind].outcomes {
             if !templates.holds(&rule.condition, variables)? {

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 
 use seedbed_linux::netstack::Sockets;
-use seedbed_maelstrom::service::{
-    KEEPS_RUNNING, Misbehaviour, WELL_FORMED, WorkloadName, answer_of, read_body,
-};
+use seedbed_maelstrom::service::{KEEPS_RUNNING, WELL_FORMED, WorkloadName, answer_of, read_body};
 use seedbed_process::{Process, quote_line};
+use seedbed_sim::runtime::Runtime;
 use seedbed_sim::{Answer, Op, OpId};
 use serde_json::{Value, json};
 
-use crate::host::{HostContext, HostTimer, ServerHost};
+use crate::host::{HostContext, HostTimer, ServiceHost, reject_options};
 
 pub(crate) struct ProgramClient {
     pub(crate) process: Process,
@@ -25,7 +24,7 @@ impl ProgramClient {
         ProgramClient { process, workload, pending: BTreeMap::new(), submitted: 0 }
     }
 
-    pub(crate) fn submit(&mut self, id: OpId, op: &Op<ServerHost>) {
+    pub(crate) fn submit(&mut self, id: OpId, op: &Op<ServiceHost>) {
         self.submitted += 1;
         self.pending.insert(self.submitted, id);
         let mut body = op.fields();
@@ -40,7 +39,12 @@ impl ProgramClient {
     }
 
     /// Lets the program run, and passes its replies on. Returns its new log lines.
-    pub(crate) fn step(&mut self, ctx: &mut HostContext<'_>, sockets: &mut Sockets) -> Vec<String> {
+    pub(crate) fn step(
+        &mut self,
+        ctx: &mut HostContext<'_>,
+        sockets: &mut Sockets,
+        is_of_service: bool,
+    ) -> Vec<String> {
         let progress = self.process.step(ctx, Some(sockets), HostTimer::Client);
         for line in progress.lines.iter().filter(|line| !line.is_empty()) {
             if let Err(problem) = self.answer(ctx, line) {
@@ -50,6 +54,14 @@ impl ProgramClient {
             }
         }
         if let Some(exit) = progress.exit {
+            if is_of_service && self.pending.len() as u64 == self.submitted {
+                let log = self.process.describe_log();
+                let help = "It sees the files of this machine, and not those of its service";
+                reject_options(
+                    ctx,
+                    &format!("the client program {exit} before any reply. {help}{log}"),
+                );
+            }
             self.report(ctx, KEEPS_RUNNING, &self.process.describe_exit(&exit));
         }
         progress.log
@@ -73,6 +85,6 @@ impl ProgramClient {
     fn report(&self, ctx: &mut HostContext<'_>, property: &'static str, problem: &str) {
         let message =
             format!("the client program on {} {problem}{}", ctx.me(), self.process.describe_log());
-        ctx.deliver(Misbehaviour { property, message });
+        Runtime::of(ctx).violate(property, message);
     }
 }

@@ -70,6 +70,10 @@ pub struct RandomFaults {
     /// The duration of each fault, as `[min, max]`.
     #[serde(rename = "for")]
     pub duration: (Nanos, Nanos),
+    /// Gives a third of the seeds half as many faults of half the length, and a third a quarter.
+    /// Some bugs need much work between the faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub vary_density: bool,
     /// The minimum quiet time between the end of one fault and the start of the next. A fault
     /// that is due earlier waits, and is dropped if it cannot start before `until`. By default,
     /// faults may overlap.

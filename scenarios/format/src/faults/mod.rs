@@ -320,6 +320,16 @@ faults! {
         may_crash_host: true,
         needs_sockets: true,
     },
+    /// A graceful restart of one host that `random` has chosen. It is not a [`FaultSpec`].
+    GracefulRestart = "graceful_restart" {
+        ended_by: &[FaultKind::Heal, FaultKind::Restart],
+        random: Some(RandomKind::GracefulRestart),
+        must_meet_work: true,
+        written_as: Some(FaultKind::RollingRestart),
+        stops_host: true,
+        may_crash_host: true,
+        keeps_synchrony: true,
+    },
     /// The delays of `network.priorities`. They are not a [`FaultSpec`].
     Priorities = "priorities" {},
     /// An action that fires, holds or releases timers. It is not a [`FaultSpec`].

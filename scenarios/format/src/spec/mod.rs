@@ -43,6 +43,7 @@ use crate::faults::{FaultSpec, RandomKind};
 use crate::generate::GeneratedFields;
 use crate::host_names::NamedHost;
 use crate::hosts::{HostSet, HostSettings, Nodes};
+use crate::imports::Import;
 use crate::inputs::{Input, LoadedInputs};
 use crate::known::KnownBug;
 use crate::named::Named;
@@ -94,6 +95,10 @@ pub struct Scenario {
     /// The protocol's options. With several protocols, an object keyed by protocol name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub params: Value,
+    /// The variables and secrets that each run reads from this machine, with `--allow-env`.
+    /// `params` refers to them as `${env.NAME}`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub imports: BTreeMap<String, Import>,
     /// The hosts: a number, a list of names, or an object that maps roles to hosts. If the protocol
     /// needs roles, it divides a number among them.
     #[serde(default = "default_nodes")]

@@ -262,7 +262,8 @@ fn check_random(random: &RandomFaults, at: &Cursor<'_>) {
     for (index, (kind, at)) in at.each(&random.kinds).enumerate() {
         at.error_if(random.kinds[..index].contains(kind), "this kind is listed twice");
         check_transport(FaultKind::from(*kind), &at);
-        contract::check_tolerated(FaultKind::from(*kind).fault_class(), &at);
+        let restarts = (*kind == RandomKind::GracefulRestart).then_some(FaultClass::Crashes);
+        contract::check_tolerated(FaultKind::from(*kind).fault_class().or(restarts), &at);
         contract::check_not_excluded(FaultKind::from(*kind), &at);
     }
 }

@@ -1,6 +1,6 @@
 //! Records random faults, so that shrinking can omit them or replace them by explicit faults.
 
-use seedbed_format::{Nanos, SignedNanos};
+use seedbed_format::{FaultKind, Nanos, SignedNanos};
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{ClockFault, KernelFault, Links};
 use serde::{Deserialize, Serialize};
@@ -40,10 +40,11 @@ impl FaultInjector {
         };
         let kind = firing.kind.as_explicit();
         let at = self.offset_of(world.now());
+        let duration_key = if kind == FaultKind::RollingRestart { "down" } else { "for" };
         let placed = bodies.into_iter().map(|mut body| {
             body["at"] = json!(at);
             if let Some(lasts) = firing.lasts {
-                body["for"] = json!(lasts);
+                body[duration_key] = json!(lasts);
             }
             json!({ kind.key(): body })
         });

@@ -54,8 +54,11 @@ impl FaultInjector {
         let mut rng = self.faults[fault_id].rng.clone();
         let (fewest, most) = (u64::from(random.times.0), u64::from(random.times.1));
         let most = most.max(fewest);
-        for number in 1..=rng.range(fewest.max(1).min(most)..most + 1) {
+        let count = rng.range(fewest.max(1).min(most)..most + 1);
+        let divisor = if random.vary_density { 1 << rng.below(3) } else { 1 };
+        for number in 1..=count.div_ceil(divisor) {
             let (at, kind, lasts) = draw_one(&mut rng, random, &kinds, random.from);
+            let lasts = Nanos(lasts.0 / divisor).max(random.duration.0);
             let own = self.stream_of_draw(fault_id, number);
             // Omitted faults still consume their random numbers, so that the others do not change.
             let number = number as u32;

@@ -52,6 +52,11 @@ impl Resolver<'_> {
                 let host = *rng.pick(&running)?;
                 Some(ChosenFault::on_host(target_pause(&[host]), host, json!({})))
             }
+            RandomKind::GracefulRestart => {
+                let host = self.draw_host_to_crash(pool)?;
+                let target = FaultTarget::of_hosts("graceful restart", &[host], KernelFault::Stop);
+                Some(ChosenFault::on_host(target, host, json!({})))
+            }
             RandomKind::Slow => self.draw_slow(pool),
             RandomKind::ClockStep => draw_clock_step(rng, pool),
             RandomKind::ClockDrift => self.draw_clock(pool, draw_drift),

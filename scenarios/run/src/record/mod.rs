@@ -63,6 +63,9 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
     let of_programs = world.programs().assertions().cloned();
     let assertions = of_programs.chain(run.steps.commands.assertions(injector)).collect();
 
+    let activities = world.programs().activities();
+    let services = activities.map(|(host, counts)| (world.host_names().of(host), counts.clone()));
+
     RunRecord {
         format_version: RECORD_VERSION,
         scenario: request.scenario.name.clone(),
@@ -93,6 +96,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         received: received_in(world),
         succeeded: succeeded_in(world),
         operations: measured.operations,
+        services: services.collect(),
 
         // The faults and other influences that the run has had.
         faults: count_faults(run),

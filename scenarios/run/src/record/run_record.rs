@@ -2,7 +2,7 @@
 
 use seedbed_format::{ExpectedViolation, Reseed};
 use seedbed_sim::VecMap;
-use seedbed_sim::runtime::Assertion;
+use seedbed_sim::runtime::{Activity, Assertion};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
@@ -84,6 +84,9 @@ pub struct RunRecord {
     /// The outcome of each assertion in hosted code, such as a `sometimes!`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub assertions: Vec<Assertion>,
+    /// The starts, exits and requests of each service of an application, by its name.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub services: VecMap<String, Activity>,
     /// The fault kinds that `swarm` switched off for this seed.
     pub swarm_off: Vec<String>,
     /// The system calls of external programs that failed because seedbed does not simulate them.

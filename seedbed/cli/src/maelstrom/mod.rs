@@ -149,11 +149,11 @@ impl SweepOptions {
         self.verbose.check(console)?;
         self.many.chosen_seeds()?;
         self.output.claim_files(&self.many.junit.file)?;
-        let Some(folder) = &self.output.out else {
+        let Some(folder) = self.output.lock_folder()? else {
             return store::new_folder(&OutputFolder::default().folder("store"), name);
         };
-        self.output.claim_folder(folder)?;
-        Ok(OutputFolder::typed(folder).lock()?)
+        self.output.claim_folder(&folder)?;
+        Ok(folder)
     }
 
     /// Sweeps scenario files that already have the settings of `--set`.

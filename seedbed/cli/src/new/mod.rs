@@ -212,7 +212,11 @@ impl NewArgs {
 
     /// Writes all files or none. A half-written folder would make the next attempt fail.
     fn write_all(&self, files: &[PackageFile]) -> Result<(), CommandError> {
-        let folder = OutputFolder::typed(self.folder());
+        let folder = match &self.folder {
+            Some(typed) => OutputFolder::typed(typed),
+            None => OutputFolder::default().folder(self.folder()),
+        };
+        folder.check()?;
         let existed = folder.exists();
         for (path, text) in files {
             if let Err(error) = write_new_file(&folder.file(path), text) {

@@ -161,7 +161,9 @@ fn the_restart_policy_decides_the_verdict_on_an_exit() {
     assert_says(&exit_twice("kill -SEGV $$", limited(2)), 100, &["no-crashes", "SIGSEGV"]);
     assert_says(&exit_twice("exit 0", json!({})), 5, &["all services have exited"]);
 
-    let periodic = service("sleep 1", json!({ "restart": "always" }));
+    let looping = service("sleep 1", json!({ "restart": "always" }));
+    assert_says(&run_calmly(json!({ "web": looping })), 100, &["even without faults"]);
+    let periodic = service("sleep 1", json!({ "restart": "always", "job": true }));
     assert_says(&run_calmly(json!({ "web": periodic })), 0, &["PASS"]);
     let gives_up = service(&first_then(IDLE, "exit 0"), json!({}));
     assert_says(&run(json!({ "web": gives_up }), crash_of_web()), 5, &["unclear-exit"]);

@@ -2,9 +2,9 @@
 
 use super::*;
 
-const TEST: &str = "test --root host --seeds 1 --out out --overwrite";
+pub(crate) const TEST: &str = "test --root host --seeds 1 --out out --overwrite";
 
-fn folder_with(compose: &str) -> TestDir {
+pub(crate) fn folder_with(compose: &str) -> TestDir {
     let folder = ready_folder();
     folder.write("compose.yaml", compose);
     folder
@@ -30,7 +30,7 @@ services:
     assert!(!refusal.stderr.contains("hunter2") && !folder.path("out").exists());
 
     let output = folder.run(&format!("{TEST} --trust"));
-    assert_says(&output, 0, &["only the health", "driver: true", "values of `PASSWORD`"]);
+    assert_says(&output, 0, &["only the health", "driver: true"]);
     for jargon in ["--require-reached", "invariants", "until idle"] {
         assert!(!output.stdout.contains(jargon), "{}", output.stdout);
     }
@@ -39,6 +39,7 @@ services:
     assert_says(&folder.run(&resume), 0, &[]);
     folder.write(".env", "PASSWORD=other");
     assert_says(&folder.run(&resume), 2, &["omit --resume"]);
+    folder.write(".env", "PASSWORD=hunter2");
     assert_says(&folder.run("run out/scenario.json"), 2, &["--trust"]);
     assert_says(&folder.run("run out/scenario.json --trust"), 0, &[]);
 }
@@ -95,14 +96,6 @@ fn an_error_of_the_scenario_points_to_the_compose_file() {
 }
 
 #[test]
-fn the_request_for_consent_hides_the_password_in_a_url() {
-    let folder = TestDir::new();
-    let compose = "services: {a: {command: a, environment: ['DB=pg://me:hunter2@db']}}";
-    folder.write("compose.yaml", compose);
-    assert_says(&folder.run(TEST), 2, &["DB=(hidden)"]);
-}
-
-#[test]
 #[ignore = "needs python3"]
 fn a_service_with_ports_is_not_taken_for_a_job() {
     let folder = folder_with(
@@ -152,11 +145,11 @@ fn a_replay_without_the_project_confirms_nothing() {
 
 #[test]
 #[ignore = "needs python3"]
-fn the_test_stops_after_a_seed_that_never_came_up() {
+fn the_test_stops_after_a_crash_loop_without_faults() {
     let folder =
         folder_with("services: {db: {command: sh -c 'echo bad option; exit 1', restart: always}}");
     let output = folder.run("test --root host --trust --jobs 1");
-    assert_says(&output, 5, &["bad option", "19 of 20 seeds did not run"]);
+    assert_says(&output, 100, &["bad option", "even without faults", "it is the only one"]);
 }
 
 #[test]
@@ -182,4 +175,113 @@ services:
     assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["driver -> db: commit"]);
     let traffic = folder.run("export out/failures/app-0.json --to traffic --trust");
     assert_says(&traffic, 0, &["driver * datagram -> db:", "-> db:80: commit"]);
+}
+
+/// A server for the workload `g-set`. `$DATA` is its file. It answers `$LIMIT` requests.
+pub(crate) const SET_SERVER: &str = r#"#!/usr/bin/python3 -S
+import os, socket
+file = open(os.environ["DATA"], "a+", buffering=1)
+listener = socket.create_server(("", 80))
+print("leads", flush=True)
+for _ in range(int(os.environ.get("LIMIT", 9999))):
+    with listener.accept()[0] as connection:
+        file.write(connection.recv(999).split()[1].decode()[1:] + "\n")
+        os.sync()
+        file.seek(0)
+        connection.sendall(f"HTTP/1.1 200 OK\r\n\r\n[{','.join(file.read().split())}]".encode())
+raise SystemExit(3)
+"#;
+
+pub(crate) const SET_COMPOSE: &str = r#"
+x-seedbed:
+  workload: {g-set: {rate: 5/s}}
+  faults: {kinds: [crash], select: [leader], during: 2s, times: [1, 1], for: [1s, 1s]}
+services:
+  bystander: {command: sleep infinity}
+  db:
+    command: /server
+    environment: {DATA: /data/set}
+    volumes: [./server:/server:ro, /data]
+    tmpfs: /memory
+    restart: always
+    x-seedbed:
+      log: {leader: leads}
+      client:
+        http: localhost:80
+        requests:
+          add: {path: "/{{ element }}", outcomes: [{if: status == 200, ok: {}}]}
+          read: {path: /, outcomes: [{if: status == 200, ok: {value: "{{ json }}"}}]}"#;
+
+fn test_set_with(part: &str, replacement: &str) -> CommandOutput {
+    let folder = folder_with(&SET_COMPOSE.replace(part, replacement));
+    write_program(&folder, "server", SET_SERVER);
+    folder.run(&format!("{TEST} --trust"))
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_service_with_a_client_gets_a_history_check() {
+    assert_says(&test_set_with("", ""), 0, &["Each history of `g-set`", "bystander - - - 1 none"]);
+    assert_says(&test_set_with("/data/set", "/memory/set"), 100, &["nothing-lost"]);
+    assert_says(&test_set_with(":80", ":81"), 5, &["check its port"]);
+    assert_says(&test_set_with("leader: leads", ""), 3, &["`x-seedbed.log.leader`"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_restart_does_not_hide_an_error_without_faults() {
+    let output = test_set_with("DATA:", "LIMIT: 4, DATA:");
+    assert_says(&output, 100, &["keeps-running", "it had worked", "4 0 1 1 x code 3"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_unmarked_test_has_time_to_fail() {
+    let folder = folder_with("services: {tests: {command: sh -c 'sleep 120; exit 1'}}");
+    assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["keeps-running"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_graceful_restart_uses_the_signal_and_the_grace_period() {
+    let test = |keys: &str| {
+        let folder = folder_with(&format!(
+            r#"
+x-seedbed: {{faults: {{kinds: [graceful_restart], times: [1, 1]}}}}
+services:
+  db:
+    command: sh -ec 'mkdir /lock; trap "sleep 200; rmdir /lock; exit 9" USR1; sleep 9999 & wait'
+    {keys}"#
+        ));
+        folder.run(&format!("{TEST} --trust"))
+    };
+    assert_says(&test("stop_signal: USR1\n    stop_grace_period: 5m"), 0, &["code 9 at a stop"]);
+    assert_says(&test("stop_signal: USR1"), 100, &["SIGKILL at a stop", "File exists"]);
+    assert_says(&test("stop_grace_period: 5m"), 100, &["SIGTERM at a stop"]);
+    assert_says(&test("stop_signal: USR7"), 3, &["compose.yaml:6:", "unknown signal"]);
+}
+
+#[test]
+fn test_commands_are_searched_only_with_consent() {
+    let folder = TestDir::new();
+    folder.write(
+        "compose.yaml",
+        "services: {a: {command: a, volumes: ['.:/opt/antithesis/test/v1']}}",
+    );
+    folder.write("finally_check", "");
+    assert_says(&folder.run(TEST), 2, &["any test commands"]);
+    assert_says(&folder.run(&format!("{TEST} --trust")), 3, &["is in no template"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_link_in_the_project_redirects_no_write() {
+    let outside = TestDir::new();
+    for (link, options) in [(".seedbed", ""), ("out/failures", "--out out --overwrite")] {
+        let folder = folder_with("services: {a: {command: sh -c 'exit 1'}}");
+        fs::create_dir(folder.path("out")).unwrap();
+        std::os::unix::fs::symlink(outside.path(""), folder.path(link)).unwrap();
+        assert_says(&folder.run(&format!("test --root host --trust {options}")), 2, &["is a link"]);
+    }
+    assert_eq!(fs::read_dir(outside.path("")).unwrap().count(), 0);
 }

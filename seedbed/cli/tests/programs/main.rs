@@ -15,9 +15,11 @@ mod races;
 mod replay;
 mod reports;
 mod safety;
+mod secrets;
 mod servers;
 mod socket_faults;
 mod travel;
+mod upgrades;
 mod workloads;
 
 use std::fs::{self, Permissions};

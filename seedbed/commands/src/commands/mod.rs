@@ -67,7 +67,11 @@ pub(crate) struct CommandLine<C: Subcommand> {
     /// Lets scenario and failure files start this program, with the arguments that they give it.
     #[arg(long, global = true, value_name = "PROGRAM", help_heading = GLOBAL_OPTIONS)]
     pub allow_run: Vec<String>,
-    /// Lets files start any program, and mount any path.
+    /// Lets scenario and failure files pass these variables or secrets to their programs: `A,B`.
+    #[arg(long, global = true, value_name = "NAMES", help_heading = GLOBAL_OPTIONS)]
+    #[arg(value_delimiter = ',')]
+    pub allow_env: Vec<String>,
+    /// Lets files start any program, mount any path, and read any variable.
     #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
     pub trust: bool,
     /// The subcommand.

@@ -94,6 +94,7 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     }
     let describe = if is_verbose { describe_all_checks } else { describe_checks };
     text + &describe(record.checks.as_ref())
+        + &crate::text::describe_services("services:", &record.services, 1)
 }
 
 fn count_messages(record: &RunRecord) -> String {

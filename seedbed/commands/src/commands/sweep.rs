@@ -40,6 +40,7 @@ use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{conclude_with_defaults, describe_defaults};
+use crate::watch::WatchedFiles;
 use crate::{CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, filters, junit};
 
 const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
@@ -109,6 +110,8 @@ pub struct SweepArgs {
 pub struct FrontEndOptions {
     /// The folder `--out`, if the command has locked it already.
     pub folder: Option<OutputFolder>,
+    /// The files that the programs can read.
+    pub inputs: WatchedFiles,
     /// See [`SweepOptions::fatal_properties`].
     pub fatal_properties: &'static [&'static str],
     /// Omits the measures, invariants and milestones, which concern the author of a protocol.
@@ -321,7 +324,13 @@ impl SweepArgs {
             console.print_aside(&describe_defaults(only));
         }
         console.print_stderr(&sweep_text::ending(self.output.out.as_deref(), outcome));
-        if !outcome.broken.is_empty() {
+        if let Some(changes) = self.front_end.inputs.describe_changes() {
+            console.print_stderr(&format!("warning: {changes}, so a run may not replay\n"));
+            console.conclude(changes);
+            if !outcome.broken.is_empty() {
+                problems.add(Exit::Unproven, "a changed file has changed a run");
+            }
+        } else if !outcome.broken.is_empty() {
             console.print_stderr(&describe_mismatches(plan, &outcome.broken));
             problems.add(Exit::Nondeterministic, SweepProblems::NONDETERMINISTIC);
         }

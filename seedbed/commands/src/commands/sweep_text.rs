@@ -12,8 +12,8 @@ use seedbed_scenarios::format::units::Probability;
 use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo, UnitVerdict,
-    UnmetCriterion, WrittenFailure, describe_result,
+    MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo, UnitTally,
+    UnitVerdict, UnmetCriterion, WrittenFailure, describe_result,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::Value;
@@ -21,7 +21,7 @@ use serde_json::Value;
 use super::sweep_measures::describe_measures;
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
-use crate::text::{describe_all_checks, describe_checks, plain};
+use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
 use crate::text::{
     failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
     shell_path, wrap_list,
@@ -62,6 +62,7 @@ pub fn describe(
     };
     failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
+        + &service_tables(&outcome.tallies, &names)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
         + &describe_measures(results, &names, is_verbose)
         + &verdict_counts(summary)
@@ -80,6 +81,7 @@ pub fn describe_without_protocol(
     let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
     let mut text = failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
+        + &service_tables(&outcome.tallies, &names)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
         + &verdict_counts(&outcome.summary);
     if let Some(checks) = outcome.summary.checks.to_report() {
@@ -106,6 +108,15 @@ pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutc
         }
     }
     text + &counts(&outcome.summary) + &uncovered_table(plan, outcome)
+}
+
+fn service_tables(tallies: &[UnitTally], names: &[String]) -> String {
+    let mut text = String::new();
+    for (tally, name) in tallies.iter().zip(names) {
+        let title = format!("services of {name} in {}:", count_of(tally.runs, "run"));
+        text += &describe_services(&title, &tally.services, tally.runs);
+    }
+    text
 }
 
 /// Describes the shortest unexpected failure of each signature.
@@ -232,6 +243,7 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Resul
     let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
     let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
     let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
+    text += &service_tables(&merged.tallies, &names);
     text += &assertions::tables(&merged.verdicts, &names, false);
     if results.sources[0].study.is_none() {
         text += &describe_measures(results, &names, false);

@@ -6,6 +6,7 @@ use clap::Args;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::run::programs::option_for;
 use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
@@ -13,7 +14,7 @@ use super::{SCENARIO, ScenarioOverrides, Selection};
 use crate::files::{failures_folder, read_failure, save_failure};
 use crate::filters;
 use crate::pages::write_pages;
-use crate::text::{describe_other_result, shell_path, shell_word};
+use crate::text::{describe_other_result, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The arguments of `run`, `replay`, `explain`, `shrink` and `export`.
@@ -91,7 +92,7 @@ impl OneRunArgs {
         }
         for program in &allowed.names {
             if overrides.program().as_ref() != Some(program) {
-                words.push(format!("--allow-run {}", shell_word(program)));
+                words.push(option_for(program));
             }
         }
         words.join(" ")

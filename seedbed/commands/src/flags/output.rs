@@ -112,7 +112,11 @@ impl OutputFlags {
 
     /// Locks the folder `--out`.
     pub fn lock_folder(&self) -> Result<Option<OutputFolder>, CommandError> {
-        Ok(self.out.as_ref().map(|path| OutputFolder::typed(path).lock()).transpose()?)
+        match &self.out {
+            Some(path) if path.is_file() => Err(refusal(path, "is a file: name a folder")),
+            Some(path) => Ok(Some(OutputFolder::typed(path).lock()?)),
+            None => Ok(None),
+        }
     }
 }
 

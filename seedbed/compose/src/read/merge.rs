@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_scenarios::format::imports::REFERENCE_START;
 use serde_json::Value;
 
 use super::node::{Content, MergeRule, Node, Result};
@@ -54,7 +55,11 @@ fn list_to_map(list: &mut Node, separators: &[char]) -> Result<()> {
     }
     let mut entries = BTreeMap::new();
     for item in list.items() {
-        let text = item.text()?;
+        // A value keeps its references, but a key cannot.
+        let mut text = item.template()?;
+        if text.split(separators).next().is_some_and(|key| key.contains(REFERENCE_START)) {
+            text = item.text()?;
+        }
         match text.split_once(separators) {
             Some((name, value)) => entries.insert(name.to_owned(), item.with_scalar(value)),
             None => entries.insert(text, item.with_scalar(Value::Null)),

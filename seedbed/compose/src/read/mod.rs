@@ -1,5 +1,7 @@
 //! Finds the files of a project, and merges them with those that they include or extend.
 
+mod budget;
+mod imports;
 mod merge;
 mod node;
 mod variables;
@@ -10,15 +12,14 @@ use std::path::{self, Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use seedbed_commands::text::shell_path;
 use seedbed_scenarios::format::error::SourceText;
 use seedbed_scenarios::format::{Error, ErrorKind, Errors, Path as KeyPath, read_regular};
 
+pub(crate) use budget::Resource;
+pub(crate) use imports::{IMPORTS_MAX, ImportTable, ImportedValue};
 use merge::{merge, normalize};
-use node::Scope;
-pub(crate) use node::{Content, Node, Result, resolve};
-pub(crate) use variables::Environment;
-use variables::Variables;
+pub(crate) use node::{Content, Node, Result, Scope, resolve};
+pub(crate) use variables::{Environment, Ledger, Variables, raw_definitions};
 
 const DEFAULT_NAMES: [&str; 4] =
     ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
@@ -40,7 +41,7 @@ impl Project {
     pub fn read(
         paths: &[PathBuf],
         env_files: &[PathBuf],
-        shell: Environment,
+        shell: Variables,
         allowed: &[PathBuf],
     ) -> Result<Project> {
         let mut readable = [allowed, paths, env_files].concat();
@@ -48,7 +49,7 @@ impl Project {
         if paths.is_empty() {
             readable.push(".".into());
         }
-        let shell = Scope { folder: PathBuf::new(), variables: Variables::new(shell), readable };
+        let shell = Scope { folder: PathBuf::new(), variables: shell, readable };
         let files = match paths {
             [] => default_files(Path::new(""), env_files, &shell)?,
             [folder] if folder.is_dir() => default_files(folder, env_files, &shell)?,
@@ -57,17 +58,23 @@ impl Project {
         let folder = folder_of(&files[0]);
         let variables = add_env_files(&shell, &folder, env_files)?;
         let load_as = |name: &str| {
-            let variables = variables.with_defaults([(PROJECT_NAME.into(), name.into())].into());
+            let variables =
+                variables.with_defaults([(PROJECT_NAME.into(), name.into())].into(), None);
             let scope = Scope { folder: folder.clone(), variables, ..shell.clone() };
             load_files(&files, &Rc::new(scope), None, 0)
         };
         // The files can define the project's name, and also use it as a variable.
         let absolute = path_clean::clean(path::absolute(folder.join(".")).unwrap_or_default());
         let default = absolute.file_name().unwrap_or_default().to_string_lossy();
-        let own = load_as(&default)?.read("name", Node::text)?;
+        let default = plain_name(&default);
+        let tree = load_as(&default)?;
+        let own = tree.read("name", Node::text)?;
         let name =
             plain_name(variables.setting(PROJECT_NAME).or(own.as_deref()).unwrap_or(&default));
-        Ok(Project { tree: load_as(&name)?, name, files })
+        let tree = if name == default { tree } else { load_as(&name)? };
+        let ingredients = tree.imports().ingredients_of(PROJECT_NAME);
+        tree.imports().expose(&ingredients);
+        Ok(Project { tree, name, files })
     }
 }
 
@@ -108,11 +115,27 @@ fn add_env_files(outer: &Scope, folder: &Path, files: &[PathBuf]) -> Result<Vari
     for file in files {
         outer.variables.read_file(&read_source(file, outer, None, false)?, &mut defined)?;
     }
-    Ok(outer.variables.with_defaults(defined))
+    Ok(outer.variables.with_defaults(defined, Some(outer.variables.origin_of(files))))
+}
+
+/// For a replay: the values that a variable has in the usual and in the raw format of these files.
+pub(crate) fn find_in_env_files(name: &str, files: &[PathBuf], shell: Environment) -> Vec<String> {
+    let variables = Variables::of_shell(shell, Rc::default());
+    let scope = Scope { folder: PathBuf::new(), variables, readable: files.to_vec() };
+    let (mut defined, mut raw) = (Environment::new(), Environment::new());
+    for source in files.iter().flat_map(|file| read_source(file, &scope, None, false)) {
+        // The caller reports each variable that is missing.
+        let _ = scope.variables.read_file(&source, &mut defined);
+        raw.extend(raw_definitions(&source.text));
+    }
+    [defined, raw].into_iter().filter_map(|mut values| values.remove(name)).collect()
 }
 
 fn file_error(file: &Path, problem: &str, named_by: Option<&Node>) -> Errors {
-    let message = format!("{}: {problem}", file.display());
+    error_at(named_by, format!("{}: {problem}", file.display()))
+}
+
+fn error_at(named_by: Option<&Node>, message: String) -> Errors {
     match named_by {
         Some(node) => node.error(message),
         None => Error::new(ErrorKind::Io, KeyPath::root(), message).into(),
@@ -126,18 +149,7 @@ pub(crate) fn read_source(
     named_by: Option<&Node>,
     may_be_quoted: bool,
 ) -> Result<Arc<SourceText>> {
-    let mut places =
-        scope.readable.iter().flat_map(|place| Path::new(".").join(place).canonicalize());
-    if let Ok(real) = file.canonicalize()
-        && !places.any(|place| real.starts_with(place))
-    {
-        let problem = format!(
-            "it is outside the folder of the Compose file. If you trust that file, add \
-             `--allow-read {}` or `--trust`",
-            shell_path(&real)
-        );
-        return Err(file_error(file, &problem, named_by));
-    }
+    scope.admit(file).map_err(|message| error_at(named_by, message))?;
     let bytes =
         read_regular(file).map_err(|error| file_error(file, &error.to_string(), named_by))?;
     let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
@@ -228,7 +240,9 @@ fn extend(service: &Node, document: &Node, depth: usize) -> Result<Node> {
     })?;
     let document = other.as_ref().unwrap_or(document);
     let name = reference.get("service").unwrap_or(reference);
-    let base = extend(definition(document, "services", name)?, document, depth + 1)?;
+    let base = definition(document, "services", name)?;
+    base.charge_copy()?;
+    let base = extend(base, document, depth + 1)?;
     let mut extended = service.with(base.content);
     merge(&mut extended, service.clone());
     extended.entries_mut()?.remove("extends");

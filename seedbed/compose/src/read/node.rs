@@ -1,15 +1,19 @@
 //! A YAML value with its location, and the notations of Compose for simple values.
 
+use std::cell::RefMut;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::slice;
 
+use seedbed_commands::text::shell_path;
 use seedbed_scenarios::format::error::SourceSpan;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{Error, ErrorKind, Errors, Nanos, Path as KeyPath, Segment, Size};
 use serde_json::Value;
 
+use super::budget::Resource;
+use super::imports::ImportTable;
 use super::variables::Variables;
 
 pub(crate) type Result<T> = std::result::Result<T, Errors>;
@@ -24,6 +28,35 @@ pub(crate) struct Scope {
     pub readable: Vec<PathBuf>,
 }
 
+impl Scope {
+    /// Checks that seedbed may read a whole file, and charges the budget for that.
+    pub fn admit(&self, file: &Path) -> std::result::Result<(), String> {
+        self.check_readable(file)?;
+        let (budget, length) =
+            (&self.variables.ledger.budget, file.metadata().map_or(0, |known| known.len()));
+        budget
+            .spend(Resource::Files, 1)
+            .and_then(|()| budget.spend(Resource::Bytes, length.try_into().unwrap_or(usize::MAX)))
+            .map_err(|problem| format!("{}: {problem}", file.display()))
+    }
+
+    /// Checks that a path, with its links, stays in the places that seedbed may read.
+    pub fn check_readable(&self, path: &Path) -> std::result::Result<(), String> {
+        let mut places =
+            self.readable.iter().flat_map(|place| Path::new(".").join(place).canonicalize());
+        match path.canonicalize() {
+            Ok(real) if !places.any(|place| real.starts_with(place)) => Err(format!(
+                "{}: it is outside the folder of the Compose file. If you trust that file, add \
+                 `--allow-read {}` or `--trust`",
+                path.display(),
+                shell_path(&real)
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Its strings have references in place of imported values.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub content: Content,
@@ -77,7 +110,56 @@ impl Node {
 
     /// Another value at the same location.
     pub fn with(&self, content: Content) -> Node {
-        Node { content, merge_rule: MergeRule::Merge, ..self.clone() }
+        let (path, place, scope) = (self.path.clone(), self.place.clone(), self.scope.clone());
+        Node { content, merge_rule: MergeRule::Merge, path, place, scope }
+    }
+
+    pub fn imports(&self) -> RefMut<'_, ImportTable> {
+        self.scope.variables.ledger.imports.borrow_mut()
+    }
+
+    pub fn spend(&self, resource: Resource, amount: usize) -> Result<()> {
+        self.scope.variables.ledger.budget.spend(resource, amount).map_err(|text| self.error(text))
+    }
+
+    /// Charges the budget for this node, without its children.
+    pub fn charge(&self) -> Result<()> {
+        let text = match &self.content {
+            Content::Scalar(Value::String(text)) => text.as_str(),
+            _ => "",
+        };
+        let bytes = self.imports().revealed_len(text) + self.path.to_string().len();
+        self.spend(Resource::Nodes, 1)?;
+        self.spend(Resource::Bytes, bytes)
+    }
+
+    /// Charges the budget for a copy of the whole value.
+    pub fn charge_copy(&self) -> Result<()> {
+        self.charge()?;
+        match &self.content {
+            Content::Scalar(_) => Ok(()),
+            Content::List(items) => items.iter().try_for_each(Node::charge_copy),
+            Content::Map(entries) => entries.values().try_for_each(Node::charge_copy),
+        }
+    }
+
+    /// A copy with the imported values. The caller must keep them out of the scenario.
+    pub fn revealed(&self) -> Node {
+        self.with(match &self.content {
+            Content::Scalar(Value::String(text)) => {
+                Content::Scalar(self.imports().reveal(text).into())
+            }
+            Content::Scalar(other) => Content::Scalar(other.clone()),
+            Content::List(items) => Content::List(items.iter().map(Node::revealed).collect()),
+            Content::Map(_) => Content::Map(
+                self.entries().map(|(key, value)| (key.to_owned(), value.revealed())).collect(),
+            ),
+        })
+    }
+
+    /// Puts this node's references back into a path that was made from its values.
+    pub fn hide(&self, path: &str) -> String {
+        self.imports().hide(&self.to_template_json().to_string(), path)
     }
 
     pub fn with_scalar(&self, value: impl Into<Value>) -> Node {
@@ -117,7 +199,8 @@ impl Node {
 
     /// The value of a key, even if it is null.
     pub fn entry(&self, key: &str) -> Option<&Node> {
-        self.entries().find(|(other, _)| *other == key).map(|(_, value)| value)
+        let Content::Map(entries) = &self.content else { return None };
+        entries.get(key).filter(|value| value.merge_rule != MergeRule::Reset)
     }
 
     /// The value at a path such as `deploy.replicas`, unless it is null.
@@ -178,7 +261,15 @@ impl Node {
         Ok(())
     }
 
+    /// The string with its imported values. They need `--store-env` if they reach the scenario.
     pub fn text(&self) -> Result<String> {
+        let (template, mut imports) = (self.template()?, self.imports());
+        imports.expose(&template);
+        Ok(imports.reveal(&template))
+    }
+
+    /// The string with its references.
+    pub fn template(&self) -> Result<String> {
         match &self.content {
             Content::Scalar(Value::String(text)) => Ok(text.clone()),
             // Compose writes the number `1.0` as `1`.
@@ -223,12 +314,20 @@ impl Node {
         chosen.ok_or_else(|| self.unknown("value", &name, choices.iter().map(|(name, _)| *name)))
     }
 
-    /// A command: a list of words, or a string that is split without a shell.
+    /// A command: a list of words, or a string that is split without a shell. The words keep their
+    /// references, unless a value changes how the string is split.
     pub fn words(&self) -> Result<Vec<String>> {
-        match self.content {
-            Content::List(_) => self.texts(),
-            _ => Ok(self.split()?.words),
+        if let Content::List(items) = &self.content {
+            return items.iter().map(Node::template).collect();
         }
+        let (template, words) = (self.template()?, self.split()?.words);
+        let hidden = split_words(&template).map(|split| split.words).unwrap_or_default();
+        let mut imports = self.imports();
+        if Vec::from_iter(hidden.iter().map(|word| imports.reveal(word))) == words {
+            return Ok(hidden);
+        }
+        // A NUL separates the words, because no argument can contain one.
+        Ok(imports.hide(&template, &words.join("\0")).split('\0').map(str::to_owned).collect())
     }
 
     /// Rejects a command of which [`Node::words`] would drop a part.
@@ -241,7 +340,7 @@ impl Node {
     }
 
     fn split(&self) -> Result<SplitCommand> {
-        split_words(&self.text()?).ok_or_else(|| self.error("a quote is not closed"))
+        split_words(&self.revealed().text()?).ok_or_else(|| self.error("a quote is not closed"))
     }
 
     /// A path on this machine.
@@ -253,11 +352,19 @@ impl Node {
         })
     }
 
+    /// Like [`Node::text`], for any value.
     pub fn to_json(&self) -> Value {
+        self.imports().expose(&self.to_template_json().to_string());
+        self.revealed().to_template_json()
+    }
+
+    pub fn to_template_json(&self) -> Value {
         match &self.content {
             Content::Scalar(value) => value.clone(),
-            Content::List(items) => items.iter().map(Node::to_json).collect(),
-            Content::Map(_) => self.entries().map(|(key, value)| (key, value.to_json())).collect(),
+            Content::List(items) => items.iter().map(Node::to_template_json).collect(),
+            Content::Map(_) => {
+                self.entries().map(|(key, value)| (key, value.to_template_json())).collect()
+            }
         }
     }
 }

@@ -2,71 +2,103 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use seedbed_scenarios::format::error::{SourceSpan, SourceText};
+use seedbed_scenarios::format::imports::ImportOrigin;
 use seedbed_scenarios::format::{Error, ErrorKind, Path as KeyPath};
 use serde_json::Value;
 use serde_saphyr::PropertySyntax;
 
+use super::PROJECT_NAME;
+use super::budget::{Budget, Resource};
+use super::imports::ImportTable;
 use super::node::Result;
 use super::yaml::message_of;
 
 pub(crate) type Environment = BTreeMap<String, String>;
 
-#[derive(Clone, Debug)]
-pub(crate) struct Variables {
-    values: Environment,
-    /// All clones share this record.
-    pub usage: Rc<RefCell<VariableUsage>>,
+/// The state that all files of a project share.
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    pub budget: Budget,
+    pub imports: RefCell<ImportTable>,
+    /// The variables that had neither a value nor a default.
+    pub unset: RefCell<BTreeSet<String>>,
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct VariableUsage {
-    /// The variables that came from outside of the Compose files. They may be secrets.
-    pub imported: BTreeSet<String>,
-    /// The variables that had neither a value nor a default.
-    pub unset: BTreeSet<String>,
+#[derive(Clone, Debug)]
+pub(crate) struct Variables {
+    /// An earlier layer wins. Invariant: the first is the shell.
+    layers: Vec<Rc<Layer>>,
+    pub ledger: Rc<Ledger>,
+}
+
+#[derive(Debug)]
+struct Layer {
+    values: Environment,
+    /// `None` for values that need no reference.
+    origin: Option<ImportOrigin>,
 }
 
 impl Variables {
-    pub fn new(values: Environment) -> Variables {
-        Variables { values, usage: Rc::default() }
+    pub fn of_shell(values: Environment, ledger: Rc<Ledger>) -> Variables {
+        Variables { layers: Vec::new(), ledger }.with_defaults(values, Some(ImportOrigin::Shell))
     }
 
     /// Adds the variables that are not set yet.
-    pub fn with_defaults(&self, mut defaults: Environment) -> Variables {
-        defaults.extend(self.values.clone());
-        Variables { values: defaults, usage: self.usage.clone() }
+    pub fn with_defaults(&self, values: Environment, origin: Option<ImportOrigin>) -> Variables {
+        let mut extended = self.clone();
+        extended.layers.push(Rc::new(Layer { values, origin }));
+        extended
+    }
+
+    /// The origin of the variables in `files`, which may refer to these variables.
+    pub fn origin_of(&self, files: &[PathBuf]) -> ImportOrigin {
+        let outer = self.layers.iter().rev().find_map(|layer| match &layer.origin {
+            Some(ImportOrigin::EnvFiles(outer)) => Some(&outer[..]),
+            _ => None,
+        });
+        ImportOrigin::EnvFiles([outer.unwrap_or_default(), files].concat())
+    }
+
+    fn get(&self, name: &str) -> Option<&String> {
+        self.layers.iter().find_map(|layer| layer.values.get(name))
     }
 
     /// A variable that configures Compose itself.
     pub fn setting(&self, name: &str) -> Option<&str> {
-        self.values.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        self.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// A variable whose value may enter the scenario.
+    /// The text that stands for a variable in the scenario.
     pub fn import(&self, name: &str) -> Option<String> {
-        let value = self.values.get(name)?;
-        self.usage.borrow_mut().imported.insert(name.to_owned());
-        Some(value.clone())
+        let layer = self.layers.iter().find(|layer| layer.values.contains_key(name))?;
+        let value = &layer.values[name];
+        Some(match &layer.origin {
+            Some(origin) if name != PROJECT_NAME => {
+                self.ledger.imports.borrow_mut().add(name, value, origin)
+            }
+            _ => value.clone(),
+        })
     }
 
-    /// Replaces `$A`, `${A:-b}` and the other forms of Compose.
+    /// Replaces `$A`, `${A:-b}` and the other forms of Compose with references.
     pub fn interpolate(&self, text: &str) -> std::result::Result<String, String> {
+        self.substitute(text, &|name| self.import(name))
+    }
+
+    fn substitute(
+        &self,
+        text: &str,
+        lookup: &dyn Fn(&str) -> Option<String>,
+    ) -> std::result::Result<String, String> {
         if !text.contains('$') {
             return Ok(text.to_owned());
         }
-        self.record_references(text);
-        // The library interpolates only while it parses. A JSON string is a YAML document.
-        let options = serde_saphyr::options! { property_syntax: PropertySyntax::DockerCompose };
-        let options = options.with_properties(self.values.clone().into_iter().collect());
-        serde_saphyr::from_str_with_options(&Value::from(text).to_string(), options)
-            .map_err(|error| message_of(&error).replace("property", "variable"))
-    }
-
-    fn record_references(&self, text: &str) {
+        let mut values = Environment::new();
         for reference in text.replace("$$", " ").split('$').skip(1) {
             let start = reference.strip_prefix('{').unwrap_or(reference);
             let rest = start
@@ -74,10 +106,20 @@ impl Variables {
             let name = &start[..start.len() - rest.len()];
             let is_name = name.starts_with(|letter: char| !letter.is_ascii_digit());
             let has_default = reference.starts_with('{') && !rest.starts_with('}');
-            if is_name && self.import(name).is_none() && !has_default {
-                self.usage.borrow_mut().unset.insert(name.to_owned());
+            self.ledger.budget.spend(Resource::Nodes, 1)?;
+            if let Some(value) = lookup(name) {
+                let length = self.ledger.imports.borrow().revealed_len(&value);
+                self.ledger.budget.spend(Resource::Bytes, length)?;
+                values.insert(name.to_owned(), value);
+            } else if is_name && !has_default {
+                self.ledger.unset.borrow_mut().insert(name.to_owned());
             }
         }
+        // The library interpolates only while it parses. A JSON string is a YAML document.
+        let options = serde_saphyr::options! { property_syntax: PropertySyntax::DockerCompose };
+        let options = options.with_properties(values.into_iter().collect());
+        serde_saphyr::from_str_with_options(&Value::from(text).to_string(), options)
+            .map_err(|error| message_of(&error).replace("property", "variable"))
     }
 
     /// Adds the variables of a file such as `.env` to `defined`.
@@ -96,6 +138,16 @@ impl Variables {
         Ok(())
     }
 
+    /// A line such as `LOG_LEVEL=$TOKEN` must not hide from the user that `TOKEN` goes in.
+    fn note_ingredient(&self, name: &str, used: &str) {
+        let of_shell =
+            self.layers[0].values.contains_key(used).then(|| self.import(used)).flatten();
+        let ingredients = &mut self.ledger.imports.borrow_mut().ingredients;
+        let mut inherited = ingredients.get(used).cloned().unwrap_or_default();
+        inherited.extend(of_shell);
+        ingredients.entry(name.to_owned()).or_default().extend(inherited);
+    }
+
     /// Reads one definition or comment, and returns the text after it.
     fn read_definition<'a>(
         &self,
@@ -107,6 +159,7 @@ impl Variables {
         if line.starts_with('#') {
             return Ok(next_lines);
         }
+        self.ledger.budget.spend(Resource::Nodes, 1)?;
         let separator = line.find(['=', ':']);
         let name = line[..separator.unwrap_or(line.len())].trim().to_owned();
         let is_valid = |letter: char| letter.is_alphanumeric() || "_.-[]".contains(letter);
@@ -114,8 +167,10 @@ impl Variables {
             return Err("expected `NAME=value`".to_owned());
         }
         let Some(separator) = separator else {
-            if let Some(value) = self.import(&name) {
-                defined.insert(name, value);
+            if let Some(value) = self.get(&name) {
+                self.ledger.budget.spend(Resource::Bytes, value.len())?;
+                self.note_ingredient(&name, &name);
+                defined.insert(name, value.clone());
             }
             return Ok(next_lines);
         };
@@ -127,9 +182,22 @@ impl Variables {
             let value = value.split_once(" #").map_or(value, |(value, _comment)| value);
             (value.trim_end().to_owned(), next_lines)
         };
-        defined.insert(name, self.with_defaults(defined.clone()).interpolate(&template)?);
+        let lookup = |used: &str| {
+            self.note_ingredient(&name, used);
+            self.get(used).or(defined.get(used)).cloned()
+        };
+        let value = self.substitute(&template, &lookup)?;
+        defined.insert(name, value);
         Ok(rest)
     }
+}
+
+/// The definitions of an `env_file` with `format: raw`.
+pub(crate) fn raw_definitions(text: &str) -> impl Iterator<Item = (String, String)> {
+    let lines = text.lines().map(str::trim_start).filter(|line| !line.starts_with('#'));
+    lines
+        .filter_map(|line| line.split_once('='))
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
 }
 
 /// Splits a quoted value from the text after it. Each literal `$` of the value becomes `$$`.

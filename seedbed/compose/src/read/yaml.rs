@@ -11,17 +11,23 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use serde_saphyr::{Location, Spanned, Tagged, UserMessageFormatter};
 
+use super::budget::Resource;
 use super::node::{Content, MergeRule, Node, Result, Scope};
 
 /// Parses the documents of a file, and replaces the variables in their values.
 pub(super) fn parse(source: &Arc<SourceText>, scope: &Rc<Scope>) -> Result<Vec<Node>> {
     let file = ParsedFile { source, scope };
+    let budget = &scope.variables.ledger.budget;
     let options = serde_saphyr::options! {
         strict_booleans: true,
         strict_indentation: false,
         legacy_octal_numbers: true,
-        // Many services may share one anchor.
-        budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
+        budget: serde_saphyr::budget! {
+            // Many services may share one anchor.
+            enforce_alias_anchor_ratio: false,
+            max_nodes: budget.left(Resource::Nodes),
+            max_total_scalar_bytes: budget.left(Resource::Bytes),
+        },
     };
     let documents: Vec<Tagged<Yaml>> =
         serde_saphyr::from_multiple_with_options(&source.text, options).map_err(|error| {
@@ -83,6 +89,7 @@ impl ParsedFile<'_> {
             let text = self.scope.variables.interpolate(text).map_err(|error| node.error(error))?;
             node.content = Content::Scalar(text.into());
         }
+        node.charge()?;
         Ok(node)
     }
 }

@@ -41,7 +41,7 @@ pub(super) const TOP: KeyTable = &[
     (
         "x-seedbed",
         Nested(&[
-            ("root faults seeds ignore process", Accepted),
+            ("root faults seeds ignore process workload consistency_models", Accepted),
             ("startup recovery driver_timeout setup_wait", Accepted),
         ]),
     ),
@@ -56,7 +56,7 @@ pub(super) const SERVICE: KeyTable = &[
         "healthcheck",
         Nested(&[("test disable interval timeout retries start_period start_interval", Accepted)]),
     ),
-    ("x-seedbed", Nested(&[("root driver job setup", Accepted)])),
+    ("x-seedbed", Nested(&[("root driver job setup client log", Accepted)])),
     ("deploy", Nested(DEPLOY)),
     ("ports expose", Noted("the services reach all ports of each other, and none is published")),
     ("attach develop logging pull_policy pull_refresh_after platform runtime isolation", ENGINE),
@@ -68,7 +68,7 @@ pub(super) const SERVICE: KeyTable = &[
         Noted("services do not compete for memory"),
     ),
     ("shm_size", Noted("/dev/shm holds 1 GiB")),
-    ("stop_signal stop_grace_period pre_stop", Noted("faults stop a service without warning")),
+    ("stop_signal stop_grace_period", Accepted),
     ("dns", ByValue(treat_dns)),
     ("extra_hosts", ByValue(treat_extra_hosts)),
     ("network_mode", ByValue(treat_network_mode)),
@@ -82,7 +82,10 @@ pub(super) const SERVICE: KeyTable = &[
     ("dns_opt dns_search domainname", Rejected("the simulated resolver has fixed settings")),
     ("external_links provider models use_api_socket", EXTERNAL),
     ("ipc pid uts volumes_from", OWN_HOST),
-    ("pre_start post_start", Rejected("hooks do not run; use `command` or `x-seedbed.setup`")),
+    (
+        "pre_start post_start pre_stop",
+        Rejected("hooks do not run; use `command` or `x-seedbed.setup`"),
+    ),
 ];
 
 const DEPLOY: KeyTable = &[
@@ -195,6 +198,8 @@ fn treat_ulimits(limits: &Node) -> Treatment {
     }
 }
 
+const ERRORS_MAX: usize = 100;
+
 /// Collects all errors and notes, so that the user sees them at once.
 #[derive(Debug, Default)]
 pub(super) struct Diagnostics {
@@ -210,7 +215,9 @@ pub(super) struct Diagnostics {
 impl Diagnostics {
     /// Returns the value of a result, or records its errors.
     pub fn keep<T>(&mut self, result: Result<T>) -> Option<T> {
-        result.map_err(|errors| self.errors.extend_from_slice(errors.list())).ok()
+        let value = result.map_err(|errors| self.errors.extend_from_slice(errors.list())).ok();
+        self.errors.truncate(ERRORS_MAX);
+        value
     }
 
     /// Whether the user has chosen to test without a key that the files have.
@@ -240,7 +247,7 @@ impl Diagnostics {
                 key.strip_prefix("x-").is_some_and(|name| nearest(name, ["seedbed"]).is_none());
             if let Some((_, treatment)) = row {
                 self.treat(key, value, *treatment);
-            } else if !is_extension {
+            } else if !is_extension && self.errors.len() < ERRORS_MAX {
                 let valid = table.iter().flat_map(|(keys, _)| keys.split(' '));
                 self.keep::<()>(Err(value.unknown("key", key, valid)));
             }
@@ -252,12 +259,12 @@ impl Diagnostics {
         match treatment {
             Accepted => {}
             Nested(table) => self.classify(value, table),
-            _ if unset.contains(&value.to_json()) => {}
+            _ if unset.contains(&value.revealed().to_json()) => {}
             Noted(reason) => {
                 self.noted.entry(reason).or_default().insert(key.to_owned());
             }
             Rejected(reason) => self.reject(value, key, reason),
-            ByValue(decide) => self.treat(key, value, decide(value)),
+            ByValue(decide) => self.treat(key, value, decide(&value.revealed())),
         }
     }
 }

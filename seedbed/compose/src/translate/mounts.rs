@@ -3,11 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use seedbed_scenarios::format::imports::ImportOrigin;
 use serde::Serialize;
 
 use super::Host;
 use super::keys::{self, Diagnostics};
 use crate::read::{Node, Result, definition};
+use crate::secrets::value_of_file;
+
+const SECRETS_FOLDER: &str = "/run/secrets";
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Mount {
@@ -18,7 +22,7 @@ pub(crate) struct Mount {
     #[serde(rename = "read_only")]
     pub is_read_only: bool,
     #[serde(skip)]
-    node: Node,
+    pub node: Node,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -34,12 +38,13 @@ pub(crate) enum MountSource {
 pub(super) fn read_mounts(service: &Node, tree: &Node, found: &mut Diagnostics) -> Vec<Mount> {
     let mut results = Vec::new();
     for volume in service.items_of("volumes") {
-        results.push(long_form(volume).and_then(|volume| read_volume(&volume, tree, found)));
+        let mount = long_form(&volume.revealed()).and_then(|long| read_volume(&long, tree, found));
+        results.push(mount.map(|mount| Mount { node: volume.clone(), ..mount }));
     }
     for tmpfs in service.items_of("tmpfs") {
         results.push(read_tmpfs(tmpfs, found));
     }
-    for (section, folder) in [("secrets", "/run/secrets"), ("configs", "/")] {
+    for (section, folder) in [("secrets", SECRETS_FOLDER), ("configs", "/")] {
         for grant in service.items_of(section) {
             let file = definition(tree, section, grant.get("source").unwrap_or(grant));
             results.push(file.and_then(|file| read_grant(grant, file, folder, found)));
@@ -116,21 +121,34 @@ fn read_grant(grant: &Node, file: &Node, folder: &str, found: &mut Diagnostics) 
     if grant.is_map() {
         found.classify(grant, keys::FILE_GRANT);
     }
+    file.charge_copy()?;
     found.classify(file, keys::PROVIDED_FILE);
     let source = if let Some(path) = file.get("file") {
         if !path.file()?.exists() {
             return Err(path.error("no such file"));
+        }
+        if folder == SECRETS_FOLDER {
+            import_secret(grant, path)?;
         }
         MountSource::Bind(path.file()?)
     } else if let Some(name) = file.get("environment") {
         let value = name.scope.variables.import(&name.text()?);
         MountSource::Content(value.ok_or_else(|| name.error("this variable is not set"))?)
     } else {
-        MountSource::Content(file.read("content", Node::text)?.unwrap_or_default())
+        MountSource::Content(file.read("content", Node::template)?.unwrap_or_default())
     };
     let name = grant.get("target").or(grant.get("source")).unwrap_or(grant).text()?;
     let target = absolute(folder, &name);
     Ok(Mount { target, source: Some(source), is_read_only: true, node: grant.clone() })
+}
+
+/// Gives the file an entry in `imports`, so that a failure file has no cheap hash of it.
+fn import_secret(grant: &Node, path: &Node) -> Result<()> {
+    let (name, file) = (grant.get("source").unwrap_or(grant).text()?, path.file()?);
+    path.scope.admit(&file).map_err(|problem| path.error(problem))?;
+    let value = value_of_file(&file).map_err(|error| path.error(error.to_string()))?;
+    path.imports().add(&name, &value, &ImportOrigin::SecretFile(file));
+    Ok(())
 }
 
 fn absolute(folder: &str, path: &str) -> String {
@@ -138,6 +156,26 @@ fn absolute(folder: &str, path: &str) -> String {
 }
 
 impl Mount {
+    /// Puts the references back into the source of a bind mount. No other part can have one.
+    pub(super) fn hide_imports(&mut self) {
+        let template = self.node.to_template_json().to_string();
+        let mut imports = self.node.imports();
+        let is_in_target =
+            imports.references(&template).any(|(_, value)| self.target.contains(value));
+        match &mut self.source {
+            Some(MountSource::Bind(path)) if !is_in_target => {
+                *path = imports.hide(&template, &path.to_string_lossy()).into()
+            }
+            _ => imports.expose(&template),
+        }
+    }
+
+    /// The source of a bind mount on this machine.
+    pub fn real_path(&self) -> Option<PathBuf> {
+        let Some(MountSource::Bind(path)) = &self.source else { return None };
+        Some(self.node.imports().reveal(&path.to_string_lossy()).into())
+    }
+
     fn is_special(&self) -> bool {
         let Some(MountSource::Bind(path)) = &self.source else { return false };
         ["/dev", "/proc", "/sys"].iter().any(|folder| path.starts_with(folder))
@@ -147,7 +185,10 @@ impl Mount {
 
     /// Whether Docker would show a write through one of the mounts in the other.
     fn shares_writes_with(&self, other: &Mount) -> bool {
-        let overlaps = match (&self.source, &other.source) {
+        if self.is_read_only && other.is_read_only {
+            return false;
+        }
+        match (&self.source, &other.source) {
             (Some(MountSource::Volume(one)), Some(MountSource::Volume(other))) => one == other,
             (Some(MountSource::Bind(inner)), Some(MountSource::Bind(outer))) => {
                 let [inner, outer] = [inner, outer]
@@ -155,8 +196,7 @@ impl Mount {
                 inner.starts_with(outer)
             }
             _ => false,
-        };
-        overlaps && !(self.is_read_only && other.is_read_only)
+        }
     }
 }
 

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Host;
 use super::keys::{self, Diagnostics};
-use crate::read::{Node, Result, definition};
+use crate::read::{Node, Resource, Result, definition};
+
+const NAME_BYTES_MAX: usize = 255;
 
 /// The names of a host in each of its networks.
 pub(super) type Attachments = BTreeMap<String, BTreeSet<String>>;
@@ -42,9 +44,14 @@ pub(super) fn read_attachments(
             Err(_) if key == "default" => &no_settings,
             other => other?,
         };
+        network.charge_copy()?;
+        settings.spend(Resource::Names, names.len())?;
         found.classify(network, keys::NETWORK);
         found.classify(settings, keys::ATTACHMENT);
         let network = network.read("name", Node::text)?.unwrap_or_else(|| key.to_owned());
+        if network.len() > NAME_BYTES_MAX {
+            return Err(settings.error(format!("a name may have at most {NAME_BYTES_MAX} bytes")));
+        }
         let known = attachments.entry(network).or_insert_with(|| names.clone());
         known.extend(settings.read("aliases", Node::texts)?.unwrap_or_default());
     }
@@ -70,17 +77,23 @@ impl Host {
 
 /// The simulated resolver gives all hosts the same answer, so a name must have one meaning.
 pub(super) fn reject_ambiguous_names(hosts: &[Host], found: &mut Diagnostics) {
-    for owner in hosts {
-        for name in owner.all_names() {
-            let is_misled = |asker: &&Host| {
-                !asker.finds(owner, name) && hosts.iter().any(|other| asker.finds(other, name))
-            };
-            if let Some(asker) = hosts.iter().find(is_misled) {
+    let mut owners = BTreeMap::<&str, Vec<&Host>>::new();
+    for host in hosts {
+        for name in host.all_names() {
+            owners.entry(name).or_default().push(host);
+        }
+    }
+    for (name, owners) in owners.iter().filter(|(_, owners)| owners.len() > 1) {
+        for asker in hosts {
+            let (visible, hidden): (Vec<&Host>, Vec<&Host>) =
+                owners.iter().partition(|owner| asker.finds(owner, name));
+            if let ([_, ..], [owner, ..]) = (&visible[..], &hidden[..]) {
                 let reason = format!(
                     "the name `{name}` means another service in the networks of `{}`",
                     asker.name
                 );
                 found.reject(&owner.node, "ambiguous-names", &reason);
+                break;
             }
         }
     }

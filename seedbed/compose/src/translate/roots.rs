@@ -8,7 +8,7 @@ use seedbed_commands::{CommandError, Exit};
 use seedbed_images::{Image, ImageConfig, ImageSource};
 
 use super::ProjectFlags;
-use crate::read::{Node, Project, Result, resolve};
+use crate::read::{Node, Project, Result, Scope, resolve};
 
 /// The folder for exported images, beside the first Compose file.
 const IMAGES: &str = ".seedbed/images";
@@ -22,15 +22,16 @@ pub(super) struct Root {
 }
 
 impl Root {
-    /// A relative path in `text` starts at `folder`.
-    fn open(text: &str, folder: &Path) -> std::result::Result<Root, String> {
+    /// A relative path in `text` starts at the folder of `scope`.
+    fn open(text: &str, scope: &Scope) -> std::result::Result<Root, String> {
+        let folder = &scope.folder;
         if text == HOST_ROOT {
             return Ok(Root { name: text.to_owned(), config: ImageConfig::default() });
         }
         if ImageSource::has_transport(text) {
             let source = text.parse::<ImageSource>().map_err(|error| error.to_string())?;
             let path = resolve(folder, source.path());
-            return Root::of_image(&source.with_path(path));
+            return Root::of_image(&source.with_path(path), scope);
         }
         let folder = resolve(folder, Path::new(text));
         if !folder.is_dir() {
@@ -42,7 +43,12 @@ impl Root {
         Ok(Root { name: folder.display().to_string(), config: ImageConfig::default() })
     }
 
-    fn of_image(source: &ImageSource) -> std::result::Result<Root, String> {
+    fn named_by(self, node: &Node) -> Root {
+        Root { name: node.hide(&self.name), ..self }
+    }
+
+    fn of_image(source: &ImageSource, scope: &Scope) -> std::result::Result<Root, String> {
+        scope.check_readable(source.path())?;
         let image = Image::open(source).map_err(|error| error.to_string())?;
         Ok(Root { name: source.to_string(), config: image.config })
     }
@@ -71,15 +77,20 @@ impl<'a> RootFinder<'a> {
     pub fn find(&mut self, name: &str, service: &Node) -> Result<Option<Root>> {
         let own = service.get("x-seedbed.root");
         if let (None, Some(root)) = (own, &self.flags.root) {
-            let root = Root::open(root, Path::new(""));
+            let typed = Scope {
+                folder: PathBuf::new(),
+                readable: vec!["/".into()],
+                ..Scope::clone(&service.scope)
+            };
+            let root = Root::open(root, &typed);
             return root.map(Some).map_err(|error| service.error(format!("--root: {error}")));
         }
         if let Some(node) = own.or(self.project.tree.get("x-seedbed.root")) {
-            let root = Root::open(&node.text()?, &node.scope.folder);
-            return root.map(Some).map_err(|error| node.error(error));
+            let root = Root::open(&node.revealed().text()?, &node.scope);
+            return Ok(Some(root.map_err(|error| node.error(error))?.named_by(node)));
         }
         let is_built = service.get("build").is_some();
-        let mut image = match service.read("image", Node::text)? {
+        let mut image = match service.read("image", |image| image.revealed().text())? {
             Some(image) => image,
             None if is_built => format!("{}-{name}", self.project.name),
             None => return Err(service.error("a service needs `image` or `build`")),
@@ -93,8 +104,12 @@ impl<'a> RootFinder<'a> {
         if !file.exists() {
             return Ok(None);
         }
-        let root = Root::of_image(&ImageSource::DockerArchive { file, tag: None });
-        root.map(Some).map_err(|error| service.error(error))
+        let root = Root::of_image(&ImageSource::DockerArchive { file, tag: None }, &service.scope);
+        let root = root.map_err(|error| service.error(error))?;
+        Ok(Some(match service.get("image") {
+            Some(image) => root.named_by(image),
+            None => root,
+        }))
     }
 
     fn folder(&self) -> PathBuf {

@@ -1,16 +1,20 @@
 //! One service, with the defaults of its image.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Not;
+use std::path::Path;
 use std::time::Duration;
 
 use seedbed_images::ImageConfig;
 use seedbed_scenarios::format::Nanos;
 use serde::Serialize;
+use serde_json::Value;
 
 use super::mounts::Mount;
 use super::roots::Root;
-use crate::read::{Content, Environment, Node, Result, read_source};
+use crate::read::{
+    Content, Environment, Node, Resource, Result, Variables, raw_definitions, read_source, resolve,
+};
 
 /// `fs.nr_open`
 const OPEN_FILES_MAX: u64 = 1 << 20;
@@ -27,9 +31,13 @@ pub(crate) struct Service {
     pub test_commands: Vec<String>,
     pub healthcheck: Option<HealthCheck>,
     pub depends_on: BTreeMap<String, Condition>,
-    working_dir: Option<String>,
-    user: Option<String>,
-    hostname: Option<String>,
+    pub client: Option<Value>,
+    pub log: Option<Value>,
+    pub working_dir: Option<String>,
+    pub user: Option<String>,
+    stop_signal: Option<String>,
+    stop_grace_period: Option<Nanos>,
+    pub hostname: Option<String>,
     nofile: Option<u64>,
     #[serde(rename = "unlimited_memlock", skip_serializing_if = "Not::not")]
     has_unlimited_memlock: bool,
@@ -40,7 +48,7 @@ pub(crate) struct Service {
     #[serde(rename = "driver", skip_serializing_if = "Not::not")]
     pub is_driver: bool,
     #[serde(rename = "job")]
-    is_job: Option<bool>,
+    pub is_job: Option<bool>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -103,7 +111,14 @@ impl Service {
             healthcheck: read_health_check(node, image)?,
             depends_on,
             working_dir: text("working_dir")?.or(image.working_dir.clone()),
-            user: text("user")?.or(image.user.clone()),
+            client: node.read("x-seedbed.client", read_client)?,
+            log: node.get("x-seedbed.log").map(Node::to_template_json),
+            stop_signal: text("stop_signal")?.or(image.stop_signal.clone()),
+            stop_grace_period: node.read("stop_grace_period", Node::duration)?,
+            user: node
+                .read("user", Node::template)?
+                .filter(|user| !user.is_empty())
+                .or(image.user.clone()),
             hostname: text("hostname")?,
             nofile: limit("ulimits.nofile")?.map(|files| files.min(OPEN_FILES_MAX)),
             has_unlimited_memlock: limit("ulimits.memlock")? > Some(DEFAULT_MEMLOCK_BYTES),
@@ -114,6 +129,19 @@ impl Service {
             root: root.name,
         })
     }
+}
+
+/// The path of a client program starts at the folder of its file.
+fn read_client(node: &Node) -> Result<Value> {
+    let mut client = node.to_template_json();
+    if let Some(program) = node.get("program") {
+        let mut words = program.words()?;
+        if let Some(path) = words.first_mut().filter(|path| path.starts_with('.')) {
+            *path = resolve(&program.scope.folder, Path::new(path)).display().to_string();
+        }
+        client["program"] = words.into();
+    }
+    Ok(client)
 }
 
 /// As in Linux, -1 is the highest value, and means no limit.
@@ -142,45 +170,60 @@ fn read_command(service: &Node, root: &Root) -> Result<Vec<String>> {
 
 fn read_environment(service: &Node, image: &ImageConfig) -> Result<Environment> {
     let mut own = Environment::new();
-    let mut unset = Vec::new();
+    let mut unset = BTreeSet::new();
     for (name, node) in service.entries_of("environment") {
         let value =
-            if node.is_null() { node.scope.variables.import(name) } else { Some(node.text()?) };
+            if node.is_null() { node.scope.variables.import(name) } else { Some(node.template()?) };
         if let Some(value) = value {
             own.insert(name.to_owned(), value);
         } else {
-            unset.push(name);
+            unset.insert(name);
         }
     }
-    let mut of_files = Environment::new();
-    for entry in service.items_of("env_file") {
-        read_env_file(entry, &own, &mut of_files)?;
-    }
-    service.scope.variables.usage.borrow_mut().imported.extend(of_files.keys().cloned());
     let mut environment = image.environment.clone();
-    environment.extend(of_files);
+    environment.extend(read_env_files(service, &own)?);
     environment.extend(own);
     environment.retain(|name, _| !unset.contains(&name.as_str()));
     Ok(environment)
 }
 
-/// The file can refer to the service's `own` variables.
-fn read_env_file(entry: &Node, own: &Environment, defined: &mut Environment) -> Result<()> {
-    if entry.is_map() {
-        entry.check_keys("path required format")?;
+/// The variables of `env_file`, as references. The files can refer to the service's `own` ones.
+fn read_env_files(service: &Node, own: &Environment) -> Result<Environment> {
+    let (mut files, mut defined) = (Vec::new(), Environment::new());
+    let mut own = own.clone();
+    for value in own.values_mut() {
+        *value = service.imports().reveal(value);
     }
-    let file = entry.get("path").unwrap_or(entry).file()?;
-    if entry.read("required", Node::flag)? == Some(false) && !file.exists() {
-        return Ok(());
+    let variables = service.scope.variables.with_defaults(own, None);
+    for entry in service.items_of("env_file") {
+        if entry.is_map() {
+            entry.check_keys("path required format")?;
+        }
+        let file = entry.get("path").unwrap_or(entry).file()?;
+        if entry.read("required", Node::flag)? != Some(false) || file.exists() {
+            read_env_file(entry, &file, &variables, &mut defined)?;
+            files.push(file);
+        }
     }
-    let source = read_source(&file, &entry.scope, Some(entry), false)?;
+    service.spend(Resource::Nodes, defined.len() * files.len())?;
+    let origin = variables.origin_of(&files);
+    for (name, value) in &mut defined {
+        *value = service.imports().add(name, value, &origin);
+    }
+    Ok(defined)
+}
+
+fn read_env_file(
+    entry: &Node,
+    file: &Path,
+    variables: &Variables,
+    defined: &mut Environment,
+) -> Result<()> {
+    let source = read_source(file, &entry.scope, Some(entry), false)?;
     if entry.read("format", |format| format.choice(&[("raw", ())]))?.is_none() {
-        return entry.scope.variables.with_defaults(own.clone()).read_file(&source, defined);
+        return variables.read_file(&source, defined);
     }
-    let lines = source.text.lines().map(str::trim_start).filter(|line| !line.starts_with('#'));
-    for (name, value) in lines.filter_map(|line| line.split_once('=')) {
-        defined.insert(name.to_owned(), value.to_owned());
-    }
+    defined.extend(raw_definitions(&source.text));
     Ok(())
 }
 
@@ -193,8 +236,8 @@ fn read_health_check(service: &Node, image: &ImageConfig) -> Result<Option<Healt
     }
     let inherited = image.health_check.as_ref();
     let test = match own.get("test") {
-        Some(list @ Node { content: Content::List(_), .. }) => list.texts()?,
-        Some(script) => vec!["CMD-SHELL".to_owned(), script.text()?],
+        Some(list @ Node { content: Content::List(_), .. }) => list.words()?,
+        Some(script) => vec!["CMD-SHELL".to_owned(), script.template()?],
         None => inherited.map(|check| check.test.clone()).unwrap_or_default(),
     };
     let command = match test.first().map(String::as_str) {

@@ -123,8 +123,8 @@ impl CampaignRecord<'_> {
             )));
         }
         let unit = match self.testbed.unit_of_failure(path, failure) {
-            // Its input files have changed, or this command may not read them.
-            Err(error) if !failure.inputs.is_empty() => {
+            // Its input files or imports have changed, or this command may not read them.
+            Err(error) if !failure.inputs.is_empty() || failure.scenario["imports"].is_object() => {
                 return Ok(EntryStatus::NotTried(error.to_text()));
             }
             other => other?,

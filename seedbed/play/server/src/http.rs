@@ -66,11 +66,13 @@ impl PageServer {
                     sleep(ACCEPT_PAUSE).await;
                     continue;
                 };
+                // An answer goes on after its client has left, so it keeps the slot too.
                 let answer = answer.clone();
-                tokio::spawn(async move {
-                    serve_connection(stream, answer).await;
-                    drop(slot);
-                });
+                let with_slot = move |request: &Value| {
+                    let _slot = &slot;
+                    answer(request)
+                };
+                tokio::spawn(serve_connection(stream, Arc::new(with_slot)));
             }
         })
     }

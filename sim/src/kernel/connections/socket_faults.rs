@@ -12,6 +12,8 @@ impl Kernel {
     /// Resets both ends of the established connections on these links, whichever end has opened
     /// them. Unless `ports` is empty, it selects them by their listener. Returns their number.
     pub fn reset_connections(&mut self, links: &Links, ports: &[u16]) -> usize {
+        // A reset has no hold, but the run has had a fault from now on.
+        self.core.shared.disturbed.resize(self.core.hosts.len(), false);
         let mut count = 0;
         for (from, to) in self.core.network.contacts.within(links) {
             for id in self.connections.ends_on_link(from, to) {

@@ -22,6 +22,8 @@ pub(super) struct RunFiles {
     pub(super) folder: Option<OutputFolder>,
     pub(super) trace: Option<PathBuf>,
     pub(super) history: Option<PathBuf>,
+    /// Whether seedbed has added the protocol to the names that the user has typed.
+    has_derived_names: bool,
 }
 
 impl RunArgs {
@@ -39,7 +41,7 @@ impl RunArgs {
         };
         let trace = place(&self.trace.file, "trace.jsonl");
         let history = place(&self.history, "history.jsonl");
-        RunFiles { folder, trace, history }
+        RunFiles { folder, trace, history, has_derived_names: has_several }
     }
 }
 
@@ -73,6 +75,9 @@ impl RunFiles {
             && let Ok(name) = path.strip_prefix(&**folder)
         {
             return Ok(folder.file(name).write(bytes)?);
+        }
+        if self.has_derived_names {
+            return Ok(OutputFile::in_typed_folder(path).write(bytes)?);
         }
         write_file(path, bytes)
     }

@@ -167,7 +167,7 @@ impl RunArgs {
         Ok(())
     }
 
-    fn options(&self, RunFiles { folder, trace, history }: &RunFiles) -> RunOptions {
+    fn options(&self, RunFiles { folder, trace, history, .. }: &RunFiles) -> RunOptions {
         RunOptions {
             trace: if trace.is_some() { TraceLevel::Full } else { TraceLevel::Off },
             // The events after which the trace shows a node's state: all or none.

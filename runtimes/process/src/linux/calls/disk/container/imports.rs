@@ -197,7 +197,12 @@ impl Supervisor {
         let (source, original) = (source.clone(), source.find(inner)?);
         self.record_original(&source, inner, &original);
         let mut names = Vec::new();
-        for entry in fs::read_dir(original.path()).ok()?.flatten() {
+        let entries = fs::read_dir(original.path());
+        // Under Docker the folder would have files, so it must not seem empty.
+        if let (Err(error), SourceKind::Bind(top)) = (&entries, &source.kind) {
+            self.give_up(format!("cannot list `{}`: {error}", top.join(inner).display()));
+        }
+        for entry in entries.ok()?.flatten() {
             let name = entry.file_name();
             let origin = origin.join(&name);
             if !self.data.container.imported.contains(&origin)

@@ -44,12 +44,17 @@ struct TreeBuilder<'a> {
     layers: BTreeMap<String, PathBuf>,
 }
 
-/// As in Docker, a service loses the changes to its root when it gets another image.
-fn name_of_root(root: &Root) -> String {
-    match root {
+/// As in Docker, a service loses the changes to its root when it gets another image, or a
+/// new container.
+fn name_of_root(container: &Container) -> String {
+    let name = match &container.root {
         Root::Host => "root".to_owned(),
         Root::Folder(folder) => format!("root-{:08x}", hash_name(&folder.to_string_lossy()) as u32),
         Root::Image { digest, .. } => format!("root-{:08x}", hash_name(digest) as u32),
+    };
+    match container.generation {
+        0 => name,
+        number => format!("{name}-{number}"),
     }
 }
 
@@ -109,12 +114,7 @@ impl TreeBuilder<'_> {
     fn enter_root(&mut self, container: &Container, source: Option<Source>) -> io::Result<()> {
         let source = source.map_or_else(|| Source::open(Path::new("/"), SourceKind::Host), Ok)?;
         let (root, source) = (Path::new(DATA_FOLDER), LayerSource { source, path: PathBuf::new() });
-        self.mount_layer(
-            &name_of_root(&container.root),
-            root,
-            Some(source),
-            container.is_read_only,
-        )?;
+        self.mount_layer(&name_of_root(container), root, Some(source), container.is_read_only)?;
         // The mount of `/seedbed` must not contain the root again.
         mount(NONE, root, NONE, MsFlags::MS_UNBINDABLE, NONE)?;
         for name in SYSTEM_FOLDERS {

@@ -1,55 +1,11 @@
-//! The options of the protocol.
+//! The options for a program's log and client.
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers_transactions::IsolationLevel;
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
-use seedbed_maelstrom::service::WorkloadName;
-use seedbed_process::ProcessOptions;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-
-options! {
-    /// The options of `server`.
-    pub(crate) struct ServerParams {
-        /// The server: a path or a name in `PATH`, and then its arguments, which are templates.
-        /// Without it, `client.program` gets the disk.
-        pub(crate) command: Vec<String> = Vec::new(),
-        /// The environment variables of both programs, by name. The values are templates.
-        pub(crate) environment: BTreeMap<String, String> = BTreeMap::new(),
-        /// The lines of files in the data folder, by path. The lines are templates. Each boot
-        /// creates the files that are missing.
-        pub(crate) files: BTreeMap<String, Vec<String>> = BTreeMap::new(),
-        /// Any values that templates can use, such as `{{ vars.fsync }}`.
-        pub(crate) vars: Map<String, Value> = Map::new(),
-        /// The command that installs the programs. seedbed only shows it, if one is missing.
-        pub(crate) install: Option<String> = None,
-        /// Regular expressions over the server's log lines.
-        #[nested(LogPatterns::schema)]
-        pub(crate) log: LogPatterns = LogPatterns::default(),
-        /// The workload that the client implements, such as `lin-kv`.
-        pub(crate) workload: WorkloadName = WorkloadName::LinKv,
-        /// The translation of requests. Set one of `http`, `resp` and `program`.
-        #[nested(ClientParams::schema)]
-        pub(crate) client: ClientParams = ClientParams::default(),
-        /// The isolation levels that transactions must meet.
-        pub(crate) consistency_models: Vec<IsolationLevel> =
-            vec![IsolationLevel::StrictSerializable],
-        /// The faults that the server survives, beyond crashes, pauses, network faults and disk
-        /// errors: `clocks`, `blank-disks` and `bit-rot`.
-        pub(crate) tolerates: Vec<ExtraFault> = Vec::new(),
-        /// The time that a server may need until it is ready, without faults.
-        #[range("1ms..24h", usual = "5s..10min")]
-        pub(crate) startup: Nanos = Nanos::from_secs(30),
-        /// The time from the heal until the final reads.
-        #[range("0s..24h", usual = "0s..1min")]
-        pub(crate) recovery: Nanos = Nanos::from_secs(3),
-        /// The simulated machine.
-        #[nested(ProcessOptions::schema)]
-        pub(crate) process: ProcessOptions = ProcessOptions::default(),
-    }
-}
 
 options! {
     /// Regular expressions over the server's log lines.
@@ -126,10 +82,8 @@ pub(crate) enum DefiniteError {
     Mismatch,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum ExtraFault {
-    Clocks,
-    BlankDisks,
-    BitRot,
+impl ClientParams {
+    pub(crate) fn is_set(&self) -> bool {
+        self.http.is_some() || self.resp.is_some() || !self.program.is_empty()
+    }
 }

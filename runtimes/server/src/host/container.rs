@@ -1,4 +1,4 @@
-//! One start of a service: its program, and the commands that run beside it.
+//! One start of a program, and the commands that run beside it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use seedbed_sim::runtime::{RunView, Runtime};
 use seedbed_sim::{DiskResult, LogLevel, SyncToken};
 
 use super::health::HealthMonitor;
-use super::host::{ServiceContext, ServiceTimer, give_up};
-use super::protocol::{DRIVERS_SUCCEED, UNTESTED};
-use super::service::ServiceState;
-use super::test_commands::{TaskId, TaskState, TestPlan};
+use crate::host::{HostContext, HostTimer, give_up};
+use crate::orchestrator::service::ServiceState;
+use crate::orchestrator::test_commands::{TaskId, TaskState, TestPlan};
+use crate::protocol::{DRIVERS_SUCCEED, UNTESTED};
 
 /// A program without a health check and a port is up once it has not synced a file for this long.
 /// That keeps the faults away from a first boot that creates a database.
@@ -24,6 +24,9 @@ pub(super) struct RunningContainer {
     pub(super) process: Process,
     pub(super) health: Option<HealthMonitor>,
     pub(super) started_at: Duration,
+    /// Whether the program has had its stop signal.
+    pub(super) is_signalled: bool,
+    knows_of_heal: bool,
     last_sync_at: Duration,
     /// After the faults: the time before which the service does not count as up.
     recheck_at: Option<Duration>,
@@ -48,6 +51,8 @@ impl RunningContainer {
             process,
             health,
             started_at: now,
+            is_signalled: false,
+            knows_of_heal: false,
             last_sync_at: now,
             recheck_at: None,
             tasks: BTreeMap::new(),
@@ -57,6 +62,13 @@ impl RunningContainer {
     pub(super) fn on_synced(&mut self, token: SyncToken, result: DiskResult, now: Duration) {
         self.last_sync_at = now;
         self.process.on_synced(token, result);
+    }
+
+    /// Tells the program that the faults have ended. Only the first call counts.
+    pub(super) fn announce_heal(&mut self) {
+        if !std::mem::replace(&mut self.knows_of_heal, true) {
+            self.process.announce_heal();
+        }
     }
 
     /// Demands a new sign of health, no sooner than `earliest`. Only the first call counts.
@@ -78,7 +90,7 @@ impl RunningContainer {
         if let Some(health) = &self.health {
             return health.has_passed().then_some(earliest);
         }
-        if state.has_listened {
+        if state.has_listened() {
             return is_listening.then_some(earliest);
         }
         let quiet_at = match self.recheck_at {
@@ -88,20 +100,20 @@ impl RunningContainer {
         Some(earliest.max(quiet_at))
     }
 
-    pub(super) fn check_health(&mut self, ctx: &mut ServiceContext<'_>) {
+    pub(super) fn check_health(&mut self, ctx: &mut HostContext<'_>) {
         let now = RunView::of(ctx).simulated_time();
         if let Some(health) = &mut self.health
             && health.next_action().is_some_and(|at| at <= now)
         {
             health.act(now, &mut self.process);
-            ctx.set_timer(ServiceTimer::Program, Duration::ZERO);
+            ctx.set_timer(HostTimer::Program, Duration::ZERO);
         }
     }
 
     /// Starts the test commands that are assigned to this service.
     pub(super) fn start_tasks(
         &mut self,
-        ctx: &mut ServiceContext<'_>,
+        ctx: &mut HostContext<'_>,
         name: &str,
         tests: &mut TestPlan,
     ) {
@@ -115,24 +127,24 @@ impl RunningContainer {
             let command = self.process.start_command(vec![path.clone()]);
             let running = RunningTask { id, path, output: LogTail::default(), is_killed: false };
             self.tasks.insert(command, running);
-            ctx.set_timer(ServiceTimer::Program, Duration::ZERO);
+            ctx.set_timer(HostTimer::Program, Duration::ZERO);
         }
     }
 
-    pub(super) fn kill_cancelled_tasks(&mut self, ctx: &mut ServiceContext<'_>, tests: &TestPlan) {
+    pub(super) fn kill_cancelled_tasks(&mut self, ctx: &mut HostContext<'_>, tests: &TestPlan) {
         for (command, task) in &mut self.tasks {
             if tests.tasks[&task.id].state == TaskState::Cancelled && !task.is_killed {
                 task.is_killed = true;
                 ctx.note(|| format!("kills `{}`", task.path));
                 self.process.kill_command(*command);
-                ctx.set_timer(ServiceTimer::Program, Duration::ZERO);
+                ctx.set_timer(HostTimer::Program, Duration::ZERO);
             }
         }
     }
 
     pub(super) fn on_command_progress(
         &mut self,
-        ctx: &mut ServiceContext<'_>,
+        ctx: &mut HostContext<'_>,
         progress: &CommandProgress,
         tests: &mut TestPlan,
     ) {

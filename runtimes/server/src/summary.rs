@@ -4,7 +4,7 @@ use seedbed_common::words::list;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::params::ApplicationParams;
+use crate::params::{ApplicationParams, is_job};
 
 /// Says what a passing run of `application` has checked, in one sentence for each kind of service.
 /// The result is empty if `params` is invalid.
@@ -17,7 +17,7 @@ pub fn describe_application(params: &Value) -> Vec<String> {
             drivers.push(name);
             continue;
         }
-        if params.is_job(name) {
+        if is_job(&params.services, name) {
             jobs.push(name);
             continue;
         }

@@ -1,12 +1,13 @@
-//! The checks of the options. They find most mistakes before any program starts.
+//! The checks of patterns and templates. They find most mistakes before any program starts.
 
 use std::path::{Component, Path};
 
 use seedbed_common::OptionsError;
+use seedbed_maelstrom::service::WorkloadName;
 use serde_json::Value;
 
 use crate::log::LogWatcher;
-use crate::params::{RequestMapping, ServerParams};
+use crate::params::{ApplicationParams, ClientParams, RequestMapping, ServiceParams};
 use crate::templates::Templates;
 
 /// The variables of every template.
@@ -20,15 +21,9 @@ const OF_REQUESTS: [&str; 12] = [
 const OF_HTTP: [&str; 3] = ["status", "json", "text"];
 const OF_RESP: [&str; 2] = ["reply", "replies"];
 
-pub(crate) fn check(params: &ServerParams) -> Result<(), OptionsError> {
-    if params.consistency_models.is_empty() {
-        return Err(OptionsError::new("consistency_models", "name at least one model"));
-    }
-    LogWatcher::new(&params.log)
-        .map_err(|error| OptionsError::new(format!("log.{}", error.path), error.problem))?;
+pub(super) fn check_server(params: &ApplicationParams) -> Result<(), OptionsError> {
     let checker = TemplateChecker { templates: Templates::new(), known: OF_HOST.to_vec() };
     checker.command("command", &params.command)?;
-    checker.command("client.program", &params.client.program)?;
     for (name, value) in &params.environment {
         checker.text(&format!("environment.{name}"), value)?;
     }
@@ -40,11 +35,22 @@ pub(crate) fn check(params: &ServerParams) -> Result<(), OptionsError> {
         }
         checker.text("files", &lines.join("\n"))?;
     }
-    check_client(params, checker)
+    check_access(&params.server(), params.workload)
 }
 
-fn check_client(params: &ServerParams, mut checker: TemplateChecker) -> Result<(), OptionsError> {
-    let client = &params.client;
+/// Checks the `log` and the `client` of a server or a service.
+pub(super) fn check_access(
+    service: &ServiceParams,
+    workload: WorkloadName,
+) -> Result<(), OptionsError> {
+    LogWatcher::new(&service.log)
+        .map_err(|error| OptionsError::new(format!("log.{}", error.path), error.problem))?;
+    check_client(&service.client, workload)
+}
+
+fn check_client(client: &ClientParams, workload: WorkloadName) -> Result<(), OptionsError> {
+    let mut checker = TemplateChecker { templates: Templates::new(), known: OF_HOST.to_vec() };
+    checker.command("client.program", &client.program)?;
     let (name, address, of_response) = match (&client.http, &client.resp, client.program.is_empty())
     {
         (None, None, is_empty) if !is_empty || client.requests.is_empty() => return Ok(()),
@@ -57,7 +63,7 @@ fn check_client(params: &ServerParams, mut checker: TemplateChecker) -> Result<(
     };
     checker.text(&format!("client.{name}"), address)?;
 
-    let (workload, types) = (params.workload.name(), params.workload.request_types());
+    let (workload, types) = (workload.name(), workload.request_types());
     if let Some(missing) = types.iter().find(|kind| !client.requests.contains_key(**kind)) {
         let problem = format!("`{missing}` is missing: `{workload}` needs {}", types.join(", "));
         return Err(OptionsError::new("client.requests", problem));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use seedbed_process::{CommandEnd, CommandId, CommandProgress, ExitReason, LogTail, Process};
 
-use super::params::HealthCheck;
+use crate::params::HealthCheck;
 
 /// The longest interval for a service that has been healthy. No start depends on those checks.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);

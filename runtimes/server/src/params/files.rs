@@ -4,14 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use seedbed_common::OptionsError;
+use seedbed_format::imports::REFERENCE_START;
 use seedbed_format::programs::MOUNT_PREFIX;
 use seedbed_images::{ImageError, ImageSource, UnpackedImage};
 use seedbed_process::{Container, Mount, MountSource, Root};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::params::ServiceParams;
-use super::test_commands::is_test_command;
+use crate::orchestrator::test_commands::is_test_command;
+use crate::params::ServiceParams;
 
 /// Each folder in this one is a template with test commands.
 const TEMPLATES_FOLDER: &str = "/opt/antithesis/test/v1";
@@ -33,7 +34,7 @@ impl TryFrom<String> for RootName {
             Ok(RootName::Host)
         } else if ImageSource::has_transport(&text) {
             text.parse().map(RootName::Image).map_err(|error| error.to_string())
-        } else if text.starts_with(['.', '/']) {
+        } else if text.starts_with(['.', '/']) || text.starts_with(REFERENCE_START) {
             Ok(RootName::Folder(text.into()))
         } else {
             Err(format!(
@@ -93,7 +94,7 @@ impl MountParams {
 }
 
 impl ServiceParams {
-    pub(super) fn check_files(&self) -> Result<(), OptionsError> {
+    pub(crate) fn check_files(&self) -> Result<(), OptionsError> {
         if self.working_dir.as_ref().is_some_and(|folder| !folder.starts_with('/')) {
             return Err(OptionsError::new("working_dir", "`working_dir` must be an absolute path"));
         }
@@ -114,7 +115,7 @@ impl ServiceParams {
     }
 
     /// Unpacks the image, if the root is one.
-    pub(super) fn load_image(&self) -> Result<Option<Arc<UnpackedImage>>, ImageError> {
+    pub(crate) fn load_image(&self) -> Result<Option<Arc<UnpackedImage>>, ImageError> {
         match &self.root {
             RootName::Image(source) => seedbed_images::load(source).map(Some),
             RootName::Host | RootName::Folder(_) => Ok(None),
@@ -122,7 +123,7 @@ impl ServiceParams {
     }
 
     /// Without the unpacked `image`, its archive or layout stands for the root.
-    pub(super) fn container(&self, image: Option<&UnpackedImage>) -> Container {
+    pub(crate) fn container(&self, image: Option<&UnpackedImage>) -> Container {
         let root = match (&self.root, image) {
             (RootName::Host, _) => Root::Host,
             (RootName::Folder(folder), _) => Root::Folder(folder.clone()),
@@ -140,6 +141,7 @@ impl ServiceParams {
         }
         Container {
             root,
+            generation: 0,
             is_read_only: self.read_only,
             mounts,
             working_dir: self.working_dir.clone(),
@@ -150,7 +152,7 @@ impl ServiceParams {
     }
 
     /// The values of `--allow-run` that the root and the mounts need.
-    pub(super) fn mounts_to_allow(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn mounts_to_allow(&self) -> impl Iterator<Item = String> {
         let paths = self.container(None).paths_needing_consent();
         paths.into_iter().map(|path| format!("{MOUNT_PREFIX}{path}"))
     }

@@ -5,16 +5,16 @@ use std::time::Duration;
 use seedbed_process::ExitReason;
 use seedbed_sim::NodeId;
 
-use super::params::{Dependency, RestartPolicy, ServiceParams};
+use crate::params::{Dependency, RestartPolicy, ServiceParams, Version};
 
 // These three values are those of Docker.
 const RESTART_DELAY_MIN: Duration = Duration::from_millis(100);
 const RESTART_DELAY_MAX: Duration = Duration::from_secs(60);
 /// This uptime resets the delay.
-pub(super) const STABLE_UPTIME: Duration = Duration::from_secs(10);
+pub(crate) const STABLE_UPTIME: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     /// It has never started.
     #[default]
     Waiting,
@@ -26,45 +26,54 @@ pub(super) enum Stage {
     Completed,
     /// Its exit has violated an invariant.
     Failed,
+    /// An upgrade has not added it yet, or has removed it.
+    Absent,
 }
 
 /// The orchestrator's record of a service. A crash changes it only at the next boot.
 #[derive(Debug, Default)]
-pub(super) struct ServiceState {
+pub(crate) struct ServiceState {
     /// Its host, and the incarnation of that host.
-    pub(super) boot: Option<(NodeId, u32)>,
-    pub(super) stage: Stage,
+    pub(crate) boot: Option<(NodeId, u32)>,
+    pub(crate) stage: Stage,
+    /// The version that its next start runs.
+    pub(crate) version: Version,
+    /// The number of times that an upgrade has given it a new container.
+    pub(crate) deployments: u32,
+    /// Whether an upgrade has had another service down since this one last started.
+    pub(crate) has_lost_peer: bool,
     /// Whether it works, as far as its health check or its sockets show.
-    pub(super) is_up: bool,
-    pub(super) has_been_healthy: bool,
-    pub(super) has_listened: bool,
+    pub(crate) is_up: bool,
+    pub(crate) has_been_healthy: bool,
+    /// The version that has last listened on a port.
+    pub(crate) listener: Option<Version>,
     /// Whether the options say that it is a job. It is then up only after an exit with 0.
-    pub(super) is_job: bool,
+    pub(crate) is_job: bool,
     has_completed: bool,
     /// The restarts after its own exits.
-    pub(super) restarts: u32,
+    pub(crate) restarts: u32,
     restart_delay: Duration,
     /// The uptime that rules out a crash loop. It never shrinks, because a deadline depends on it.
-    pub(super) watch_time: Duration,
-    pub(super) last_exit: Option<Exit>,
+    pub(crate) watch_time: Duration,
+    pub(crate) last_exit: Option<Exit>,
     /// The start of the latest writeback. A process crash must not postpone the next one.
-    pub(super) written_back_at: Duration,
+    pub(crate) written_back_at: Duration,
 }
 
 /// The end of a service's program.
 #[derive(Clone, Debug)]
-pub(super) struct Exit {
-    pub(super) reason: ExitReason,
-    pub(super) at: Duration,
-    pub(super) uptime: Duration,
-    /// Whether a fault may have caused it.
-    pub(super) follows_fault: bool,
+pub(crate) struct Exit {
+    pub(crate) reason: ExitReason,
+    pub(crate) at: Duration,
+    pub(crate) uptime: Duration,
+    /// Whether a fault, or the upgrade of another service, may have caused it.
+    pub(crate) follows_fault: bool,
     /// The reason and the last log lines. The text continues a sentence about the service.
-    pub(super) description: String,
+    pub(crate) description: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ExitVerdict {
+pub(crate) enum ExitVerdict {
     Completed,
     RestartsAfter(Duration),
     DriverFailed,
@@ -75,26 +84,49 @@ pub(super) enum ExitVerdict {
 }
 
 impl ServiceState {
-    pub(super) fn satisfies(&self, dependency: Dependency) -> bool {
+    pub(crate) fn satisfies(&self, dependency: Dependency) -> bool {
         match dependency {
-            Dependency::Started => self.stage != Stage::Waiting,
+            Dependency::Started => !matches!(self.stage, Stage::Waiting | Stage::Absent),
             Dependency::Healthy => self.has_been_healthy,
             Dependency::Completed => self.has_completed,
         }
     }
 
-    pub(super) fn has_ended(&self) -> bool {
-        matches!(self.stage, Stage::Completed | Stage::Failed)
+    pub(crate) fn has_listened(&self) -> bool {
+        self.listener.is_some()
+    }
+
+    pub(crate) fn is_deployed(&self) -> bool {
+        self.deployments > 0
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        matches!(self.stage, Stage::Completed | Stage::Failed | Stage::Absent)
+    }
+
+    /// Makes its host stop the running program, and start this version.
+    pub(crate) fn deploy(&mut self, version: Version, is_job: bool, now: Duration) {
+        *self = ServiceState {
+            stage: Stage::Restarting { at: now },
+            version,
+            deployments: self.deployments + 1,
+            is_job,
+            is_up: false,
+            restarts: 0,
+            restart_delay: Duration::ZERO,
+            last_exit: None,
+            ..*self
+        };
     }
 
     /// Whether its last exit was a success, and nothing has shown that it is a server.
-    pub(super) fn may_be_job(&self) -> bool {
-        let is_server = self.has_listened || self.has_been_healthy;
+    pub(crate) fn may_be_job(&self) -> bool {
+        let is_server = self.has_listened() || self.has_been_healthy;
         !is_server && self.last_exit.as_ref().is_some_and(|exit| exit.reason == ExitReason::Code(0))
     }
 
     /// The time for which its program must have run at the end.
-    pub(super) fn required_uptime(&self) -> Duration {
+    pub(crate) fn required_uptime(&self) -> Duration {
         match &self.last_exit {
             // Some workers exit at intervals by design, to free their memory.
             Some(exit) if exit.reason == ExitReason::Code(0) => STABLE_UPTIME,
@@ -102,18 +134,20 @@ impl ServiceState {
         }
     }
 
-    pub(super) fn on_exit(&mut self, params: &ServiceParams, exit: Exit) -> ExitVerdict {
+    pub(crate) fn on_exit(&mut self, params: &ServiceParams, exit: Exit) -> ExitVerdict {
         let is_success = exit.reason == ExitReason::Code(0);
         let Exit { at, uptime, follows_fault, .. } = exit;
         self.last_exit = Some(exit);
         // Few files mark their jobs. A health check suggests a server that has failed to start.
         let is_routine = self.has_completed || (!follows_fault && params.healthcheck.is_none());
-        let acts_as_job = self.may_be_job() && is_routine && params.job != Some(false);
+        let acts_as_job = self.may_be_job() && is_routine && params.may_be_job();
         let has_done_work = is_success && (self.is_job || params.driver || acts_as_job);
         self.is_up = has_done_work;
         self.has_completed |= has_done_work;
 
-        if self.allows_restart(params, is_success) {
+        // A fault may have failed the job of an upgrade, so an operator would run it again.
+        let is_retried = self.is_deployed() && self.is_job && !is_success && follows_fault;
+        if is_retried || self.allows_restart(params, is_success) {
             let delay =
                 if uptime < STABLE_UPTIME { 2 * self.restart_delay } else { Duration::ZERO };
             self.restart_delay = delay.clamp(RESTART_DELAY_MIN, RESTART_DELAY_MAX);

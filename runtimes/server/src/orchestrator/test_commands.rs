@@ -11,7 +11,7 @@ const PARALLEL_MAX: u64 = 4;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(400);
 
-pub(super) const PREFIXES: [(&str, CommandKind); 7] = [
+pub(crate) const PREFIXES: [(&str, CommandKind); 7] = [
     ("first_", CommandKind::First),
     ("parallel_driver_", CommandKind::Parallel),
     ("serial_driver_", CommandKind::Serial),
@@ -24,7 +24,7 @@ const DRIVERS: &[CommandKind] =
     &[CommandKind::Parallel, CommandKind::Serial, CommandKind::Singleton];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CommandKind {
+pub(crate) enum CommandKind {
     First,
     Parallel,
     Serial,
@@ -35,20 +35,20 @@ pub(super) enum CommandKind {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct TestCommand {
-    pub(super) service: String,
-    pub(super) path: String,
+pub(crate) struct TestCommand {
+    pub(crate) service: String,
+    pub(crate) path: String,
     template: String,
     kind: CommandKind,
 }
 
 /// Whether a path has the form `FOLDER/TEMPLATE/NAME`, with a name such as `first_prepare`.
-pub(super) fn is_test_command(path: &str) -> bool {
+pub(crate) fn is_test_command(path: &str) -> bool {
     TestCommand::parse("", path).is_some()
 }
 
 impl TestCommand {
-    pub(super) fn parse(service: &str, path: &str) -> Option<TestCommand> {
+    pub(crate) fn parse(service: &str, path: &str) -> Option<TestCommand> {
         let mut parts = path.rsplit('/');
         let name = parts.next()?;
         let template = parts.next().filter(|folder| !folder.starts_with("helper_"))?.to_owned();
@@ -59,17 +59,17 @@ impl TestCommand {
 
 /// Identifies one execution of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct TaskId(u64);
+pub(crate) struct TaskId(u64);
 
 /// One execution of a command.
 #[derive(Debug)]
-pub(super) struct Task {
-    pub(super) command: TestCommand,
-    pub(super) state: TaskState,
+pub(crate) struct Task {
+    pub(crate) command: TestCommand,
+    pub(crate) state: TaskState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TaskState {
+pub(crate) enum TaskState {
     /// Its host starts it once the service is up.
     Assigned,
     Running,
@@ -79,18 +79,18 @@ pub(super) enum TaskState {
 
 /// The test commands of one run.
 #[derive(Debug)]
-pub(super) struct TestPlan {
-    rng: Rng,
+pub(crate) struct TestPlan {
+    pub(super) rng: Rng,
     /// The commands of the chosen template.
     commands: Vec<TestCommand>,
     /// The executions that have not ended.
-    pub(super) tasks: BTreeMap<TaskId, Task>,
+    pub(crate) tasks: BTreeMap<TaskId, Task>,
     tasks_created: u64,
     parallel_max: usize,
     /// The choice stands until the command can start. Otherwise a serial one would starve.
     next_driver: Option<TestCommand>,
     /// The time of the next attempt to start commands. `None` outside the faults.
-    pub(super) next_attempt: Option<Duration>,
+    pub(crate) next_attempt: Option<Duration>,
     last_command: Option<TestCommand>,
     /// Whether a command other than `first_` has exited by itself.
     has_result: bool,
@@ -99,7 +99,7 @@ pub(super) struct TestPlan {
 }
 
 impl TestPlan {
-    pub(super) fn new(mut rng: Rng) -> TestPlan {
+    pub(crate) fn new(mut rng: Rng) -> TestPlan {
         TestPlan {
             parallel_max: rng.range(2..PARALLEL_MAX + 1) as usize,
             rng,
@@ -115,7 +115,7 @@ impl TestPlan {
     }
 
     /// Chooses a template, and assigns one of its `first_` commands.
-    pub(super) fn prepare(&mut self, mut commands: Vec<TestCommand>) {
+    pub(crate) fn prepare(&mut self, mut commands: Vec<TestCommand>) {
         let templates = BTreeSet::from_iter(commands.iter().map(|known| known.template.clone()));
         let Some(template) = self.rng.pick(&Vec::from_iter(templates)).cloned() else { return };
         commands.retain(|command| command.template == template);
@@ -142,7 +142,7 @@ impl TestPlan {
     }
 
     /// Assigns the next driver and an `anytime_` command, if the running ones allow that.
-    pub(super) fn drive(&mut self, now: Duration) {
+    pub(crate) fn drive(&mut self, now: Duration) {
         if self.commands.is_empty() {
             return;
         }
@@ -165,16 +165,16 @@ impl TestPlan {
         }
     }
 
-    pub(super) fn has_drivers(&self) -> bool {
+    pub(crate) fn has_drivers(&self) -> bool {
         self.commands.iter().any(|command| DRIVERS.contains(&command.kind))
     }
 
-    pub(super) fn are_drivers_done(&self) -> bool {
+    pub(crate) fn are_drivers_done(&self) -> bool {
         self.next_driver.is_none() && self.count(DRIVERS) == 0
     }
 
     /// Assigns no further driver. Before an `eventually_` command, it cancels the running ones.
-    pub(super) fn stop_driving(&mut self) {
+    pub(crate) fn stop_driving(&mut self) {
         self.next_attempt = None;
         self.next_driver = None;
         if self.ends_with(CommandKind::Eventually) {
@@ -190,19 +190,19 @@ impl TestPlan {
     }
 
     /// Assigns the `eventually_` or `finally_` command.
-    pub(super) fn conclude(&mut self) {
+    pub(crate) fn conclude(&mut self) {
         if let Some(last) = self.last_command.take() {
             self.assign(last);
         }
     }
 
-    pub(super) fn on_exit(&mut self, id: TaskId) {
+    pub(crate) fn on_exit(&mut self, id: TaskId) {
         let task = self.tasks.remove(&id).expect("a task ends once");
         self.has_result |= task.command.kind != CommandKind::First;
     }
 
     /// Handles a command that was cancelled, or that a failure of its service or disk has ended.
-    pub(super) fn on_kill(&mut self, id: TaskId) {
+    pub(crate) fn on_kill(&mut self, id: TaskId) {
         let command = self.tasks.remove(&id).expect("a task ends once").command;
         let is_essential = match command.kind {
             CommandKind::First | CommandKind::Eventually | CommandKind::Finally => true,
@@ -221,7 +221,7 @@ impl TestPlan {
     }
 
     /// Ends the commands that were running in a service whose program is gone.
-    pub(super) fn on_service_down(&mut self, service: &str) {
+    pub(crate) fn on_service_down(&mut self, service: &str) {
         let started = self.tasks.iter().filter(|(_, task)| {
             task.command.service == service && task.state != TaskState::Assigned
         });
@@ -231,7 +231,7 @@ impl TestPlan {
     }
 
     /// The reason why the remaining commands cannot give a verdict.
-    pub(super) fn describe_interruption(&self) -> Option<String> {
+    pub(crate) fn describe_interruption(&self) -> Option<String> {
         let TestCommand { path, service, .. } = self.interrupted.as_ref()?;
         Some(format!(
             "`{path}` was killed by a failure of `{service}`. Move the test commands to a \
@@ -240,7 +240,7 @@ impl TestPlan {
     }
 
     /// Whether the commands have tested anything, or had only to prepare the application.
-    pub(super) fn has_done_work(&self) -> bool {
+    pub(crate) fn has_done_work(&self) -> bool {
         let only_prepares = self.commands.iter().all(|command| command.kind == CommandKind::First);
         self.has_result || (only_prepares && !self.commands.is_empty())
     }

@@ -1,49 +1,21 @@
-//! The options of the protocol.
+//! The options of one service.
 
 use std::collections::BTreeMap;
 
+use seedbed_common::options;
 use seedbed_common::units::Nanos;
-use seedbed_common::{Schema, options};
 use seedbed_images::ImageError;
-use seedbed_process::{ProcessOptions, ProcessSpec};
+use seedbed_process::exits::STOP_GRACE;
+use seedbed_process::{Container, ExitReason, HEAL_FILE, ProcessOptions, ProcessSpec};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
+use super::client::{ClientParams, LogPatterns};
 use super::files::{MountParams, RootName};
 
-options! {
-    /// The options of `application`.
-    pub(crate) struct ApplicationParams {
-        /// The services by name. Each runs on the host with that name in `names`.
-        #[nested(services_schema)]
-        pub(crate) services: BTreeMap<String, ServiceParams> = BTreeMap::new(),
-        /// The time that all services may need for their first start. The first `interval` and the
-        /// `start_period` of each health check extend it.
-        #[range("1ms..4h", usual = "1s..1h")]
-        pub(crate) startup: Nanos = Nanos::from_secs(300),
-        /// The longest wait for a program's report that setup is complete, once all services are
-        /// up. The default is 30 s with test commands, and otherwise 0.
-        #[range("0s..4h", usual = "0s..1h")]
-        pub(crate) setup_wait: Option<Nanos> = None,
-        /// The time that drivers and test commands may need while no fault is active.
-        #[range("1ms..4h", usual = "1s..1h")]
-        pub(crate) driver_timeout: Nanos = Nanos::from_secs(300),
-        /// The time that services may need to be up again, after the faults and the drivers. The
-        /// longest `start_period` of a health check extends it.
-        #[range("1ms..4h", usual = "1s..1h")]
-        pub(crate) recovery: Nanos = Nanos::from_secs(120),
-        /// The simulated machine of each service.
-        #[nested(ProcessOptions::schema)]
-        pub(crate) process: ProcessOptions = ProcessOptions::default(),
-    }
-}
-
-fn services_schema() -> Schema {
-    json!({ "additionalProperties": ServiceParams::schema() })
-}
+pub(crate) type Services = BTreeMap<String, ServiceParams>;
 
 options! {
-    /// One service. Its texts are not templates.
+    /// One service. Only its `client` has templates.
     pub(crate) struct ServiceParams {
         /// The program and its arguments.
         pub(crate) command: Vec<String> = Vec::new(),
@@ -78,6 +50,17 @@ options! {
         /// The most restarts after exits.
         #[range("0..1000000", usual = "0..1000")]
         pub(crate) restarts_max: Option<u32> = None,
+        /// The signal that begins a graceful stop.
+        pub(crate) stop_signal: Signal = Signal::TERMINATE,
+        /// A program that still runs this long after that signal is killed.
+        #[range("0s..24h", usual = "0s..1h")]
+        pub(crate) stop_grace_period: Nanos = Nanos::from_secs(STOP_GRACE.as_secs()),
+        /// Regular expressions over its log lines.
+        #[nested(LogPatterns::schema)]
+        pub(crate) log: LogPatterns = LogPatterns::default(),
+        /// The translation of a workload's requests.
+        #[nested(ClientParams::schema)]
+        pub(crate) client: ClientParams = ClientParams::default(),
         /// The name that the program gets from `gethostname`. Defaults to that of the service.
         pub(crate) hostname: Option<String> = None,
         /// Whether the program is the test. It runs once, and must exit with 0.
@@ -131,44 +114,80 @@ pub(crate) enum RestartPolicy {
     Always,
 }
 
-impl ApplicationParams {
-    /// Whether another service waits for this state of the service `name`.
-    pub(super) fn is_awaited(&self, name: &str, state: Dependency) -> bool {
-        self.services.values().any(|other| other.depends_on.get(name) == Some(&state))
-    }
+/// A signal's number on Linux. A scenario writes its name, such as `SIGQUIT`, or that number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(crate) struct Signal(pub(crate) i32);
 
-    /// Whether the options say that a service, which is not a driver, ends by itself.
-    pub(super) fn is_job(&self, name: &str) -> bool {
-        let service = &self.services[name];
-        !service.driver
-            && (service.job == Some(true) || self.is_awaited(name, Dependency::Completed))
-    }
+impl Signal {
+    const TERMINATE: Signal = Signal(15);
+    const FIRST_REAL_TIME: i32 = 34;
+    const LAST: i32 = 64;
+}
 
-    pub(super) fn has_driver(&self) -> bool {
-        self.services.values().any(|service| service.driver)
-    }
+impl TryFrom<String> for Signal {
+    type Error = String;
 
-    pub(super) fn has_test_commands(&self) -> bool {
-        self.services.values().any(|service| !service.test_commands.is_empty())
+    fn try_from(text: String) -> Result<Signal, String> {
+        let name = format!("SIG{}", text.to_uppercase().trim_start_matches("SIG"));
+        let is_meant =
+            |signal: &Signal| String::from(*signal) == name || signal.0.to_string() == text;
+        let found = (1..=Signal::LAST).map(Signal).find(is_meant);
+        found.ok_or_else(|| format!("unknown signal `{text}`: use a name such as `SIGQUIT`"))
     }
 }
 
+impl From<Signal> for String {
+    fn from(Signal(number): Signal) -> String {
+        match ExitReason::of_signal(number) {
+            _ if number >= Signal::FIRST_REAL_TIME => {
+                format!("SIGRTMIN+{}", number - Signal::FIRST_REAL_TIME)
+            }
+            ExitReason::Signal(name) if name.starts_with("SIG") => name,
+            _ => number.to_string(),
+        }
+    }
+}
+
+/// Whether another service waits for this state of the service `name`.
+pub(crate) fn is_awaited(services: &Services, name: &str, state: Dependency) -> bool {
+    services.values().any(|other| other.depends_on.get(name) == Some(&state))
+}
+
+/// Whether the options say that a service, which is not a driver, ends by itself.
+pub(crate) fn is_job(services: &Services, name: &str) -> bool {
+    let service = &services[name];
+    !service.driver
+        && (service.job == Some(true) || is_awaited(services, name, Dependency::Completed))
+}
+
 impl ServiceParams {
+    /// Whether the options leave open that the program is meant to end.
+    pub(crate) fn may_be_job(&self) -> bool {
+        self.job != Some(false) && self.restart != RestartPolicy::Always
+    }
+
     /// The programs that run before or beside the main one.
-    pub(super) fn tools(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn tools(&self) -> impl Iterator<Item = &String> {
         let check = self.healthcheck.iter().filter_map(|check| check.command.first());
         check.chain(&self.test_commands).chain(self.setup.first())
     }
 
-    pub(super) fn process_spec(&self, options: &ProcessOptions) -> Result<ProcessSpec, ImageError> {
+    pub(crate) fn process_spec(
+        &self,
+        options: &ProcessOptions,
+        generation: u32,
+    ) -> Result<ProcessSpec, ImageError> {
         let image = self.load_image()?;
         let user = self.user.clone().or_else(|| image.as_ref()?.config.user.clone());
+        let mut environment = self.environment.clone();
+        environment.insert("SEEDBED_FAULTS_ENDED".to_owned(), HEAL_FILE.to_owned());
         Ok(ProcessSpec {
-            container: Some(self.container(image.as_deref())),
+            container: Some(Container { generation, ..self.container(image.as_deref()) }),
             user: Some(user.unwrap_or_else(|| "0".to_owned())),
             owners: image.map(|image| image.owners.clone()),
             command: self.command.clone(),
-            environment: self.environment.clone(),
+            environment,
             options: options.clone(),
             has_disk: true,
             logs_stdout: true,

@@ -1,0 +1,20 @@
+//! The table of an application's services.
+
+use maud::{Markup, html};
+use seedbed_scenarios::sweep::{Overview, service_table};
+
+use super::verdicts::unit_name;
+
+pub(super) fn section(overview: Overview<'_>) -> Markup {
+    html! {
+        @for (tally, verdict) in overview.tallies.iter().zip(overview.verdicts) {
+            @if let Some((head, rows)) = service_table(&tally.services, tally.runs).split_first() {
+                h2 { "Services of " (unit_name(&verdict.unit)) }
+                table {
+                    tr { @for cell in head { th { (cell) } } }
+                    @for row in rows { tr { @for cell in row { td { (cell) } } } }
+                }
+            }
+        }
+    }
+}

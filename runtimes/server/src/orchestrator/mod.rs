@@ -1,0 +1,374 @@
+//! The phases of a run. All times are true times since its start.
+//!
+//! A host reports the state of its service here, and asks what to start next.
+
+mod rollout;
+pub(crate) mod service;
+pub(crate) mod test_commands;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use seedbed_common::units::Nanos;
+use seedbed_sim::Rng;
+
+use self::rollout::{Rollout, RolloutStep};
+use self::service::{STABLE_UPTIME, ServiceState, Stage};
+use self::test_commands::{TestCommand, TestPlan};
+use crate::params::{ApplicationParams, Dependency, ServiceParams, Version, is_job};
+
+/// The default of `setup_wait` with test commands, whose conventions include the report.
+const SETUP_WAIT: Nanos = Nanos::from_secs(30);
+/// Many programs give up after 30 s if they cannot start. This uptime reveals that.
+const UNCHECKED_WATCH_TIME: Duration = Duration::from_secs(45);
+
+/// A run passes through all phases, in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Phase {
+    /// All services but the drivers start.
+    Starting,
+    /// The drivers start, and a program may report that setup is complete.
+    Setup,
+    /// A `first_` command runs.
+    Preparing,
+    /// It lasts until the heal, or for the time that an upgrade gives its faults.
+    Faults,
+    /// An upgrade takes its remaining steps.
+    Upgrading,
+    /// The drivers finish their work.
+    Draining,
+    /// Each service must show again that it is up.
+    Recovering,
+    /// An `eventually_` or `finally_` command runs.
+    Concluding,
+    Complete,
+}
+
+#[derive(Debug)]
+pub(crate) struct Orchestrator {
+    pub(crate) params: ApplicationParams,
+    pub(crate) services: BTreeMap<String, ServiceState>,
+    pub(crate) tests: TestPlan,
+    pub(crate) rollout: Rollout,
+    /// Whether a driver or a workload was still active when the upgrade ended.
+    pub(crate) is_upgrade_tested: bool,
+    /// Whether all drivers had started before its latest step.
+    had_drivers_started: bool,
+    /// Whether a fault or a step of an upgrade has occurred.
+    pub(crate) is_disturbed: bool,
+    pub(crate) phase: Phase,
+    phase_start: Duration,
+    pub(crate) is_setup_reported: bool,
+    /// Whether the hosts must be woken, because something has changed for them.
+    pub(crate) has_news: bool,
+}
+
+impl Orchestrator {
+    pub(crate) fn new(params: &ApplicationParams, rng: Rng) -> Orchestrator {
+        let mut services = BTreeMap::<String, ServiceState>::new();
+        for (name, _) in params.all_services() {
+            let state = services.entry(name.clone()).or_default();
+            // The new version's drivers test the old version too.
+            let is_driver = params.services.get(name).is_some_and(|new| new.driver);
+            match &params.upgrade {
+                Some(_) if is_driver => {}
+                Some(upgrade) if upgrade.from.contains_key(name) => state.version = Version::Old,
+                Some(_) => state.stage = Stage::Absent,
+                None => {}
+            }
+            state.is_job = is_job(params.services_of(state.version), name);
+        }
+        Orchestrator {
+            params: params.clone(),
+            services,
+            tests: TestPlan::new(rng),
+            rollout: Rollout::default(),
+            is_upgrade_tested: false,
+            had_drivers_started: false,
+            is_disturbed: false,
+            phase: Phase::Starting,
+            phase_start: Duration::ZERO,
+            is_setup_reported: false,
+            has_news: false,
+        }
+    }
+
+    /// The options of a service in its current version.
+    pub(crate) fn service(&self, name: &str) -> &ServiceParams {
+        &self.params.services_of(self.services[name].version)[name]
+    }
+
+    /// Whether a service has shown that it works, and no longer waits for a dependency.
+    pub(crate) fn must_work(&self, name: &str, has_answered: bool) -> bool {
+        let state = &self.services[name];
+        let is_waiting = self.phase == Phase::Starting && self.has_excuse(name);
+        // The health of its previous version says nothing about this one.
+        let is_new = self.rollout.awaited.as_deref() == Some(name);
+        (state.has_been_healthy || has_answered) && !state.is_job && !is_waiting && !is_new
+    }
+
+    /// Returns the state of a service for a change, of which all hosts then hear.
+    pub(crate) fn update(&mut self, name: &str) -> &mut ServiceState {
+        self.has_news = true;
+        self.services.get_mut(name).expect("each host has a service")
+    }
+
+    pub(crate) fn may_start(&self, name: &str, now: Duration) -> bool {
+        let service = self.service(name);
+        match self.services[name].stage {
+            // An earlier driver could do its work before the faults begin.
+            Stage::Waiting if service.driver && self.phase == Phase::Starting => false,
+            Stage::Waiting => {
+                service.depends_on.iter().all(|(other, state)| self.has_reached(other, *state))
+            }
+            Stage::Restarting { at } => at <= now,
+            Stage::Running | Stage::Completed | Stage::Failed | Stage::Absent => false,
+        }
+    }
+
+    fn has_reached(&self, name: &str, wanted: Dependency) -> bool {
+        // A new driver may wait for a health check that the old version lacks.
+        let lacks_check = wanted == Dependency::Healthy && self.service(name).healthcheck.is_none();
+        if lacks_check { self.services[name].is_up } else { self.services[name].satisfies(wanted) }
+    }
+
+    /// Records that the program of a service starts.
+    pub(crate) fn on_start(&mut self, name: &str) -> &ServiceState {
+        let is_unchecked = !self.has_tests() && self.service(name).healthcheck.is_none();
+        let is_peer_down = self.rollout.awaited.as_ref().is_some_and(|other| other != name);
+        let state = self.update(name);
+        state.has_lost_peer = is_peer_down;
+        if is_unchecked && state.stage != Stage::Waiting {
+            state.watch_time = state.watch_time.max(UNCHECKED_WATCH_TIME);
+        }
+        state.stage = Stage::Running;
+        state
+    }
+
+    fn has_tests(&self) -> bool {
+        let params = &self.params;
+        params.has_driver() || params.has_test_commands() || params.has_service_with_client()
+    }
+
+    /// The earliest time at which a service can show that it has recovered.
+    pub(crate) fn recovery_check_at(&self) -> Duration {
+        // Without a test, this wait is the only chance to see a late effect of the faults.
+        if self.has_tests() { self.phase_start } else { self.phase_start + STABLE_UPTIME }
+    }
+
+    /// The time by which the phase must end.
+    pub(crate) fn deadline(&self) -> Option<Duration> {
+        let params = &self.params;
+        let checks = params.all_services().flat_map(|(_, service)| &service.healthcheck);
+        let limit = match self.phase {
+            Phase::Starting => {
+                let waits: u64 = checks.map(|check| check.start_period.0 + check.interval.0).sum();
+                params.startup().duration() + Duration::from_nanos(waits)
+            }
+            Phase::Setup => {
+                let default = if params.has_test_commands() { SETUP_WAIT } else { Nanos::ZERO };
+                params.setup_wait.unwrap_or(default).duration()
+            }
+            Phase::Preparing | Phase::Draining | Phase::Concluding => {
+                params.driver_timeout.duration()
+            }
+            Phase::Recovering => {
+                let slowest_start = checks.map(|check| check.start_period.duration()).max();
+                let watch_times = self.services.values().map(|state| state.watch_time);
+                let longest_watch = watch_times.fold(STABLE_UPTIME, Duration::max);
+                params.recovery().duration() + longest_watch + slowest_start.unwrap_or_default()
+            }
+            Phase::Upgrading => {
+                let name = self.rollout.awaited.as_ref()?;
+
+                let check = self.service(name).healthcheck.as_ref();
+                let start = check.map_or(0, |check| check.start_period.0 + check.interval.0);
+                params.recovery().duration() + Duration::from_nanos(start)
+            }
+            Phase::Faults | Phase::Complete => return None,
+        };
+        // A graceful stop may have begun just before the phase.
+        let grace_periods = params.all_services().map(|(_, service)| service.stop_grace_period);
+        let stop = grace_periods.max().filter(|_| self.is_disturbed).unwrap_or_default();
+        Some(self.phase_start + limit + stop.duration())
+    }
+
+    /// A service for which the phase waits.
+    pub(crate) fn awaited_service(&self) -> Option<&str> {
+        let with_task = self.tests.tasks.values().next().map(|task| task.command.service.as_str());
+        match self.phase {
+            Phase::Starting | Phase::Recovering => {
+                let down = self
+                    .unfinished()
+                    .filter(|name| !self.service(name).driver && !self.services[*name].is_up);
+                down.min_by_key(|name| self.has_excuse(name))
+            }
+            Phase::Preparing | Phase::Concluding => with_task,
+            Phase::Upgrading => self.rollout.awaited.as_deref(),
+            Phase::Draining => self.unfinished_driver().or(with_task),
+            Phase::Setup | Phase::Faults | Phase::Complete => None,
+        }
+    }
+
+    /// Whether another service is the more likely cause of this one's delay.
+    fn has_excuse(&self, name: &str) -> bool {
+        let is_down = |other: &String| !self.services[other].is_up;
+        self.services[name].stage == Stage::Waiting
+            || self.service(name).depends_on.keys().any(is_down)
+    }
+
+    fn unfinished(&self) -> impl Iterator<Item = &str> {
+        self.services.iter().filter(|(_, state)| !state.has_ended()).map(|(name, _)| name.as_str())
+    }
+
+    fn unfinished_driver(&self) -> Option<&str> {
+        let drivers = self.unfinished().filter(|name| self.service(name).driver);
+        drivers.min_by_key(|name| self.has_excuse(name))
+    }
+
+    /// Whether the run has drivers, and all have ended.
+    pub(crate) fn are_drivers_done(&self) -> bool {
+        let has_drivers = self.params.has_driver() || self.tests.has_drivers();
+        has_drivers && self.unfinished_driver().is_none() && self.tests.are_drivers_done()
+    }
+
+    /// Ends each phase whose work is done, and assigns the test commands that are due.
+    pub(crate) fn advance(&mut self, now: Duration, has_healed: bool) {
+        self.advance_rollout(now, has_healed);
+        while self.is_phase_over(now, has_healed) {
+            self.begin_next_phase(now);
+        }
+        if self.tests.next_attempt.is_some_and(|at| at <= now) {
+            self.tests.drive(now);
+            self.has_news = true;
+        }
+    }
+
+    fn advance_rollout(&mut self, now: Duration, has_healed: bool) {
+        if self.rollout.is_done() {
+            return;
+        }
+        if self.rollout.awaited.as_ref().is_some_and(|name| self.services[name].is_up) {
+            self.rollout.finish_step(now);
+        }
+        while let Some(step) = self.rollout.take_due(now) {
+            self.take_step(step, now);
+        }
+        let is_load_active = match self.params.has_service_with_client() {
+            true => !has_healed,
+            false => self.had_drivers_started && !self.are_drivers_done(),
+        };
+        self.is_upgrade_tested = self.rollout.is_done() && is_load_active;
+    }
+
+    fn take_step(
+        &mut self,
+        RolloutStep { service, version, is_job, .. }: RolloutStep,
+        now: Duration,
+    ) {
+        self.is_disturbed = true;
+        self.had_drivers_started =
+            self.services.values().all(|state| state.stage != Stage::Waiting);
+        // Each step gets the whole limit of the phase.
+        self.phase_start = now;
+        if !is_job {
+            for state in self.services.values_mut() {
+                state.has_lost_peer = true;
+            }
+        }
+        if let Some(version) = version {
+            self.update(&service).deploy(version, is_job, now);
+            self.rollout.awaited = Some(service);
+        } else {
+            self.update(&service).stage = Stage::Absent;
+        }
+    }
+
+    /// Demands a new sign of health from each service.
+    fn recheck_services(&mut self) {
+        for (name, state) in self.services.iter_mut().filter(|(_, state)| !state.has_ended()) {
+            state.is_up = false;
+            // It may be a test or a job that the file has not marked, and that fails later.
+            let service = &self.params.services_of(state.version)[name];
+            let is_server = state.has_listened() || service.healthcheck.is_some();
+            let may_end = service.may_be_job() && !is_server && service.test_commands.is_empty();
+            if may_end && !self.is_disturbed {
+                state.watch_time = state.watch_time.max(self.params.driver_timeout.duration());
+            }
+        }
+    }
+
+    fn is_phase_over(&self, now: Duration, has_healed: bool) -> bool {
+        match self.phase {
+            Phase::Setup => {
+                let is_late = self.deadline().is_some_and(|deadline| deadline <= now);
+                self.is_setup_reported || is_late || self.are_drivers_done()
+            }
+            Phase::Faults => has_healed || self.rollout.faults_end.is_some_and(|end| end <= now),
+            Phase::Upgrading => has_healed && self.rollout.is_done(),
+            Phase::Complete => false,
+            _ => self.awaited_service().is_none(),
+        }
+    }
+
+    pub(crate) fn begin_next_phase(&mut self, now: Duration) {
+        self.phase_start = now;
+        self.has_news = true;
+        self.phase = match self.phase {
+            Phase::Starting => Phase::Setup,
+            Phase::Setup => {
+                self.tests.prepare(self.available_commands());
+                Phase::Preparing
+            }
+            Phase::Preparing => {
+                self.tests.drive(now);
+                if let Some(upgrade) = &self.params.upgrade {
+                    self.rollout =
+                        Rollout::plan(upgrade, &self.params.services, now, &mut self.tests.rng);
+                }
+                Phase::Faults
+            }
+            Phase::Faults => Phase::Upgrading,
+            Phase::Upgrading => {
+                self.tests.stop_driving();
+                Phase::Draining
+            }
+            Phase::Draining => {
+                self.recheck_services();
+                Phase::Recovering
+            }
+            Phase::Recovering => {
+                self.tests.conclude();
+                Phase::Concluding
+            }
+            Phase::Concluding | Phase::Complete => Phase::Complete,
+        };
+    }
+
+    /// Jobs and drivers often share an image with other services, but cannot run its commands.
+    fn available_commands(&self) -> Vec<TestCommand> {
+        let mut commands = Vec::new();
+        for (name, state) in &self.services {
+            let service = self.service(name);
+            if !service.driver && !state.is_job && !state.has_ended() {
+                let paths = service.test_commands.iter();
+                commands.extend(paths.filter_map(|path| TestCommand::parse(name, path)));
+            }
+        }
+        commands
+    }
+
+    /// The reason why the run cannot pass, even without a violation.
+    pub(crate) fn why_untested(&self) -> Option<String> {
+        let interruption = self.tests.describe_interruption();
+        if interruption.is_some() || self.phase != Phase::Complete {
+            return interruption;
+        }
+        if self.params.has_test_commands() && !self.tests.has_done_work() {
+            let help = "They need a service that keeps running, and is not a driver";
+            return Some(format!("no test command has run to its end. {help}"));
+        }
+        let is_idle = !self.has_tests() && self.unfinished().next().is_none();
+        is_idle.then(|| "all services have exited. Mark the test with `driver`".to_owned())
+    }
+}
