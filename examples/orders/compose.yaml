@@ -1,4 +1,4 @@
-# A small shop. SHOP_BUG plants a bug: none, double-charge, async-commit or dual-write.
+# A small shop. SHOP_BUG plants a bug: none, double-charge, async-commit, dual-write or no-default.
 # Compose ignores the keys `x-seedbed`. All other keys are standard.
 name: orders
 
@@ -15,6 +15,7 @@ x-python: &python
   environment:
     PYTHONPATH: /app
     SHOP_BUG: ${SHOP_BUG:-none}
+    SHOP_VERSION: 2
     PYTHONUNBUFFERED: 1
 
 services:

@@ -52,6 +52,7 @@ pub const NEXTEST: Tool = program("cargo-nextest");
 pub const NGINX: Tool = file("nginx", "/usr/sbin/nginx");
 pub const NODE: Tool = program("node");
 pub const NPM: Tool = program("npm");
+pub const ETCD_3_3: Tool = program("etcd-3.3.15");
 pub const OLD_ETCD: Tool = program("etcd-3.4.16");
 pub const PARALLEL: Tool = program("parallel");
 pub const POSTGRES: Tool = file("postgresql", "/usr/bin/pg_ctlcluster");

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
-"""Places orders for 5 s, waits until they are shipped, and checks the books."""
+"""Places orders during the faults, waits until they are shipped, and checks the books."""
 
 import http.client
 import json
+import os
 import sys
 import time
 
@@ -27,11 +28,16 @@ def call(method, path, headers=None):
     sys.exit(f"error: the shop does not answer {method} {path}")
 
 
+def faults_have_ended():
+    """Only seedbed sets this variable."""
+    return os.path.exists(os.environ.get("SEEDBED_FAULTS_ENDED", "/"))
+
+
 def place_orders(seconds):
     """Returns the carts whose orders the shop has acknowledged."""
     acknowledged = set()
     end = time.monotonic() + seconds
-    while time.monotonic() < end:
+    while time.monotonic() < end or not faults_have_ended():
         cart = f"cart-{len(acknowledged)}"
         _, retries = call("POST", f"/orders/{cart}", {"Idempotency-Key": cart})
         sometimes(retries > 0, "an order is retried")

@@ -1,11 +1,14 @@
 """The connections to the database and the queue. Every wait has a time limit."""
 
+import os
 import select
 
 import psycopg2
 import redis
 from psycopg2.extensions import POLL_OK, POLL_READ, set_wait_callback
 
+# Since version 2, each row of the outbox has a topic.
+HAS_TOPICS = os.environ["SHOP_VERSION"] != "1"
 TIMEOUT = 0.5
 UNAVAILABLE = (psycopg2.Error, redis.RedisError)
 

@@ -5,10 +5,11 @@ import uuid
 
 from flask import Flask, request
 
-from stores import UNAVAILABLE, queue, sql
+from stores import HAS_TOPICS, UNAVAILABLE, queue, sql
 
 BUG = os.environ["SHOP_BUG"]
 CHARGE = "INSERT INTO charges VALUES (%s, %s) ON CONFLICT DO NOTHING RETURNING cart"
+ROW = "cart, 'ship'" if HAS_TOPICS else "cart"
 BOOKS = "SELECT array(SELECT cart FROM charges), array(SELECT cart FROM shipments)"
 
 app = Flask(__name__)
@@ -27,7 +28,7 @@ def order(cart):
         if sql(CHARGE, key, cart):
             queue.rpush("to-ship", cart)
     else:
-        sql(f"WITH charged AS ({CHARGE}) INSERT INTO outbox SELECT cart FROM charged", key, cart)
+        sql(f"WITH charged AS ({CHARGE}) INSERT INTO outbox SELECT {ROW} FROM charged", key, cart)
     return {}
 
 

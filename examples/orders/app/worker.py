@@ -4,11 +4,13 @@
 import sys
 import time
 
-from stores import UNAVAILABLE, queue, sql
+from stores import HAS_TOPICS, UNAVAILABLE, queue, sql
+
+PENDING = "SELECT cart FROM outbox" + (" WHERE topic = 'ship'" if HAS_TOPICS else "")
 
 while True:
     try:
-        for (cart,) in sql("SELECT cart FROM outbox"):
+        for (cart,) in sql(PENDING):
             queue.rpush("to-ship", cart)
             sql("DELETE FROM outbox WHERE cart = %s", cart)
         for cart in queue.lrange("to-ship", 0, -1):

@@ -14,11 +14,13 @@ pub const TOOLS: [Tool; 7] =
     [POSTGRES, POSTGRES_CLIENT, REDIS, REDIS_CLIENT, NGINX, GUNICORN, FLASK];
 
 /// The values of `SHOP_BUG`, each with the assertion that it violates.
-const BUGS: [(&str, &str); 3] = [
+const BUGS: [(&str, &str); 4] = [
     ("double-charge", "no cart is charged twice"),
     ("async-commit", "no acknowledged order is lost"),
     ("dual-write", "every charged cart is shipped"),
+    (UPGRADE_BUG, "every charged cart is shipped"),
 ];
+const UPGRADE_BUG: &str = "no-default";
 const SHRUNK_FAULTS_MAX: u64 = 3;
 
 #[derive(Deserialize)]
@@ -38,7 +40,7 @@ pub fn units() -> Vec<Unit> {
             .on(Turn::new(8, 8))
             .needs(&[&TOOLS[..], &[GOSU, SKOPEO, UMOCI]].concat()),
     ];
-    for (pass, (bug, assertion)) in [2, 4, 6].into_iter().zip(BUGS) {
+    for (pass, (bug, assertion)) in [2, 4, 6, 7].into_iter().zip(BUGS) {
         let check = move |run: &UnitRun| check_bug(run, bug, assertion);
         let unit = Unit::new(&format!("orders/{bug}"), 4.0, check);
         units.push(unit.on(Turn::new(pass, 8)).needs(&TOOLS));
@@ -51,7 +53,9 @@ fn check_correct(run: &UnitRun) -> Result<()> {
     let (shell, seedbed, seeds) = (&run.shell, &run.seedbed, run.seeds(16));
     shell.change_dir(FOLDER);
     let test = cmd!(shell, "{seedbed} test --trust --seeds {seeds}");
-    check_sweep_into(test.env("SHOP_BUG", "none"), &run.out)
+    check_sweep_into(test.env("SHOP_BUG", "none"), &run.out.join("plain"))?;
+    let upgrade = cmd!(shell, "{seedbed} test --trust --seeds {seeds} --upgrade-from old.yaml");
+    check_sweep_into(upgrade.arg("--rollbacks").env("SHOP_BUG", "none"), &run.out.join("upgrade"))
 }
 
 /// Runs the correct shop with PostgreSQL from an image.
@@ -67,8 +71,10 @@ fn check_image(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
 fn check_bug(run: &UnitRun, bug: &str, assertion: &str) -> Result<()> {
     let UnitRun { shell, seedbed, out, .. } = run;
     shell.change_dir(FOLDER);
+    shell.set_var("SHOP_BUG", bug);
+    let upgrade = (bug == UPGRADE_BUG).then_some("--upgrade-from=old.yaml");
     let test = cmd!(shell, "{seedbed} test --trust --seeds 30 --fail-fast --out {out}");
-    expect_exit(test.env("SHOP_BUG", bug), Exit::Violated)?;
+    expect_exit(test.args(upgrade), Exit::Violated)?;
     let failures = find_files(out, "failures/*.json")?;
     let failure = failures.first().context("the test wrote no failure file")?;
 

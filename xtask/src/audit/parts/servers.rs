@@ -13,7 +13,7 @@ use crate::results::{
     Exit, RunRecord, Verdict, check_repeatable, check_sweep, check_sweep_into, expect_exit,
     expect_json, read_digests, read_json, read_records, sweep_briefly,
 };
-use crate::tools::{ETCD, OLD_ETCD, REDIS, SQLITE};
+use crate::tools::{ETCD, ETCD_3_3, OLD_ETCD, REDIS, SQLITE};
 
 const SUBJECTS: &[&str] = &[
     "runtimes/linux",
@@ -61,6 +61,9 @@ pub fn units() -> Result<Vec<Unit>> {
         Unit::new("servers/shrink", 2.0, check_shrinking)
             .on(Turn::new(6, 8))
             .needs(&[ETCD, OLD_ETCD]),
+        Unit::new("servers/upgrade", 2.0, check_upgrade)
+            .on(Turn::new(3, 4))
+            .needs(&[ETCD, ETCD_3_3]),
     ];
     units.extend(slices(2, || of_all("servers/fresh", 2.0, run_fresh_seed)));
     units.extend(slices(8, || of_all("servers/examples", 3.0, sweep_examples)));
@@ -82,6 +85,19 @@ fn repeat_findings(run: &UnitRun) -> Result<()> {
         let seeds = format!("--seeds={seed}..{}", seed + 1);
         check_sweep(Example::prepare(&run.seedbed, name)?.sweep().arg(seeds))
     })
+}
+
+/// etcd stays linearizable during an upgrade from 3.3, unless its reads are only serializable.
+fn check_upgrade(run: &UnitRun) -> Result<()> {
+    let (UnitRun { shell, seedbed, out, .. }, seeds) = (run, run.seeds(10));
+    shell.change_dir(format!("{}/etcd", example::SERVERS_FOLDER));
+    shell.set_var("OLD_ETCD", ETCD_3_3.program_folders()[0].join("etcd"));
+    let test = || cmd!(shell, "{seedbed} test --trust --upgrade-from old.yaml --fail-fast");
+    check_sweep_into(test().args(["--seeds", &seeds]), &out.join("linearizable"))?;
+    let stale = test().env("SERIALIZABLE", "true").arg("--out").arg(out.join("serializable"));
+    let text = expect_exit(stale, Exit::Violated)?;
+    ensure!(text.contains("not linearizable"), "a read must be stale:\n{text}");
+    Ok(())
 }
 
 /// A sweep runs its first seed twice, and compares the digests.
