@@ -31,6 +31,8 @@ pub struct Container {
     pub generation: u32,
     /// Whether the program can write only to mounts.
     pub is_read_only: bool,
+    /// Whether the program is process 1. Otherwise an init precedes it, as in `docker run --init`.
+    pub is_process_one: bool,
     /// The mounts, in any order. They may be nested.
     pub mounts: Vec<Mount>,
     /// The working directory, or else `/`. It is created if it is missing.

@@ -23,6 +23,7 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::container::Container;
 use crate::process::{Process, ProcessOptions, ProcessSpec};
 use crate::quote_line;
 
@@ -84,7 +85,7 @@ fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
     let ProcessOptions { memory, cpu_limit, .. } = service.options;
     Some(ProcessSpec {
         command: std::mem::take(&mut container.setup),
-        container: Some(container),
+        container: Some(Container { is_process_one: false, ..container }),
         options: ProcessOptions { memory, cpu_limit, ..ProcessOptions::default() },
         logs_stdout: true,
         // The command may start the service's own program.

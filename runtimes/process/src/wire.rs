@@ -61,6 +61,12 @@ pub(crate) struct Launch {
     pub(crate) traces_calls: bool,
 }
 
+impl Launch {
+    pub(crate) fn is_process_one(&self) -> bool {
+        self.container.as_ref().is_some_and(|container| container.is_process_one)
+    }
+}
+
 /// The host's clocks at the start of a step, and its new input.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StepInput {

@@ -8,6 +8,7 @@ use nix::sys::stat::FileStat;
 use seedbed_format::programs::PROJECT_PLACEHOLDER;
 
 use super::calls::OutputPipe;
+use super::image::ForkSide;
 use super::supervisor::Supervisor;
 use super::tracee::{Stop, Tracee};
 use super::{cannot, image};
@@ -43,12 +44,13 @@ impl Supervisor {
 
         let input = File::open("/dev/null").map_err(cannot("open /dev/null"))?.into();
         let (output, writer) = OutputPipe::new().map_err(cannot("create a pipe"))?;
-        let first = image::spawn(&self.launch, &words, [&input, &writer, &writer])?;
+        let first =
+            image::spawn(&self.launch, &words, [&input, &writer, &writer], ForkSide::Child)?;
         if !self.adopt(first) {
             return Err(output.startup_error());
         }
         let process = self.processes.get_mut(&first).expect("a known process");
-        process.parent = Some(Tracee::from_argument(1));
+        process.parent = Some(Tracee::supervisor());
         process.command = Some(id);
 
         // Until `execve`, the child keeps the supervisor's descriptors open. No other thread may

@@ -13,7 +13,7 @@ use nix::libc;
 use nix::sys::personality::{self, Persona};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::SigSet;
-use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
+use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
 use procfs_core::process::MMapPath;
 use seccompiler::{
     BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition,
@@ -27,6 +27,7 @@ use super::native::clock_page::{PAGE_BYTES, replacement_of};
 use super::native::{cpu, kernel};
 use super::sandbox::CLOCK_FILE;
 use super::tracee::{Tracee, Waiter};
+use crate::container::Root;
 use crate::wire::Launch;
 
 /// The address of the clock file in every process. It lies in the unused gap below the stack, close
@@ -35,22 +36,48 @@ const CLOCK_ADDRESS: u64 = 0x7fff_fe00_0000;
 /// The unused half of the clock page. It holds the arguments of calls that the supervisor changes.
 pub(super) const SCRATCH_ADDRESS: u64 = CLOCK_ADDRESS + 2 * PAGE_BYTES - SCRATCH_BYTES;
 pub(super) const SCRATCH_BYTES: u64 = PAGE_BYTES / 2;
+/// These hide the settings of this machine. Any other root has its own.
 const DEFAULT_VARIABLES: [(&str, &str); 2] = [("LANG", "C.UTF-8"), ("TZ", "UTC")];
+
+/// The side of a fork that becomes the program. The supervisor goes on in the other one.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ForkSide {
+    Child,
+    /// The program keeps the supervisor's id; see `process_one.rs`.
+    Parent,
+}
+
+impl ForkSide {
+    /// Returns the program's id in the supervisor, and `None` in the program.
+    fn fork(self) -> nix::Result<Option<Pid>> {
+        match self {
+            ForkSide::Child => kernel::fork(),
+            ForkSide::Parent => Ok(kernel::fork_hidden()?.is_none().then(Pid::parent)),
+        }
+    }
+}
 
 /// Forks the first process of a command. Its first stop is at the entry of `execve`.
 pub(super) fn spawn(
     launch: &Launch,
     command: &[String],
     stdio: [&OwnedFd; 3],
+    side: ForkSide,
 ) -> Result<Tracee, String> {
-    let mut variables = BTreeMap::from(DEFAULT_VARIABLES);
+    let mut variables = BTreeMap::new();
+    if launch.container.as_ref().is_none_or(|container| container.root == Root::Host) {
+        variables.extend(DEFAULT_VARIABLES);
+    }
+    if launch.container.is_some() {
+        variables.insert("HOSTNAME", launch.host_name.as_str());
+    }
     variables.extend(launch.environment.iter().map(|(name, value)| (&**name, &**value)));
     let environment = c_strings(variables.iter().map(|(name, value)| format!("{name}={value}")))?;
     let arguments = c_strings(command.iter().cloned())?;
     disable_aslr()?;
 
     let (wait_here, release) = pipe2(OFlag::O_CLOEXEC).map_err(cannot("create a pipe"))?;
-    let Some(child) = kernel::fork().map_err(cannot("fork"))? else {
+    let Some(child) = side.fork().map_err(cannot("fork"))? else {
         drop(release);
         // The end of this pipe means that the supervisor traces the child.
         let _ = read(&wait_here, &mut [0]);

@@ -19,6 +19,7 @@
 //!   supervisor.rs  the state of a host, and the step that runs its threads one at a time
 //!   thread.rs      the state of a thread
 //!   stops.rs       the reaction to each stop of a thread
+//!   process_one.rs the rules of process 1, and the init
 //!   commands.rs    further commands beside the main program
 //!   calls/         the system calls
 //!   clock.rs       the virtual clocks
@@ -42,6 +43,7 @@ mod link;
 #[allow(unsafe_code, reason = "`fork`, signal handlers and shared memory have no safe interface")]
 mod native;
 mod probes;
+mod process_one;
 mod queries;
 mod sandbox;
 mod serve;

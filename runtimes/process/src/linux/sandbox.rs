@@ -123,16 +123,19 @@ pub(super) fn bind(source: &Path, target: &Path) -> io::Result<()> {
 
 /// Shows a real file, folder or link at the same path in the new root.
 fn expose(path: &Path) -> io::Result<()> {
-    let target = staged(path);
+    expose_at(path, &staged(path))
+}
+
+pub(super) fn expose_at(path: &Path, target: &Path) -> io::Result<()> {
     if path.is_symlink() {
         return symlink(fs::read_link(path)?, target);
     }
     if path.is_dir() {
-        fs::create_dir(&target)?;
+        fs::create_dir(target)?;
     } else {
-        File::create(&target)?;
+        File::create(target)?;
     }
-    bind(path, &target)
+    bind(path, target)
 }
 
 fn add_real_machine() -> io::Result<()> {

@@ -49,10 +49,13 @@ fn supervise() -> io::Result<()> {
     let started = start(channel.receive()?, queries);
     channel.send(&Report::Started(started.as_ref().map(drop).map_err(String::clone)))?;
     let Ok(mut supervisor) = started else { return Ok(()) };
-    loop {
-        let output = supervisor.step(channel.receive()?);
-        channel.send(&Report::Done(output))?;
+    while let Ok(start) = channel.receive() {
+        channel.send(&Report::Done(supervisor.step(start)))?;
     }
+    if supervisor.launch.is_process_one() {
+        supervisor.end_other_processes();
+    }
+    Ok(())
 }
 
 fn open_channel() -> io::Result<Channel> {

@@ -201,6 +201,10 @@ impl Supervisor {
             self.zombies.push(Zombie { id: process, parent });
         }
         self.note_signal_to(parent);
+        // Linux tells the new parent of each zombie that the process leaves behind.
+        if self.zombies.iter().any(|zombie| zombie.parent == process) {
+            self.note_signal_to(Tracee::PROCESS_ONE);
+        }
         let was_sent =
             status.signal().is_some_and(|signal| ended.foreign_signals & signals::bit(signal) != 0);
         if let Some(command) = ended.command
@@ -223,7 +227,7 @@ impl Supervisor {
             return false;
         }
         // The second fork may precede the first exit. Its child then belongs to the supervisor.
-        let parents = [ended, Tracee::from_argument(1)].map(Some);
+        let parents = [ended, Tracee::PROCESS_ONE].map(Some);
         let own = self.processes.values_mut().filter(|process| process.command.is_none());
         let mut children = own.filter(|child| parents.contains(&child.parent));
         let (Some(child), None) = (children.next(), children.next()) else { return false };

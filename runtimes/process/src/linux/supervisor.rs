@@ -21,8 +21,10 @@ use super::calls::{
 };
 use super::clock::Clock;
 use super::commands::RunningCommand;
+use super::image::ForkSide;
 use super::layout::Layout;
 use super::native::kernel;
+use super::process_one::share_streams_with_init;
 use super::queries::{NodeChannel, StepStart};
 use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Tracee, Waiter};
@@ -185,15 +187,18 @@ impl Supervisor {
 
     /// Starts the program inside the sandbox.
     pub(super) fn start_program(&mut self, stdio: [OwnedFd; 3]) -> Result<(), String> {
-        let first = image::spawn(&self.launch, &self.launch.command, stdio.each_ref())?;
+        let side = if self.launch.is_process_one() { ForkSide::Parent } else { ForkSide::Child };
+        let first = image::spawn(&self.launch, &self.launch.command, stdio.each_ref(), side)?;
+        if !self.launch.is_process_one() {
+            share_streams_with_init(first).map_err(cannot("fill /proc/1/fd"))?;
+        }
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
         if self.adopt(first) { Ok(()) } else { Err(self.streams.startup_error()) }
     }
 
     fn on_host_requests(&mut self, input: &mut StepInput) {
         if let Some(signal) = input.signal {
-            let first = self.processes.iter().find(|(_, process)| process.parent.is_none());
-            self.send_signal(*first.expect("the program runs").0, None, signal);
+            self.signal_main_process(signal);
         }
         if input.announces_heal {
             // This fails only if the program has taken the name itself.

@@ -205,6 +205,13 @@ impl Waiter {
 pub(super) struct Tracee(pub(super) Pid);
 
 impl Tracee {
+    pub(super) const PROCESS_ONE: Tracee = Tracee(Pid::from_raw(1));
+
+    /// The supervisor's own id, which is 1 or 2.
+    pub(super) fn supervisor() -> Tracee {
+        Tracee(Pid::this())
+    }
+
     pub(super) fn from_argument(argument: u64) -> Tracee {
         Tracee(Pid::from_raw(argument as i32))
     }

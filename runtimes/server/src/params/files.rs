@@ -142,6 +142,7 @@ impl ServiceParams {
         Container {
             root,
             generation: 0,
+            is_process_one: !self.init,
             is_read_only: self.read_only,
             mounts,
             working_dir: self.working_dir.clone(),

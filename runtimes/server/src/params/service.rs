@@ -50,6 +50,9 @@ options! {
         /// The most restarts after exits.
         #[range("0..1000000", usual = "0..1000")]
         pub(crate) restarts_max: Option<u32> = None,
+        /// Whether an init is process 1, which forwards signals and reaps orphans. Otherwise the
+        /// program is, and gets only the signals for which it has a handler.
+        pub(crate) init: bool = false,
         /// The signal that begins a graceful stop.
         pub(crate) stop_signal: Signal = Signal::TERMINATE,
         /// A program that still runs this long after that signal is killed.

@@ -156,8 +156,7 @@ impl Supervisor {
             Sysno::setrlimit => self.exchange_limit(call, call.process, first, second, 0),
             Sysno::prlimit64 => match first as i32 {
                 0 => self.exchange_limit(call, call.process, second, third, fourth),
-                // Process 1 is the supervisor.
-                1 => Err(Errno::EPERM),
+                _ if Tracee::from_argument(first) == Tracee::supervisor() => Err(Errno::EPERM),
                 _ => self.exchange_limit(call, Tracee::from_argument(first), second, third, fourth),
             },
             _ => return None,

@@ -29,6 +29,8 @@ const REPEATABLE: [&str; 9] =
 /// The same for the files about its network namespace.
 const REPEATABLE_IN_NET: [&str; 2] = ["net/if_inet6", "net/route"];
 
+const INIT: &str = "docker-init";
+
 enum ProcEntry {
     Real,
     Generated(String),
@@ -58,6 +60,12 @@ impl Supervisor {
     pub(super) fn use_proc_file(&mut self, call: &Call, path: &Path) -> Option<CallResult> {
         let name = path.strip_prefix("/proc").ok()?.to_str()?;
         let real = fs::symlink_metadata(path).ok().filter(|real| !real.is_symlink())?;
+        if split_owner(name).is_some_and(|(owner, _)| self.is_invisible(owner)) {
+            return Some(Err(Errno::ENOENT));
+        }
+        if call.name == Sysno::getdents64 && name.is_empty() {
+            return Some(self.list_processes(call));
+        }
         if call.name == Sysno::getdents64 {
             return Some(self.list_in_proc(call));
         }
@@ -78,6 +86,40 @@ impl Supervisor {
         }
     }
 
+    fn is_invisible(&self, process: Tracee) -> bool {
+        self.launch.is_process_one() && process == Tracee::supervisor()
+    }
+
+    /// Lists `/proc` itself. Its other names depend on the real kernel.
+    fn list_processes(&mut self, call: &Call) -> CallResult {
+        let entries = fs::read_dir("/proc").map_err(|_| Errno::EIO)?.flatten();
+        let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
+        names.retain(|name| {
+            let owner = name.to_str().and_then(split_owner);
+            name == "self" || owner.is_some_and(|(owner, _)| !self.is_invisible(owner))
+        });
+        self.list_names(call, Path::new("/proc"), names)
+    }
+
+    /// The real files would show the command line and the variables of seedbed.
+    fn entry_of_init(&self, name: &str) -> ProcEntry {
+        let text = match name {
+            "" | "fd" | "task" => return ProcEntry::Real,
+            "cmdline" => Some(format!("/sbin/{INIT}\0")),
+            "environ" => Some(
+                self.launch
+                    .environment
+                    .iter()
+                    .map(|(name, value)| format!("{name}={value}\0"))
+                    .collect(),
+            ),
+            _ => self.facts_of(Tracee::PROCESS_ONE).and_then(|real| {
+                ProcessFacts { name: INIT.to_owned(), state: "S (sleeping)", ..real }.file(name)
+            }),
+        };
+        text.map_or(ProcEntry::Hidden, ProcEntry::Generated)
+    }
+
     /// The real inode numbers come from a counter that the whole machine shares.
     fn list_in_proc(&mut self, call: &Call) -> CallResult {
         const LENGTH: u64 = std::mem::offset_of!(libc::dirent64, d_reclen) as u64;
@@ -93,8 +135,9 @@ impl Supervisor {
 
     fn proc_entry(&mut self, name: &str) -> ProcEntry {
         let text = match split_owner(name) {
-            // Process 1 is the supervisor.
-            Some((owner, _)) if owner.0.as_raw() == 1 => None,
+            Some((owner, rest)) if owner == Tracee::supervisor() => {
+                return self.entry_of_init(rest);
+            }
             Some((_, rest)) if rest.is_empty() || REPEATABLE.contains(&rest) => {
                 return ProcEntry::Real;
             }

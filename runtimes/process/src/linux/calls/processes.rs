@@ -5,6 +5,7 @@ use std::fs;
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::{Pid, getpgid};
+use seedbed_linux::exits::ExitReason;
 use syscalls::Sysno;
 
 use super::transfer::is_nonblocking;
@@ -55,10 +56,14 @@ impl Supervisor {
             Sysno::clone if first as i32 & UNSUPPORTED_CLONE_FLAGS != 0 => {
                 self.refuse("clone with a namespace or another parent")
             }
-            // Process 1 is the supervisor.
-            Sysno::pidfd_open if first as i32 == 1 => Err(Errno::EPERM),
+            Sysno::pidfd_open if Tracee::from_argument(first) == Tracee::supervisor() => {
+                Err(Errno::EPERM)
+            }
             Sysno::pidfd_open => Ok(Outcome::Pass),
             Sysno::prctl => return self.control_process(call),
+            Sysno::exit_group if call.process == Tracee::PROCESS_ONE => {
+                self.exit_process_one(first)
+            }
             Sysno::clone
             | Sysno::fork
             | Sysno::vfork
@@ -70,6 +75,8 @@ impl Supervisor {
                 // The kernel would no longer let the supervisor borrow the process's descriptors.
                 if call.thread == call.process && threads.count() > 1 {
                     self.give_up("has a main thread that ends before the others".to_owned());
+                } else if call.thread == Tracee::PROCESS_ONE {
+                    return Some(self.exit_process_one(first));
                 }
                 Ok(Outcome::Pass)
             }
@@ -104,6 +111,11 @@ impl Supervisor {
             }
             _ => return None,
         })
+    }
+
+    fn exit_process_one(&mut self, code: u64) -> CallResult {
+        self.end_program(ExitReason::Code((code as u8).into()));
+        SUCCESS
     }
 
     /// The supervisor sends the signal of `PR_SET_PDEATHSIG` itself, because SIGKILL from the
@@ -147,6 +159,10 @@ impl Supervisor {
         let has_zombie =
             self.zombies.iter().any(|zombie| is_wanted(zombie.id, Some(zombie.parent)));
         let has_running = self.processes.iter().any(|(id, process)| is_wanted(*id, process.parent));
+        // With these options, process 1 would wait for the supervisor.
+        if !has_running && !has_zombie && options & (libc::__WALL | libc::__WCLONE) != 0 {
+            return Err(Errno::ECHILD);
+        }
         if has_running && !has_zombie && options & libc::WNOHANG == 0 {
             return Ok(Outcome::Block(self.any_change()));
         }

@@ -21,6 +21,7 @@ use super::time::read_timeout;
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::kernel;
 use crate::linux::native::signals::SignalInfo;
+use crate::linux::process_one;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::Wait;
 use crate::linux::tracee::{Registers, Tracee};
@@ -101,7 +102,7 @@ impl Supervisor {
         let named = self.threads.get(&Tracee::from_argument(call.arguments[0]));
         let is_target = |process: &Tracee| match call.arguments[0] as i32 {
             0 => group_of(*process) == group_of(call.process),
-            -1 => *process != call.process,
+            -1 => ![call.process, Tracee::PROCESS_ONE].contains(process),
             id if id < 0 => group_of(*process) == Ok(id.wrapping_neg()),
             // The id of any thread stands for its process.
             _ => named.is_some_and(|thread| thread.process == *process),
@@ -114,9 +115,17 @@ impl Supervisor {
         if signal == libc::SIGSTOP {
             return self.refuse("kill with SIGSTOP");
         }
-        if call.arguments[0] as i32 == 1 && call.name != Sysno::pidfd_send_signal {
-            // Process 1 is the supervisor.
-            return Err(Errno::EPERM);
+        if Tracee::from_argument(call.arguments[0]) == Tracee::supervisor()
+            && call.name != Sysno::pidfd_send_signal
+        {
+            return self.signal_supervisor(signal);
+        }
+        // The real call would reach the supervisor too.
+        let is_for_all = call.name == Sysno::kill
+            && call.arguments[0] as i32 == -1
+            && self.launch.is_process_one();
+        if is_for_all && targets.is_empty() {
+            return Err(Errno::ESRCH);
         }
         if signal != libc::SIGCONT {
             self.check_signal(call, &targets)?;
@@ -138,6 +147,12 @@ impl Supervisor {
                 process.foreign_signals |= bit(signal);
             }
         }
+        if is_for_all {
+            for target in targets {
+                self.send_signal(target, None, signal);
+            }
+            return SUCCESS;
+        }
         if let (Sysno::kill, &[target]) = (call.name, &targets[..])
             && let Some(first) = self.preferred_thread(target, signal)
         {
@@ -147,6 +162,17 @@ impl Supervisor {
             return Ok(Outcome::Executed(self.execute(call, Some(redirected))));
         }
         Ok(Outcome::Pass)
+    }
+
+    /// As the init, the supervisor forwards each signal that it can catch, as tini does.
+    fn signal_supervisor(&mut self, signal: i32) -> CallResult {
+        match signal {
+            _ if self.launch.is_process_one() => return Err(Errno::ESRCH),
+            _ if !(0..=libc::SIGRTMAX()).contains(&signal) => return Err(Errno::EINVAL),
+            0 | libc::SIGKILL | libc::SIGCHLD => {}
+            _ => self.signal_main_process(signal),
+        }
+        SUCCESS
     }
 
     /// Linux gives a signal for a process to its first thread, unless that blocks it. Here all
@@ -164,7 +190,8 @@ impl Supervisor {
         thread: Option<Tracee>,
         signal: i32,
     ) {
-        if !self.processes.contains_key(&process) {
+        let is_dropped = process == Tracee::PROCESS_ONE && signal == libc::SIGKILL;
+        if is_dropped || !self.processes.contains_key(&process) {
             return;
         }
         let thread =
@@ -180,11 +207,17 @@ impl Supervisor {
 
     /// Examines the signal that a thread is about to receive, and corrects its details.
     pub(in crate::linux) fn prepare_delivery(&mut self, id: Tracee, signal: i32) {
-        if STOPPING & bit(signal) != 0 && SignalSets::of(id).by_default & bit(signal) != 0 {
+        let is_process_one = self.thread(id).process == Tracee::PROCESS_ONE;
+        let has_default_action = || SignalSets::of(id).by_default & bit(signal) != 0;
+        if STOPPING & bit(signal) != 0 && !is_process_one && has_default_action() {
             return self
                 .give_up("stops a process with a signal, which is not simulated".to_owned());
         }
         let mut info = SignalInfo::arriving_at(id.0).expect("the thread has a signal");
+        // The real kernel spares a traced process 1, which would repeat its fault for ever.
+        if is_process_one && process_one::is_fatal(&info) && has_default_action() {
+            return self.end_program(ExitReason::of_signal(signal));
+        }
         if let Some(user) = self.user_of_sender(signal, info.code, info.source) {
             info.overruns_or_user = user as i32;
         }
@@ -243,7 +276,8 @@ impl Supervisor {
         let sets = SignalSets::of(call.thread);
         let temporary = mask.and_then(|address| call.thread.read_words::<1>(address).ok());
         let blocked = temporary.map_or(sets.blocked, |[blocked]| blocked);
-        if sets.pending & sets.effective & !blocked == 0 {
+        let dropped = if call.process == Tracee::PROCESS_ONE { sets.by_default } else { 0 };
+        if sets.pending & sets.effective & !blocked & !dropped == 0 {
             return None;
         }
 

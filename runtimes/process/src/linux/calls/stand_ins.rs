@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::offset_of;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl, open};
@@ -16,6 +16,7 @@ use nix::sys::stat::{Mode, fstat};
 use nix::unistd::{mkfifo, read, unlink, write};
 use syscalls::Sysno;
 
+use super::disk::own_path;
 use super::polling::readiness;
 use super::signals::SignalSets;
 use super::transfer::buffers_of;
@@ -68,8 +69,7 @@ impl StandIn {
         if is_ready {
             let _ = write(&self.writer, &[0]);
         } else {
-            let path = format!("/proc/self/fd/{}", self.writer.as_raw_fd());
-            let reader = open(path.as_str(), OFlag::O_NONBLOCK, Mode::empty());
+            let reader = open(&own_path(&self.writer), OFlag::O_NONBLOCK, Mode::empty());
             let _ = reader.and_then(|reader| read(reader, &mut [0]));
         }
     }

@@ -23,6 +23,14 @@ pub(in crate::linux) fn fork() -> nix::Result<Option<Pid>> {
     }
 }
 
+/// Like [`fork`], but the child sends no signal at its end, so a plain `wait` does not see it.
+pub(in crate::linux) fn fork_hidden() -> nix::Result<Option<Pid>> {
+    // SAFETY: As for `fork`. The C library keeps the parent's id for the child's only thread, and
+    // uses it only to recognise the owner of a lock.
+    let child = Errno::result(unsafe { libc::syscall(libc::SYS_clone, 0_u64, 0_u64) })?;
+    Ok((child != 0).then(|| Pid::from_raw(child as i32)))
+}
+
 /// Ends the process without the exit handlers of an executable whose `main` has not run.
 pub(in crate::linux) fn exit(code: i32) -> ! {
     // SAFETY: `_exit` has no precondition.

@@ -119,6 +119,10 @@ impl Supervisor {
             {
                 Err(self.lack("`O_ASYNC`"))
             }
+            // These would act outside any turn, and could reach the supervisor.
+            file_tag::F_SETSIG if matches!(argument as i32, libc::SIGKILL | libc::SIGSTOP) => {
+                Err(self.lack("`F_SETSIG` with SIGKILL or SIGSTOP"))
+            }
             libc::F_SETLEASE => Err(self.lack("`F_SETLEASE`")),
             libc::F_NOTIFY if argument as u32 & !DN_MULTISHOT != 0 => Err(self.lack("`F_NOTIFY`")),
             file_tag::F_SETSIG | file_tag::F_GETSIG

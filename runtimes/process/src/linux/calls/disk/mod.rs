@@ -122,9 +122,9 @@ fn kind_of(file: &FileStat) -> u32 {
     file.st_mode & libc::S_IFMT
 }
 
-/// The supervisor's path to a descriptor that it has borrowed.
-fn own_path(descriptor: &impl AsRawFd) -> PathBuf {
-    format!("/proc/self/fd/{}", descriptor.as_raw_fd()).into()
+/// The supervisor's path to one of its descriptors. A mount may hide `/proc/self/fd`.
+pub(super) fn own_path(descriptor: &impl AsRawFd) -> PathBuf {
+    format!("/proc/thread-self/fd/{}", descriptor.as_raw_fd()).into()
 }
 
 fn as_rule(error: Errno) -> CallError {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -27,7 +27,7 @@ use crate::linux::supervisor::Supervisor;
 use crate::wire::DATA_FOLDER;
 
 /// A container shares these folders with the outer root.
-const SYSTEM_FOLDERS: [&str; 4] = ["dev", "proc", "seedbed", "sys"];
+const SYSTEM_FOLDERS: [&str; 3] = ["proc", "seedbed", "sys"];
 
 /// The real folder with which a layer starts.
 struct LayerSource {
@@ -99,6 +99,7 @@ impl Supervisor {
             mounts.push(OpenMount { mount, source: None });
         };
         add(HOME_FOLDER.to_owned(), MountSource::Volume(HOME_FOLDER.to_owned()));
+        add("/.dockerenv".to_owned(), MountSource::Text(String::new()));
         add("/etc/hostname".to_owned(), MountSource::Text(format!("{}\n", self.launch.host_name)));
         for (name, text) in sandbox::resolver_files(&self.launch) {
             // As in Docker, a root keeps its own order of sources.
@@ -121,8 +122,28 @@ impl TreeBuilder<'_> {
             fs::create_dir(root.join(name))?;
             bind(&Path::new("/").join(name), &root.join(name))?;
         }
+        self.add_devices(&root.join("dev"))?;
         fs::set_permissions("/dev/shm", Permissions::from_mode(0o1777))?;
         Ok(chroot(root).and_then(|()| chdir("/"))?)
+    }
+
+    /// As in Docker, `/dev` is a tmpfs in which a service can create names.
+    fn add_devices(&mut self, folder: &Path) -> io::Result<()> {
+        fs::create_dir(folder)?;
+        self.mount_memory(folder)?;
+        fs::set_permissions(folder, Permissions::from_mode(0o755))?;
+        for entry in fs::read_dir("/dev")? {
+            let entry = entry?;
+            sandbox::expose_at(&entry.path(), &folder.join(entry.file_name()))?;
+        }
+        for name in ["mqueue", "pts"] {
+            fs::create_dir(folder.join(name))?;
+        }
+        // The supervisor answers each `open` of a terminal, so any device can stand in.
+        for name in ["pts/ptmx", "tty"] {
+            sandbox::expose_at(Path::new("/dev/null"), &folder.join(name))?;
+        }
+        symlink("pts/ptmx", folder.join("ptmx"))
     }
 
     /// Creates a path if it is missing, and returns it without links.
