@@ -156,6 +156,11 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// Whether it changes the data or the length, if it succeeds.
+    pub fn changes_content(&self) -> bool {
+        matches!(self, Operation::Write(..) | Operation::SetLength(_) | Operation::Allocate { .. })
+    }
+
     /// The bytes that become zeros if the call succeeds.
     pub(super) fn zeroed_range(&self) -> Option<Range<u64>> {
         let Operation::Allocate { mode, offset, length } = *self else { return None };

@@ -207,7 +207,7 @@ impl Supervisor {
         for request in input.commands.drain(..) {
             if self.output.ending.is_none() {
                 self.on_command_request(request);
-                self.close_unused();
+                self.finish_turn();
             }
         }
     }
@@ -246,7 +246,7 @@ impl Supervisor {
                     self.note_signal_to(process);
                 }
             }
-            self.close_unused();
+            self.finish_turn();
             previous = Some(thread);
         }
 
@@ -267,11 +267,12 @@ impl Supervisor {
         output
     }
 
-    fn close_unused(&mut self) {
+    fn finish_turn(&mut self) {
         if std::mem::take(&mut self.may_close) {
             self.close_unused_sockets();
             self.close_removed_files();
         }
+        self.collect_file_events();
     }
 
     /// Whether all threads wait, and one of them for a descriptor. A main thread that only sleeps

@@ -241,9 +241,14 @@ impl Tracee {
 
     /// Whether the process has a descriptor of this file.
     pub(super) fn has_open(self, device: u64, inode: u64) -> bool {
+        self.links_to([device, inode]).next().is_some()
+    }
+
+    /// The links in `/proc` of its descriptors for the file with this device and inode.
+    pub(super) fn links_to(self, file: [u64; 2]) -> impl Iterator<Item = PathBuf> {
         let descriptors = fs::read_dir(self.proc_file("fd")).into_iter().flatten().flatten();
-        let mut files = descriptors.filter_map(|entry| fs::metadata(entry.path()).ok());
-        files.any(|file| file.dev() == device && file.ino() == inode)
+        let links = descriptors.map(|entry| entry.path());
+        links.filter(move |link| link.metadata().is_ok_and(|own| [own.dev(), own.ino()] == file))
     }
 
     pub(super) fn memory_maps(self) -> Vec<MemoryMap> {

@@ -11,3 +11,4 @@ mod pipes;
 mod splice;
 mod support;
 mod transfers;
+mod watches;

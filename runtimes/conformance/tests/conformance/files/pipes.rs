@@ -13,7 +13,11 @@ use nix::sys::stat::Mode;
 use super::support::open;
 use crate::harness::{Runtime, Transcript, Trial};
 
-subjects![some_calls_never_wait, a_named_pipe_without_a_writer_is_at_its_end];
+subjects![
+    some_calls_never_wait,
+    a_named_pipe_without_a_writer_is_at_its_end,
+    each_end_of_a_named_pipe_waits_for_the_other
+];
 verdict_subjects![close_does_not_end_a_wait, a_broken_write_reports_its_progress];
 
 /// No stall is this long. A native run could not be sure of the order of its threads.
@@ -34,6 +38,22 @@ fn some_calls_never_wait(log: &mut Transcript, _: &Path) -> io::Result<()> {
 fn a_named_pipe_without_a_writer_is_at_its_end(log: &mut Transcript, _: &Path) -> io::Result<()> {
     nix::unistd::mkfifo("pipe", Mode::S_IRWXU)?;
     log.result(open("pipe", libc::O_NONBLOCK)?.read(&mut [0]));
+    Ok(())
+}
+
+fn each_end_of_a_named_pipe_waits_for_the_other(log: &mut Transcript, _: &Path) -> io::Result<()> {
+    for delays_ms in [[0, 20], [20, 0]] {
+        let [of_reader, of_writer] = delays_ms.map(Duration::from_millis);
+        nix::unistd::mkfifo("pipe", Mode::S_IRWXU)?;
+        let reader = thread::spawn(move || {
+            thread::sleep(of_reader);
+            std::fs::read_to_string("pipe")
+        });
+        thread::sleep(of_writer);
+        std::fs::write("pipe", "hello")?;
+        std::fs::remove_file("pipe")?;
+        log.result(reader.join().unwrap());
+    }
     Ok(())
 }
 

@@ -181,6 +181,7 @@ impl Supervisor {
             Supervisor::resume_socket_call,
             Supervisor::user_call,
             Supervisor::stand_in_call,
+            Supervisor::watch_call,
             Supervisor::sdk_call,
             Supervisor::real_file_call,
             Supervisor::proc_link_call,

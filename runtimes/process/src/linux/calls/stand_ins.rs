@@ -1,4 +1,4 @@
-//! The descriptors of `signalfd` and `timerfd_create`.
+//! The descriptors of `signalfd`, `timerfd_create` and `inotify_init`.
 //!
 //! A real timerfd follows the real clock. A real signalfd is ready for the process that polls it,
 //! which would be the supervisor. So a pipe *stands in* for each. It holds one byte while the
@@ -16,7 +16,7 @@ use nix::sys::stat::{Mode, fstat};
 use nix::unistd::{mkfifo, read, unlink, write};
 use syscalls::Sysno;
 
-use super::disk::own_path;
+use super::disk::{Watcher, own_path};
 use super::polling::readiness;
 use super::signals::SignalSets;
 use super::transfer::buffers_of;
@@ -44,6 +44,7 @@ pub(super) enum StandInKind {
         /// The expirations that the program has not read.
         expirations: u64,
     },
+    Watcher(Watcher),
 }
 
 #[derive(Debug)]
@@ -79,7 +80,7 @@ impl StandIn {
         self.set_ready(false);
         match &mut self.kind {
             StandInKind::Timer { expirations } => std::mem::take(expirations),
-            StandInKind::Signals { .. } => 0,
+            StandInKind::Signals { .. } | StandInKind::Watcher(_) => 0,
         }
     }
 
@@ -87,6 +88,13 @@ impl StandIn {
         if let StandInKind::Timer { expirations } = &mut self.kind {
             *expirations += count;
             self.set_ready(true);
+        }
+    }
+
+    pub(super) fn watcher(&mut self) -> Option<&mut Watcher> {
+        match &mut self.kind {
+            StandInKind::Watcher(watcher) => Some(watcher),
+            _ => None,
         }
     }
 
@@ -108,6 +116,26 @@ pub(in crate::linux) struct StandIns {
 impl StandIns {
     pub(super) fn get(&mut self, id: StandInId) -> &mut StandIn {
         self.all.get_mut(&id).expect("an open stand-in")
+    }
+
+    pub(super) fn watchers(&mut self) -> impl Iterator<Item = &mut Watcher> {
+        self.all.values_mut().filter_map(StandIn::watcher)
+    }
+
+    /// Returns whether any watcher has a new event.
+    pub(super) fn collect_file_events(&mut self) -> bool {
+        let mut has_news = false;
+        for stand_in in self.all.values_mut() {
+            let Some(watcher) = stand_in.watcher() else { continue };
+            let (has_grown, has_events) = (watcher.collect(), watcher.has_events());
+            if has_grown {
+                // An edge-triggered `epoll` reports each new event.
+                stand_in.set_ready(false);
+            }
+            has_news |= has_events && !stand_in.is_ready;
+            stand_in.set_ready(has_events);
+        }
+        has_news
     }
 
     pub(in crate::linux) fn inherit(&mut self, parent: Tracee, child: Tracee) {
@@ -239,6 +267,7 @@ impl Supervisor {
         let room: u64 = buffers.iter().map(|buffer| buffer.length).sum();
         let stand_in = self.stand_ins.get(id);
         let bytes = match stand_in.kind {
+            StandInKind::Watcher(ref mut watcher) => watcher.read(room as usize)?,
             StandInKind::Timer { .. } if room < 8 => return Err(Errno::EINVAL),
             StandInKind::Timer { expirations: 0 } => Vec::new(),
             StandInKind::Timer { .. } => stand_in.take_expirations().to_le_bytes().to_vec(),

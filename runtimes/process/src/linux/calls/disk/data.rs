@@ -5,6 +5,7 @@ use std::os::fd::OwnedFd;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::stat::{FileStat, fstat};
+use nix::sys::uio::pread;
 use nix::unistd::{Whence, ftruncate, lseek};
 use seedbed_linux::files::{DiskReply, DiskRequest, FileDescription, Operation};
 use seedbed_linux::files::{TimeChange, Transfer};
@@ -57,8 +58,15 @@ impl Supervisor {
         operation: Operation,
     ) -> nix::Result<DiskReply> {
         let DataFile { descriptor, length, description } = *file;
+        let is_watched = self.stand_ins.watchers().next().is_some();
+        let is_change = operation.changes_content();
         let reply = self.ask_disk(DiskRequest::File(description, operation));
-        if description.can_write() && reply.length != length {
+        // For a watcher, these two calls cause `IN_ACCESS` and `IN_MODIFY`.
+        if is_watched && !reply.bytes.is_empty() {
+            let _ = pread(descriptor, &mut [0], 0);
+        }
+        let must_notify = is_watched && is_change && reply.error.is_none();
+        if description.can_write() && (reply.length != length || must_notify) {
             ftruncate(descriptor, reply.length as i64)?;
         }
         if reply.file.position != description.position {

@@ -6,7 +6,7 @@ use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::libc;
 use nix::sys::stat::{FileStat, Mode, SFlag, lstat, mknod};
@@ -70,6 +70,11 @@ impl Supervisor {
 
     pub(super) fn is_open_anywhere(&self, file: &FileStat) -> bool {
         self.processes.keys().any(|process| process.has_open(file.st_dev, file.st_ino))
+    }
+
+    /// The links in `/proc` of all descriptors for the file with this real device and inode.
+    pub(super) fn links_to(&self, file: [u64; 2]) -> impl Iterator<Item = PathBuf> {
+        self.processes.keys().flat_map(move |process| process.links_to(file))
     }
 
     /// Frees the space of the removed files that no process uses any longer.

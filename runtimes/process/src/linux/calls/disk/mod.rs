@@ -17,11 +17,13 @@ mod locks;
 mod lookups;
 mod mappings;
 mod mirror;
+mod named_pipes;
 mod names;
 mod outside;
 mod owners;
 mod random_device;
 mod status;
+mod watches;
 mod xattrs;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +46,7 @@ use syscalls::Sysno;
 use self::container::ContainerFiles;
 pub(in crate::linux) use self::container::OpenSources;
 pub(super) use self::locate::{Located, canonical_path, resolve_path};
+pub(super) use self::watches::Watcher;
 use super::transfer::WRITES;
 use super::{Call, CallResult};
 use crate::linux::sandbox::PRIVATE_MOUNTS;
@@ -174,12 +177,14 @@ impl Supervisor {
             Sysno::fcntl => self.control_file(call),
             Sysno::ioctl => self.control_device(call),
             Sysno::flock => self.lock_whole_file(call),
-            Sysno::getdents64 => self.list_folder(call),
+            Sysno::getdents64 => self.unwatched(|supervisor| supervisor.list_folder(call)),
             Sysno::statfs | Sysno::fstatfs => self.describe_file_system(call),
-            Sysno::mmap => self.map_file_or_code(call),
+            Sysno::mmap => self.unwatched(|supervisor| supervisor.map_file_or_code(call)),
             Sysno::mprotect => self.make_writable(call),
             Sysno::msync => self.sync_mappings(call),
-            Sysno::execve | Sysno::execveat => Err(self.load_program(call).err()?),
+            Sysno::execve | Sysno::execveat => {
+                Err(self.unwatched(|supervisor| supervisor.load_program(call)).err()?)
+            }
             _ => return self.path_call(call, None).transpose(),
         })
     }

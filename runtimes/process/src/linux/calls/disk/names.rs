@@ -143,7 +143,7 @@ impl Supervisor {
         located.owner = self.new_owner(call, &located.action, &located.target);
         let result = match (&located.action, located.target.file) {
             (&Action::Open { flags, .. }, Some(file)) if kind_of(&file) == libc::S_IFIFO => {
-                self.open_named_pipe(&file, flags)
+                return self.open_named_pipe(call, &located.target, flags).map(Some);
             }
             // The real kernel would fail with `EINVAL`, because the namespace has only one user.
             (action, Some(_)) if self.users.is_none() && action.gives_away() => Err(Errno::EPERM),
@@ -160,14 +160,6 @@ impl Supervisor {
             self.data.owners.insert(identity_of(&file), located.owner);
         }
         result.map(Some)
-    }
-
-    fn open_named_pipe(&mut self, pipe: &FileStat, flags: i32) -> CallResult {
-        let never_waits = libc::O_NONBLOCK | libc::O_RDWR | libc::O_PATH | libc::O_DIRECTORY;
-        if flags & (never_waits | libc::O_EXCL) == 0 && !self.is_open_anywhere(pipe) {
-            return Err(self.lack("an `open` that waits for the other end of a named pipe"));
-        }
-        self.pass_with_change()
     }
 
     fn in_memory(&mut self, call: &Call, located: &LocatedCall) -> CallResult {

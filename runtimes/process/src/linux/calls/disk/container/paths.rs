@@ -115,7 +115,7 @@ impl Supervisor {
                 && let Ok(found) = Located::find(call, &argument)
                 && usage.changes(found.file)
             {
-                self.prepare_change(call, &found, usage)?;
+                self.unwatched(|supervisor| supervisor.prepare_change(call, &found, usage))?;
             }
         }
         Ok(())
@@ -135,7 +135,7 @@ impl Supervisor {
     /// Lets the supervisor see the file of a container that has this absolute path.
     pub(in crate::linux) fn provide_file(&mut self, path: &Path) {
         if self.launch.container.is_some() {
-            let result = self.provide(path, IfMissing::Leave);
+            let result = self.unwatched(|supervisor| supervisor.provide(path, IfMissing::Leave));
             self.require_import(path, result.map(drop));
         }
     }
@@ -147,12 +147,23 @@ impl Supervisor {
         }
     }
 
+    /// The folder of a file, if that is bound.
+    fn folder_of_bound(&self, found: &Located) -> Option<FileStat> {
+        let origin = self.origin_at(&found.folder?, &found.path())?;
+        found.folder.filter(|_| self.data.container.bound.contains_key(&origin))
+    }
+
+    /// Moves a file to the disk, if it is bound.
+    pub(in crate::linux::calls::disk) fn unbind(&mut self, found: &Located) {
+        if let Some(folder) = self.folder_of_bound(found) {
+            let result = self.copy_to_disk(&folder, &found.path());
+            self.require_import(&found.path(), result);
+        }
+    }
+
     fn prepare_change(&mut self, call: &Call, found: &Located, usage: PathUse) -> nix::Result<()> {
         let (container, path) = (&self.data.container, found.path());
-        let folder_of_bound = found.folder.filter(|folder| {
-            self.origin_at(folder, &path)
-                .is_some_and(|origin| container.bound.contains_key(&origin))
-        });
+        let folder_of_bound = self.folder_of_bound(found);
         let device = folder_of_bound.map_or(found.device(), |folder| folder.st_dev);
         if container.read_only_devices.contains(&device) {
             return Err(Errno::EROFS);
@@ -168,9 +179,8 @@ impl Supervisor {
             let name = call.name;
             return Err(self.lack(&format!("`{name}` to change an open file outside its volumes")));
         }
-        if let Some(folder) = folder_of_bound {
-            let result = self.copy_to_disk(&folder, &path);
-            self.require_import(&path, result);
+        if folder_of_bound.is_some() {
+            self.unbind(found);
         } else if usage == PathUse::Replace
             && kind_of(&file) == libc::S_IFDIR
             && let Some(first) = self.names_in_source(&file).unwrap_or_default().first()
