@@ -35,7 +35,7 @@ pub const FAILING_CALLS: [FailingCalls; 4] = [
                 memfd_secret migrate_pages modify_ldt move_pages name_to_handle_at \
                 open_by_handle_at perf_event_open pkey_alloc pkey_free pkey_mprotect quotactl \
                 quotactl_fd request_key rseq set_mempolicy set_mempolicy_home_node sysfs \
-                userfaultfd",
+                userfaultfd fanotify_init fanotify_mark",
     },
     FailingCalls {
         errno: libc::ENOSYS,

@@ -20,6 +20,8 @@ pub const HARMLESS: &[(&str, &str)] = &[
 ];
 
 const TIME_SLICE_NS: u64 = 3_000_000;
+/// The size of the first version of `sched_attr`.
+const ATTRIBUTES_BYTES: usize = 48;
 const IOPRIO_WHO_PROCESS: i32 = 1;
 const IOPRIO_CLASS_SHIFT: i32 = 13;
 /// The commands from `MEMBARRIER_CMD_GLOBAL` to the registration for `SYNC_CORE`.
@@ -89,6 +91,8 @@ pub fn answer(number: i64, call: &dyn SchedulingCall) -> Option<CallResult<i32>>
             write_result(call, 1, [0, TIME_SLICE_NS].map(u64::to_ne_bytes).as_flattened())
                 .and(Ok(0))
         }),
+        libc::SYS_sched_getattr => with_thread(call, first, |thread| thread.attributes(call)),
+        libc::SYS_sched_setattr => with_thread(call, first, |thread| thread.set_attributes(call)),
         libc::SYS_sched_get_priority_min => priorities_of(first).map(|range| *range.start()),
         libc::SYS_sched_get_priority_max => priorities_of(first).map(|range| *range.end()),
         libc::SYS_mlock | libc::SYS_munlock | libc::SYS_munlockall => Ok(0),
@@ -206,6 +210,23 @@ impl ThreadSettings {
         }
         self.policy = policy;
         Ok(0)
+    }
+
+    fn attributes(&self, call: &dyn SchedulingCall) -> CallResult<i32> {
+        require(call.arguments()[2] as u32 as usize >= ATTRIBUTES_BYTES, EINVAL)?;
+        let mut fields =
+            [ATTRIBUTES_BYTES as i32, self.policy, 0, 0, self.nice].map(i32::to_ne_bytes).concat();
+        fields.resize(ATTRIBUTES_BYTES, 0);
+        write_result(call, 1, &fields).and(Ok(0))
+    }
+
+    fn set_attributes(&mut self, call: &dyn SchedulingCall) -> CallResult<i32> {
+        require(call.arguments()[1] != 0, EINVAL)?;
+        let field = |index: u64| call.memory().read_int(call.arguments()[1] + 4 * index);
+        let (policy, nice, priority) = (field(1)?, field(4)?, field(5)?);
+        require(policy != libc::SCHED_DEADLINE && nice >= self.nice, EPERM)?;
+        self.set_policy(policy, priority)?;
+        self.set_nice(nice)
     }
 
     fn affinity(&self, call: &dyn SchedulingCall) -> CallResult<i32> {

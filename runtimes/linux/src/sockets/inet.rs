@@ -18,7 +18,7 @@ use super::{
     Domain, Incoming, InetAddress, Outgoing, RawAddress, Reply, Request, SocketType, errno_of,
     fail, not_simulated,
 };
-use crate::errno::CallResult;
+use crate::errno::{CallError, CallResult};
 
 #[derive(Debug)]
 pub(super) struct InetSocket {
@@ -95,7 +95,12 @@ impl InetSocket {
             Request::Bind(_) if self.has_ended(sockets) => {
                 return not_simulated("`bind` for a socket whose connection has ended");
             }
-            Request::Bind(address) => self.bind(sockets, &address)?,
+            Request::Bind(address) => match self.bind(sockets, &address) {
+                Err(CallError::Errno(libc::EADDRNOTAVAIL)) if self.binds_freely() => {
+                    return not_simulated("`IP_FREEBIND` with the address of another host");
+                }
+                result => result?,
+            },
             Request::Connect(address) => self.connect(sockets, &address)?,
             Request::Listen(backlog) => {
                 sockets.listen(id, backlog)?;
@@ -119,6 +124,11 @@ impl InetSocket {
             Request::CountUnread => reply.count = sockets.unread_bytes(id),
         }
         Ok(reply)
+    }
+
+    fn binds_freely(&self) -> bool {
+        self.options.is_on(IPPROTO_IP, libc::IP_FREEBIND)
+            || self.options.is_on(IPPROTO_IPV6, libc::IPV6_FREEBIND)
     }
 
     fn has_ended(&self, sockets: &Sockets) -> bool {
@@ -338,20 +348,26 @@ impl InetSocket {
 
     fn tcp_info(&self, sockets: &Sockets) -> Vec<u8> {
         const BYTES: usize = 104;
+        let mut info = vec![0; BYTES];
+        info[0] = self.state(sockets);
+        info
+    }
+
+    /// The number of its state in `TCP_INFO` and in `/proc/net`.
+    pub(super) fn state(&self, sockets: &Sockets) -> u8 {
         const ESTABLISHED: u8 = 1;
         const SYN_SENT: u8 = 2;
         const CLOSE: u8 = 7;
         const CLOSE_WAIT: u8 = 8;
         const LISTEN: u8 = 10;
-        let mut info = vec![0; BYTES];
-        info[0] = match sockets.readiness(self.id) {
+        match sockets.readiness(self.id) {
+            _ if !self.is_tcp() && sockets.peer_address(self.id).is_err() => CLOSE,
             _ if sockets.backlog_length(self.id).is_some() => LISTEN,
             ready if ready.contains(Readiness::HUNG_UP) => CLOSE,
             ready if ready.contains(Readiness::READ_CLOSED) => CLOSE_WAIT,
             _ if sockets.peer_address(self.id).is_err() => SYN_SENT,
             _ => ESTABLISHED,
-        };
-        info
+        }
     }
 }
 

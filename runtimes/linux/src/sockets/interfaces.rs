@@ -138,6 +138,14 @@ fn describe(memory: &dyn CallerMemory, own: Ipv4Addr, request: u64, pointer: u64
             [&interface.hardware_type().to_ne_bytes()[..], &interface.hardware_address(own)]
                 .concat()
         }
+        libc::SIOCGIFMETRIC | libc::SIOCGIFTXQLEN => vec![0; size_of::<i32>()],
+        libc::SIOCGIFMAP => vec![0; REQUEST_BYTES - IFNAMSIZ],
+        libc::SIOCSIFADDR
+        | libc::SIOCSIFFLAGS
+        | libc::SIOCSIFHWADDR
+        | libc::SIOCSIFMTU
+        | libc::SIOCSIFNETMASK
+        | libc::SIOCSIFTXQLEN => return fail(libc::EPERM),
         // Many virtual devices lack these requests too.
         libc::SIOCETHTOOL => return fail(libc::EOPNOTSUPP),
         _ => return not_simulated(format!("the request {request:#x} of `ioctl` on an interface")),

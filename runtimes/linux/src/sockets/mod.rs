@@ -10,7 +10,8 @@
 //! | `calls.rs`, `messages.rs` | arguments, flags and batches |
 //! | `requests.rs`, `table.rs` | the messages between the halves, and the sockets of a program |
 //! | `plain.rs` | a short path for the most frequent calls of UDP |
-//! | `options.rs`, `option_rules.rs` | options: values, defaults and checks |
+//! | `options.rs`, `option_rules.rs`, `option_names.rs` | options: values, defaults and checks |
+//! | `proc_net.rs` | the tables in `/proc/net` |
 //! | `inet.rs`, `datagrams.rs` | TCP and UDP, over IPv4 and IPv6 |
 //! | `unix.rs` | Unix sockets within one process |
 //! | `interfaces.rs`, `netlink.rs` | `lo`, `eth0` and the routes |
@@ -24,9 +25,11 @@ mod inet;
 mod interfaces;
 mod messages;
 mod netlink;
+mod option_names;
 mod option_rules;
 mod options;
 mod plain;
+mod proc_net;
 mod requests;
 mod table;
 mod unix;

@@ -19,7 +19,7 @@ const HEADER_BYTES: usize = size_of::<nlmsghdr>();
 /// The port of the kernel.
 const KERNEL: i32 = 0;
 /// The router of the default route. It forwards nothing.
-const GATEWAY: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 254);
+pub(super) const GATEWAY: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 254);
 
 #[derive(Debug)]
 pub(super) struct NetlinkSocket {
@@ -81,6 +81,13 @@ impl NetlinkSocket {
         let is_dump = i32::from(flags) & libc::NLM_F_DUMP != 0;
         let (reply_kind, mut entries) = match kind {
             libc::RTM_GETLINK if is_dump => (libc::RTM_NEWLINK, links(own)),
+            libc::RTM_GETLINK if int_at(request, HEADER_BYTES + 4)? > 0 => {
+                let interface = Interface::with_index(int_at(request, HEADER_BYTES + 4)?)?;
+                (libc::RTM_NEWLINK, vec![links(own).remove(interface as usize - 1)])
+            }
+            // Hosts find each other without ARP, and have only the main table of routes.
+            libc::RTM_GETNEIGH if is_dump => (libc::RTM_NEWNEIGH, Vec::new()),
+            libc::RTM_GETRULE if is_dump => (libc::RTM_NEWRULE, Vec::new()),
             libc::RTM_GETADDR if is_dump => (libc::RTM_NEWADDR, addresses(own)),
             libc::RTM_GETROUTE if is_dump => (libc::RTM_NEWROUTE, routes(own)),
             _ => {

@@ -6,6 +6,7 @@ use crate::netstack::DATAGRAM_BUFFER;
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPPROTO_UDP, SOL_SOCKET};
 use seedbed_sim::runtime::net::{DatagramHeader, TcpTimers};
 
+use super::option_names::describe_option;
 use super::{Domain, SocketType, fail, not_simulated};
 use crate::errno::CallResult;
 
@@ -35,6 +36,15 @@ pub const HARMLESS: &[(&str, &str)] = &[
         "`IPV6_MTU_DISCOVER`, `IPV6_DONTFRAG`, `IPV6_MULTICAST_HOPS`, `IPV6_MULTICAST_LOOP`",
         "IPv6 has only the loopback address.",
     ),
+    (
+        "`SO_MAX_PACING_RATE`, `TCP_THIN_LINEAR_TIMEOUTS`, `TCP_THIN_DUPACK`, `TCP_LINGER2`",
+        "They tune timers of the kernel, which the simulated network does not have.",
+    ),
+    (
+        "`SO_NO_CHECK`, `SO_BSDCOMPAT`, `IP_RECVOPTS`, `IP_RETOPTS`, `IPV6_FLOWINFO_SEND`",
+        "A simulated packet has no checksum, no options and no flow label.",
+    ),
+    ("`IP_FREEBIND`, `IPV6_FREEBIND`", "A `bind` to a foreign address ends the run as unknown."),
     ("`SO_OOBINLINE`", "A program that sends urgent data ends the run as unknown."),
     (
         "`MSG_CMSG_CLOEXEC` in the tokio runtime",
@@ -113,7 +123,7 @@ pub(super) fn rule_of(socket: SocketType, [level, name]: [i32; 2]) -> CallResult
     let is_old = (1..=last_old).contains(&name) && [level, name] != [SOL_SOCKET, libc::SO_PEERSEC];
     match rule {
         Some(rule) => Ok(rule),
-        None if is_old => not_simulated(format!("the socket option {name} of level {level}")),
+        None if is_old => not_simulated(describe_option([level, name])),
         None => fail(libc::ENOPROTOOPT),
     }
 }
@@ -125,7 +135,10 @@ fn socket_rule(socket: SocketType, name: i32) -> Option<OptionRule> {
     };
     Some(match name {
         libc::SO_REUSEADDR | libc::SO_REUSEPORT | libc::SO_KEEPALIVE | libc::SO_BROADCAST => OFF,
-        libc::SO_DONTROUTE | libc::SO_OOBINLINE => OFF,
+        libc::SO_DONTROUTE | libc::SO_OOBINLINE | libc::SO_NO_CHECK => OFF,
+        libc::SO_BSDCOMPAT => OptionRule::Masked(0),
+        libc::SO_PASSCRED if socket.is_inet() => OFF,
+        libc::SO_MAX_PACING_RATE => number(u32::MAX, ANY),
         libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS if socket.is_udp() => OFF,
         libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS | libc::SO_PASSCRED | libc::SO_DEBUG => {
             OptionRule::Fixed(0)
@@ -163,7 +176,7 @@ fn ipv4_rule(socket: SocketType, name: i32) -> Option<OptionRule> {
         libc::IP_MULTICAST_TTL => OptionRule::HeaderField { default: 1, least: 0 },
         libc::IP_MTU_DISCOVER => number(1, 0..=libc::IP_PMTUDISC_OMIT),
         libc::IP_MTU => OptionRule::ReadOnly(0),
-        libc::IP_FREEBIND => OptionRule::Fixed(0),
+        libc::IP_FREEBIND | libc::IP_RECVOPTS | libc::IP_RETOPTS => OFF,
         libc::IP_OPTIONS => OptionRule::FixedText(b""),
         libc::IP_TRANSPARENT => OptionRule::Privileged,
         _ => return None,
@@ -177,7 +190,9 @@ fn ipv6_rule(name: i32) -> Option<OptionRule> {
         libc::IPV6_RECVPKTINFO | libc::IPV6_RECVHOPLIMIT | libc::IPV6_RECVTCLASS => OFF,
         libc::IPV6_MULTICAST_LOOP | libc::IPV6_MULTICAST_ALL => number(1, 0..=1),
         libc::IPV6_MULTICAST_HOPS => field(1),
-        libc::IPV6_MULTICAST_IF => OptionRule::Fixed(0),
+        libc::IPV6_MULTICAST_IF => number(0, 0..=2),
+        libc::IPV6_FREEBIND | libc::IPV6_FLOWINFO_SEND => OFF,
+        libc::IPV6_TRANSPARENT => OptionRule::Privileged,
         libc::IPV6_UNICAST_HOPS => field(DatagramHeader::HOP_LIMIT),
         libc::IPV6_TCLASS => field(0),
         libc::IPV6_MTU_DISCOVER => number(1, 0..=libc::IP_PMTUDISC_OMIT),
@@ -188,7 +203,8 @@ fn ipv6_rule(name: i32) -> Option<OptionRule> {
 
 fn tcp_rule(name: i32) -> Option<OptionRule> {
     Some(match name {
-        libc::TCP_NODELAY | libc::TCP_CORK => OFF,
+        libc::TCP_NODELAY | libc::TCP_CORK | libc::TCP_THIN_LINEAR_TIMEOUTS => OFF,
+        libc::TCP_THIN_DUPACK => OptionRule::Masked(0),
         libc::TCP_QUICKACK => ON,
         libc::TCP_KEEPIDLE => number(TcpTimers::KEEPALIVE_IDLE_S, 1..=32_767),
         libc::TCP_KEEPINTVL => number(TcpTimers::KEEPALIVE_INTERVAL_S, 1..=32_767),
@@ -197,7 +213,7 @@ fn tcp_rule(name: i32) -> Option<OptionRule> {
         libc::TCP_USER_TIMEOUT | libc::TCP_FASTOPEN => number(0, 0..=i32::MAX),
         libc::TCP_MAXSEG => number(536, 88..=32_767),
         libc::TCP_DEFER_ACCEPT | libc::TCP_NOTSENT_LOWAT | libc::TCP_WINDOW_CLAMP => number(0, ANY),
-        libc::TCP_LINGER2 => OptionRule::Fixed(60),
+        libc::TCP_LINGER2 => number(60, ANY),
         libc::TCP_CONGESTION => OptionRule::FixedText(b"cubic\0\0\0\0\0\0\0\0\0\0\0"),
         libc::TCP_INFO => OptionRule::ReadOnly(0),
         _ => return None,

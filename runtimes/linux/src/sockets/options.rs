@@ -5,6 +5,7 @@ use libc::{EINVAL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use seedbed_sim::VecMap;
 use seedbed_sim::runtime::net::TcpTimers;
 
+use super::option_names::describe_option;
 use super::option_rules::{OptionRule, has_level, rule_of};
 use super::{Domain, SocketType, fail, not_simulated};
 use crate::errno::CallResult;
@@ -37,8 +38,7 @@ impl Options {
             let is_unix = self.socket_type.domain == Domain::Unix;
             return fail(if is_unix { libc::EOPNOTSUPP } else { libc::ENOPROTOOPT });
         }
-        let other_value =
-            || not_simulated(format!("this value of the socket option {name} of level {level}"));
+        let other_value = || not_simulated(format!("this value of {}", describe_option(key)));
         let number = match int_at(value, 0) {
             // The options of IPv4 may also be one byte.
             Err(_) if level == IPPROTO_IP => Ok(value.first().copied().unwrap_or(0).into()),
@@ -46,6 +46,10 @@ impl Options {
         };
         let stored = match (rule_of(self.socket_type, key)?, number) {
             (OptionRule::FixedText(text), _) if text.starts_with(value) => return Ok(()),
+            // A kernel need not have the module of another algorithm.
+            (OptionRule::FixedText(_), _) if key == [IPPROTO_TCP, libc::TCP_CONGESTION] => {
+                return fail(libc::ENOENT);
+            }
             (OptionRule::FixedText(_), _) => return other_value(),
             (_, Err(error)) => return Err(error),
             (OptionRule::Timeout, _) => return self.set_timeout(name, value),

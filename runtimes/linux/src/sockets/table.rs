@@ -15,7 +15,7 @@ use crate::polling::{READABLE, WRITABLE};
 /// The sockets of one program. A method panics if its socket has been closed.
 #[derive(Debug, Default)]
 pub struct SocketTable {
-    inet: VecMap<SocketHandle, InetSocket>,
+    pub(super) inet: VecMap<SocketHandle, InetSocket>,
     /// The inverse of `inet`.
     handles: VecMap<SocketId, SocketHandle>,
     netlink: VecMap<SocketHandle, NetlinkSocket>,

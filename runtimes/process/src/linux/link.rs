@@ -93,6 +93,13 @@ impl SupervisorLink {
                     let reply = self.disk.volume.answer(request, now);
                     report = self.ask(&reply);
                 }
+                Report::NetworkFile(name, inodes) => {
+                    let inode_of = |handle| inodes.get(&handle).copied().unwrap_or(0);
+                    let text = sockets
+                        .as_deref()
+                        .and_then(|all| self.network.table.proc_file(all, &name, inode_of));
+                    report = self.ask(&text);
+                }
                 Report::Network(query) => {
                     let sockets = sockets.as_deref_mut().expect("each step has the sockets");
                     let response = self.network.answer(sockets, query);

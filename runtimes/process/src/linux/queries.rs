@@ -3,6 +3,8 @@
 //! Those live in seedbed's process. During a step, the supervisor sends any number of queries, and
 //! waits for the response to each.
 
+use std::collections::BTreeMap;
+
 use seedbed_linux::errno::CallResult;
 use seedbed_linux::files::{DiskReply, DiskRequest};
 use seedbed_linux::sockets::{Reply, Request, SocketHandle, SocketStatus, SocketType};
@@ -36,6 +38,8 @@ pub(super) enum Report {
     /// A request with its time. The node answers with a [`DiskReply`].
     Disk(DiskRequest, FileTime),
     Network(SocketQuery),
+    /// A name in `/proc/net`, and the inode of each socket. The node answers with any text.
+    NetworkFile(String, BTreeMap<SocketHandle, u64>),
     Started(Result<(), String>),
     Done(StepOutput),
 }
@@ -69,7 +73,7 @@ impl NodeChannel {
         self.ask(&Report::Network(query))
     }
 
-    fn ask<T: DeserializeOwned>(&mut self, query: &Report) -> T {
+    pub(super) fn ask<T: DeserializeOwned>(&mut self, query: &Report) -> T {
         let sent = self.0.send(query);
         // If seedbed has gone, the run is over. All programs end with their supervisor.
         sent.and_then(|()| self.0.receive()).unwrap_or_else(|_| kernel::exit(0))

@@ -35,6 +35,26 @@ const LIMITS: [(Resource, u64); 16] = [
     (Resource::RLIMIT_SIGPENDING, 4096),
     (Resource::RLIMIT_STACK, 8 << 20),
 ];
+/// The name and the unit of each limit in `/proc`, by its number.
+const LABELS: [[&str; 2]; 16] = [
+    ["cpu time", "seconds"],
+    ["file size", "bytes"],
+    ["data size", "bytes"],
+    ["stack size", "bytes"],
+    ["core file size", "bytes"],
+    ["resident set", "bytes"],
+    ["processes", "processes"],
+    ["open files", "files"],
+    ["locked memory", "bytes"],
+    ["address space", "bytes"],
+    ["file locks", "locks"],
+    ["pending signals", "signals"],
+    ["msgqueue size", "bytes"],
+    ["nice priority", ""],
+    ["realtime priority", ""],
+    ["realtime timeout", "us"],
+];
+
 /// A program may not lower these limits. They depend on real time, or concern the simulated disk.
 const NOT_SIMULATED: [Resource; 2] = [Resource::RLIMIT_CPU, Resource::RLIMIT_FSIZE];
 /// The higher hard limits of a container, as in Docker.
@@ -123,6 +143,22 @@ impl Supervisor {
         let soft = raised.map_or(fixed, |raised| raised.max(fixed));
         let hard = CONTAINER_LIMITS.into_iter().find(|(known, _)| *known == resource);
         [soft, hard.map_or(soft, |(_, hard)| hard)]
+    }
+
+    /// The text of `/proc/PID/limits`.
+    pub(super) fn list_limits(&self, process: Tracee) -> String {
+        let mut text = format!("{:25} {:20} {:20} Units\n", "Limit", "Soft Limit", "Hard Limit");
+        let mut limits = LIMITS;
+        limits.sort_by_key(|(resource, _)| *resource as u32);
+        for ((resource, fixed), [name, unit]) in limits.into_iter().zip(LABELS) {
+            let [soft, hard] =
+                self.visible_limit(process, resource, fixed).map(|value| match value {
+                    RLIM_INFINITY => "unlimited".to_owned(),
+                    _ => value.to_string(),
+                });
+            text += &format!("Max {name:21} {soft:20} {hard:20} {unit:10}\n");
+        }
+        text
     }
 
     /// Ends the run if the real limit of descriptors may fail a call that the visible one allows.

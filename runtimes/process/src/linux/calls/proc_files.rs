@@ -12,13 +12,15 @@ use nix::libc;
 use procfs_core::FromRead;
 use procfs_core::process::Stat;
 use seedbed_linux::memory::CallerMemory;
-use seedbed_linux::proc_files::{MachineFacts, ProcessFacts};
+use seedbed_linux::proc_files::{MachineFacts, ProcessFacts, random_uuid};
+use seedbed_sim::rng::{Purpose, Streams};
 use syscalls::Sysno;
 
 use super::disk::canonical_path;
 use super::stand_ins::HANDOVER_FILE;
 use super::{Call, CallResult, Outcome};
 use crate::linux::clock::process_clock;
+use crate::linux::queries::Report;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::ThreadState;
 use crate::linux::tracee::Tracee;
@@ -26,8 +28,6 @@ use crate::linux::tracee::Tracee;
 /// The entries of a process's folder that are the same in every run.
 const REPEATABLE: [&str; 9] =
     ["auxv", "children", "cmdline", "cwd", "environ", "exe", "fd", "root", "task"];
-/// The same for the files about its network namespace.
-const REPEATABLE_IN_NET: [&str; 2] = ["net/if_inet6", "net/route"];
 
 const INIT: &str = "docker-init";
 
@@ -53,6 +53,21 @@ fn list_mappings(owner: Tracee) -> Option<String> {
         text += &format!("{range} {access} {offset} 00:00 0 {}\n", path.trim_start());
     }
     Some(text)
+}
+
+/// The extensions that scripts look for. Programs run on the real CPU, so these are its own.
+fn cpu_flags() -> String {
+    let flags = [
+        ("pni", is_x86_feature_detected!("sse3")),
+        ("ssse3", is_x86_feature_detected!("ssse3")),
+        ("sse4_1", is_x86_feature_detected!("sse4.1")),
+        ("sse4_2", is_x86_feature_detected!("sse4.2")),
+        ("popcnt", is_x86_feature_detected!("popcnt")),
+        ("aes", is_x86_feature_detected!("aes")),
+        ("avx", is_x86_feature_detected!("avx")),
+        ("avx2", is_x86_feature_detected!("avx2")),
+    ];
+    flags.iter().filter(|(_, is_present)| *is_present).map(|(name, _)| format!(" {name}")).collect()
 }
 
 impl Supervisor {
@@ -141,14 +156,21 @@ impl Supervisor {
             Some((_, rest)) if rest.is_empty() || REPEATABLE.contains(&rest) => {
                 return ProcEntry::Real;
             }
-            Some((_, rest)) if REPEATABLE_IN_NET.contains(&rest) => return ProcEntry::Real,
+            Some((_, "net/if_inet6")) => return ProcEntry::Real,
+            Some((_, rest)) if rest.starts_with("net/") => self.network_file(&rest["net/".len()..]),
+            Some((owner, "limits")) => Some(self.list_limits(owner)),
             Some((_, "mounts")) if self.launch.container.is_some() => Some(self.list_mounts()),
             Some((_, "mountinfo")) if self.launch.container.is_some() => Some(self.mount_info()),
             Some((owner, "maps")) => list_mappings(owner),
             Some((owner, rest)) => self.facts_of(owner).and_then(|facts| facts.file(rest)),
             None if name.is_empty() => return ProcEntry::Real,
+            None if name == "sys/kernel/random/uuid" => Some(random_uuid(&mut self.entropy)),
+            None if name == "sys/kernel/random/boot_id" => Some(random_uuid(
+                &mut Streams::new(self.launch.seed).open_named(Purpose::Host, 0, name),
+            )),
             None => {
                 let facts = MachineFacts {
+                    cpu_flags: &cpu_flags(),
                     host_name: &self.launch.host_name,
                     cpus: self.launch.cpus,
                     memory_bytes: self.launch.memory_bytes,
@@ -158,6 +180,14 @@ impl Supervisor {
             }
         };
         text.map_or(ProcEntry::Hidden, ProcEntry::Generated)
+    }
+
+    fn network_file(&mut self, name: &str) -> Option<String> {
+        let sockets = self.sockets.identities();
+        let inodes = sockets
+            .into_iter()
+            .map(|(handle, [device, inode])| (handle, self.files.visible_inode(device, inode)));
+        self.node.ask(&Report::NetworkFile(name.to_owned(), inodes.collect()))
     }
 
     fn facts_of(&self, id: Tracee) -> Option<ProcessFacts> {

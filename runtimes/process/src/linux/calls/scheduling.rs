@@ -13,14 +13,19 @@ use crate::linux::tracee::Tracee;
 
 const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
 /// These options of `prctl` would hide calls or the time stamp counter from the supervisor.
-const EVASIVE_OPTIONS: [i32; 3] =
-    [libc::PR_SET_SECCOMP, libc::PR_SET_TSC, PR_SET_SYSCALL_USER_DISPATCH];
+const EVASIVE_OPTIONS: [(i32, &str); 3] = [
+    (libc::PR_SET_SECCOMP, "`PR_SET_SECCOMP`"),
+    (libc::PR_SET_TSC, "`PR_SET_TSC`"),
+    (PR_SET_SYSCALL_USER_DISPATCH, "`PR_SET_SYSCALL_USER_DISPATCH`"),
+];
 
 impl Supervisor {
     pub(super) fn scheduling_call(&mut self, call: &Call) -> Option<CallResult> {
         let option = call.arguments[0] as i32;
-        if call.name == Sysno::prctl && EVASIVE_OPTIONS.contains(&option) {
-            return Some(self.refuse(&format!("the option {option} of `prctl`")));
+        if call.name == Sysno::prctl
+            && let Some((_, name)) = EVASIVE_OPTIONS.iter().find(|(own, _)| *own == option)
+        {
+            return Some(self.refuse(name));
         }
         let traced = TracedCall { supervisor: self, call };
         Some(match scheduling::answer(call.name.id().into(), &traced)? {

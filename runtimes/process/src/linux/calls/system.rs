@@ -1,14 +1,19 @@
 //! Randomness, and the facts about the simulated machine.
 
+use std::mem::offset_of;
+
 use nix::errno::Errno;
 use nix::libc;
 use seedbed_linux::machine;
 use seedbed_linux::scheduling::are_random_flags;
+use seedbed_linux::time::{Fraction, split_time};
 use syscalls::Sysno;
 
 use super::transfer::TRANSFER_BYTES_MAX;
 use super::{Call, CallResult, Outcome, SUCCESS};
+use crate::linux::native::clock_page::PAGE_BYTES;
 use crate::linux::supervisor::Supervisor;
+use crate::linux::tracee::Tracee;
 
 /// The calls that concern only the caller's own settings.
 const OWN_SETTINGS: &[Sysno] = &[
@@ -40,9 +45,49 @@ impl Supervisor {
             Sysno::sysinfo => thread
                 .write_words(first, machine::system_info(uptime_ns, self.launch.memory_bytes))
                 .and(SUCCESS),
+            Sysno::adjtimex => self.report_clock_state(call, first),
+            Sysno::clock_adjtime if first as i32 == libc::CLOCK_REALTIME => {
+                self.report_clock_state(call, second)
+            }
+            Sysno::clock_adjtime => Err(Errno::EOPNOTSUPP),
+            Sysno::mincore => self.report_resident_pages(call),
+            // Libraries read their own memory in this way to survive an invalid address.
+            Sysno::process_vm_readv | Sysno::process_vm_writev
+                if self.threads.contains_key(&Tracee::from_argument(first)) =>
+            {
+                Ok(Outcome::Pass)
+            }
+            Sysno::process_vm_readv | Sysno::process_vm_writev => Err(Errno::ESRCH),
+            // Docker's default filter denies these.
+            Sysno::unshare | Sysno::ustat if self.launch.container.is_some() => Err(Errno::EPERM),
             name if OWN_SETTINGS.contains(&name) => Ok(Outcome::Pass),
             _ => return None,
         })
+    }
+
+    /// Fills a `timex` as for a synchronised clock. A program may not change it.
+    fn report_clock_state(&self, call: &Call, address: u64) -> CallResult {
+        const TIME: usize = offset_of!(libc::timex, time) / 8;
+        const TICK: usize = offset_of!(libc::timex, tick) / 8;
+        let modes = u32::from_ne_bytes(call.thread.read_array(address)?);
+        if modes != 0 && modes != libc::ADJ_OFFSET_SS_READ {
+            return Err(Errno::EPERM);
+        }
+        let mut words = [0; size_of::<libc::timex>() / 8];
+        let now = split_time(self.clock.read(libc::CLOCK_REALTIME), Fraction::Microseconds);
+        words[TIME..TIME + 2].copy_from_slice(&now);
+        words[TICK] = machine::TICK_NS / 1_000;
+        call.thread.write_words(address, words).and(SUCCESS)
+    }
+
+    /// The real kernel checks the range. A simulated host never swaps, so all pages are resident.
+    fn report_resident_pages(&mut self, call: &Call) -> CallResult {
+        let [_, length, address, ..] = call.arguments;
+        let result = self.execute(call, None);
+        if result == 0 {
+            call.thread.write(address, &vec![1; length.div_ceil(PAGE_BYTES) as usize])?;
+        }
+        Ok(Outcome::Executed(result))
     }
 
     pub(in crate::linux) fn random_bytes(&mut self, length: usize) -> Vec<u8> {

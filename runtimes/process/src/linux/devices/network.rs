@@ -9,7 +9,7 @@ use crate::linux::queries::{SocketQuery, SocketResponse};
 
 #[derive(Debug, Default)]
 pub(in crate::linux) struct NetworkDevice {
-    table: SocketTable,
+    pub(in crate::linux) table: SocketTable,
     /// The sockets with an event that the supervisor has not heard of.
     changed: BTreeSet<SocketHandle>,
 }

@@ -33,7 +33,14 @@ pub(super) fn find(process: &Process, name: &str) -> CallResult<ProcFile> {
         None if name == "mounts" => facts_of(process).file(name),
         None => {
             let (host_name, uptime_ns) = (&process.host_name(), process.now());
-            MachineFacts { host_name, cpus: CPUS, memory_bytes: MEMORY_BYTES, uptime_ns }.file(name)
+            MachineFacts {
+                host_name,
+                cpus: CPUS,
+                cpu_flags: "",
+                memory_bytes: MEMORY_BYTES,
+                uptime_ns,
+            }
+            .file(name)
         }
     };
     let Some(text) = text else {
