@@ -68,4 +68,4 @@ pub use log_tail::{LogTail, quote_line};
 pub use platform::probe_machine;
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};
 pub use seedbed_linux::exits::{self, ExitReason};
-pub use wire::{CommandEnd, CommandId, DATA_FOLDER, HEAL_FILE, PROJECT_FOLDER};
+pub use wire::{CommandEnd, CommandId, DATA_FOLDER, HEAL_FILE, PROJECT_FOLDER, SubstituteError};

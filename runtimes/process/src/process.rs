@@ -24,7 +24,7 @@ use crate::name_server;
 use crate::platform::{SupervisorLink, describe_machine};
 use crate::sdk::{self, SdkReader};
 use crate::setup;
-use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput};
+use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput, SubstituteError};
 
 /// The exit of a shell, of `env` and of the dynamic linker if a file is missing.
 const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
@@ -64,6 +64,13 @@ options! {
         /// Whether the program moves to the background. When its first process exits with 0, its
         /// only child takes its place.
         pub daemon: bool = false,
+        /// If the program makes this many system calls within 5 simulated seconds, the run is
+        /// unknown. Such a program never waits, and each second would take very long.
+        #[range("1000..1000000000", usual = "1000000..10000000")]
+        pub call_limit: u64 = 1_000_000,
+        /// An error for each of these system calls, such as `{"seccomp": "ENOSYS"}`. A call returns
+        /// it only where it would end the run as not simulated.
+        pub errors: BTreeMap<String, SubstituteError> = BTreeMap::new(),
     }
 }
 
@@ -176,6 +183,8 @@ impl Process {
             stall_max_ns: spec.options.stall_max.0,
             timer_slack_ns: spec.options.timer_slack.0,
             cpu_limit: spec.options.cpu_limit.duration(),
+            call_limit: spec.options.call_limit,
+            errors: spec.options.errors.clone(),
             traces_calls: RunView::of(ctx).traces_calls(),
         };
         let link = SupervisorLink::start(&launch, files).unwrap_or_else(|problem| {

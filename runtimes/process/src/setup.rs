@@ -82,11 +82,17 @@ fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
     let mut container =
         service.container.clone().filter(|container| !container.setup.is_empty())?;
     // The other options may vary with the seed, and each variant would repeat the setup.
-    let ProcessOptions { memory, cpu_limit, .. } = service.options;
+    let ProcessOptions { memory, cpu_limit, call_limit, errors, .. } = service.options.clone();
     Some(ProcessSpec {
         command: std::mem::take(&mut container.setup),
         container: Some(Container { is_process_one: false, ..container }),
-        options: ProcessOptions { memory, cpu_limit, ..ProcessOptions::default() },
+        options: ProcessOptions {
+            memory,
+            cpu_limit,
+            call_limit,
+            errors,
+            ..ProcessOptions::default()
+        },
         logs_stdout: true,
         // The command may start the service's own program.
         tools: [&service.command[..1], &service.tools].concat(),

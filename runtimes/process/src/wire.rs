@@ -31,6 +31,21 @@ pub(crate) const SDK_NOTICE: &str = "Assertion output will be sent to";
 /// The environment variable that names [`SDK_FILE`].
 pub(crate) const SDK_FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
+/// An error that a program gets in place of a missing feature. The values are those of Linux.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "errno(3) defines these names")]
+pub enum SubstituteError {
+    EPERM = 1,
+    ENOENT = 2,
+    EACCES = 13,
+    EINVAL = 22,
+    ENOTTY = 25,
+    ENOSYS = 38,
+    ENOPROTOOPT = 92,
+    EOPNOTSUPP = 95,
+    ENETUNREACH = 101,
+}
+
 /// The program to start, and its simulated machine.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Launch {
@@ -58,6 +73,8 @@ pub(crate) struct Launch {
     pub(crate) stall_max_ns: u64,
     pub(crate) timer_slack_ns: u64,
     pub(crate) cpu_limit: Duration,
+    pub(crate) call_limit: u64,
+    pub(crate) errors: BTreeMap<String, SubstituteError>,
     pub(crate) traces_calls: bool,
 }
 

@@ -98,9 +98,14 @@ impl TestArgs {
             return Ok(Exit::Success);
         }
         require_consent(testbed, &application, &unit)?;
+        let errors = unit.json["params"]["process"]["errors"].clone();
         let exit = self.run(testbed, console, &mut application, unit)?;
         if !application.ignored().is_empty() {
             console.conclude(format!("tested without {}", list(application.ignored())));
+        }
+        for (call, error) in errors.as_object().into_iter().flatten() {
+            let error = error.as_str().unwrap_or_default();
+            console.conclude(format!("with {error} wherever `{call}` is not simulated"));
         }
         Ok(exit)
     }

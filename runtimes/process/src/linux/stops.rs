@@ -51,6 +51,7 @@ impl Supervisor {
                 thread.registers = id.registers();
                 thread.call = CallProgress::default();
                 self.clock.advance(CALL_COST_NS);
+                self.check_call_rate(id);
                 self.maybe_stall(id, StallPoint::Before);
             }
             Stop::Cloned { is_vfork } => self.on_clone(id, is_vfork),

@@ -11,6 +11,7 @@ use std::time::Duration;
 use procfs_core::FromRead;
 use procfs_core::process::Stat;
 use seedbed_common::units::Size;
+use seedbed_common::words::duration;
 
 use super::clock::SECOND_NS;
 use super::supervisor::Supervisor;
@@ -25,6 +26,8 @@ pub(super) const THREADS_MAX: usize = 4096;
 const FREE_TIME_PER_TURN: Duration = Duration::from_micros(100);
 /// All threads together may use `cpu_limit` this many times in one simulated second.
 const CPU_LIMITS_PER_SECOND: u32 = 20;
+/// The simulated time in which a host may make `call_limit` calls.
+const CALL_WINDOW_NS: u64 = 5 * SECOND_NS;
 /// One of this many samples also searches the descriptors for memory, which is slow.
 const SAMPLES_PER_SEARCH: u64 = 10;
 
@@ -49,6 +52,9 @@ pub(super) struct UsageWatch {
     /// The host's first sample in that second.
     first_sample: Option<CpuSample>,
     memory_samples: u64,
+    /// The calls since `counted_since_ns`.
+    calls: u64,
+    counted_since_ns: u64,
 }
 
 impl Supervisor {
@@ -57,6 +63,25 @@ impl Supervisor {
         let excess = self.memory_excess().or_else(|| self.thread_cpu_excess(id));
         if let Some(ending) = excess.or_else(|| self.host_cpu_excess()) {
             self.output.ending = Some(ending);
+        }
+    }
+
+    /// Counts a call. Unlike the samples, this ends a run at the same event on every machine.
+    pub(super) fn check_call_rate(&mut self, id: Tracee) {
+        let (now_ns, limit) = (self.clock.now(), self.launch.call_limit);
+        if self.usage.calls == 0 || now_ns - self.usage.counted_since_ns > CALL_WINDOW_NS {
+            self.usage.calls = 0;
+            self.usage.counted_since_ns = now_ns;
+        }
+        self.usage.calls += 1;
+        if self.usage.calls >= limit {
+            self.output.ending = Some(Ending::Stuck(format!(
+                "has made {limit} system calls in {} of simulated time, the last in {}. Computing \
+                 takes no time, so a loop that never sleeps barely moves the clock. Let it sleep, \
+                 or raise the option `process.call_limit`",
+                duration(Duration::from_nanos(now_ns - self.usage.counted_since_ns)),
+                describe_thread(id)
+            )));
         }
     }
 

@@ -18,6 +18,7 @@ mod polling;
 mod proc_files;
 mod processes;
 mod real_files;
+mod refusals;
 mod scheduling;
 mod sdk_output;
 mod signals;
@@ -35,7 +36,6 @@ use std::os::fd::OwnedFd;
 use nix::errno::Errno;
 use nix::unistd::dup;
 use seedbed_linux::catalog;
-use seedbed_linux::errno::CallError;
 use seedbed_linux::stalls::StallPoint;
 use seedbed_linux::time::Timeout;
 use syscalls::Sysno;
@@ -140,7 +140,7 @@ impl Supervisor {
         let progress = self.thread(id).call;
         let mut result = match progress.sync_result {
             Some(synced) => synced.and(Ok(Outcome::Return(progress.transferred as i64))),
-            None => self.dispatch(&call),
+            None => self.dispatch_or_substitute(&call),
         };
         if let Ok(Outcome::Block(wait)) = result {
             let interrupted =
@@ -250,22 +250,6 @@ impl Supervisor {
         self.digest.fold_bytes(bytes);
         if self.launch.traces_calls {
             let _ = write!(self.call_details, "{:?}", String::from_utf8_lossy(bytes));
-        }
-    }
-
-    /// Ends the run as unknown. With an invented error, the program would take another path than
-    /// on Linux, and neither a pass nor a failure would be true.
-    fn refuse(&mut self, feature: &str) -> CallResult {
-        self.output.refused_calls.push(feature.to_owned());
-        self.give_up(format!("uses {feature}, which seedbed does not simulate"));
-        Err(Errno::ENOSYS)
-    }
-
-    /// Applies the error of a shared rule.
-    fn fail_call(&mut self, error: CallError) -> CallResult {
-        match error {
-            CallError::Errno(code) => Err(Errno::from_raw(code)),
-            CallError::NotSimulated(feature) => self.refuse(&feature),
         }
     }
 
