@@ -73,7 +73,9 @@ impl TestArgs {
         // The list for consent names the imports, so consent to the services covers them.
         let imports =
             application.imports.keys().map(|key| format!("{IMPORT_PREFIX}{}", name_of(key)));
-        let testbed = &testbed.allowing_programs(imports);
+        // The user has typed this program.
+        let typed = self.project.command.first().cloned();
+        let testbed = &testbed.allowing_programs(imports.chain(typed));
         if let Some(Seeds::Range { count, .. } | Seeds::Random { count, .. }) =
             self.many.chosen_seeds()?
         {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use seedbed_scenarios::format::error::SourceText;
 use seedbed_scenarios::format::{Error, ErrorKind, Errors, Path as KeyPath, read_regular};
+use serde_json::json;
 
 pub(crate) use budget::Resource;
 pub(crate) use imports::{IMPORTS_MAX, ImportTable, ImportedValue};
@@ -75,6 +76,27 @@ impl Project {
         let ingredients = tree.imports().ingredients_of(PROJECT_NAME);
         tree.imports().expose(&ingredients);
         Ok(Project { tree, name, files })
+    }
+
+    /// One driver, which works in a copy of the current folder.
+    pub fn of_command(words: &[String], variables: Variables) -> Result<Project> {
+        let words = Vec::from_iter(words.iter().map(|word| word.replace('$', "$$")));
+        let file = json!({
+            "x-seedbed": { "root": "host", "faults": { "kinds": [] }, "driver_timeout": "1h" },
+            "services": { "command": {
+                "command": words,
+                "init": true,
+                "volumes": [".:/project"],
+                "working_dir": "/project",
+                "x-seedbed": { "driver": true },
+            } },
+        });
+        let name = "command".to_owned();
+        let source =
+            SourceText { name: name.clone(), text: format!("{file:#}"), may_be_quoted: true };
+        let scope = Scope { folder: PathBuf::new(), variables, readable: vec![".".into()] };
+        let tree = yaml::parse(&Arc::new(source), &Rc::new(scope))?.remove(0);
+        Ok(Project { tree, name, files: Vec::new() })
     }
 }
 

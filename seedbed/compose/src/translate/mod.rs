@@ -66,6 +66,10 @@ pub struct ProjectFlags {
     /// In half of the seeds, returns some services to the old version, and upgrades them again.
     #[arg(long, requires = "upgrade_from")]
     pub rollbacks: bool,
+    /// Runs this command instead, in virtual time and without faults. It must exit with 0.
+    #[arg(last = true, value_name = "COMMAND")]
+    #[arg(conflicts_with_all = ["files", "env_files", "profiles", "upgrade_from"])]
+    pub command: Vec<String>,
 }
 
 /// One replica of a service.
@@ -106,7 +110,10 @@ impl Application {
         let ledger = Rc::new(Ledger::default());
         ledger.imports.borrow_mut().storable.clone_from(&flags.store_env);
         let shell = Variables::of_shell(shell, ledger.clone());
-        let project = Project::read(&flags.files, &flags.env_files, shell.clone(), allowed)?;
+        let project = match &flags.command[..] {
+            [] => Project::read(&flags.files, &flags.env_files, shell.clone(), allowed)?,
+            command => Project::of_command(command, shell.clone())?,
+        };
         let mut found = Diagnostics { ignorable: flags.ignore.clone(), ..Diagnostics::default() };
         let mut notes = Vec::new();
         check_profiles(&project.tree, &flags.profiles)?;
