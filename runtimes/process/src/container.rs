@@ -81,10 +81,26 @@ pub enum MountSource {
     Volume(String),
     /// A file or folder of this machine. If it does not exist, the mount is an empty folder.
     Bind(PathBuf),
+    /// Files that other hosts mount too; see [`SharedVolumes`](crate::SharedVolumes).
+    Shared(SharedSource),
     /// A folder in memory, which is empty at each start.
     Tmpfs,
     /// A file in memory, which has this text at each start.
     Text(String),
+}
+
+/// A shared volume, or a part of it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedSource {
+    /// It identifies the volume in the run.
+    pub name: String,
+    /// The file or folder of this machine with which it starts. Otherwise it starts with the files
+    /// that the first mount hides in an image.
+    pub bind: Option<PathBuf>,
+    /// The mounted part, as a relative path.
+    pub part: PathBuf,
+    /// Whether a power failure of one user hits the volume, and all other users.
+    pub shares_power: bool,
 }
 
 /// A name in the result of [`Container::list_folder`].

@@ -21,7 +21,7 @@ use self::commands::Commands;
 use crate::container::Container;
 use crate::log_tail::LogTail;
 use crate::name_server;
-use crate::platform::{SupervisorLink, describe_machine};
+use crate::platform::{SharedVolumes, SupervisorLink, describe_machine};
 use crate::sdk::{self, SdkReader};
 use crate::setup;
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput, SubstituteError};
@@ -98,6 +98,8 @@ pub struct ProcessSpec {
     pub has_disk: bool,
     /// Its root and its mounts, which need the disk. Otherwise it sees this machine, read-only.
     pub container: Option<Container>,
+    /// The files behind each [`MountSource::Shared`](crate::MountSource::Shared).
+    pub volumes: SharedVolumes,
     /// Whether its standard output goes to the log too.
     pub logs_stdout: bool,
     /// Whether the run judges the assertions that it makes with one of Antithesis' SDKs.
@@ -161,7 +163,7 @@ impl Process {
         if let Err(problem) = setup::prepare_disk(ctx, spec) {
             give_up(ctx, SETUP_FAILED, &problem);
         }
-        let files = ctx.file_system();
+
         let mut environment = spec.environment.clone();
         let sdk = spec.reads_sdk_output.then(|| SdkReader::new(&mut environment));
         let launch = Launch {
@@ -187,7 +189,7 @@ impl Process {
             errors: spec.options.errors.clone(),
             traces_calls: RunView::of(ctx).traces_calls(),
         };
-        let link = SupervisorLink::start(&launch, files).unwrap_or_else(|problem| {
+        let link = SupervisorLink::start(ctx, &launch, &spec.volumes).unwrap_or_else(|problem| {
             let hint = spec.install_hint.as_ref().map(|hint| format!("\nto install it: {hint}"));
             let hint = hint.unwrap_or_default();
             give_up(ctx, CANNOT_START, &format!("cannot start its program: {problem}{hint}"))
@@ -265,7 +267,7 @@ impl Process {
             announces_heal: std::mem::take(&mut self.announces_heal),
             commands: std::mem::take(&mut self.commands.requests),
         };
-        let mut output = match self.link.step(input, sockets) {
+        let mut output = match self.link.step(ctx, input, sockets) {
             Ok(output) => output,
             Err(problem) => give_up(ctx, NOT_SIMULATED, &problem),
         };

@@ -23,7 +23,8 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::container::Container;
+use crate::container::{Container, MountSource};
+use crate::platform::SharedVolumes;
 use crate::process::{Process, ProcessOptions, ProcessSpec};
 use crate::quote_line;
 
@@ -81,6 +82,10 @@ pub(crate) fn prepare_disk<N: Node>(
 fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
     let mut container =
         service.container.clone().filter(|container| !container.setup.is_empty())?;
+    // Only the host's own disk outlasts the setup.
+    for mount in &mut container.mounts {
+        mount.is_read_only |= matches!(mount.source, MountSource::Shared(_));
+    }
     // The other options may vary with the seed, and each variant would repeat the setup.
     let ProcessOptions { memory, cpu_limit, call_limit, errors, .. } = service.options.clone();
     Some(ProcessSpec {
@@ -94,6 +99,7 @@ fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
             ..ProcessOptions::default()
         },
         logs_stdout: true,
+        volumes: SharedVolumes::default(),
         // The command may start the service's own program.
         tools: [&service.command[..1], &service.tools].concat(),
         ..service.clone()

@@ -4,7 +4,7 @@ use seedbed_interface::Probe;
 use seedbed_linux::exits::DiskTrouble;
 use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_sim::runtime::Footprint;
-use seedbed_sim::{DiskResult, FileSystem, SyncToken};
+use seedbed_sim::{Context, DiskResult, Node, NodeId, SyncToken};
 
 use crate::wire::{Launch, StepInput, StepOutput};
 
@@ -12,17 +12,32 @@ const NEEDS: &str = "seedbed runs external programs only on Linux with glibc, on
                      virtual machine or WSL 2 on such a CPU";
 
 pub(crate) use NoSupervisor as SupervisorLink;
+pub use NoVolumes as SharedVolumes;
+
+/// No program can mount a volume on this platform.
+#[derive(Clone, Debug, Default)]
+pub struct NoVolumes {}
+
+impl NoVolumes {
+    /// Does nothing.
+    pub fn sync(&self, _: NodeId) {}
+}
 
 #[derive(Debug)]
 pub(crate) enum NoSupervisor {}
 
 impl NoSupervisor {
-    pub(crate) fn start(_: &Launch, _: FileSystem) -> Result<SupervisorLink, String> {
+    pub(crate) fn start<N: Node>(
+        _: &mut Context<'_, N>,
+        _: &Launch,
+        _: &SharedVolumes,
+    ) -> Result<SupervisorLink, String> {
         Err(NEEDS.to_owned())
     }
 
-    pub(crate) fn step(
+    pub(crate) fn step<N: Node>(
         &mut self,
+        _: &mut Context<'_, N>,
         _: StepInput,
         _: Option<&mut Sockets>,
     ) -> Result<StepOutput, String> {

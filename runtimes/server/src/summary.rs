@@ -4,7 +4,7 @@ use seedbed_common::words::list;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::params::{ApplicationParams, is_job};
+use crate::params::{ApplicationParams, Sharing, is_job};
 
 /// Says what a passing run of `application` has checked, in one sentence for each kind of service.
 /// The result is empty if `params` is invalid.
@@ -42,4 +42,23 @@ pub fn describe_application(params: &Value) -> Vec<String> {
     ];
     let present = groups.into_iter().filter(|(_, names, _)| !names.is_empty());
     present.map(|(claim, names, remark)| format!("{claim}: {}.{remark}", list(names))).collect()
+}
+
+/// Says how power failures treat each shared volume. The result is empty if `params` is invalid.
+pub fn describe_sharing(params: &Value) -> Vec<String> {
+    let Ok(params) = ApplicationParams::deserialize(params) else { return Vec::new() };
+    let mut sentences = Vec::new();
+    for group in Sharing::of(&params).groups() {
+        let effect = if group.source.shares_power {
+            "a power failure hits them together"
+        } else {
+            "no power failure loses a write there, because a driver mounts it"
+        };
+        sentences.push(format!(
+            "{} share `{}`: {effect}",
+            list(&group.services),
+            group.source.name
+        ));
+    }
+    sentences
 }

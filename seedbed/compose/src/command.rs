@@ -17,6 +17,7 @@ use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use seedbed_scenarios::sweep::{SeedRange, Seeds};
+use seedbed_server::describe_sharing;
 
 use crate::listing;
 use crate::report::describe_pass;
@@ -82,6 +83,7 @@ impl TestArgs {
             application.plan.seeds = count.max(1);
         }
         let mut unit = self.load(testbed, &application)?;
+        application.notes.extend(describe_sharing(&unit.json["params"]));
         for note in &application.notes {
             console.print_stderr(&format!("note: {note}\n"));
         }

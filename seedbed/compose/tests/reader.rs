@@ -166,18 +166,10 @@ fn keys_without_effect_and_unset_variables_get_a_note() {
 }
 
 #[test]
-fn services_cannot_share_writes() {
-    let compose = |first: &str, second: &str| {
-        let service = |mount| json!({"command": "a", "volumes": [mount]});
-        json!({"volumes": {"v": null}, "services": {"a": service(first), "b": service(second)}})
-            .to_string()
-    };
-    for text in [compose("v:/a", "v:/b:ro"), compose(".:/a", "./sub:/b:ro")] {
-        assert_has(&read(&text).unwrap_err(), &["--ignore shared-volumes"]);
-        let flags = ProjectFlags { ignore: vec!["shared-volumes".to_owned()], ..on_host() };
-        read_with(&[("compose.yaml", &text)], flags).unwrap();
-    }
-    read(&compose(".:/a:ro", ".:/b:ro")).unwrap();
+fn each_cause_is_refused_once_and_before_any_export() {
+    let text = "services: {a: {image: a, privileged: true}, b: {image: b, privileged: true}}";
+    let error = read_with(&[("compose.yaml", text)], ProjectFlags::default()).unwrap_err();
+    assert_eq!(error.matches("--ignore privileged").count(), 1, "{error}");
 }
 
 #[test]

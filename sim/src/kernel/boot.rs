@@ -34,6 +34,9 @@ impl Kernel {
                 &format_args!("has the new address {address}"),
             );
         }
+        for neighbour in self.hosted.disks.end_outage(id) {
+            self.start(neighbour);
+        }
         self.repeat_unseen_disk_errors(id);
         self.step(id, |nodes, core| {
             nodes.boot(id, core);

@@ -1,5 +1,7 @@
 //! Host crashes and the cleanup of their pending work.
 
+use std::collections::BTreeSet;
+
 use crate::disk::{CrashLoss, CrashModel};
 use crate::kernel::Kernel;
 use crate::kernel::effect_list::drop_effects;
@@ -66,15 +68,19 @@ impl Kernel {
         if !(was_up || (is_power_failure && machine_runs)) {
             return false;
         }
+        // A shared disk keeps the whole step, so the own disk must keep it too.
         let operation = operation
+            .filter(|_| !self.hosted.disks.has_user(id))
             .into_iter()
             .chain(self.core.hosts[id.index()].first_blocked_operation())
             .min();
         let host = &mut self.core.hosts[id.index()];
-        let loss = host.machine.crash_disk(model, operation);
+        let mut loss = host.machine.crash_disk(model, operation);
+        let mut neighbours = BTreeSet::new();
         if is_power_failure {
             host.has_power = false;
             host.cold().disk_notices.clear();
+            neighbours = self.hosted.disks.fail_power(&mut self.core, id, model, &mut loss);
         }
         if was_up {
             self.take_down(id);
@@ -84,6 +90,9 @@ impl Kernel {
             self.blank_disk(id);
         }
         self.report_crash(id, &loss, is_reboot);
+        for neighbour in neighbours {
+            self.crash(neighbour, Some(model));
+        }
         true
     }
 

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use crate::check::invariant::InvariantError;
 use crate::kernel::core::Core;
 use crate::kernel::events::{InternalEvent, tag};
+use crate::kernel::shared_disks::SharedDisks;
 use crate::kernel::trace::TraceEvent;
 use crate::kernel::{Kernel, Stop};
 use crate::node::assertions::{
@@ -25,6 +26,7 @@ pub(crate) struct HostedState {
     /// One entry for each pending [`Stop::Command`].
     commands: VecDeque<Rc<dyn Any>>,
     host_watcher: Option<NodeId>,
+    pub(super) disks: SharedDisks,
     /// For each id and kind, the first report with the greatest outcome.
     assertions: BTreeMap<(String, AssertionKind), Assertion>,
 }
@@ -38,6 +40,9 @@ impl HostedState {
                 core.pending_stops.push(Stop::Command);
             }
             HostedEvent::WatchHosts => self.host_watcher = Some(host),
+            HostedEvent::SharesDisk { disk, shares_power } => {
+                self.disks.add(host, disk, shares_power)
+            }
             HostedEvent::Stall(text) => core.trace(Some(host), TraceEvent::Stall, &text),
             HostedEvent::Wake { .. } => schedule_peer_wake(core, &event),
             HostedEvent::Violation { property, message } => {
@@ -75,6 +80,7 @@ impl HostedState {
 
     /// Tells the caller of [`watch_hosts`](crate::runtime::Runtime::watch_hosts), if there is one.
     pub(super) fn report_down(&mut self, core: &mut Core, down: NodeId) {
+        self.disks.wake_neighbours(core, down);
         let Some(host) = self.host_watcher else { return };
         core.shared.gone_down.push(down);
         let incarnation = core.hosts[host.index()].machine.incarnation;

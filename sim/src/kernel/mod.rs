@@ -53,6 +53,7 @@ mod point_log;
 mod receipts;
 mod router;
 mod schedule;
+mod shared_disks;
 pub(crate) mod simulation;
 mod slow_steps;
 mod step;

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::network::payload::Payload;
 use crate::node::Node;
+use crate::node::files::SharedDisk;
 use crate::node::isolation::Isolation;
 use crate::util::id::NodeId;
 
@@ -86,6 +87,7 @@ impl Activity {
 pub(crate) enum HostedEvent {
     Command(Rc<dyn Any>),
     WatchHosts,
+    SharesDisk { disk: SharedDisk, shares_power: bool },
     Stall(String),
     Violation { property: &'static str, message: String },
     Wake { host: NodeId, incarnation: u32 },

@@ -9,6 +9,7 @@ use crate::node::Node;
 use crate::node::assertions::{ASSERTIONS_INVARIANT, Assertion, AssertionReports};
 use crate::node::context::Context;
 use crate::node::effects::RawEffect;
+use crate::node::files::SharedDisk;
 use crate::node::footprint::Footprint;
 use crate::node::hosted::{Activity, HostedEvent, Startup};
 use crate::node::isolation::Obstacle;
@@ -73,6 +74,16 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
     /// goes down.
     pub fn watch_hosts(self) {
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::WatchHosts)));
+    }
+
+    /// Declares that this host uses a disk, for the rest of the run. Its
+    /// [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) fires if another user goes down.
+    ///
+    /// With `shares_power`, a power failure of this host also hits the disk and its other users.
+    /// Those boot again with this host.
+    pub fn share_disk(self, disk: SharedDisk, shares_power: bool) {
+        let event = HostedEvent::SharesDisk { disk, shares_power };
+        self.ctx.effects().list.push(RawEffect::Hosted(Box::new(event)));
     }
 
     /// Ends the run at once with the verdict *unknown*. A runtime calls this if hosted code needs

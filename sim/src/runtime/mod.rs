@@ -10,6 +10,7 @@
 //! | read the true time, or the names of hosts | [`RunView`] |
 //! | implement sockets | [`net`] |
 //! | implement the system calls on files | [`Inodes`] |
+//! | let hosts use the same files | [`SharedDisk`] |
 //!
 //! ```
 //! use seedbed_sim::runtime::{RunView, Runtime};
@@ -28,7 +29,7 @@ pub use self::handle::{RunView, Runtime};
 pub use crate::node::assertions::{
     ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
 };
-pub use crate::node::files::Inodes;
+pub use crate::node::files::{Inodes, SharedDisk};
 pub use crate::node::footprint::Footprint;
 pub use crate::node::hosted::{Activity, PacketFormat, RECOVERS, RuntimeSpec, Startup};
 pub use crate::node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};

@@ -3,13 +3,14 @@
 use std::ops::Range;
 
 use libc::{EINVAL, EOVERFLOW};
+use serde::{Deserialize, Serialize};
 
 use super::file_calls::FileDescription;
 use super::{fail, require};
 use crate::errno::CallResult;
 
 /// The field `l_type`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockKind {
     /// `F_RDLCK`.
     Shared,
@@ -20,7 +21,7 @@ pub enum LockKind {
 }
 
 /// A lock, or the request for one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeLock {
     /// The kind.
     pub kind: LockKind,

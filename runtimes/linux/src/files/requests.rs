@@ -39,6 +39,21 @@ pub enum DiskRequest {
     Release(u64),
 }
 
+impl DiskRequest {
+    /// An inode that the request concerns. `None` if it is about the whole disk.
+    pub fn subject(&self) -> Option<u64> {
+        match self {
+            DiskRequest::Path(PathRequest { place, .. }) => place.inode.or(Some(place.folder)),
+            DiskRequest::File(FileDescription { inode, .. }, _)
+            | DiskRequest::Xattr(inode, _)
+            | DiskRequest::Status(inode)
+            | DiskRequest::Install { folder: inode, .. }
+            | DiskRequest::Release(inode) => Some(*inode),
+            DiskRequest::Space | DiskRequest::Tree => None,
+        }
+    }
+}
+
 /// A [`PathCall`](super::PathCall) with resolved paths.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PathRequest {
@@ -120,7 +135,7 @@ pub struct FileStatus {
 }
 
 /// A name on the disk.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TreeEntry {
     /// The path from the root, without a leading slash.
     pub path: Vec<u8>,

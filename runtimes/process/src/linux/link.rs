@@ -7,12 +7,12 @@ use std::rc::Rc;
 
 use seedbed_linux::exits::DiskTrouble;
 use seedbed_linux::netstack::{SocketId, Sockets};
-use seedbed_sim::{DiskResult, FileSystem, SyncToken};
+use seedbed_sim::{Context, DiskResult, Node, SyncToken};
 
 use super::cannot;
 use super::channel::Channel;
 use super::cores::CoreLease;
-use super::devices::{DiskDevice, NetworkDevice};
+use super::devices::{DiskDevice, NetworkDevice, SharedVolumes, VolumeUser};
 use super::native::entry::role_variable;
 use super::queries::{Report, StepStart};
 use super::serve::SUPERVISOR;
@@ -35,12 +35,17 @@ pub(crate) struct SupervisorLink {
     child: Child,
     network: NetworkDevice,
     disk: DiskDevice,
+    volumes: VolumeUser,
     _core: Option<Rc<CoreLease>>,
 }
 
 impl SupervisorLink {
     /// Starts a supervisor, and waits until its program is ready for the first step.
-    pub(crate) fn start(launch: &Launch, files: FileSystem) -> Result<SupervisorLink, String> {
+    pub(crate) fn start<N: Node>(
+        ctx: &mut Context<'_, N>,
+        launch: &Launch,
+        volumes: &SharedVolumes,
+    ) -> Result<SupervisorLink, String> {
         // The supervisor inherits the core from this thread.
         let core = CoreLease::of_this_thread();
         let (their_reader, writer) = io::pipe().map_err(cannot("create a pipe"))?;
@@ -54,7 +59,8 @@ impl SupervisorLink {
             channel: Channel::new(reader.into(), writer.into()),
             child,
             network: NetworkDevice::default(),
-            disk: DiskDevice::new(files),
+            disk: DiskDevice::new(ctx.file_system()),
+            volumes: VolumeUser::new(ctx, volumes.clone()),
             _core: core,
         };
         if launch.user.is_some() {
@@ -63,19 +69,19 @@ impl SupervisorLink {
         let mut report = link.ask(launch);
         loop {
             match report.map_err(cannot("reach its supervisor"))? {
-                Report::Started(result) => return result.and(Ok(link)),
-                Report::Disk(request, now) => {
-                    let reply = link.disk.volume.answer(request, now);
-                    report = link.ask(&reply);
+                Report::Started(result) => {
+                    link.volumes.notify(ctx);
+                    return result.and(Ok(link));
                 }
-                _ => unreachable!("no program runs before the first step"),
+                query => report = link.answer(query, None),
             }
         }
     }
 
     /// Runs one step, and answers the supervisor's queries meanwhile.
-    pub(crate) fn step(
+    pub(crate) fn step<N: Node>(
         &mut self,
+        ctx: &mut Context<'_, N>,
         input: StepInput,
         mut sockets: Option<&mut Sockets>,
     ) -> Result<StepOutput, String> {
@@ -83,29 +89,43 @@ impl SupervisorLink {
             input,
             sockets: sockets.as_deref().map_or_else(Vec::new, |all| self.network.take_changes(all)),
             syncs: std::mem::take(&mut self.disk.finished_syncs),
+            changes: self.volumes.take_changes(),
         };
         let mut report = self.ask(&start);
         loop {
             match report.map_err(|error| format!("has lost its supervisor: {error}"))? {
-                Report::Started(_) => unreachable!("a supervisor starts once"),
-                Report::Done(output) => return Ok(output),
-                Report::Disk(request, now) => {
-                    let reply = self.disk.volume.answer(request, now);
-                    report = self.ask(&reply);
+                Report::Done(output) => {
+                    self.volumes.notify(ctx);
+                    return Ok(output);
                 }
-                Report::NetworkFile(name, inodes) => {
-                    let inode_of = |handle| inodes.get(&handle).copied().unwrap_or(0);
-                    let text = sockets
-                        .as_deref()
-                        .and_then(|all| self.network.table.proc_file(all, &name, inode_of));
-                    report = self.ask(&text);
-                }
-                Report::Network(query) => {
-                    let sockets = sockets.as_deref_mut().expect("each step has the sockets");
-                    let response = self.network.answer(sockets, query);
-                    report = self.ask(&response);
-                }
+                query => report = self.answer(query, sockets.as_deref_mut()),
             }
+        }
+    }
+
+    /// Answers a query, and returns the supervisor's next message.
+    fn answer(&mut self, query: Report, sockets: Option<&mut Sockets>) -> io::Result<Report> {
+        match query {
+            Report::Disk(request, now) => {
+                let reply = self.volumes.route(&mut self.disk.volume, request, now);
+                self.ask(&reply)
+            }
+            Report::Sharing(query) => {
+                let reply = self.volumes.answer(query);
+                self.ask(&reply)
+            }
+            Report::Network(query) => {
+                let response =
+                    self.network.answer(sockets.expect("each step has the sockets"), query);
+                self.ask(&response)
+            }
+            Report::NetworkFile(name, inodes) => {
+                let inode_of = |handle| inodes.get(&handle).copied().unwrap_or(0);
+                let text =
+                    sockets.and_then(|all| self.network.table.proc_file(all, &name, inode_of));
+                self.ask(&text)
+            }
+            Report::Started(_) | Report::Done(_) => unreachable!("each ends only its own phase"),
         }
     }
 

@@ -12,6 +12,7 @@
 //! In both:
 //!   channel.rs     the pipes between them
 //!   queries.rs     the messages about sockets and files
+//!   sharing.rs     the messages about shared volumes
 //! In the supervisor:
 //!   serve.rs       its main function
 //!   layout.rs      the fixed paths of the program and its project
@@ -47,6 +48,7 @@ mod process_one;
 mod queries;
 mod sandbox;
 mod serve;
+mod sharing;
 mod spin;
 mod stops;
 mod supervisor;
@@ -55,6 +57,7 @@ mod tracee;
 mod usage;
 mod watchdog;
 
+pub use devices::SharedVolumes;
 pub(crate) use link::SupervisorLink;
 pub(crate) use probes::describe_machine;
 pub use probes::probe_machine;

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::channel::Channel;
 use super::native::kernel;
+use super::sharing::{SharedChange, SharingQuery};
 use crate::wire::{StepInput, StepOutput};
 
 /// The node's message that starts a step.
@@ -23,6 +24,7 @@ pub(super) struct StepStart {
     /// The sockets that have had an event since the last step.
     pub(super) sockets: Vec<SocketStatus>,
     pub(super) syncs: Vec<FinishedSync>,
+    pub(super) changes: Vec<SharedChange>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -37,6 +39,7 @@ pub(super) struct FinishedSync {
 pub(super) enum Report {
     /// A request with its time. The node answers with a [`DiskReply`].
     Disk(DiskRequest, FileTime),
+    Sharing(SharingQuery),
     Network(SocketQuery),
     /// A name in `/proc/net`, and the inode of each socket. The node answers with any text.
     NetworkFile(String, BTreeMap<SocketHandle, u64>),

@@ -113,7 +113,7 @@ pub(super) struct Supervisor {
     pub(super) may_close: bool,
     /// Whether a Unix socket has had `FIOASYNC`. The real kernel then sends SIGIO by itself.
     pub(super) has_async_socket: bool,
-    /// Whether this step has written to a simulated socket or to standard output.
+    /// Whether this step has written to a simulated socket, a shared volume or standard output.
     pub(super) has_sent: bool,
     /// The answers of CPUID by leaf and subleaf. The instruction is slow in a virtual machine.
     pub(super) cpuid_answers: BTreeMap<[u32; 2], CpuidResult>,
@@ -214,12 +214,13 @@ impl Supervisor {
 
     /// Runs threads until all of them wait, or until the step is long enough.
     pub(super) fn step(&mut self, start: StepStart) -> StepOutput {
-        let StepStart { mut input, sockets, syncs } = start;
+        let StepStart { mut input, sockets, syncs, changes } = start;
         // The usage of a program grows only during its steps.
         kernel::take_tick();
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
         let started_ns = self.clock.now();
         self.fill_mirror();
+        self.repeat_changes(changes);
         self.streams.add_input(&input.stdin);
         self.on_socket_events(&sockets);
         self.on_finished_syncs(&syncs);
@@ -251,6 +252,7 @@ impl Supervisor {
         }
 
         self.flush_mappings();
+        self.publish_locks();
         self.has_sent = false;
         let mut output = std::mem::take(&mut self.output);
         output.digest = self.digest.value();
@@ -270,6 +272,7 @@ impl Supervisor {
     fn finish_turn(&mut self) {
         if std::mem::take(&mut self.may_close) {
             self.close_unused_sockets();
+            self.publish_closes();
             self.close_removed_files();
         }
         self.collect_file_events();

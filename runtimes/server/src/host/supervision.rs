@@ -62,16 +62,19 @@ impl ServiceHost {
         state.stage = Stage::Restarting { at: RunView::of(ctx).simulated_time() };
     }
 
-    fn start_service(&mut self, ctx: &mut HostContext<'_>, state: &ServiceState) {
+    fn start_service(&mut self, ctx: &mut HostContext<'_>, orchestrator: &Orchestrator) {
+        let state = &orchestrator.services[&self.name];
         // The scenario or a fault may have given this host its own options.
         if let Some(service) = self.params.services_of(state.version).get(&self.name) {
             self.service = service.clone();
         }
         self.watcher = watcher_of(&self.service);
-        let spec =
+        let mut spec =
             self.service.process_spec(&self.params.process, state.deployments).unwrap_or_else(
                 |error| give_up(ctx, UNTESTED, format!("{} cannot start: {error}", self.name)),
             );
+        orchestrator.sharing.apply(spec.container.as_mut().expect("each service has one"));
+        spec.volumes = orchestrator.volumes.clone();
         ctx.note(|| match state.version {
             _ if !state.is_deployed() || state.restarts > 0 => "starts its program".to_owned(),
             Version::Old => format!("{DEPLOYMENT_NOTE}starts the old version"),
@@ -134,6 +137,8 @@ impl ServiceHost {
         orchestrator: &mut Orchestrator,
         reason: ExitReason,
     ) {
+        // A job never runs again, so a later power failure must not lose its results.
+        orchestrator.volumes.sync(ctx.me());
         let RunningContainer { process, started_at, is_signalled, .. } = self.take_container(ctx);
         let (host, now) = (ctx.me(), RunView::of(ctx).simulated_time());
         let headline = match self.service.driver {
@@ -149,6 +154,8 @@ impl ServiceHost {
         if reason.is_crash() && !is_stop_signal && !self.service.driver {
             Runtime::of(ctx).violate(NO_CRASHES, message.clone());
         }
+        // Another service may wait for one of its locks.
+        orchestrator.has_news = true;
         if self.is_stopping {
             ctx.ready_to_stop();
         }
@@ -344,6 +351,7 @@ impl ServiceHost {
         if now >= orchestrator.services[&self.name].written_back_at + WRITEBACK_PERIOD {
             orchestrator.update(&self.name).written_back_at = now;
             self.writeback = Some(ctx.start_sync());
+            orchestrator.volumes.sync(ctx.me());
         }
     }
 
@@ -378,7 +386,8 @@ impl ServiceHost {
         orchestrator.is_disturbed |= RunView::of(ctx).has_had_faults();
         let is_idle = self.container.is_none() && !self.is_stopping;
         if is_idle && orchestrator.may_start(&self.name, now) {
-            self.start_service(ctx, orchestrator.on_start(&self.name));
+            orchestrator.on_start(&self.name);
+            self.start_service(ctx, orchestrator);
         }
         if orchestrator.services[&self.name].stage == Stage::Running {
             self.watch_container(ctx, orchestrator);

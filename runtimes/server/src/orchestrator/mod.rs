@@ -10,12 +10,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
+use seedbed_process::SharedVolumes;
 use seedbed_sim::Rng;
 
 use self::rollout::{Rollout, RolloutStep};
 use self::service::{STABLE_UPTIME, ServiceState, Stage};
 use self::test_commands::{TestCommand, TestPlan};
-use crate::params::{ApplicationParams, Dependency, ServiceParams, Version, is_job};
+use crate::params::{ApplicationParams, Dependency, ServiceParams, Sharing, Version, is_job};
 
 /// The default of `setup_wait` with test commands, whose conventions include the report.
 const SETUP_WAIT: Nanos = Nanos::from_secs(30);
@@ -48,6 +49,8 @@ pub(crate) enum Phase {
 pub(crate) struct Orchestrator {
     pub(crate) params: ApplicationParams,
     pub(crate) services: BTreeMap<String, ServiceState>,
+    pub(crate) sharing: Sharing,
+    pub(crate) volumes: SharedVolumes,
     pub(crate) tests: TestPlan,
     pub(crate) rollout: Rollout,
     /// Whether a driver or a workload was still active when the upgrade ended.
@@ -81,6 +84,8 @@ impl Orchestrator {
         Orchestrator {
             params: params.clone(),
             services,
+            sharing: Sharing::of(params),
+            volumes: SharedVolumes::default(),
             tests: TestPlan::new(rng),
             rollout: Rollout::default(),
             is_upgrade_tested: false,
@@ -133,7 +138,7 @@ impl Orchestrator {
     }
 
     /// Records that the program of a service starts.
-    pub(crate) fn on_start(&mut self, name: &str) -> &ServiceState {
+    pub(crate) fn on_start(&mut self, name: &str) {
         let is_unchecked = !self.has_tests() && self.service(name).healthcheck.is_none();
         let is_peer_down = self.rollout.awaited.as_ref().is_some_and(|other| other != name);
         let state = self.update(name);
@@ -142,7 +147,6 @@ impl Orchestrator {
             state.watch_time = state.watch_time.max(UNCHECKED_WATCH_TIME);
         }
         state.stage = Stage::Running;
-        state
     }
 
     fn has_tests(&self) -> bool {

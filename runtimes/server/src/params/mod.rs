@@ -5,6 +5,7 @@ mod check_templates;
 mod client;
 mod files;
 mod service;
+mod sharing;
 
 use std::collections::BTreeMap;
 
@@ -22,6 +23,7 @@ pub use self::files::find_test_commands;
 pub(crate) use self::service::{
     Dependency, HealthCheck, RestartPolicy, ServiceParams, Services, is_awaited, is_job,
 };
+pub(crate) use self::sharing::Sharing;
 
 options! {
     /// The options of `application`. Set either `services`, or `command` and its like.

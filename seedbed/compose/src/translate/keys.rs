@@ -210,6 +210,8 @@ pub(super) struct Diagnostics {
     pub ignorable: Vec<String>,
     /// The keys of `ignorable` that the files have.
     pub ignored: BTreeSet<String>,
+    /// The causes of the errors from [`Diagnostics::reject`].
+    pub rejected: BTreeSet<String>,
 }
 
 impl Diagnostics {
@@ -230,7 +232,8 @@ impl Diagnostics {
     }
 
     pub fn reject(&mut self, node: &Node, key: &str, reason: &str) {
-        if !self.ignores(key) {
+        // One `--ignore` covers all uses of a key, so one error is enough.
+        if !self.ignores(key) && self.rejected.insert(format!("{key}: {reason}")) {
             let help = format!("if the test does not depend on it, add `--ignore {key}`");
             self.keep::<()>(Err(node.error_with_help(format!("not supported: {reason}"), help)));
         }

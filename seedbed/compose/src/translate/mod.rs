@@ -283,7 +283,7 @@ impl Translator<'_> {
             let message = "a replica of another service has this name; rename one of the services";
             self.found.keep::<()>(Err(pair[1].node.error(message)));
         }
-        mounts::reject_shared(&hosts, self.found);
+
         networks::reject_ambiguous_names(&hosts, self.found);
         for mount in hosts.iter_mut().flat_map(|host| &mut host.params.mounts) {
             mount.hide_imports();
@@ -303,7 +303,7 @@ impl Translator<'_> {
         let limit = node.get("mem_limit").or(node.get("deploy.resources.limits.memory"));
         let limit = limit.filter(|_| !self.found.ignores("mem_limit"));
         let memory = limit.map(Node::size).transpose()?.filter(|size| size.0 > 0);
-        let Some(root) = self.roots.find(name, node)? else { return Ok(Vec::new()) };
+        let root = self.roots.find(name, node)?;
         let params = Service::read(node, root, mounts, depends_on)?;
         let (count, bytes) =
             (self.replicas[name].len(), node.imports().revealed_len(&params.to_json().to_string()));

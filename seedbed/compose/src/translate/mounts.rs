@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::format::imports::ImportOrigin;
 use serde::Serialize;
 
-use super::Host;
 use super::keys::{self, Diagnostics};
 use crate::read::{Node, Result, definition};
 use crate::secrets::value_of_file;
@@ -181,41 +180,5 @@ impl Mount {
         ["/dev", "/proc", "/sys"].iter().any(|folder| path.starts_with(folder))
             || path.ends_with("docker.sock")
             || (path.exists() && !path.is_file() && !path.is_dir())
-    }
-
-    /// Whether Docker would show a write through one of the mounts in the other.
-    fn shares_writes_with(&self, other: &Mount) -> bool {
-        if self.is_read_only && other.is_read_only {
-            return false;
-        }
-        match (&self.source, &other.source) {
-            (Some(MountSource::Volume(one)), Some(MountSource::Volume(other))) => one == other,
-            (Some(MountSource::Bind(inner)), Some(MountSource::Bind(outer))) => {
-                let [inner, outer] = [inner, outer]
-                    .map(|path| path_clean::clean(std::path::absolute(path).unwrap_or_default()));
-                inner.starts_with(outer)
-            }
-            _ => false,
-        }
-    }
-}
-
-/// Each host has its own disk, so services cannot exchange files.
-pub(super) fn reject_shared(hosts: &[Host], found: &mut Diagnostics) {
-    for host in hosts {
-        for mount in &host.params.mounts {
-            let shares = |other: &&Host| {
-                other.name != host.name
-                    && other.params.mounts.iter().any(|theirs| mount.shares_writes_with(theirs))
-            };
-            if let Some(other) = hosts.iter().find(shares) {
-                let reason = format!(
-                    "`{}` mounts these files too, but each service gets its own copy, and does \
-                     not see the other's writes. To share files, add `:ro` to both mounts",
-                    other.name
-                );
-                found.reject(&mount.node, "shared-volumes", &reason);
-            }
-        }
     }
 }

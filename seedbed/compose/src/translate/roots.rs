@@ -73,8 +73,8 @@ impl<'a> RootFinder<'a> {
         RootFinder { project, flags, exports: Vec::new() }
     }
 
-    /// Returns `None` if the service's image has not been exported.
-    pub fn find(&mut self, name: &str, service: &Node) -> Result<Option<Root>> {
+    /// A missing image gets a placeholder, so that all other errors come before its export.
+    pub fn find(&mut self, name: &str, service: &Node) -> Result<Root> {
         let own = service.get("x-seedbed.root");
         if let (None, Some(root)) = (own, &self.flags.root) {
             let typed = Scope {
@@ -83,11 +83,11 @@ impl<'a> RootFinder<'a> {
                 ..Scope::clone(&service.scope)
             };
             let root = Root::open(root, &typed);
-            return root.map(Some).map_err(|error| service.error(format!("--root: {error}")));
+            return root.map_err(|error| service.error(format!("--root: {error}")));
         }
         if let Some(node) = own.or(self.project.tree.get("x-seedbed.root")) {
             let root = Root::open(&node.revealed().text()?, &node.scope);
-            return Ok(Some(root.map_err(|error| node.error(error))?.named_by(node)));
+            return Ok(root.map_err(|error| node.error(error))?.named_by(node));
         }
         let is_built = service.get("build").is_some();
         let mut image = match service.read("image", |image| image.revealed().text())? {
@@ -102,14 +102,16 @@ impl<'a> RootFinder<'a> {
         let file = self.folder().join(image.replace(['/', ':', '@'], "_") + ".tar");
         self.exports.push(Export { service: name.to_owned(), image, is_built, file: file.clone() });
         if !file.exists() {
-            return Ok(None);
+            let program = vec!["unknown".to_owned()];
+            let config = ImageConfig { entrypoint: program, ..ImageConfig::default() };
+            return Ok(Root { name: file.display().to_string(), config });
         }
         let root = Root::of_image(&ImageSource::DockerArchive { file, tag: None }, &service.scope);
         let root = root.map_err(|error| service.error(error))?;
-        Ok(Some(match service.get("image") {
+        Ok(match service.get("image") {
             Some(image) => root.named_by(image),
             None => root,
-        }))
+        })
     }
 
     fn folder(&self) -> PathBuf {

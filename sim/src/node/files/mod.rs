@@ -3,6 +3,7 @@
 mod file;
 mod inodes;
 pub(crate) mod mount;
+mod shared_disk;
 
 use std::fmt;
 use std::path::Path;
@@ -12,6 +13,7 @@ use serde::{Serialize, Serializer};
 pub use self::file::File;
 pub use self::inodes::Inodes;
 use self::mount::Mount;
+pub use self::shared_disk::SharedDisk;
 use crate::disk::{
     CallResult, Contents, DirEntry, DiskError, DiskErrorKind, DiskOperation, DiskResult, InodeId,
     Metadata, OpenFlags,

@@ -2,6 +2,10 @@
 
 mod disk;
 mod network;
+mod shared_volume;
+mod shared_volumes;
 
 pub(super) use disk::DiskDevice;
 pub(super) use network::NetworkDevice;
+pub use shared_volumes::SharedVolumes;
+pub(super) use shared_volumes::VolumeUser;

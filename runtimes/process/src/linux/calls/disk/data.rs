@@ -37,6 +37,7 @@ pub(super) fn real_description(
 pub(super) struct DataFile<'a> {
     descriptor: &'a OwnedFd,
     length: u64,
+    is_shared: bool,
     pub(super) description: FileDescription,
 }
 
@@ -48,7 +49,8 @@ impl Supervisor {
     ) -> nix::Result<DataFile<'a>> {
         let inode = self.inode_on_disk(file)?;
         let description = FileDescription { inode, ..real_description(descriptor, file)? };
-        Ok(DataFile { descriptor, length: file.st_size as u64, description })
+        let is_shared = self.data.shared.devices.contains(&file.st_dev);
+        Ok(DataFile { descriptor, length: file.st_size as u64, is_shared, description })
     }
 
     /// Executes an operation on the simulated disk, and copies its effects to the mirror.
@@ -57,9 +59,10 @@ impl Supervisor {
         file: &DataFile<'_>,
         operation: Operation,
     ) -> nix::Result<DiskReply> {
-        let DataFile { descriptor, length, description } = *file;
+        let DataFile { descriptor, length, is_shared, description } = *file;
         let is_watched = self.stand_ins.watchers().next().is_some();
         let is_change = operation.changes_content();
+        self.has_sent |= is_shared && is_change;
         let reply = self.ask_disk(DiskRequest::File(description, operation));
         // For a watcher, these two calls cause `IN_ACCESS` and `IN_MODIFY`.
         if is_watched && !reply.bytes.is_empty() {

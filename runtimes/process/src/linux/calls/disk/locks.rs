@@ -17,6 +17,7 @@ use super::kind_of;
 use crate::linux::calls::transfer::flags_of;
 use crate::linux::calls::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::{file_tag, kernel};
+use crate::linux::sharing::FileLock;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::{ThreadState, Wait};
 use crate::linux::tracee::{Registers, Tracee};
@@ -31,24 +32,24 @@ struct LockRequest {
     lock: RangeLock,
 }
 
-struct HeldLock {
+pub(super) struct HeldLock {
     /// `None` if the lock belongs to an open file.
     owner: Option<Tracee>,
-    lock: RangeLock,
+    pub(super) lock: FileLock,
 }
 
 impl HeldLock {
     /// Parses a line of `fdinfo` such as `lock: 1: POSIX ADVISORY WRITE 2 00:2f:3 0 EOF`.
     fn parse(line: &str, process: Tracee) -> Option<HeldLock> {
         let fields = Vec::from_iter(line.split_whitespace());
-        let ["lock:", _, family @ ("POSIX" | "OFDLCK"), _, kind, _, _, first, last] = fields[..]
-        else {
+        let ["lock:", _, family, _, kind, _, _, first, last] = fields[..] else {
             return None;
         };
         let kind = if kind == "WRITE" { LockKind::Exclusive } else { LockKind::Shared };
         let bytes = first.parse().ok()?..last.parse().map_or(u64::MAX, |last: u64| last + 1);
         let owner = (family == "POSIX").then_some(process);
-        Some(HeldLock { owner, lock: RangeLock { kind, bytes } })
+        let lock = FileLock { is_flock: family == "FLOCK", range: RangeLock { kind, bytes } };
+        Some(HeldLock { owner, lock })
     }
 
     /// The locks that a process has on a file. `F_GETLK` would show only the first one.
@@ -70,6 +71,7 @@ impl Supervisor {
     /// Handles `flock`. A lock belongs to the open file, so the supervisor can take it.
     pub(super) fn lock_whole_file(&mut self, call: &Call) -> CallResult {
         let file = File::from(self.borrow(call, call.arguments[0])?);
+        self.note_lock(fstat(&file)?);
         let attempt = match call.arguments[1] as i32 {
             libc::LOCK_EX => file.try_lock(),
             libc::LOCK_SH => file.try_lock_shared(),
@@ -109,6 +111,11 @@ impl Supervisor {
     /// Handles `fcntl`.
     pub(super) fn control_file(&mut self, call: &Call) -> CallResult {
         let [number, command, argument, ..] = call.arguments;
+        if let libc::F_SETLK | libc::F_SETLKW | libc::F_OFD_SETLK | libc::F_OFD_SETLKW =
+            command as i32
+        {
+            self.note_lock(self.open_file(call, number)?.status);
+        }
         match command as i32 {
             libc::F_SETLKW | libc::F_OFD_SETLKW => self.wait_for_lock(call),
             libc::F_SETLK | libc::F_OFD_SETLK | libc::F_SETPIPE_SZ => self.pass_with_change(),
@@ -179,10 +186,14 @@ impl Supervisor {
         Some(LockRequest { descriptor, file, lock: lock.ok()? })
     }
 
+    pub(super) fn locks_on(&self, file: &FileStat) -> impl Iterator<Item = HeldLock> {
+        self.processes.keys().flat_map(move |process| HeldLock::all_of(*process, file))
+    }
+
     /// The locks that keep a process from getting its own.
     fn obstacles(&self, process: Tracee, request: &LockRequest) -> Vec<HeldLock> {
-        let all = self.processes.keys().flat_map(|other| HeldLock::all_of(*other, &request.file));
-        all.filter(|held| held.owner != Some(process) && held.lock.excludes(&request.lock))
+        let all = self.locks_on(&request.file).filter(|held| !held.lock.is_flock);
+        all.filter(|held| held.owner != Some(process) && held.lock.range.excludes(&request.lock))
             .collect()
     }
 

@@ -97,6 +97,13 @@ impl Supervisor {
             self.file_result(added)?;
         }
         if flags as i32 & libc::MAP_SHARED != 0 {
+            if description.can_write() {
+                // A futex in the mapping would not wake the other service.
+                let path = || own_path(&descriptor).read_link().unwrap_or_default();
+                self.claim(&file, || {
+                    format!("a writable shared `mmap` of `{}`", path().display())
+                })?;
+            }
             self.data.mappings.share(description, protection as i32 & libc::PROT_WRITE != 0);
         }
         Ok(Outcome::Pass)

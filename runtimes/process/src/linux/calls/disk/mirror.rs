@@ -77,6 +77,11 @@ impl Supervisor {
         self.processes.keys().flat_map(move |process| process.links_to(file))
     }
 
+    /// `access` is `S_IRUSR` or `S_IWUSR`. The mode of a link shows that of its descriptor.
+    pub(super) fn is_open_for(&self, file: [u64; 2], access: u32) -> bool {
+        self.links_to(file).any(|link| lstat(&link).is_ok_and(|link| link.st_mode & access != 0))
+    }
+
     /// Frees the space of the removed files that no process uses any longer.
     pub(in crate::linux) fn close_removed_files(&mut self) {
         for file in std::mem::take(&mut self.data.removed) {

@@ -22,6 +22,7 @@ mod names;
 mod outside;
 mod owners;
 mod random_device;
+mod sharing;
 mod status;
 mod watches;
 mod xattrs;
@@ -46,6 +47,7 @@ use syscalls::Sysno;
 use self::container::ContainerFiles;
 pub(in crate::linux) use self::container::OpenSources;
 pub(super) use self::locate::{Located, canonical_path, resolve_path};
+use self::sharing::SharedFiles;
 pub(super) use self::watches::Watcher;
 use super::transfer::WRITES;
 use super::{Call, CallResult};
@@ -64,6 +66,7 @@ pub(in crate::linux) struct DataFiles {
     /// The device of each mirror. Only a container has several, and a program without a disk none.
     mirror_devices: BTreeSet<u64>,
     pub(super) container: ContainerFiles,
+    shared: SharedFiles,
     /// The devices of all writable mounts, including the mirror.
     writable_devices: BTreeSet<u64>,
     /// The inodes on the simulated disk, by the real device and inode in a mirror.

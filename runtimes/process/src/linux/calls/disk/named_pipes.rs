@@ -1,7 +1,6 @@
 //! An `open` of a named pipe waits for the other end; see fifo(7).
 
-use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt;
+use std::fs::File;
 
 use nix::libc;
 
@@ -24,7 +23,9 @@ impl Supervisor {
         if self.thread(call.thread).call.is_woken {
             return Ok(Outcome::Executed(self.execute(call, None)));
         }
-        let (pipe, access) = (identity_of(&found.look_up()?), flags & libc::O_ACCMODE);
+        let file = found.look_up()?;
+        self.claim(&file, || format!("the named pipe `{}`", found.name.escape_ascii()))?;
+        let (pipe, access) = (identity_of(&file), flags & libc::O_ACCMODE);
         let is_partner = |state: ThreadState| {
             matches!(state, ThreadState::Blocked(Wait::OtherEnd { pipe: own, access: own_access })
                 if own == pipe && own_access != access)
@@ -33,7 +34,8 @@ impl Supervisor {
         let partners = Vec::from_iter(partners.map(|(id, _)| *id));
         if partners.is_empty() {
             let may_wait = flags & (libc::O_NONBLOCK | libc::O_RDWR) == 0;
-            if may_wait && !self.has_other_end(pipe, access) {
+            let other_end = if access == libc::O_RDONLY { libc::S_IWUSR } else { libc::S_IRUSR };
+            if may_wait && !self.is_open_for(pipe, other_end) {
                 return Ok(Outcome::Block(Wait::OtherEnd { pipe, access }));
             }
             return self.pass_with_change();
@@ -49,12 +51,5 @@ impl Supervisor {
         }
         self.epoch += 1;
         Ok(Outcome::Executed(self.execute(call, None)))
-    }
-
-    fn has_other_end(&self, pipe: [u64; 2], access: i32) -> bool {
-        // The mode of a link in `/proc` shows the access of its descriptor.
-        let wanted = if access == libc::O_RDONLY { libc::S_IWUSR } else { libc::S_IRUSR };
-        self.links_to(pipe)
-            .any(|link| fs::symlink_metadata(link).is_ok_and(|link| link.mode() & wanted != 0))
     }
 }

@@ -103,7 +103,19 @@ impl Supervisor {
         self.check_path_call(call, &decoded)?;
         match self.use_paths(call, &decoded, None) {
             Err(Errno::EEXIST) => Err(Errno::EADDRINUSE),
-            result => Ok(result?.unwrap_or(Outcome::Pass)),
+            Err(error) => Err(error),
+            Ok(outcome) => {
+                self.claim_socket(call, path);
+                Ok(outcome.unwrap_or(Outcome::Pass))
+            }
+        }
+    }
+
+    /// Each host has its own Unix sockets, even on a shared volume.
+    pub(in crate::linux::calls) fn claim_socket(&mut self, call: &Call, path: &[u8]) {
+        if let Ok(Located { file: Some(file), .. }) = Located::follow(call, path) {
+            // An error has ended the run.
+            let _ = self.claim(&file, || format!("the Unix socket `{}`", path.escape_ascii()));
         }
     }
 
@@ -196,6 +208,8 @@ impl Supervisor {
         let reply = self.file_result(reply)?;
 
         let result = self.execute(call, without_ids(call));
+        let is_shared = self.data.shared.devices.contains(&located.target.device());
+        self.has_sent |= is_shared && changes;
         if result < 0 {
             // The mirror rejects `O_DIRECT` before Linux 6.6.
             let error = Errno::from_raw(-result as i32);
@@ -216,6 +230,9 @@ impl Supervisor {
             self.close_removed_files();
         } else if reply.file.reported_failures != 0 {
             file_tag::set(&self.borrow(call, result as u64)?, reply.file.reported_failures)?;
+        }
+        if is_shared && opens && result >= 0 && reply.file.can_write() {
+            self.note_writer(fstat(self.borrow(call, result as u64)?)?);
         }
         Ok(Outcome::Executed(result))
     }

@@ -244,6 +244,7 @@ impl Supervisor {
         // An abstract name belongs to the host's network namespace.
         let Some(path) = address.path() else { return Ok(()) };
         let is_own = self.is_own_file(call, path);
+        self.claim_socket(call, path);
         self.check_socket(call, path).map_err(|error| CallError::Errno(error as i32))?;
         if is_own { Ok(()) } else { Err(CallError::Errno(libc::ENOENT)) }
     }

@@ -108,6 +108,11 @@ pub(in crate::linux) struct SocketMirrors {
 }
 
 impl SocketMirrors {
+    /// The real device and inode of each socket.
+    pub(in crate::linux::calls) fn identities(&self) -> Vec<(SocketHandle, [u64; 2])> {
+        self.inodes.iter().map(|(handle, inode)| (*handle, [self.device, *inode])).collect()
+    }
+
     pub(in crate::linux) fn new() -> io::Result<SocketMirrors> {
         // The supervisor needs a descriptor for each socket of all its processes.
         let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;

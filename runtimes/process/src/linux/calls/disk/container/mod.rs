@@ -19,6 +19,7 @@ mod mount_table;
 mod mounts;
 mod paths;
 mod programs;
+mod shared_mounts;
 mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,12 +87,12 @@ impl ContainerFiles {
         Some((source, parts.as_path()))
     }
 
-    fn note_import(&mut self, inode: u64, origin: &Path) {
+    pub(super) fn note_import(&mut self, inode: u64, origin: &Path) {
         self.origins.insert(inode, origin.to_owned());
         self.imported.insert(origin.to_owned());
     }
 }
 
-fn as_path(bytes: &[u8]) -> &Path {
+pub(super) fn as_path(bytes: &[u8]) -> &Path {
     Path::new(OsStr::from_bytes(bytes))
 }

@@ -12,6 +12,7 @@ use nix::mount::{MsFlags, mount};
 use nix::sys::stat::stat;
 use nix::unistd::{chdir, chroot};
 use seedbed_linux::files::{DiskRequest, TreeEntry};
+use seedbed_sim::disk::InstalledInode;
 use seedbed_sim::rng::hash_name;
 
 use super::imports::IfMissing;
@@ -30,18 +31,18 @@ use crate::wire::DATA_FOLDER;
 const SYSTEM_FOLDERS: [&str; 3] = ["proc", "seedbed", "sys"];
 
 /// The real folder with which a layer starts.
-struct LayerSource {
-    source: Source,
+pub(super) struct LayerSource {
+    pub(super) source: Source,
     /// The path of that folder in `source`.
-    path: PathBuf,
+    pub(super) path: PathBuf,
 }
 
-struct TreeBuilder<'a> {
-    supervisor: &'a mut Supervisor,
+pub(super) struct TreeBuilder<'a> {
+    pub(super) supervisor: &'a mut Supervisor,
     /// All names on the disk, beginning with its root.
-    tree: Vec<TreeEntry>,
+    pub(super) tree: Vec<TreeEntry>,
     /// The first mount point of each layer, by its name.
-    layers: BTreeMap<String, PathBuf>,
+    pub(super) layers: BTreeMap<String, PathBuf>,
 }
 
 /// As in Docker, a service loses the changes to its root when it gets another image, or a
@@ -58,7 +59,7 @@ fn name_of_root(container: &Container) -> String {
     }
 }
 
-fn name_of_layer(kind: &str, name: &str) -> String {
+pub(super) fn name_of_layer(kind: &str, name: &str) -> String {
     format!("{kind}-{}", name.replace('%', "%25").replace('/', "%2F"))
 }
 
@@ -147,7 +148,7 @@ impl TreeBuilder<'_> {
     }
 
     /// Creates a path if it is missing, and returns it without links.
-    fn resolve(&mut self, path: &str, rule: IfMissing) -> io::Result<PathBuf> {
+    pub(super) fn resolve(&mut self, path: &str, rule: IfMissing) -> io::Result<PathBuf> {
         let path = Path::new("/").join(path);
         self.supervisor.provide(&path, rule).map_err(|error| match error.kind() {
             io::ErrorKind::ReadOnlyFilesystem => io::Error::other(
@@ -159,7 +160,7 @@ impl TreeBuilder<'_> {
         path.canonicalize()
     }
 
-    fn mount_point(&mut self, target: &str, is_folder: bool) -> io::Result<PathBuf> {
+    pub(super) fn mount_point(&mut self, target: &str, is_folder: bool) -> io::Result<PathBuf> {
         let rule = if is_folder { IfMissing::CreateFolder } else { IfMissing::CreatePlaceholder };
         let path = self.resolve(target, rule)?;
         let is_reserved = ["/proc", "/seedbed"].iter().any(|folder| path.starts_with(folder));
@@ -180,12 +181,16 @@ impl TreeBuilder<'_> {
     }
 
     fn add_mount(&mut self, OpenMount { mount, source }: OpenMount) -> io::Result<()> {
+        if let MountSource::Shared(shared) = &mount.source {
+            return self.mount_shared(&mount.target, shared, source);
+        }
         let original = source.as_ref().and_then(|source| source.find(Path::new("")));
         let is_file = matches!(mount.source, MountSource::Text(_))
             || original.as_ref().is_some_and(|original| original.kind() == libc::S_IFREG);
         let path = self.mount_point(&mount.target, !is_file)?;
         let mut real = None;
         match (&mount.source, source) {
+            (MountSource::Shared(_), _) => unreachable!("handled above"),
             (MountSource::Tmpfs, _) => _ = self.mount_memory(&path)?,
             (MountSource::Text(text), _) => {
                 fs::write(self.spare_path(), text)?;
@@ -227,7 +232,7 @@ impl TreeBuilder<'_> {
 
     /// The files with which a volume at `path` starts: those of the image. This machine's data must
     /// stay out. Only a folder of the project, such as `node_modules`, stands in for an image's.
-    fn source_of_volume(&self, path: &Path) -> Option<LayerSource> {
+    pub(super) fn source_of_volume(&self, path: &Path) -> Option<LayerSource> {
         let source_at = |path: &Path| {
             let origin = self.supervisor.origin_of(identity_of(&stat(path).ok()?))?;
             self.supervisor.data.container.source_of(origin)
@@ -252,7 +257,7 @@ impl TreeBuilder<'_> {
         Ok(device)
     }
 
-    fn mount_layer(
+    pub(super) fn mount_layer(
         &mut self,
         name: &str,
         path: &Path,
@@ -267,7 +272,9 @@ impl TreeBuilder<'_> {
             return Ok(mount(Some(first), path, NONE, MsFlags::MS_BIND, NONE)?);
         }
         if !self.tree.iter().any(|entry| entry.path == name.as_bytes()) {
-            self.create_layer(name, source.as_ref())?;
+            let top = self.top_of(name, source.as_ref())?;
+            let entry = self.supervisor.install(self.tree[0].status.inode, name.as_bytes(), top);
+            self.tree.push(entry);
         }
         self.layers.insert(name.to_owned(), path.to_owned());
         let device = self.mount_memory(path)?;
@@ -283,30 +290,35 @@ impl TreeBuilder<'_> {
         Ok(())
     }
 
-    fn create_layer(&mut self, name: &str, source: Option<&LayerSource>) -> io::Result<()> {
-        let top = match source {
-            Some(LayerSource { source, path }) => {
-                let original = source.find(path).ok_or(Errno::ENOENT)?;
-                self.supervisor.copy_original(source, &Path::new(name).join(path), &original)?
-            }
-            None => self.supervisor.empty_folder(),
+    /// The top folder of a new layer.
+    pub(super) fn top_of(
+        &self,
+        name: &str,
+        source: Option<&LayerSource>,
+    ) -> io::Result<InstalledInode> {
+        let Some(LayerSource { source, path }) = source else {
+            return Ok(self.supervisor.empty_folder());
         };
-        let entry = self.supervisor.install(self.tree[0].status.inode, name.as_bytes(), top);
-        self.tree.push(entry);
-        Ok(())
+        let original = source.find(path).ok_or(Errno::ENOENT)?;
+        self.supervisor.copy_original(source, &Path::new(name).join(path), &original)
     }
 
     /// Mounts a writable copy of a real file, which has a layer of its own.
     fn mount_file(&mut self, name: &str, path: &Path, source: &Source) -> io::Result<()> {
-        let (folder, itself) = (self.spare_path(), Path::new(""));
+        let folder = self.spare_path();
         fs::create_dir(&folder)?;
         self.mount_layer(name, &folder, None, false)?;
-        let file = folder.join("file");
+        bind(&self.provide_copy(&folder, source)?, path)
+    }
+
+    /// Returns the only file of a layer, which starts as a copy of `source`.
+    pub(super) fn provide_copy(&mut self, folder: &Path, source: &Source) -> io::Result<PathBuf> {
+        let (file, itself) = (folder.join("file"), Path::new(""));
         if !file.exists() {
             let original = source.find(itself).ok_or(Errno::ENOENT)?;
             self.supervisor.record_original(source, itself, &original);
-            self.supervisor.install_at(&stat(&folder)?, &file, source.copy(itself, &original)?)?;
+            self.supervisor.install_at(&stat(folder)?, &file, source.copy(itself, &original)?)?;
         }
-        bind(&file, path)
+        Ok(file)
     }
 }

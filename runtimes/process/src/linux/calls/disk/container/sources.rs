@@ -15,7 +15,7 @@ use nix::unistd::{AccessFlags, eaccess};
 use seedbed_linux::files::INSTALLED;
 use seedbed_sim::disk::{Attributes, FILE_BYTES_MAX, FileTime, FileTimes, InstalledInode};
 
-use crate::container::{Container, Mount, MountSource, Root};
+use crate::container::{Container, Mount, MountSource, Root, SharedSource};
 use crate::linux::calls::disk::{kind_of, own_path};
 use crate::linux::cannot;
 use crate::linux::layout::{is_compiled_python, is_installed_python};
@@ -77,7 +77,8 @@ impl OpenSources {
         let mut mounts = Vec::new();
         for mount in &container.mounts {
             let source = match &mount.source {
-                MountSource::Bind(path) => {
+                MountSource::Bind(path)
+                | MountSource::Shared(SharedSource { bind: Some(path), .. }) => {
                     open_bind(path).map_err(cannot(&format!("mount `{}`", path.display())))?
                 }
                 _ => None,

@@ -1,0 +1,115 @@
+//! Mounts a shared volume. Its whole mirror is in the data folder, and each mount shows a part.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::stat::stat;
+use seedbed_linux::files::DiskReply;
+
+use super::imports::IfMissing;
+use super::mounts::{LayerSource, TreeBuilder, name_of_layer};
+use super::sources::Source;
+use super::{MountPoint, as_path};
+use crate::container::{Mount, MountSource, SharedSource};
+use crate::linux::queries::Report;
+use crate::linux::sandbox::bind;
+use crate::linux::sharing::SharingQuery;
+use crate::wire::DATA_FOLDER;
+
+impl TreeBuilder<'_> {
+    pub(super) fn mount_shared(
+        &mut self,
+        target: &str,
+        shared: &SharedSource,
+        mut source: Option<Source>,
+    ) -> io::Result<()> {
+        let file = source.take_if(|source| {
+            source.find(Path::new("")).is_some_and(|top| top.kind() == libc::S_IFREG)
+        });
+        let layer = name_of_layer("shared", &shared.name);
+        let folder = Path::new(DATA_FOLDER).join(&layer);
+        if !self.layers.contains_key(&layer) {
+            let source = if shared.bind.is_some() {
+                source.map(|source| LayerSource { source, path: PathBuf::new() })
+            } else {
+                let path = self.mount_point(target, true)?;
+                self.source_of_volume(&path)
+            };
+            self.attach(&layer, &folder, shared, source)?;
+        }
+        let part = match file {
+            Some(file) => self.provide_copy(&folder, &file)?,
+            None => {
+                self.resolve(&folder.join(&shared.part).to_string_lossy(), IfMissing::CreateFolder)?
+            }
+        };
+        let path = self.mount_point(target, part.is_dir())?;
+        bind(&part, &path)?;
+        self.supervisor.data.container.mounts.push(MountPoint { path, real: None });
+        Ok(())
+    }
+
+    fn attach(
+        &mut self,
+        layer: &str,
+        folder: &Path,
+        shared: &SharedSource,
+        mut source: Option<LayerSource>,
+    ) -> io::Result<()> {
+        let mut top = Box::new(self.top_of(layer, source.as_ref())?);
+        // The other services may have other images, so they could not import from this one.
+        let image = source.take_if(|_| shared.bind.is_none());
+        if image.is_some() {
+            top.origin = None;
+        }
+        let (can_fill, shares_power) = (image.is_some(), shared.shares_power);
+        let query = SharingQuery::Mount { layer: layer.to_owned(), top, can_fill, shares_power };
+        let reply: DiskReply = self.supervisor.node.ask(&Report::Sharing(query));
+        let reply = self.supervisor.file_result(reply.checked())?;
+        for (inode, origin) in &reply.origins {
+            self.supervisor.data.container.note_import(*inode, as_path(origin));
+        }
+        self.tree.extend(reply.tree);
+        fs::create_dir(folder)?;
+        self.mount_layer(layer, folder, source, !self.may_write(shared))?;
+        self.supervisor.data.shared.devices.insert(stat(folder)?.st_dev);
+        match image {
+            Some(LayerSource { source, path }) if reply.value == 1 => {
+                self.fill(folder, &source, &path)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether any of the container's mounts of this volume is writable.
+    fn may_write(&self, shared: &SharedSource) -> bool {
+        let is_same = |mount: &&Mount| matches!(&mount.source, MountSource::Shared(other) if other.name == shared.name);
+        let mounts = self.supervisor.launch.container.iter().flat_map(|own| &own.mounts);
+        mounts.filter(is_same).any(|mount| !mount.is_read_only)
+    }
+
+    /// Copies all that a source has below `path`.
+    fn fill(&mut self, folder: &Path, source: &Source, path: &Path) -> io::Result<()> {
+        let original = source.find(path).ok_or(Errno::ENOENT)?;
+        let entries = fs::read_dir(original.path())?.flatten();
+        let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
+        names.sort();
+        for name in names {
+            let (from, to) = (path.join(&name), folder.join(&name));
+            let Some(original) = source.find(&from) else { continue };
+            let origin = Path::new("image").join(&from);
+            let mut copy = self.supervisor.copy_original(source, &origin, &original)?;
+            copy.origin = None;
+            self.supervisor.install_at(&stat(folder)?, &to, copy)?;
+            match original.kind() {
+                libc::S_IFDIR => self.fill(&to, source, &from)?,
+                libc::S_IFREG => self.supervisor.record_original(source, &from, &original),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}

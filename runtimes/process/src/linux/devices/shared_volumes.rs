@@ -1,0 +1,115 @@
+//! The shared volumes of a run, and one program's access to them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use seedbed_linux::errno::CallError;
+use seedbed_linux::files::{DiskReply, DiskRequest, Operation, Volume};
+use seedbed_sim::disk::FileTime;
+use seedbed_sim::runtime::{Runtime, SharedDisk};
+use seedbed_sim::{Context, Node, NodeId};
+
+use super::shared_volume::SharedVolume;
+use crate::linux::sharing::{SharedChange, SharingQuery};
+
+/// The volumes that several hosts mount. Each of their programs needs a clone of the same value.
+#[derive(Clone, Debug, Default)]
+pub struct SharedVolumes(Arc<Mutex<BTreeMap<String, SharedVolume>>>);
+
+impl SharedVolumes {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, SharedVolume>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes all writes durable, on each volume that the running program of this host has mounted.
+    pub fn sync(&self, host: NodeId) {
+        for volume in self.lock().values().filter(|volume| volume.users.contains_key(&host)) {
+            volume.sync();
+        }
+    }
+}
+
+/// Dropping it releases the program's locks.
+#[derive(Debug)]
+pub(in crate::linux) struct VolumeUser {
+    volumes: SharedVolumes,
+    host: NodeId,
+    incarnation: u32,
+    /// The disks of which the kernel has not heard, and whether each shares the host's power.
+    new_disks: Vec<(SharedDisk, bool)>,
+}
+
+impl VolumeUser {
+    pub(in crate::linux) fn new<N: Node>(ctx: &Context<'_, N>, volumes: SharedVolumes) -> Self {
+        VolumeUser {
+            volumes,
+            host: ctx.me(),
+            incarnation: ctx.incarnation(),
+            new_disks: Vec::new(),
+        }
+    }
+
+    /// Passes a request to the shared volume that it concerns, or else to the host's `own` disk.
+    pub(in crate::linux) fn route(
+        &self,
+        own: &mut Volume,
+        request: DiskRequest,
+        now: FileTime,
+    ) -> DiskReply {
+        if let DiskRequest::File(_, Operation::SyncAll { .. }) = request {
+            self.volumes.sync(self.host);
+        }
+        let Some(inode) = request.subject() else { return own.answer(request, now) };
+        match self.volumes.lock().values_mut().find(|volume| volume.disk.has(inode)) {
+            Some(shared) => shared.answer(self.host, request, now),
+            None => own.answer(request, now),
+        }
+    }
+
+    pub(in crate::linux) fn answer(&mut self, query: SharingQuery) -> DiskReply {
+        let mut volumes = self.volumes.lock();
+        let error = match (query, u8::try_from(volumes.len() + 1)) {
+            (SharingQuery::Mount { layer, top, can_fill, shares_power }, Ok(number)) => {
+                let create =
+                    |layer: &String| SharedVolume::new(SharedDisk::new(number), layer, top.clone());
+                let volume = volumes.entry(layer).or_insert_with_key(create);
+                self.new_disks.push((volume.disk.clone(), shares_power));
+                return volume.attach(self.host, self.incarnation, can_fill.then_some(&*top));
+            }
+            (SharingQuery::Mount { .. }, Err(_)) => {
+                Some(CallError::NotSimulated("more than 254 shared volumes".to_owned()))
+            }
+            (SharingQuery::Use(inode, usage), _) => {
+                let volume = volumes.values_mut().find(|volume| volume.disk.has(inode));
+                volume.expect("the inode is shared").on_use(self.host, inode, usage).err()
+            }
+        };
+        DiskReply { error, ..DiskReply::default() }
+    }
+
+    pub(in crate::linux) fn take_changes(&self) -> Vec<SharedChange> {
+        let mut volumes = self.volumes.lock();
+        let own = volumes.values_mut().filter_map(|volume| volume.users.get_mut(&self.host));
+        own.flat_map(|user| std::mem::take(&mut user.unseen)).collect()
+    }
+
+    /// Tells the kernel of new mounts, and wakes the hosts that have news.
+    pub(in crate::linux) fn notify<N: Node>(&mut self, ctx: &mut Context<'_, N>) {
+        for (disk, shares_power) in self.new_disks.drain(..) {
+            Runtime::of(ctx).share_disk(disk, shares_power);
+        }
+        for (host, user) in self.volumes.lock().values_mut().flat_map(|volume| &mut volume.users) {
+            if std::mem::take(&mut user.must_wake) {
+                Runtime::of(ctx).wake(*host, user.incarnation);
+            }
+        }
+    }
+}
+
+impl Drop for VolumeUser {
+    fn drop(&mut self) {
+        for volume in self.volumes.lock().values_mut() {
+            volume.detach(self.host);
+        }
+    }
+}

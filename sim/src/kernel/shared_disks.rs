@@ -1,0 +1,79 @@
+//! The hosts that share a disk, and so lose power together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::disk::{CrashLoss, CrashModel};
+use crate::kernel::core::Core;
+use crate::kernel::events::InternalEvent;
+use crate::node::files::SharedDisk;
+use crate::util::id::NodeId;
+
+#[derive(Default)]
+pub(super) struct SharedDisks {
+    by_number: BTreeMap<u8, DiskUsers>,
+    /// The hosts that were up when the power of each host failed.
+    outages: BTreeMap<NodeId, Vec<NodeId>>,
+}
+
+struct DiskUsers {
+    disk: SharedDisk,
+    hosts: BTreeSet<NodeId>,
+    shares_power: bool,
+}
+
+impl SharedDisks {
+    pub(super) fn add(&mut self, host: NodeId, disk: SharedDisk, shares_power: bool) {
+        let entry = self.by_number.entry(disk.number);
+        entry
+            .or_insert(DiskUsers { disk, hosts: BTreeSet::new(), shares_power })
+            .hosts
+            .insert(host);
+    }
+
+    fn of(&self, host: NodeId) -> impl Iterator<Item = &DiskUsers> {
+        self.by_number.values().filter(move |users| users.hosts.contains(&host))
+    }
+
+    pub(super) fn has_user(&self, host: NodeId) -> bool {
+        self.of(host).next().is_some()
+    }
+
+    /// The other users may wait for a lock of a host that goes down.
+    pub(super) fn wake_neighbours(&self, core: &mut Core, down: NodeId) {
+        for &host in self.of(down).flat_map(|users| &users.hosts).filter(|host| **host != down) {
+            let incarnation = core.hosts[host.index()].machine.incarnation;
+            core.push_internal(core.now, InternalEvent::WokenByPeer { host, incarnation });
+        }
+    }
+
+    /// Adds the losses of a host's shared disks to `loss`. Returns the hosts that must crash too.
+    pub(super) fn fail_power(
+        &mut self,
+        core: &mut Core,
+        host: NodeId,
+        model: CrashModel,
+        loss: &mut CrashLoss,
+    ) -> BTreeSet<NodeId> {
+        let mut neighbours = BTreeSet::new();
+        let rng = &mut core.hosts[host.index()].machine.streams.device;
+        for users in self.of(host).filter(|users| users.shares_power) {
+            let more = users.disk.fail_power(model, &mut |bound| rng.below(bound));
+            if loss.operations > 0 && more.operations > 0 {
+                loss.description += ", ";
+            }
+            loss.description += &more.description;
+            loss.operations += more.operations;
+            loss.bytes += more.bytes;
+            neighbours.extend(users.hosts.iter().copied().filter(|other| *other != host));
+        }
+        for &other in neighbours.iter().filter(|other| core.hosts[other.index()].is_up) {
+            self.outages.entry(host).or_default().push(other);
+        }
+        neighbours
+    }
+
+    /// The hosts whose power returns with that of `host`.
+    pub(super) fn end_outage(&mut self, host: NodeId) -> Vec<NodeId> {
+        self.outages.remove(&host).unwrap_or_default()
+    }
+}
