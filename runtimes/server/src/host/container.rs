@@ -26,6 +26,8 @@ pub(super) struct RunningContainer {
     pub(super) started_at: Duration,
     /// Whether the program has had its stop signal.
     pub(super) is_signalled: bool,
+    /// Whether it has given an answer other than an error.
+    pub(super) has_answered: bool,
     knows_of_heal: bool,
     last_sync_at: Duration,
     /// After the faults: the time before which the service does not count as up.
@@ -52,6 +54,7 @@ impl RunningContainer {
             health,
             started_at: now,
             is_signalled: false,
+            has_answered: false,
             knows_of_heal: false,
             last_sync_at: now,
             recheck_at: None,

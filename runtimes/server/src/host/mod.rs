@@ -271,7 +271,11 @@ impl ServiceHost {
             client.answer_overheard(ctx);
         }
         if self.orchestrator.is_some() {
-            Runtime::of(ctx).activity().add(&std::mem::take(&mut self.requests.counts));
+            let counts = std::mem::take(&mut self.requests.counts);
+            Runtime::of(ctx).activity().add(&counts);
+            if let Some(container) = &mut self.container {
+                container.has_answered |= counts.answers > counts.errors;
+            }
         }
     }
 }

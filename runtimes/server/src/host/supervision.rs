@@ -139,7 +139,8 @@ impl ServiceHost {
     ) {
         // A job never runs again, so a later power failure must not lose its results.
         orchestrator.volumes.sync(ctx.me());
-        let RunningContainer { process, started_at, is_signalled, .. } = self.take_container(ctx);
+        let RunningContainer { process, started_at, is_signalled, has_answered, .. } =
+            self.take_container(ctx);
         let (host, now) = (ctx.me(), RunView::of(ctx).simulated_time());
         let headline = match self.service.driver {
             true => process.log_tail().describe_test_exit(&reason),
@@ -168,9 +169,8 @@ impl ServiceHost {
         let follows_fault = has_had_faults || orchestrator.services[&self.name].has_lost_peer;
         let circumstance = if has_had_faults { " after a fault" } else { " during the upgrade" };
         count_exit(ctx, &reason, if is_error && follows_fault { circumstance } else { "" });
-        let has_answered = Runtime::of(ctx).activity().answers > 0;
-        let is_own_failure =
-            is_error && !follows_fault && orchestrator.must_work(&self.name, has_answered);
+        orchestrator.update(&self.name).has_worked |= has_answered;
+        let is_own_failure = is_error && !follows_fault && orchestrator.must_work(&self.name);
         let exit = Exit { reason, at: now, uptime: now - started_at, follows_fault, description };
         match orchestrator.update(&self.name).on_exit(&self.service, exit) {
             ExitVerdict::RestartsAfter(_) if is_own_failure => {
@@ -203,7 +203,7 @@ impl ServiceHost {
         if orchestrator.phase >= Phase::Draining {
             container.announce_heal();
         }
-        if orchestrator.phase == Phase::Recovering {
+        if orchestrator.phase >= Phase::Recovering {
             container.recheck(orchestrator.recovery_check_at(), &orchestrator.services[name]);
         }
         container.check_health(ctx);
@@ -213,8 +213,10 @@ impl ServiceHost {
             orchestrator.update(name).listener = Some(version);
         }
         let is_healthy = container.health.as_ref().is_some_and(HealthMonitor::has_passed);
-        if is_healthy && !orchestrator.services[name].has_been_healthy {
+        let ServiceState { has_been_healthy, has_worked, .. } = orchestrator.services[name];
+        if is_healthy && !(has_been_healthy && has_worked) {
             orchestrator.update(name).has_been_healthy = true;
+            orchestrator.update(name).has_worked = true;
         }
 
         let state = &orchestrator.services[name];
@@ -224,6 +226,7 @@ impl ServiceHost {
         if works && self.is_ready && !state.is_up && !state.is_job && !self.is_stopping {
             ctx.note(|| if is_healthy { "is healthy" } else { "is up" }.to_owned());
             orchestrator.update(name).is_up = true;
+            orchestrator.update(name).first_up_at.get_or_insert(RunView::of(ctx).simulated_time());
             if orchestrator.phase == Phase::Starting && self.client.is_some() {
                 ctx.set_timer(HostTimer::Diagnosis, CLIENT_PATIENCE);
             }
@@ -295,7 +298,8 @@ impl ServiceHost {
         let (recovery, driver_timeout) = (params.recovery(), params.driver_timeout);
         let problem = self.why_down(state, now) + self.version_note(orchestrator);
         let is_restarting = state.restarts > 0 && self.recent_exit(state, now).is_some();
-        if is_restarting && !orchestrator.is_disturbed {
+        if is_restarting && !orchestrator.is_disturbed && !orchestrator.deserves_attempt(&self.name)
+        {
             let mut message = format!("{host} does not work even without faults: {problem}");
             if state.may_be_job() {
                 message += &format!("\n{JOB_HELP}");

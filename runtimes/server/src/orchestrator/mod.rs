@@ -104,12 +104,16 @@ impl Orchestrator {
     }
 
     /// Whether a service has shown that it works, and no longer waits for a dependency.
-    pub(crate) fn must_work(&self, name: &str, has_answered: bool) -> bool {
+    pub(crate) fn must_work(&self, name: &str) -> bool {
         let state = &self.services[name];
         let is_waiting = self.phase == Phase::Starting && self.has_excuse(name);
-        // The health of its previous version says nothing about this one.
-        let is_new = self.rollout.awaited.as_deref() == Some(name);
-        (state.has_been_healthy || has_answered) && !state.is_job && !is_waiting && !is_new
+        state.has_worked && !state.is_job && !is_waiting
+    }
+
+    /// Whether a service has had no attempt since another one first came up.
+    pub(crate) fn deserves_attempt(&self, name: &str) -> bool {
+        let exited_at = self.services[name].last_exit.as_ref().map(|exit| exit.at);
+        self.services.iter().any(|(other, state)| other != name && state.first_up_at > exited_at)
     }
 
     /// Returns the state of a service for a change, of which all hosts then hear.
@@ -200,14 +204,12 @@ impl Orchestrator {
     /// A service for which the phase waits.
     pub(crate) fn awaited_service(&self) -> Option<&str> {
         let with_task = self.tests.tasks.values().next().map(|task| task.command.service.as_str());
+        let is_down = |name: &&str| !self.service(name).driver && !self.services[*name].is_up;
+        let down = || self.unfinished().filter(is_down).min_by_key(|name| self.has_excuse(name));
         match self.phase {
-            Phase::Starting | Phase::Recovering => {
-                let down = self
-                    .unfinished()
-                    .filter(|name| !self.service(name).driver && !self.services[*name].is_up);
-                down.min_by_key(|name| self.has_excuse(name))
-            }
-            Phase::Preparing | Phase::Concluding => with_task,
+            Phase::Starting | Phase::Recovering => down(),
+            Phase::Preparing => with_task,
+            Phase::Concluding => with_task.or_else(down),
             Phase::Upgrading => self.rollout.awaited.as_deref(),
             Phase::Draining => self.unfinished_driver().or(with_task),
             Phase::Setup | Phase::Faults | Phase::Complete => None,
@@ -295,9 +297,11 @@ impl Orchestrator {
             // It may be a test or a job that the file has not marked, and that fails later.
             let service = &self.params.services_of(state.version)[name];
             let is_server = state.has_listened() || service.healthcheck.is_some();
-            let may_end = service.may_be_job() && !is_server && service.test_commands.is_empty();
-            if may_end && !self.is_disturbed {
-                state.watch_time = state.watch_time.max(self.params.driver_timeout.duration());
+            let may_end = service.may_be_job() && service.test_commands.is_empty();
+            if !is_server && !self.is_disturbed {
+                let time =
+                    if may_end { self.params.driver_timeout.duration() } else { STABLE_UPTIME };
+                state.watch_time = state.watch_time.max(time);
             }
         }
     }

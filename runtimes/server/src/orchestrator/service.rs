@@ -45,6 +45,12 @@ pub(crate) struct ServiceState {
     /// Whether it works, as far as its health check or its sockets show.
     pub(crate) is_up: bool,
     pub(crate) has_been_healthy: bool,
+    /// Whether this deployment has been healthy, or has given an answer other than an error.
+    pub(crate) has_worked: bool,
+    /// The time at which it was first up.
+    pub(crate) first_up_at: Option<Duration>,
+    /// Whether an error without a fault has followed an exit with 0.
+    has_relapsed: bool,
     /// The version that has last listened on a port.
     pub(crate) listener: Option<Version>,
     /// Whether the options say that it is a job. It is then up only after an exit with 0.
@@ -112,6 +118,7 @@ impl ServiceState {
             deployments: self.deployments + 1,
             is_job,
             is_up: false,
+            has_worked: false,
             restarts: 0,
             restart_delay: Duration::ZERO,
             last_exit: None,
@@ -129,7 +136,7 @@ impl ServiceState {
     pub(crate) fn required_uptime(&self) -> Duration {
         match &self.last_exit {
             // Some workers exit at intervals by design, to free their memory.
-            Some(exit) if exit.reason == ExitReason::Code(0) => STABLE_UPTIME,
+            Some(exit) if exit.reason == ExitReason::Code(0) && !self.has_relapsed => STABLE_UPTIME,
             _ => self.watch_time,
         }
     }
@@ -137,7 +144,8 @@ impl ServiceState {
     pub(crate) fn on_exit(&mut self, params: &ServiceParams, exit: Exit) -> ExitVerdict {
         let is_success = exit.reason == ExitReason::Code(0);
         let Exit { at, uptime, follows_fault, .. } = exit;
-        self.last_exit = Some(exit);
+        let previous = self.last_exit.replace(exit).map(|previous| previous.reason);
+        self.has_relapsed |= !is_success && !follows_fault && previous == Some(ExitReason::Code(0));
         // Few files mark their jobs. A health check suggests a server that has failed to start.
         let is_routine = self.has_completed || (!follows_fault && params.healthcheck.is_none());
         let acts_as_job = self.may_be_job() && is_routine && params.may_be_job();
