@@ -31,7 +31,10 @@ impl WatchedFiles {
     /// Notes the files below `roots`, except those in the folder for results.
     pub fn new(roots: Vec<PathBuf>, results: &Path) -> WatchedFiles {
         let outputs = [results, Path::new("/dev/stdout"), Path::new("/dev/stderr")];
-        let outputs = outputs.into_iter().flat_map(fs::canonicalize).collect();
+        let real_roots = Vec::from_iter(roots.iter().flat_map(fs::canonicalize));
+        // A folder for results such as `.` must not hide the inputs in it.
+        let is_in_root = |output: &PathBuf| real_roots.iter().any(|root| output.starts_with(root));
+        let outputs = outputs.into_iter().flat_map(fs::canonicalize).filter(is_in_root).collect();
         let mut watched = WatchedFiles { roots, outputs, versions: BTreeMap::new() };
         watched.versions = watched.read_versions();
         watched
@@ -40,7 +43,13 @@ impl WatchedFiles {
     fn read_versions(&self) -> BTreeMap<PathBuf, FileVersion> {
         let entries = self.roots.iter().flat_map(|root| walk(root)).flatten();
         let version_of = |entry: DirEntry| {
-            let metadata = entry.metadata().ok().filter(|metadata| !metadata.is_dir())?;
+            // A mount follows its source, if that is a link.
+            let metadata = if entry.depth() == 0 {
+                entry.path().metadata().ok()
+            } else {
+                entry.metadata().ok()
+            };
+            let metadata = metadata.filter(|metadata| !metadata.is_dir())?;
             Some((entry.into_path(), (metadata.len(), change_time(&metadata))))
         };
         entries.filter_map(version_of).collect()

@@ -1,5 +1,6 @@
 //! The values that come from outside the Compose files. Texts have references in their place.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_scenarios::format::imports::{ImportOrigin, REFERENCE_START, name_of, reference_to};
@@ -9,7 +10,9 @@ use serde_json::Value;
 const WORDS_MAX: usize = 16;
 /// Each import costs a slow hash.
 pub(crate) const IMPORTS_MAX: usize = 500;
-const NAME_CHARS_MAX: usize = 200;
+pub(super) const NAME_CHARS_MAX: usize = 200;
+/// A literal text can imitate a reference, so the budget does not see all uses of a value.
+const REVEALED_BYTES_MAX: usize = 256 << 20;
 /// A longer path or command gets no references back.
 const HIDDEN_BYTES_MAX: usize = 4096;
 
@@ -28,6 +31,7 @@ pub(crate) struct ImportTable {
     pub exposed: BTreeSet<String>,
     /// For a variable of a file: the references to the variables of the shell that it is made of.
     pub ingredients: BTreeMap<String, BTreeSet<String>>,
+    revealed_bytes: Cell<usize>,
 }
 
 impl ImportTable {
@@ -80,8 +84,17 @@ impl ImportTable {
         text.len() + self.references(text).map(|(_, value)| value.len()).sum::<usize>()
     }
 
+    /// Whether [`ImportTable::reveal`] has given up. The caller then rejects the project.
+    pub fn is_exhausted(&self) -> bool {
+        self.revealed_bytes.get() > REVEALED_BYTES_MAX
+    }
+
     /// Replaces each reference with its value.
     pub fn reveal(&self, text: &str) -> String {
+        self.revealed_bytes.set(self.revealed_bytes.get() + self.revealed_len(text));
+        if self.is_exhausted() {
+            return text.to_owned();
+        }
         let mut parts = text.split(REFERENCE_START);
         let mut revealed = parts.next().unwrap_or_default().to_owned();
         for part in parts {
@@ -129,7 +142,8 @@ impl ImportTable {
                 }
                 _ => hidden.clone(),
             };
-            if attempt != hidden && self.reveal(&attempt) == derived {
+            let uses = |text: &str| text.matches(&reference_to(&key)).count();
+            if uses(&attempt) >= uses(template) && self.reveal(&attempt) == derived {
                 hidden = attempt;
             } else {
                 self.exposed.insert(key);

@@ -264,6 +264,7 @@ impl Node {
     /// The string with its imported values. They need `--store-env` if they reach the scenario.
     pub fn text(&self) -> Result<String> {
         let (template, mut imports) = (self.template()?, self.imports());
+        self.spend(Resource::Bytes, imports.revealed_len(&template))?;
         imports.expose(&template);
         Ok(imports.reveal(&template))
     }

@@ -14,7 +14,7 @@ use serde_saphyr::PropertySyntax;
 
 use super::PROJECT_NAME;
 use super::budget::{Budget, Resource};
-use super::imports::ImportTable;
+use super::imports::{ImportTable, NAME_CHARS_MAX};
 use super::node::Result;
 use super::yaml::message_of;
 
@@ -163,7 +163,7 @@ impl Variables {
         let separator = line.find(['=', ':']);
         let name = line[..separator.unwrap_or(line.len())].trim().to_owned();
         let is_valid = |letter: char| letter.is_alphanumeric() || "_.-[]".contains(letter);
-        if name.is_empty() || !name.chars().all(is_valid) {
+        if name.is_empty() || name.len() > NAME_CHARS_MAX || !name.chars().all(is_valid) {
             return Err("expected `NAME=value`".to_owned());
         }
         let Some(separator) = separator else {
@@ -184,6 +184,12 @@ impl Variables {
         };
         let lookup = |used: &str| {
             self.note_ingredient(&name, used);
+            // The project's name is always stored, and so is each value that goes into it.
+            if let Some(value) = defined.get(used).filter(|_| name == PROJECT_NAME) {
+                let mut imports = self.ledger.imports.borrow_mut();
+                let reference = imports.add(used, value, &self.origin_of(&[]));
+                imports.expose(&reference);
+            }
             self.get(used).or(defined.get(used)).cloned()
         };
         let value = self.substitute(&template, &lookup)?;

@@ -152,6 +152,9 @@ impl Application {
             referenced.contains(key.as_str())
                 || matches!(imported.origin, ImportOrigin::SecretFile(_))
         }));
+        if table.is_exhausted() {
+            return Err(tree.error("the variables expand to too much text; use them less often"));
+        }
         if table.by_key.len() > IMPORTS_MAX {
             return Err(tree.error(format!("the files may use at most {IMPORTS_MAX} variables")));
         }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::service::Service;
 use super::{Application, Host, Replicas};
-use crate::read::{Node, Result};
+use crate::read::{Node, Resource, Result};
 
 /// The selector for all services but drivers and finished jobs.
 pub(super) const RUNNING: &str = "running";
@@ -97,7 +97,7 @@ impl TestPlan {
         let settings = tree.get("x-seedbed").unwrap_or(&no_settings);
         let faults = settings.get("faults").unwrap_or(&no_settings);
         faults.check_keys("during for kinds times select stable lose in optional vary_density")?;
-        check_roles(faults, replicas, hosts)?;
+        check_selectors(faults, replicas, hosts)?;
         let lengths = faults.read("for", |pair| match pair.items() {
             [shortest, longest] => Ok([shortest.duration()?, longest.duration()?]),
             _ => Err(pair.error("expected two durations, such as `[200ms, 3s]`")),
@@ -132,10 +132,11 @@ impl TestPlan {
     }
 }
 
-fn check_roles(faults: &Node, replicas: &Replicas<'_>, hosts: &[Host]) -> Result<()> {
+fn check_selectors(faults: &Node, replicas: &Replicas<'_>, hosts: &[Host]) -> Result<()> {
     let knows_leader = hosts.iter().any(|host| host.node.get("x-seedbed.log.leader").is_some());
     for selector in faults.items_of("select") {
         let name = selector.text().unwrap_or_default();
+        selector.spend(Resource::Nodes, replicas.get(&*name).map_or(0, Vec::len))?;
         let is_role = ["leader", "follower"].contains(&&*name) && !replicas.contains_key(&*name);
         if is_role && !knows_leader {
             return Err(
@@ -232,7 +233,8 @@ impl Application {
             // The workload stops at the heal. It must outlast a short driver, and the upgrade.
             scenario["end"] = match plan.upgrade {
                 Some(_) => {
-                    json!({ "heal_at": Nanos(heal_at.0.saturating_add(UPGRADE_TIME_MAX.0)), "heal_when": UPGRADED, "settle": "0s" })
+                    let latest = Nanos(heal_at.0.saturating_add(UPGRADE_TIME_MAX.0));
+                    json!({ "heal_at": latest, "heal_when": UPGRADED, "settle": "0s" })
                 }
                 None => json!({ "heal_at": heal_at, "settle": "0s" }),
             };
