@@ -23,8 +23,8 @@ const PACKAGES: [Layers; 3] = [
     },
     Layers {
         source: "scenarios/src",
-        folders: &["generate", "load", "failure", "sweep"],
-        shared: &["format", "run", "util", "OutputFile", "OutputFolder"],
+        folders: &["output", "generate", "load", "failure", "sweep"],
+        shared: &["format", "run", "util"],
     },
 ];
 

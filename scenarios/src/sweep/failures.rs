@@ -7,8 +7,8 @@ use std::path::Path;
 use super::plan::{Job, SweepPlan};
 use crate::failure::{Build, Failure, FailureReport};
 use crate::load::{Runner, Unit};
+use crate::output::{OutputFile, OutputFolder};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
-use crate::{OutputFile, OutputFolder};
 
 /// The number of failure files per signature. A protocol without one of them gets one more.
 pub const FAILURES_PER_SIGNATURE: usize = 10;

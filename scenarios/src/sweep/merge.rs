@@ -15,7 +15,7 @@ use super::tally::UnitTally;
 use super::verdict::UnitVerdict;
 use super::workers::SweepState;
 use crate::failure::Failure;
-use crate::{OutputFile, OutputFolder};
+use crate::output::{OutputFile, OutputFolder};
 
 /// The result of a merge.
 #[derive(Debug)]

@@ -23,10 +23,10 @@ use super::turns::Turns;
 use super::unreached::{Unreached, unreached};
 use super::verdict::{UnitVerdict, evaluate};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
-use crate::OutputFolder;
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
 use crate::load::{Convergence, Point, Runner};
+use crate::output::OutputFolder;
 use crate::run::{RunDigest, RunRecord, Warning};
 use crate::util::canonical;
 

@@ -17,9 +17,9 @@ use super::seeds::{RANDOM_MAX, Seeds};
 use crate::failure::Failure;
 use crate::format::open_regular;
 use crate::load::Point;
+use crate::output::{OutputFile, OutputFolder};
 use crate::run::RunRecord;
 use crate::util::canonical::{self, to_json};
-use crate::{OutputFile, OutputFolder};
 
 const RESULTS: &str = "results.jsonl";
 const PART: &str = "results.part.jsonl";

@@ -15,10 +15,10 @@ use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
 use super::turns::Turns;
-use crate::OutputFolder;
 use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport};
 use crate::load::{Criteria, Runner};
+use crate::output::OutputFolder;
 use crate::run::{Interrupt, RunDigest, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::util::threads::STACK_BYTES;
 

@@ -50,6 +50,7 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
         "faults_after",
         "quiet_periods",
         "names",
+        "imports",
     ];
     possible.retain(|key| !absent.contains(&key.as_str()));
     assert_eq!(written, possible);

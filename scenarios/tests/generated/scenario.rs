@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 18] = [
+const FIXED: [&str; 19] = [
     "$schema",
     "$comment",
     "actions",
@@ -48,6 +48,7 @@ const FIXED: [&str; 18] = [
     "about",
     "protocol",
     "inputs",
+    "imports",
     "search",
 ];
 

@@ -181,9 +181,9 @@ fn check_round(host: NodeId, node: &Raft, replies: &mut HighestReplies) -> Invar
 
 /// The latest read of each follower.
 #[derive(Default)]
-struct FollowerReads(HostMap<FollowerRead>);
+struct FollowerReads(HostMap<ObservedRead>);
 
-struct FollowerRead {
+struct ObservedRead {
     id: ReadId,
     /// The index of the leader's configuration when the read began.
     config_index: Option<Index>,
@@ -197,7 +197,7 @@ impl FollowerReads {
     fn begin(&mut self, follower: NodeId, id: ReadId, leader: Option<&Raft>) {
         if self.0.get(follower).is_none_or(|latest| latest.id < id) {
             let config_index = leader.map(|leader| leader.configs().latest_index());
-            self.0.insert(follower, FollowerRead { id, config_index, witnesses: VecSet::new() });
+            self.0.insert(follower, ObservedRead { id, config_index, witnesses: VecSet::new() });
         }
     }
 
