@@ -1,0 +1,121 @@
+//! Services that mount the same files.
+
+use super::*;
+use crate::compose::folder_with;
+
+const CALM: &str = "{kinds: []}";
+const DRIVER: &str = "driver: true";
+
+/// Two services with these scripts work in one volume.
+fn project(faults: &str, role_of_second: &str, scripts: [&str; 2]) -> TestDir {
+    let folder = folder_with(&format!(
+        "x-seedbed: {{faults: {faults}}}
+volumes: {{data: }}
+x-both: &both {{volumes: [data:/data, ./scripts:/scripts:ro], working_dir: /data, init: true}}
+services:
+  a: {{<<: *both, command: bash -e /scripts/a, x-seedbed: {{job: false}}}}
+  b: {{<<: *both, command: bash -e /scripts/b, x-seedbed: {{{role_of_second}}}}}"
+    ));
+    fs::create_dir(folder.path("scripts")).unwrap();
+    for (name, script) in ["a", "b"].into_iter().zip(scripts) {
+        folder.write(&format!("scripts/{name}"), &script.replace("python3", PYTHON));
+    }
+    folder
+}
+
+fn assert_test(folder: &TestDir, seeds: u32, code: i32, words: &[&str]) {
+    assert_says(&folder.run(&format!("test --root host --trust --seeds {seeds}")), code, words);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn each_change_is_visible_at_once_and_wakes_a_watcher() {
+    let writer = ": >log; echo old >gone; sleep 5
+        mkdir new; echo text >new/a; ln new/a new/b; ln -s b new/c; chmod 755 new/a
+        mv new folder; rm gone; echo done >>log; sleep infinity";
+    let reader = "exec 3<gone; read line < <(tail -s 999 -f log)
+        [ $SECONDS -lt 9 ]; [ $(cat folder/c) = text ]; [ -x folder/b ]
+        [ \"$(echo *)\" = 'folder log' ]; [ $(cat <&3) = old ]";
+    assert_test(&project(CALM, DRIVER, [writer, reader]), 2, 0, &["a and b share `data`"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_lock_excludes_the_other_service_and_ends_with_its_holder() {
+    let with_lock = |lock: &str| {
+        let work = |name| format!("{lock} sh -c 'echo {name} >x; sleep .3; grep -q {name} x'");
+        let first = format!("while :; do {}; sleep .1; done", work("a"));
+        let second = format!("for round in 1 2 3 4 5 6 7 8; do {}; sleep .1; done", work("b"));
+        project("{kinds: [crash]}", DRIVER, [&first, &second])
+    };
+    assert_test(&with_lock("flock lock"), 3, 0, &[]);
+    assert_test(&with_lock(""), 1, 100, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn sqlite_loses_no_update_and_its_shared_memory_is_unknown() {
+    let with_journal = |mode: &str| {
+        let program = |rest: &str| {
+            format!(
+                "exec python3 -S <<END
+import sqlite3, time
+db = sqlite3.connect('db', timeout=60, isolation_level=None)
+db.executescript('pragma journal_mode={mode}; create table if not exists t as select 0 n')
+time.sleep(10 - time.time() % 10)
+for _ in range(30): db.execute('update t set n = n + 1')
+{rest}
+END"
+            )
+        };
+        let check = "time.sleep(9); assert db.execute('select n from t').fetchone() == (60,)";
+        project(CALM, DRIVER, [&program("time.sleep(999)"), &program(check)])
+    };
+    assert_test(&with_journal("delete"), 2, 0, &[]);
+    assert_test(&with_journal("wal"), 1, 5, &["db-shm", "another service"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_unix_socket_between_services_is_unknown() {
+    let start = "python3 -Sc \"import socket, time; s = socket.socket(socket.AF_UNIX);";
+    let server = format!("{start} s.bind('s'); s.listen(); time.sleep(999)\"");
+    let client = format!("{start} s.connect('s')\"");
+    assert_test(&project(CALM, DRIVER, [&server, &client]), 1, 5, &["the Unix socket `s`"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn only_a_power_failure_loses_writes_and_it_hits_both() {
+    // Only a restart of the second service can notice the loss.
+    let reader = "if [ -e /seen ]; then grep -q saved file; fi
+        sleep 1; grep -q saved file; : >/seen; sync /seen; sleep infinity";
+    for (model, sync, code) in [("process", "", 0), ("strict", "", 100), ("strict", "sync file", 0)]
+    {
+        let writer = format!(
+            "if [ ! -e /done ]; then echo saved >file; : >/done; sync /done; {sync}
+            fi; sleep infinity"
+        );
+        let faults = format!("{{kinds: [crash], select: [a], lose: {model}}}");
+        assert_test(&project(&faults, "job: false", [&writer, reader]), 1, code, &[]);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_bind_mount_shows_the_writes_to_its_parent() {
+    let folder = folder_with(
+        "x-seedbed: {faults: {kinds: []}}
+services:
+  a: {command: sh -c 'echo new >>/app/static/file; rm /app/static/old', volumes: [./app:/app]}
+  b:
+    command: sh -c 'grep oldnew /www/file && [ ! -e /www/old ] && ! touch /www/file'
+    volumes: [./app/static:/www:ro]
+    x-seedbed: {driver: true}",
+    );
+    fs::create_dir_all(folder.path("app/static")).unwrap();
+    folder.write("app/static/file", "old");
+    folder.write("app/static/old", "");
+    assert_test(&folder, 1, 0, &[]);
+    assert_eq!(fs::read_to_string(folder.path("app/static/file")).unwrap(), "old");
+}

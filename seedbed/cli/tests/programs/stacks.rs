@@ -1,0 +1,83 @@
+//! The parts of a container that common images rely on, and `test -- COMMAND`.
+
+use super::*;
+use crate::compose::{TEST, folder_with};
+
+/// A project whose only service is a driver with this script.
+fn script_in(keys: &str, script: &str) -> TestDir {
+    let folder = folder_with(&format!(
+        "x-seedbed: {{faults: {{kinds: []}}}}
+services:
+  a: {{command: bash -ex /a.sh, volumes: [./a.sh:/a.sh:ro], x-seedbed: {{driver: true}}, {keys}}}"
+    ));
+    folder.write("a.sh", &script.replace("python3", PYTHON));
+    folder
+}
+
+fn assert_test(folder: &TestDir, code: i32, words: &[&str]) {
+    assert_says(&folder.run(&format!("{TEST} --trust")), code, words);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn process_one_ignores_unhandled_signals_and_adopts_orphans() {
+    let script = r#"
+        [ $$ = 1 ] && [ ! -e /proc/2 ] || exit 1
+        sh -c 'kill -TERM 1; kill -KILL 1'
+        orphan=$(sh -c 'sleep 99 >/dev/null & echo $!')
+        grep -q 'PPid:.1$' /proc/$orphan/status
+        kill -TERM -1; sleep 1; [ ! -e /proc/$orphan ]
+        ln -s /run/log /dev/log; [ -c /dev/tty ]; [ -e /.dockerenv ]
+        trap 'exit 7' TERM; kill 1; sleep 9"#;
+    assert_test(&script_in("", script), 100, &["exited with code 7"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn process_one_still_dies_of_a_crash() {
+    for (code, signal) in [("ctypes.string_at(8)", "SIGSEGV"), ("os.abort()", "SIGABRT")] {
+        let script = format!("exec python3 -Sc 'import ctypes, os; {code}'");
+        assert_test(&script_in("", &script), 100, &[signal]);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_init_forwards_signals_and_has_the_log() {
+    let script = "[ $PPID = 1 ]; cat /proc/1/comm >/proc/1/fd/1; kill 1; sleep 9";
+    assert_test(&script_in("init: true", script), 100, &["SIGTERM", "docker-init"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn proc_shows_the_sockets_and_the_limits() {
+    let script = r#"
+        python3 -Sc "import socket, time; s = socket.create_server(('', 80)); time.sleep(9)" &
+        sleep 1; grep -q ' 00000000:0050 00000000:0000 0A' /proc/net/tcp
+        grep -q 'Max open files  *4096' /proc/self/limits
+        [ $(cat /proc/sys/kernel/random/uuid) != $(cat /proc/sys/kernel/random/uuid) ]"#;
+    assert_test(&script_in("", script), 0, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_missing_option_is_named_and_can_become_an_error() {
+    let script = r#"python3 -Sc "from socket import *
+socket().setsockopt(SOL_SOCKET, SO_RCVLOWAT, 9)" 2>&1 | grep 'Protocol not available'"#;
+    let (folder, choice) = (script_in("", script), "params.process.errors.setsockopt=ENOPROTOOPT");
+    assert_test(&folder, 5, &["SO_RCVLOWAT", choice]);
+    let output = folder.run(&format!("{TEST} --trust --set {choice}"));
+    assert_says(&output, 0, &["with ENOPROTOOPT wherever `setsockopt`"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn any_command_runs_in_virtual_time_on_a_copy_of_the_folder() {
+    let folder = ready_folder();
+    folder.write("flaky.sh", "sleep 600; : >made; [ $((SRANDOM % 2)) = 0 ]");
+    assert_says(&folder.run("test --seeds 12 -- bash flaky.sh"), 100, &["seedbed replay"]);
+    assert!(!folder.path("made").exists());
+    assert_says(&folder.run("test --seeds 2 -- sleep 600"), 0, &[]);
+    let busy = "test --seeds 1 --set params.process.call_limit=5000 -- cp /dev/zero /dev/null";
+    assert_says(&folder.run(busy), 5, &["5000 system calls"]);
+}
