@@ -193,7 +193,10 @@ impl ServiceHost {
             return ctx.ready_to_stop();
         }
         if let Some(orchestrator) = &self.orchestrator {
-            orchestrator.borrow_mut().update(&self.name).is_up = false;
+            let mut orchestrator = orchestrator.borrow_mut();
+            let state = orchestrator.update(&self.name);
+            state.is_up = false;
+            state.is_stopping = true;
         }
         self.signal_program(ctx);
         self.step_program(ctx);

@@ -50,6 +50,7 @@ impl ServiceHost {
         self.service = orchestrator.service(name).clone();
         orchestrator.tests.on_service_down(name);
         let state = orchestrator.update(name);
+        state.is_stopping = false;
         state.boot = Some((ctx.me(), ctx.incarnation()));
         if matches!(state.stage, Stage::Waiting | Stage::Completed | Stage::Absent) {
             return;
@@ -155,8 +156,8 @@ impl ServiceHost {
         if reason.is_crash() && !is_stop_signal && !self.service.driver {
             Runtime::of(ctx).violate(NO_CRASHES, message.clone());
         }
-        // Another service may wait for one of its locks.
-        orchestrator.has_news = true;
+        // This also wakes each service that waits for one of its locks.
+        orchestrator.update(&self.name).is_stopping = false;
         if self.is_stopping {
             ctx.ready_to_stop();
         }

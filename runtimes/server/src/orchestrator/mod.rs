@@ -313,7 +313,11 @@ impl Orchestrator {
                 self.is_setup_reported || is_late || self.are_drivers_done()
             }
             Phase::Faults => has_healed || self.rollout.faults_end.is_some_and(|end| end <= now),
-            Phase::Upgrading => has_healed && self.rollout.is_done(),
+            Phase::Upgrading => {
+                // A SIGKILL must not follow the news that the faults have ended.
+                let is_stopping = self.services.values().any(|state| state.is_stopping);
+                has_healed && self.rollout.is_done() && !is_stopping
+            }
             Phase::Complete => false,
             _ => self.awaited_service().is_none(),
         }

@@ -44,6 +44,8 @@ pub(crate) struct ServiceState {
     pub(crate) has_lost_peer: bool,
     /// Whether it works, as far as its health check or its sockets show.
     pub(crate) is_up: bool,
+    /// Whether a fault has sent its stop signal, and the program still runs.
+    pub(crate) is_stopping: bool,
     pub(crate) has_been_healthy: bool,
     /// Whether this deployment has been healthy, or has given an answer other than an error.
     pub(crate) has_worked: bool,
@@ -119,6 +121,8 @@ impl ServiceState {
             is_job,
             is_up: false,
             has_worked: false,
+            // A version that starts late must still meet the old data.
+            watch_time: self.watch_time.max(STABLE_UPTIME),
             restarts: 0,
             restart_delay: Duration::ZERO,
             last_exit: None,
