@@ -83,8 +83,8 @@ pub enum MountSource {
     Bind(PathBuf),
     /// Files that other hosts mount too; see [`SharedVolumes`](crate::SharedVolumes).
     Shared(SharedSource),
-    /// A folder in memory, which is empty at each start.
-    Tmpfs,
+    /// A folder in memory, which is empty at each start. It may have a size in bytes below 1 GiB.
+    Tmpfs(Option<u64>),
     /// A file in memory, which has this text at each start.
     Text(String),
 }

@@ -117,6 +117,11 @@ pub(super) fn mount_tmpfs(target: &Path) -> io::Result<()> {
     Ok(mount(Some("tmpfs"), target, Some("tmpfs"), MsFlags::empty(), options)?)
 }
 
+pub(super) fn shrink_tmpfs(target: &Path, bytes: u64) -> io::Result<()> {
+    let options = format!("size={}", bytes.clamp(1, 1 << 30));
+    Ok(mount(NONE, target, NONE, MsFlags::MS_REMOUNT, Some(options.as_str()))?)
+}
+
 pub(super) fn bind(source: &Path, target: &Path) -> io::Result<()> {
     Ok(mount(Some(source), target, NONE, MsFlags::MS_BIND | MsFlags::MS_REC, NONE)?)
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use seedbed_common::OptionsError;
+use seedbed_common::units::Size;
 use seedbed_format::imports::REFERENCE_START;
 use seedbed_format::programs::MOUNT_PREFIX;
 use seedbed_images::{ImageError, ImageSource, UnpackedImage};
@@ -67,6 +68,8 @@ pub(crate) struct MountParams {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     tmpfs: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<Size>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<String>,
     #[serde(default)]
     read_only: bool,
@@ -77,7 +80,7 @@ impl MountParams {
         let sources = [
             self.volume.clone().map(MountSource::Volume),
             self.bind.clone().map(MountSource::Bind),
-            self.tmpfs.then_some(MountSource::Tmpfs),
+            self.tmpfs.then_some(MountSource::Tmpfs(self.size.map(|size| size.0))),
             self.content.clone().map(MountSource::Text),
         ];
         sources.into_iter().flatten()
@@ -104,6 +107,8 @@ impl ServiceParams {
                 format!("invalid target `{target}`: use an absolute path other than `/`")
             } else if self.mounts[..index].iter().any(|other| other.has_target(target)) {
                 format!("two mounts have the target `{target}`; remove one")
+            } else if mount.size.is_some() && !mount.tmpfs {
+                "only a `tmpfs` can have a `size`".to_owned()
             } else if mount.sources().count() > 1 {
                 "set only one of `volume`, `bind`, `tmpfs` and `content`".to_owned()
             } else {

@@ -81,3 +81,10 @@ fn any_command_runs_in_virtual_time_on_a_copy_of_the_folder() {
     let busy = "test --seeds 1 --set params.process.call_limit=5000 -- cp /dev/zero /dev/null";
     assert_says(&folder.run(busy), 5, &["5000 system calls"]);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_tmpfs_has_its_size() {
+    let script = "head -c 1M /dev/zero >/small/fits; head -c 2M /dev/zero >/small/large";
+    assert_test(&script_in("tmpfs: '/small:size=2M'", script), 100, &["-c 2M", "No space left"]);
+}

@@ -121,7 +121,7 @@ pub(super) const NETWORK: KeyTable = &[
 pub(super) const MOUNT: KeyTable = &[
     ("type source target read_only", Accepted),
     ("consistency bind", ENGINE),
-    ("tmpfs", Rejected("a tmpfs has a fixed size and mode")),
+    ("tmpfs", Nested(&[("size", Accepted), ("mode", Noted("each user can write to a tmpfs"))])),
     (
         "volume",
         Nested(&[
@@ -135,7 +135,7 @@ pub(super) const MOUNT: KeyTable = &[
 pub(super) const VOLUME: KeyTable = &[
     ("name labels", Accepted),
     ("driver", ENGINE),
-    ("external driver_opts", Rejected("each run starts with a new volume; use a bind mount")),
+    ("external driver_opts", Rejected("the volume would lack any data that it has now")),
 ];
 
 /// The definition of a secret or a config.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use seedbed_scenarios::format::Size;
 use seedbed_scenarios::format::imports::ImportOrigin;
 use serde::Serialize;
 
@@ -18,6 +19,8 @@ pub(crate) struct Mount {
     /// `None` for an anonymous volume.
     #[serde(flatten)]
     pub source: Option<MountSource>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<Size>,
     #[serde(rename = "read_only")]
     pub is_read_only: bool,
     #[serde(skip)]
@@ -41,7 +44,7 @@ pub(super) fn read_mounts(service: &Node, tree: &Node, found: &mut Diagnostics) 
         results.push(mount.map(|mount| Mount { node: volume.clone(), ..mount }));
     }
     for tmpfs in service.items_of("tmpfs") {
-        results.push(read_tmpfs(tmpfs, found));
+        results.push(read_tmpfs(tmpfs));
     }
     for (section, folder) in [("secrets", SECRETS_FOLDER), ("configs", "/")] {
         for grant in service.items_of(section) {
@@ -98,16 +101,23 @@ fn read_volume(volume: &Node, tree: &Node, found: &mut Diagnostics) -> Result<Mo
         other => return Err(kind.unknown("type of mount", other, ["bind", "volume", "tmpfs"])),
     };
     let target = absolute("/", &volume.require("target")?.text()?);
-    Ok(Mount { target, source, is_read_only: volume.is_true("read_only")?, node: volume.clone() })
+    let size = volume.read("tmpfs.size", Node::size)?.filter(|size| size.0 > 0);
+    Ok(Mount {
+        target,
+        source,
+        size,
+        is_read_only: volume.is_true("read_only")?,
+        node: volume.clone(),
+    })
 }
 
-fn read_tmpfs(tmpfs: &Node, found: &mut Diagnostics) -> Result<Mount> {
+fn read_tmpfs(tmpfs: &Node) -> Result<Mount> {
     let text = tmpfs.text()?;
     let (target, options) = text.split_once(':').unwrap_or((&text, ""));
-    if options.contains("size=") {
-        found.reject(tmpfs, "tmpfs", "a tmpfs has a fixed size");
-    }
+    let size = options.split(',').find_map(|option| option.strip_prefix("size="));
+    let size = size.map(|size| tmpfs.with_scalar(size).size()).transpose()?;
     Ok(Mount {
+        size: size.filter(|size| size.0 > 0),
         target: absolute("/", target),
         source: Some(MountSource::Tmpfs(true)),
         is_read_only: options.split(',').any(|option| option == "ro"),
@@ -138,7 +148,7 @@ fn read_grant(grant: &Node, file: &Node, folder: &str, found: &mut Diagnostics) 
     };
     let name = grant.get("target").or(grant.get("source")).unwrap_or(grant).text()?;
     let target = absolute(folder, &name);
-    Ok(Mount { target, source: Some(source), is_read_only: true, node: grant.clone() })
+    Ok(Mount { target, source: Some(source), size: None, is_read_only: true, node: grant.clone() })
 }
 
 /// Gives the file an entry in `imports`, so that a failure file has no cheap hash of it.

@@ -191,7 +191,12 @@ impl TreeBuilder<'_> {
         let mut real = None;
         match (&mount.source, source) {
             (MountSource::Shared(_), _) => unreachable!("handled above"),
-            (MountSource::Tmpfs, _) => _ = self.mount_memory(&path)?,
+            (MountSource::Tmpfs(size), _) => {
+                self.mount_memory(&path)?;
+                if let Some(bytes) = size {
+                    sandbox::shrink_tmpfs(&path, *bytes)?;
+                }
+            }
             (MountSource::Text(text), _) => {
                 fs::write(self.spare_path(), text)?;
                 bind(&self.spare_path(), &path)?;
@@ -218,7 +223,9 @@ impl TreeBuilder<'_> {
                 self.mount_layer(&name, &path, source, mount.is_read_only)?;
             }
         }
-        if mount.is_read_only && matches!(mount.source, MountSource::Tmpfs | MountSource::Text(_)) {
+        if mount.is_read_only
+            && matches!(mount.source, MountSource::Tmpfs(_) | MountSource::Text(_))
+        {
             kernel::make_read_only(&path)?;
         }
         self.supervisor.data.container.mounts.push(MountPoint { path, real });
