@@ -1,9 +1,12 @@
 //! The messages between hosts.
 
+mod hidden_values;
+
 use std::borrow::Cow;
 use std::fmt;
 
 use seedbed_describe::{Decoders, describe_raw};
+use seedbed_format::programs::HIDDEN_VALUES;
 use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
 use seedbed_sim::runtime::net::{Payload, SocketKind};
@@ -30,7 +33,13 @@ impl Packet {
         payload: Payload,
         decoders: Option<&mut Decoders>,
     ) -> Packet {
-        let text = decoders.map(|decoders| decoders.describe(kind, &payload, |_| None));
+        let text = decoders.map(|decoders| {
+            let description = decoders.describe(kind, &payload, |_| None);
+            match &hidden_values::find(&payload.bytes, &description)[..] {
+                [] => description,
+                values => format!("{description}{HIDDEN_VALUES}{}", values.join(" ")),
+            }
+        });
         Packet { payload, text }
     }
 }

@@ -9,6 +9,8 @@ pub const PROJECT_PLACEHOLDER: &str = "{{ project }}";
 pub const MOUNT_PREFIX: &str = "mount:";
 /// Begins the note with which a host reports a step of an upgrade.
 pub const DEPLOYMENT_NOTE: &str = "deployment: ";
+/// Follows the description of a packet, and precedes the ids that are encoded or cut off in it.
+pub const HIDDEN_VALUES: &str = " | also has: ";
 /// The folders in the `PATH` of every program.
 pub const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -25,6 +25,8 @@ pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
     text += &section("Deployment:", &deployment_steps(explained));
     if explained.explanation.clue.is_some() {
         text += &section(&wrap(&explained.explanation.how, 2), &first_steps(explained));
+    } else if !explained.explanation.how.is_empty() {
+        text += &format!("\n  {}\n", wrap(explained.explanation.how.trim(), 2));
     }
     text + &section(
         &format!("Last log lines, at most {LINES_PER_HOST} of each host:"),
@@ -49,7 +51,10 @@ fn deployment_steps(ExplainedRun { graph, .. }: &ExplainedRun) -> Vec<String> {
 fn first_steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> Vec<String> {
     // The other steps repeat the message and the faults.
     let mut steps = explanation.steps.iter().filter(|step| {
-        explanation.messages.iter().any(|message| graph.messages[*message].sent == step.event)
+        let has_clue = explanation.clue.as_ref().is_some_and(|clue| step.text.contains(clue));
+        let is_request =
+            explanation.messages.iter().any(|message| graph.messages[*message].sent == step.event);
+        is_request || (has_clue && !step.is_decisive)
     });
     let mut lines = Vec::new();
     for step in steps.by_ref().take(STEPS_MAX) {

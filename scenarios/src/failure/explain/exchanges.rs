@@ -8,6 +8,7 @@ use seedbed_sim::control::OutcomeKind;
 
 use super::graph::{EventGraph, Fate, Operation, Trigger};
 use crate::format::Nanos;
+use crate::format::programs::HIDDEN_VALUES;
 use crate::util::text::abridge;
 
 /// Writes of a client within this time form one request, as the head and the body of HTTP do.
@@ -139,7 +140,8 @@ impl EventGraph {
     /// The texts of several writes as one.
     fn join_texts(&self, messages: &[usize]) -> String {
         let texts = messages.iter().map(|index| self.messages[*index].text.as_str());
-        texts.collect::<Vec<&str>>().join(", ")
+        let shown = texts.filter_map(|text| text.split(HIDDEN_VALUES).next());
+        shown.collect::<Vec<&str>>().join(", ")
     }
 }
 

@@ -38,6 +38,7 @@ mod history;
 mod layers;
 mod liveness;
 mod log;
+mod lost_files;
 mod outline;
 mod phrases;
 mod read;

@@ -4,11 +4,13 @@
 //! such as the id of an order. The steps are then the requests with that value, and the outages
 //! around them.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::exchanges::Exchange;
 use super::graph::{Event, EventGraph, FaultSpan};
 use super::log::outage_phrase;
+use super::lost_files::missed_losses;
 use super::rules::{RECENT_STALL_NS, STALLS_MAX};
 use super::topic::Topic;
 use super::{ExplainedStep, Explanation};
@@ -24,6 +26,8 @@ const MENTIONS_MAX: usize = 100;
 const LAST_REQUESTS: usize = 4;
 /// The most crashes, pauses and returns among the steps.
 const OUTAGES_MAX: usize = 8;
+/// The most log lines among the steps.
+const LOG_LINES_MAX: usize = 4;
 /// The summary names this many faults.
 const FAULTS_MAX: usize = 2;
 /// The search for a clue tries this many values of the message.
@@ -49,10 +53,18 @@ pub(super) fn follow(
     if let Some((clue, chosen)) = found {
         trail.add_requests(&chosen);
         trail.add_transaction_ends(&chosen, &exchanges);
-        let requests = count_of(chosen.len() as u64, "request");
-        trail.explanation.how = format!("The steps follow '{clue}', which is in {requests}.");
+        let topic = Topic::new(&[clue.to_owned()]);
+        let (requests, replies): (Vec<&Exchange<'_>>, Vec<_>) =
+            chosen.iter().partition(|exchange| has(graph, &exchange.requests, &topic));
+        let mut places = count_of(requests.len() as u64, "request");
+        if !replies.is_empty() {
+            places += &format!(" and {}", count_of(replies.len() as u64, "answer"));
+        }
+        trail.explanation.how = format!("The steps follow '{clue}', which is in {places}.");
+        let mut readers = trail.add_log_lines(&topic, lane);
+        readers.extend(replies.iter().map(|reply| graph.messages[reply.requests[0]].from));
         trail.explanation.clue = Some(clue.to_owned());
-        trail.add_nearby_faults();
+        trail.add_nearby_faults(&readers);
     } else {
         let is_own = |exchange: &&Exchange<'_>| {
             let request = &graph.messages[exchange.requests[0]];
@@ -64,6 +76,13 @@ pub(super) fn follow(
     }
     if let Some(lane) = lane {
         trail.add_stalls(lane);
+        for (event, loss) in missed_losses(graph, lane) {
+            let text = format!("the power failure of {} loses the {loss}", graph.actor(event));
+            trail.steps.entry(event).or_default().push(text);
+            let (time, host) = (seconds(graph.events[event].time_ns), &graph.lanes[lane].name);
+            trail.explanation.how +=
+                &format!(" A power failure at {time} lost the {loss}, which {host} then names.");
+        }
     }
     trail.finish(lane)
 }
@@ -84,16 +103,27 @@ fn candidates(message: &str) -> impl Iterator<Item = &str> {
     all.filter(|text| text.len() >= CLUE_CHARS_MIN).take(CANDIDATES_MAX)
 }
 
-/// The requests that have this value. `None` if none has it, or if it is too common to be an id.
+fn has(graph: &EventGraph, messages: &[usize], topic: &Topic) -> bool {
+    messages.iter().any(|message| topic.is_in(&graph.messages[*message].text))
+}
+
+/// The requests that have this value, and the first reply that brings it to each other host. `None`
+/// if nothing has it, or if it is too common to be an id.
 fn mentions<'a>(
     graph: &EventGraph,
     exchanges: &'a [Exchange<'a>],
     clue: &str,
 ) -> Option<Vec<&'a Exchange<'a>>> {
     let topic = Topic::new(&[clue.to_owned()]);
-    let has_clue = |message: &usize| topic.is_in(&graph.messages[*message].text);
-    let found: Vec<&Exchange<'_>> =
-        exchanges.iter().filter(|exchange| exchange.requests.iter().any(has_clue)).collect();
+    let (mut found, mut informed) = (Vec::new(), BTreeSet::new());
+    for exchange in exchanges {
+        let client = graph.messages[exchange.requests[0]].from;
+        let learns = !informed.contains(&client) && has(graph, &exchange.replies, &topic);
+        if learns || has(graph, &exchange.requests, &topic) {
+            informed.insert(client);
+            found.push(exchange);
+        }
+    }
     (1..=REQUESTS_MAX.max(exchanges.len() / 2)).contains(&found.len()).then_some(found)
 }
 
@@ -167,6 +197,26 @@ impl Trail<'_> {
         }
     }
 
+    /// Adds the first log lines with the value, and returns their hosts. The failing host has
+    /// already named it.
+    fn add_log_lines(&mut self, topic: &Topic, failing_lane: Option<usize>) -> BTreeSet<usize> {
+        let (graph, mut lanes) = (self.graph, BTreeSet::new());
+        let events = graph.events.iter().enumerate();
+        let others = events.filter(|(_, event)| Some(event.lane) != failing_lane);
+        let lines = others.filter_map(|(index, event)| {
+            Some((
+                index,
+                event.log.iter().find(|line| !line.is_detail() && topic.is_in(&line.text))?,
+            ))
+        });
+        for (index, line) in lines.take(LOG_LINES_MAX) {
+            let text = format!("{} logs: {}", graph.actor(index), line.text);
+            self.steps.entry(index).or_default().push(text);
+            lanes.insert(graph.events[index].lane);
+        }
+        lanes
+    }
+
     /// Adds the stalls of a host's threads just before the violation. They may explain a race.
     fn add_stalls(&mut self, lane: usize) {
         let (graph, end_ns) = (self.graph, self.explanation.time_ns);
@@ -182,12 +232,14 @@ impl Trail<'_> {
     }
 
     /// Adds the faults during the requests. Of the later ones, only a crash can undo a request.
-    fn add_nearby_faults(&mut self) {
+    /// The `readers` have fetched or logged the value, so they may have had its only copy.
+    fn add_nearby_faults(&mut self, readers: &BTreeSet<usize>) {
         let graph = self.graph;
         let told = self.explanation.messages.iter().map(|index| &graph.messages[*index]);
         let times = told.clone().map(|message| graph.events[message.sent].time_ns);
         let (from_ns, until_ns) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(0));
         let mut receivers: BTreeSet<usize> = told.map(|message| message.to).collect();
+        receivers.extend(readers);
 
         let (mut during, mut crashes) = (Vec::new(), Vec::new());
         for fault in &graph.faults {
@@ -202,6 +254,12 @@ impl Trail<'_> {
             {
                 crashes.push(fault);
             }
+        }
+        for faults in [&mut during, &mut crashes] {
+            faults.sort_by_key(|fault| {
+                let hits_reader = fault.lanes.iter().any(|lane| readers.contains(lane));
+                Reverse(hits_reader && fault.symptom() == Symptom::Crash)
+            });
         }
         self.explanation.how += &list_faults("Faults at that time", &during);
         self.explanation.how += &list_faults("Later", &crashes);

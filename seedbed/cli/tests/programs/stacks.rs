@@ -88,3 +88,16 @@ fn a_tmpfs_has_its_size() {
     let script = "head -c 1M /dev/zero >/small/fits; head -c 2M /dev/zero >/small/large";
     assert_test(&script_in("tmpfs: '/small:size=2M'", script), 100, &["-c 2M", "No space left"]);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn the_report_names_a_lost_file_that_the_service_misses() {
+    let folder = folder_with(
+        "x-seedbed: {faults: {kinds: [crash], lose: strict}}
+services:
+  a:
+    command: sh -ec '[ -e /made ] || { >/made; sync; echo >/a.conf; }; cat /a.conf; sleep 999'
+    x-seedbed: {job: false}",
+    );
+    assert_test(&folder, 100, &["lost the creation of root/a.conf"]);
+}
