@@ -110,6 +110,8 @@ pub fn control_interface(
     [_, request, pointer, ..]: [u64; 6],
 ) -> Option<CallResult> {
     match u64::from(request as u32) {
+        // Hosts find each other without ARP, so its table is empty.
+        libc::SIOCGARP => Some(fail(libc::ENXIO)),
         libc::SIOCGIFCONF => Some(list_addresses(memory, own, pointer)),
         request @ libc::SIOCGIFNAME..=libc::SIOCETHTOOL => {
             Some(describe(memory, own, request, pointer))

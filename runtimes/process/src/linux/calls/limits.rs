@@ -7,6 +7,7 @@
 use nix::errno::Errno;
 use nix::libc::{self, RLIM_INFINITY};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::stat::FileStat;
 use syscalls::Sysno;
 
 use super::{Call, CallResult, SUCCESS};
@@ -55,8 +56,6 @@ const LABELS: [[&str; 2]; 16] = [
     ["realtime timeout", "us"],
 ];
 
-/// A program may not lower these limits. They depend on real time, or concern the simulated disk.
-const NOT_SIMULATED: [Resource; 2] = [Resource::RLIMIT_CPU, Resource::RLIMIT_FSIZE];
 /// The higher hard limits of a container, as in Docker.
 const CONTAINER_LIMITS: [(Resource, u64); 3] = [
     (Resource::RLIMIT_CORE, RLIM_INFINITY),
@@ -184,6 +183,15 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Ends the run if a file of the disk has grown beyond the limit of a process that has it open.
+    pub(super) fn check_file_size(&mut self, file: &FileStat, length: u64) -> nix::Result<()> {
+        let is_exceeded = self.processes.iter().any(|(id, process)| {
+            let limit = process.limits.get(&Resource::RLIMIT_FSIZE);
+            limit.is_some_and(|[soft, _]| length > *soft) && id.has_open(file.st_dev, file.st_ino)
+        });
+        if is_exceeded { Err(self.lack("a write beyond `RLIMIT_FSIZE`")) } else { Ok(()) }
+    }
+
     pub(super) fn limit_call(&mut self, call: &Call) -> Option<CallResult> {
         let [first, second, third, fourth, ..] = call.arguments;
         Some(match call.name {
@@ -226,7 +234,8 @@ impl Supervisor {
             if hard > previous[1] {
                 return Err(Errno::EPERM);
             }
-            if soft < fixed && NOT_SIMULATED.contains(&resource) {
+            // This limit would depend on real time.
+            if soft < fixed && resource == Resource::RLIMIT_CPU {
                 return self.refuse(&format!("setrlimit with {resource:?}"));
             }
             wanted = Some([soft, hard]);

@@ -40,13 +40,14 @@ impl Supervisor {
     pub(super) fn dispatch_or_substitute(&mut self, call: &Call) -> CallResult {
         let known = self.output.refused_calls.len();
         let result = self.dispatch(call);
-        let feature = match self.output.refused_calls.get(known) {
+        let feature = match self.output.refused_calls[known..].last() {
             Some(feature) if result.is_err() && self.output.ending.is_some() => feature.clone(),
             _ => return result,
         };
         let name = call.name.name();
         if let Some(&error) = self.launch.errors.get(name) {
-            self.output.refused_calls[known] = format!("{feature} ({error:?}, as chosen)");
+            self.output.refused_calls.pop();
+            self.output.refused_calls.push(format!("{feature} ({error:?}, as chosen)"));
             self.output.ending = None;
             return Err(Errno::from_raw(error as i32));
         }

@@ -157,7 +157,8 @@ pub(in crate::linux) fn close_others_on_exec() -> nix::Result<()> {
 /// Makes a mount and all mounts below it read-only.
 pub(in crate::linux) fn make_read_only(path: &Path) -> nix::Result<()> {
     let attributes = libc::mount_attr {
-        attr_set: libc::MOUNT_ATTR_RDONLY,
+        // A program with file capabilities would otherwise get random addresses again.
+        attr_set: libc::MOUNT_ATTR_RDONLY | libc::MOUNT_ATTR_NOSUID,
         attr_clr: 0,
         propagation: 0,
         userns_fd: 0,

@@ -36,8 +36,7 @@ pub(super) fn real_description(
 /// A borrowed descriptor of a file on the simulated disk.
 pub(super) struct DataFile<'a> {
     descriptor: &'a OwnedFd,
-    length: u64,
-    is_shared: bool,
+    status: FileStat,
     pub(super) description: FileDescription,
 }
 
@@ -49,8 +48,7 @@ impl Supervisor {
     ) -> nix::Result<DataFile<'a>> {
         let inode = self.inode_on_disk(file)?;
         let description = FileDescription { inode, ..real_description(descriptor, file)? };
-        let is_shared = self.data.shared.devices.contains(&file.st_dev);
-        Ok(DataFile { descriptor, length: file.st_size as u64, is_shared, description })
+        Ok(DataFile { descriptor, status: *file, description })
     }
 
     /// Executes an operation on the simulated disk, and copies its effects to the mirror.
@@ -59,17 +57,21 @@ impl Supervisor {
         file: &DataFile<'_>,
         operation: Operation,
     ) -> nix::Result<DiskReply> {
-        let DataFile { descriptor, length, is_shared, description } = *file;
+        let DataFile { descriptor, status, description } = *file;
         let is_watched = self.stand_ins.watchers().next().is_some();
         let is_change = operation.changes_content();
-        self.has_sent |= is_shared && is_change;
+
         let reply = self.ask_disk(DiskRequest::File(description, operation));
+        if is_change {
+            self.has_sent |= self.data.shared.devices.contains(&status.st_dev);
+            self.check_file_size(&status, reply.length)?;
+        }
         // For a watcher, these two calls cause `IN_ACCESS` and `IN_MODIFY`.
         if is_watched && !reply.bytes.is_empty() {
             let _ = pread(descriptor, &mut [0], 0);
         }
         let must_notify = is_watched && is_change && reply.error.is_none();
-        if description.can_write() && (reply.length != length || must_notify) {
+        if description.can_write() && (reply.length != status.st_size as u64 || must_notify) {
             ftruncate(descriptor, reply.length as i64)?;
         }
         if reply.file.position != description.position {

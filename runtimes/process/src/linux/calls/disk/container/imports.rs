@@ -90,7 +90,10 @@ impl Supervisor {
         let origin = self.origin_at(folder, path).filter(|new| !container.imported.contains(new));
         let Some(origin) = origin else { return Ok(false) };
         let Some((source, inner)) = container.source_of(&origin) else { return Ok(false) };
-        let Some(original) = source.find(inner) else { return Ok(false) };
+        let Some(original) = source.find(inner) else {
+            self.output.refused_calls.extend(source.describe_unreadable(inner));
+            return Ok(false);
+        };
         let source = source.clone();
         if original.kind() == libc::S_IFREG && !source.has_real_passwords(inner) {
             self.record_original(&source, inner, &original);

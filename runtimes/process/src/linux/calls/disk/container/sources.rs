@@ -8,10 +8,10 @@ use std::path::{self, Path, PathBuf};
 use std::rc::Rc;
 
 use nix::errno::Errno;
-use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat2, readlinkat};
+use nix::fcntl::{AtFlags, OFlag, OpenHow, ResolveFlag, open, openat2, readlinkat};
 use nix::libc;
 use nix::sys::stat::{FileStat, Mode, fstat};
-use nix::unistd::{AccessFlags, eaccess};
+use nix::unistd::{AccessFlags, eaccess, faccessat};
 use seedbed_linux::files::INSTALLED;
 use seedbed_sim::disk::{Attributes, FILE_BYTES_MAX, FileTime, FileTimes, InstalledInode};
 
@@ -89,6 +89,10 @@ impl OpenSources {
     }
 }
 
+fn is_in_live_folder(path: &Path) -> bool {
+    LIVE_FOLDERS.iter().any(|folder| path.starts_with(folder))
+}
+
 /// A relative path begins with a dot, so that a footprint does not take it for a name in `PATH`.
 fn explicit(path: &Path) -> PathBuf {
     Path::new(".").join(path).components().collect()
@@ -143,15 +147,25 @@ impl Source {
             openat2(&*self.anchor, path, how.resolve(rules)).ok()?
         };
         let original = Original { status: fstat(&descriptor).ok()?, descriptor };
-        let is_live = self.kind == SourceKind::Host
-            && LIVE_FOLDERS.iter().any(|folder| path.starts_with(folder));
+        let is_live = self.kind == SourceKind::Host && is_in_live_folder(path);
         let is_visible = match original.kind() {
             libc::S_IFREG if self.has_real_passwords(path) => true,
             libc::S_IFREG => !is_live && eaccess(&original.path(), AccessFlags::R_OK).is_ok(),
+            // Each test adds results to this folder, so a run that saw it would not repeat.
+            libc::S_IFDIR if path.ends_with(".seedbed") => false,
             libc::S_IFDIR => !(self.is_of_project(path) && is_compiled_python(path)),
             kind => kind == libc::S_IFLNK,
         };
         is_visible.then_some(original)
+    }
+
+    /// The name for a report, if a file is missing only because the sandbox cannot read it.
+    pub(super) fn describe_unreadable(&self, path: &Path) -> Option<String> {
+        let access = faccessat(&*self.anchor, path, AccessFlags::R_OK, AtFlags::AT_EACCESS);
+        let is_unreadable = self.kind == SourceKind::Host
+            && access == Err(Errno::EACCES)
+            && !is_in_live_folder(path);
+        is_unreadable.then(|| format!("/{}, which only another user can read", path.display()))
     }
 
     /// Only the real root can read this file, but `su` needs it. Its copy has no passwords.
