@@ -33,6 +33,8 @@ pub struct Container {
     pub is_read_only: bool,
     /// Whether the program is process 1. Otherwise an init precedes it, as in `docker run --init`.
     pub is_process_one: bool,
+    /// Whether standard input is `/dev/null`.
+    pub has_null_input: bool,
     /// The mounts, in any order. They may be nested.
     pub mounts: Vec<Mount>,
     /// The working directory, or else `/`. It is created if it is missing.

@@ -26,6 +26,8 @@ use crate::translate::{Application, ProjectFlags, TestPlan, list};
 
 /// The folder for results without `--out`.
 const STORE: &str = ".seedbed";
+const COMMAND_NOTE: &str =
+    "the command sees a copy of this folder at /project, and no variable of your shell";
 const SCENARIO_FILE: &str = "scenario.json";
 const MILLISECOND: u64 = 1_000_000;
 /// The time that a driver gets to report its setup, if it has done so in the trial run.
@@ -84,6 +86,9 @@ impl TestArgs {
         }
         let mut unit = self.load(testbed, &application)?;
         application.notes.extend(describe_sharing(&unit.json["params"]));
+        if !self.project.command.is_empty() {
+            application.notes.push(COMMAND_NOTE.to_owned());
+        }
         for note in &application.notes {
             console.print_stderr(&format!("note: {note}\n"));
         }

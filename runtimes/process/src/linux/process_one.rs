@@ -9,7 +9,7 @@
 //! Its end would kill the supervisor too, so the supervisor reports that end before it happens.
 
 use std::io;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
 
 use nix::libc;
@@ -24,17 +24,6 @@ use super::supervisor::Supervisor;
 use super::tracee::{Stop, Tracee};
 use crate::wire::Ending;
 
-/// Scripts write their log to `/proc/1/fd/1`. The supervisor's real descriptors must stay closed
-/// to them.
-pub(super) fn share_streams_with_init(program: Tracee) -> io::Result<()> {
-    let folder = Path::new("/proc/1/fd");
-    sandbox::mount_tmpfs(folder)?;
-    for stream in ["0", "1", "2"] {
-        symlink(program.proc_file("fd").join(stream), folder.join(stream))?;
-    }
-    Ok(kernel::make_read_only(folder)?)
-}
-
 /// Whether process 1 dies of a signal for which it has no handler.
 pub(super) fn is_fatal(info: &SignalInfo) -> bool {
     use libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
@@ -46,6 +35,18 @@ pub(super) fn is_fatal(info: &SignalInfo) -> bool {
 }
 
 impl Supervisor {
+    /// Scripts write their log to `/proc/1/fd/1`. The supervisor's real descriptors must stay
+    /// closed to them.
+    pub(super) fn create_streams_of_init(&mut self) -> io::Result<()> {
+        let folder = Path::new("/proc/1/fd");
+        sandbox::mount_tmpfs(folder)?;
+        self.files.add_private(folder.metadata()?.dev());
+        symlink("/dev/null", folder.join("0"))?;
+        self.streams.add_log_at(&folder.join("1"))?;
+        symlink("1", folder.join("2"))?;
+        Ok(kernel::make_read_only(folder)?)
+    }
+
     pub(super) fn end_program(&mut self, reason: ExitReason) {
         self.output.ending = Some(Ending::Exit(reason));
     }

@@ -64,6 +64,9 @@ fn open_channel() -> io::Result<Channel> {
 }
 
 fn start(mut launch: Launch, node: NodeChannel) -> Result<Supervisor, String> {
+    if let Some(name) = launch.errors.keys().find(|name| name.parse::<syscalls::Sysno>().is_err()) {
+        return Err(format!("`{name}` in `process.errors` is not the name of a system call"));
+    }
     let mut layout = Layout::arrange(&mut launch)?;
     layout.settings.insert("ulimit".to_owned(), limits::describe_low_limits());
     limits::raise_own_limits().map_err(cannot("raise a limit"))?;

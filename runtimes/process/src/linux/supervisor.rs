@@ -24,7 +24,7 @@ use super::commands::RunningCommand;
 use super::image::ForkSide;
 use super::layout::Layout;
 use super::native::kernel;
-use super::process_one::share_streams_with_init;
+
 use super::queries::{NodeChannel, StepStart};
 use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Tracee, Waiter};
@@ -186,11 +186,14 @@ impl Supervisor {
     }
 
     /// Starts the program inside the sandbox.
-    pub(super) fn start_program(&mut self, stdio: [OwnedFd; 3]) -> Result<(), String> {
+    pub(super) fn start_program(&mut self, mut stdio: [OwnedFd; 3]) -> Result<(), String> {
+        if self.launch.container.as_ref().is_some_and(|container| container.has_null_input) {
+            stdio[0] = std::fs::File::open("/dev/null").map_err(cannot("open /dev/null"))?.into();
+        }
         let side = if self.launch.is_process_one() { ForkSide::Parent } else { ForkSide::Child };
         let first = image::spawn(&self.launch, &self.launch.command, stdio.each_ref(), side)?;
         if !self.launch.is_process_one() {
-            share_streams_with_init(first).map_err(cannot("fill /proc/1/fd"))?;
+            self.create_streams_of_init().map_err(cannot("fill /proc/1/fd"))?;
         }
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
         if self.adopt(first) { Ok(()) } else { Err(self.streams.startup_error()) }

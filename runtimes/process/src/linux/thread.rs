@@ -53,7 +53,7 @@ pub(super) enum Wait {
     /// An `open` of the named pipe with this real device and inode, with another mode of access.
     OtherEnd {
         pipe: [u64; 2],
-        access: i32,
+        flags: i32,
     },
     /// The end of a sync. No signal interrupts it.
     Sync,
@@ -67,7 +67,7 @@ pub(super) struct CallProgress {
     /// Whether the call has its result, so that the real kernel has nothing left to execute.
     pub(super) has_result: bool,
     pub(super) deadline: Option<Deadline>,
-    /// Whether a futex wake-up, or the other end of a named pipe, has chosen this thread.
+    /// Whether a futex wake-up has chosen this thread.
     pub(super) is_woken: bool,
     /// The bytes that the call has transferred so far.
     pub(super) transferred: usize,

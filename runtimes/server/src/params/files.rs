@@ -148,6 +148,7 @@ impl ServiceParams {
             root,
             generation: 0,
             is_process_one: !self.init,
+            has_null_input: !self.stdin_open,
             is_read_only: self.read_only,
             mounts,
             working_dir: self.working_dir.clone(),

@@ -53,6 +53,8 @@ options! {
         /// Whether an init is process 1, which forwards signals and reaps orphans. Otherwise the
         /// program is, and gets only the signals for which it has a handler.
         pub(crate) init: bool = false,
+        /// Whether a read from standard input waits for ever. Otherwise it is at its end.
+        pub(crate) stdin_open: bool = false,
         /// The signal that begins a graceful stop.
         pub(crate) stop_signal: Signal = Signal::TERMINATE,
         /// A program that still runs this long after that signal is killed.

@@ -27,6 +27,8 @@ fn process_one_ignores_unhandled_signals_and_adopts_orphans() {
         orphan=$(sh -c 'sleep 99 >/dev/null & echo $!')
         grep -q 'PPid:.1$' /proc/$orphan/status
         kill -TERM -1; sleep 1; [ ! -e /proc/$orphan ]
+        [ $(echo /proc/[0-9]*) = /proc/1 ]; cat
+        mkfifo p; cat p & sleep 1; mv p q; mkfifo p; echo a >q; wait $!
         ln -s /run/log /dev/log; [ -c /dev/tty ]; [ -e /.dockerenv ]
         trap 'exit 7' TERM; kill 1; sleep 9"#;
     assert_test(&script_in("", script), 100, &["exited with code 7"]);
@@ -44,7 +46,7 @@ fn process_one_still_dies_of_a_crash() {
 #[test]
 #[ignore = "needs python3"]
 fn an_init_forwards_signals_and_has_the_log() {
-    let script = "[ $PPID = 1 ]; cat /proc/1/comm >/proc/1/fd/1; kill 1; sleep 9";
+    let script = "[ $PPID = 1 ]; exec >/f; cat /proc/1/comm >/proc/1/fd/1; kill 1; sleep 9";
     assert_test(&script_in("init: true", script), 100, &["SIGTERM", "docker-init"]);
 }
 

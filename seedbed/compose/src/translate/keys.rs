@@ -60,7 +60,7 @@ pub(super) const SERVICE: KeyTable = &[
     ("deploy", Nested(DEPLOY)),
     ("ports expose", Noted("the services reach all ports of each other, and none is published")),
     ("attach develop logging pull_policy pull_refresh_after platform runtime isolation", ENGINE),
-    ("cgroup cgroup_parent userns_mode tty stdin_open", ENGINE),
+    ("cgroup cgroup_parent userns_mode tty", ENGINE),
     ("cpus cpuset cpu_count cpu_percent cpu_shares cpu_quota cpu_period", CPU),
     ("cpu_rt_period cpu_rt_runtime", CPU),
     (
@@ -68,7 +68,7 @@ pub(super) const SERVICE: KeyTable = &[
         Noted("services do not compete for memory"),
     ),
     ("shm_size", Noted("/dev/shm holds 1 GiB")),
-    ("stop_signal stop_grace_period init", Accepted),
+    ("stop_signal stop_grace_period init stdin_open", Accepted),
     ("dns", ByValue(treat_dns)),
     ("extra_hosts", ByValue(treat_extra_hosts)),
     ("network_mode", ByValue(treat_network_mode)),

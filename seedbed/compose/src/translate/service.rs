@@ -47,6 +47,8 @@ pub(crate) struct Service {
     is_read_only: bool,
     #[serde(rename = "init", skip_serializing_if = "Not::not")]
     has_init: bool,
+    #[serde(rename = "stdin_open", skip_serializing_if = "Not::not")]
+    is_stdin_open: bool,
     #[serde(rename = "driver", skip_serializing_if = "Not::not")]
     pub is_driver: bool,
     #[serde(rename = "job")]
@@ -126,6 +128,7 @@ impl Service {
             has_unlimited_memlock: limit("ulimits.memlock")? > Some(DEFAULT_MEMLOCK_BYTES),
             restart: read_restart(node)?,
             is_read_only: node.is_true("read_only")?,
+            is_stdin_open: node.is_true("stdin_open")? || node.is_true("tty")?,
             has_init: node.is_true("init")?,
             is_driver,
             is_job: node.read("x-seedbed.job", Node::flag)?.or(has_ports.then_some(false)),

@@ -60,7 +60,7 @@ impl FileTable {
         *self.devices.entry(device).or_insert(unused)
     }
 
-    pub(super) fn add_private(&mut self, device: u64) {
+    pub(in crate::linux) fn add_private(&mut self, device: u64) {
         self.private_devices.insert(device);
     }
 

@@ -54,7 +54,7 @@ pub(super) use users::{ID_QUERIES, Users};
 
 use super::native::kernel;
 use super::supervisor::Supervisor;
-use super::thread::{ThreadState, Wait};
+use super::thread::{Thread, ThreadState, Wait};
 use super::tracee::{Registers, Tracee};
 
 /// A trace cuts long lines. With this much of a call's data, the result and the file still fit.
@@ -125,17 +125,12 @@ const SUCCESS: CallResult = Ok(Outcome::Return(0));
 impl Supervisor {
     /// Runs the handler of a thread's call. Returns whether the thread can continue.
     pub(super) fn handle_call(&mut self, id: Tracee) -> bool {
-        let thread = self.thread(id);
-        let (process, registers) = (thread.process, thread.registers);
-        let Registers { rdi, rsi, rdx, r10, r8, r9, orig_rax, .. } = registers;
-        let arguments = [rdi, rsi, rdx, r10, r8, r9];
         self.call_details.clear();
-        let Some(name) = Sysno::new(orig_rax as usize) else {
+        let Some(call) = self.call_of(id) else {
             // The simulated kernel is older than any call that has no name here.
-            skip_call(id, registers, -(Errno::ENOSYS as i64));
+            skip_call(id, self.thread(id).registers, -(Errno::ENOSYS as i64));
             return true;
         };
-        let call = Call { name, arguments, thread: id, process, registers };
 
         let progress = self.thread(id).call;
         let mut result = match progress.sync_result {
@@ -166,6 +161,14 @@ impl Supervisor {
             return false;
         }
         true
+    }
+
+    /// The call at which a thread has stopped. `None` if its number is unknown.
+    fn call_of(&self, thread: Tracee) -> Option<Call> {
+        let Thread { process, registers, .. } = self.threads[&thread];
+        let Registers { rdi, rsi, rdx, r10, r8, r9, orig_rax, .. } = registers;
+        let (name, arguments) = (Sysno::new(orig_rax as usize)?, [rdi, rsi, rdx, r10, r8, r9]);
+        Some(Call { name, arguments, thread, process, registers })
     }
 
     fn dispatch(&mut self, call: &Call) -> CallResult {

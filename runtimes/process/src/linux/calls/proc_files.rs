@@ -78,11 +78,9 @@ impl Supervisor {
         if split_owner(name).is_some_and(|(owner, _)| self.is_invisible(owner)) {
             return Some(Err(Errno::ENOENT));
         }
-        if call.name == Sysno::getdents64 && name.is_empty() {
-            return Some(self.list_processes(call));
-        }
+
         if call.name == Sysno::getdents64 {
-            return Some(self.list_in_proc(call));
+            return Some(self.list_in_proc(call, name.is_empty()));
         }
         let open_flags = match call.name {
             Sysno::open => Some(call.arguments[1] as i32),
@@ -105,21 +103,10 @@ impl Supervisor {
         self.launch.is_process_one() && process == Tracee::supervisor()
     }
 
-    /// Lists `/proc` itself. Its other names depend on the real kernel.
-    fn list_processes(&mut self, call: &Call) -> CallResult {
-        let entries = fs::read_dir("/proc").map_err(|_| Errno::EIO)?.flatten();
-        let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
-        names.retain(|name| {
-            let owner = name.to_str().and_then(split_owner);
-            name == "self" || owner.is_some_and(|(owner, _)| !self.is_invisible(owner))
-        });
-        self.list_names(call, Path::new("/proc"), names)
-    }
-
     /// The real files would show the command line and the variables of seedbed.
     fn entry_of_init(&self, name: &str) -> ProcEntry {
         let text = match name {
-            "" | "fd" | "task" => return ProcEntry::Real,
+            "" | "fd" | "fd/1" | "task" => return ProcEntry::Real,
             "cmdline" => Some(format!("/sbin/{INIT}\0")),
             "environ" => Some(
                 self.launch
@@ -136,22 +123,37 @@ impl Supervisor {
     }
 
     /// The real inode numbers come from a counter that the whole machine shares.
-    fn list_in_proc(&mut self, call: &Call) -> CallResult {
-        const LENGTH: u64 = std::mem::offset_of!(libc::dirent64, d_reclen) as u64;
-
-        let (start, result) = (call.arguments[1], self.execute(call, None));
-        let mut record = start;
-        while record < start + result.max(0) as u64 {
-            call.thread.write_words(record, [1])?;
-            record += u64::from(u16::from_le_bytes(call.thread.read_array(record + LENGTH)?));
+    fn list_in_proc(&mut self, call: &Call, is_top: bool) -> CallResult {
+        const LENGTH: usize = std::mem::offset_of!(libc::dirent64, d_reclen);
+        const NAME: usize = std::mem::offset_of!(libc::dirent64, d_name);
+        let (address, result) = (call.arguments[1], self.execute(call, None));
+        let Ok(length) = usize::try_from(result) else { return Ok(Outcome::Executed(result)) };
+        let (mut real, mut shown) = (&call.thread.read(address, length)?[..], Vec::new());
+        while !real.is_empty() {
+            let (record, rest) =
+                real.split_at(u16::from_le_bytes([real[LENGTH], real[LENGTH + 1]]).into());
+            let is_supervisor =
+                is_top && self.launch.is_process_one() && record[NAME..].starts_with(b"2\0");
+            if !is_supervisor {
+                shown.extend(1_u64.to_le_bytes());
+                shown.extend(&record[size_of::<u64>()..]);
+            }
+            real = rest;
         }
-        Ok(Outcome::Executed(result))
+        let count = shown.len() as i64;
+        shown.resize(length, 0);
+        call.thread.write(address, &shown).and(Ok(Outcome::Return(count)))
     }
 
     fn proc_entry(&mut self, name: &str) -> ProcEntry {
         let text = match split_owner(name) {
             Some((owner, rest)) if owner == Tracee::supervisor() => {
                 return self.entry_of_init(rest);
+            }
+            Some((Tracee::PROCESS_ONE, "children")) => {
+                let real = fs::read_to_string(Tracee::PROCESS_ONE.proc_file("children"))
+                    .unwrap_or_default();
+                Some(real.trim_start_matches("2 ").to_owned())
             }
             Some((_, rest)) if rest.is_empty() || REPEATABLE.contains(&rest) => {
                 return ProcEntry::Real;

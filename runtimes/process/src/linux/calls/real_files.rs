@@ -162,22 +162,12 @@ impl Supervisor {
 
     /// Handles `getdents64`.
     fn list_in_project(&mut self, call: &Call, folder: &Path) -> CallResult {
-        let entries = fs::read_dir(folder).map_err(|_| Errno::ENOTDIR)?.flatten();
-        let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
-        names.retain(|name| !is_compiled_python(Path::new(name)));
-        self.list_names(call, folder, names)
-    }
-
-    /// Answers `getdents64` for a real folder with a choice of its names.
-    pub(super) fn list_names(
-        &mut self,
-        call: &Call,
-        folder: &Path,
-        mut names: Vec<OsString>,
-    ) -> CallResult {
         let [number, address, room, ..] = call.arguments;
         let descriptor = self.borrow(call, number)?;
         let position = lseek(&descriptor, 0, Whence::SeekCur)? as u64;
+        let entries = fs::read_dir(folder).map_err(|_| Errno::ENOTDIR)?.flatten();
+        let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
+        names.retain(|name| !is_compiled_python(Path::new(name)));
         names.extend([".".into(), "..".into()]);
         let listing = Listing::read(position, room as u32 as usize, self.launch.seed, || {
             Ok(names.iter().map(|name| describe_entry(folder, name)).collect())

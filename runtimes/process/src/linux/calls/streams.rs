@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 use std::os::fd::OwnedFd;
+use std::path::Path;
 
-use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::sys::stat::{FileStat, fstat};
-use nix::unistd::{pipe2, read, write};
+use nix::fcntl::{FcntlArg, OFlag, fcntl, open};
+use nix::sys::stat::{FileStat, Mode, fstat};
+use nix::unistd::{mkfifo, pipe2, read, write};
 
 /// One of the two output streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +23,8 @@ pub(in crate::linux) struct StandardStreams {
     backlog: VecDeque<u8>,
     stdout: OutputPipe,
     stderr: OutputPipe,
+    /// A named pipe that counts as standard error.
+    log: Option<OutputPipe>,
 }
 
 /// A pipe that stays empty, because the supervisor takes the data from each write's arguments.
@@ -60,8 +63,18 @@ impl StandardStreams {
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         let (stdout, their_stdout) = OutputPipe::new()?;
         let (stderr, their_stderr) = OutputPipe::new()?;
-        let streams = StandardStreams { stdin, backlog: VecDeque::new(), stdout, stderr };
+        let streams =
+            StandardStreams { stdin, backlog: VecDeque::new(), stdout, stderr, log: None };
         Ok((streams, [their_stdin, their_stdout, their_stderr]))
+    }
+
+    pub(in crate::linux) fn add_log_at(&mut self, path: &Path) -> nix::Result<()> {
+        mkfifo(path, Mode::S_IRUSR | Mode::S_IWUSR)?;
+        // With both ends open, no `open` of a program blocks.
+        let reader = open(path, OFlag::O_RDWR | OFlag::O_CLOEXEC, Mode::empty())?;
+        fcntl(&reader, FcntlArg::F_SETPIPE_SZ(4096))?;
+        self.log = Some(OutputPipe { status: fstat(&reader)?, reader });
+        Ok(())
     }
 
     pub(in crate::linux) fn add_input(&mut self, bytes: &[u8]) {
@@ -83,7 +96,8 @@ impl StandardStreams {
         if self.stdout.is(file) {
             Some(OutputStream::Stdout)
         } else {
-            self.stderr.is(file).then_some(OutputStream::Stderr)
+            let is_log = self.log.as_ref().is_some_and(|log| log.is(file));
+            (is_log || self.stderr.is(file)).then_some(OutputStream::Stderr)
         }
     }
 
