@@ -68,7 +68,12 @@ pub(crate) fn prepare_disk<N: Node>(
     let prepared = result.as_ref().map_err(|problem| {
         // The arguments may have secrets.
         let command = quote_line(&spec.command[0]);
-        format!("cannot start: its setup command `{command}` {problem}")
+        let mut message = format!("cannot start: its setup command `{command}` {problem}");
+        let mut mounts = spec.container.iter().flat_map(|container| &container.mounts);
+        if mounts.any(|mount| matches!(mount.source, MountSource::Shared(_))) {
+            message += "\na setup cannot write to a shared volume; use a job for that";
+        }
+        message
     })?;
     disk.restore(&prepared.files);
     Runtime::of(ctx).add_to_digest(prepared.digest);

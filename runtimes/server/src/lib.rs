@@ -31,7 +31,7 @@ mod templates;
 
 pub use params::find_test_commands;
 pub use protocol::{UPGRADE_TESTED, UPGRADED};
-pub use summary::{describe_application, describe_sharing};
+pub use summary::{describe_application, describe_sharing, spared_volumes};
 
 /// The protocols of this package, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {

@@ -62,3 +62,11 @@ pub fn describe_sharing(params: &Value) -> Vec<String> {
     }
     sentences
 }
+
+/// The names of the shared volumes that no power failure reaches.
+pub fn spared_volumes(params: &Value) -> Vec<String> {
+    let Ok(params) = ApplicationParams::deserialize(params) else { return Vec::new() };
+    let sharing = Sharing::of(&params);
+    let spared = sharing.groups().filter(|group| !group.source.shares_power);
+    spared.map(|group| group.source.name.clone()).collect()
+}

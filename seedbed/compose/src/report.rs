@@ -6,7 +6,7 @@ use seedbed_commands::{Console, Exit};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::read_rows;
-use seedbed_server::{UPGRADE_TESTED, describe_application};
+use seedbed_server::{UPGRADE_TESTED, describe_application, spared_volumes};
 
 use crate::translate::Application;
 
@@ -61,6 +61,10 @@ pub(crate) fn describe_pass(
     let Totals { runs, good_answers: answers, tested_upgrades } = Totals::read(folder);
     if unit.scenario.faults.is_empty() {
         console.conclude("without faults".to_owned());
+    } else {
+        for name in spared_volumes(&unit.json["params"]) {
+            console.conclude(format!("no write could be lost in `{name}`, which a driver mounts"));
+        }
     }
     for sentence in describe_application(&unit.json["params"]) {
         console.print_aside(&format!("{sentence}\n"));

@@ -74,7 +74,9 @@ impl ServiceHost {
             self.service.process_spec(&self.params.process, state.deployments).unwrap_or_else(
                 |error| give_up(ctx, UNTESTED, format!("{} cannot start: {error}", self.name)),
             );
-        orchestrator.sharing.apply(spec.container.as_mut().expect("each service has one"));
+        orchestrator
+            .sharing
+            .apply(&self.name, spec.container.as_mut().expect("each service has one"));
         spec.volumes = orchestrator.volumes.clone();
         ctx.note(|| match state.version {
             _ if !state.is_deployed() || state.restarts > 0 => "starts its program".to_owned(),
@@ -139,7 +141,9 @@ impl ServiceHost {
         reason: ExitReason,
     ) {
         // A job never runs again, so a later power failure must not lose its results.
-        orchestrator.volumes.sync(ctx.me());
+        if reason == ExitReason::Code(0) && self.service.may_be_job() && !self.is_stopping {
+            orchestrator.volumes.sync(ctx.me());
+        }
         let RunningContainer { process, started_at, is_signalled, has_answered, .. } =
             self.take_container(ctx);
         let (host, now) = (ctx.me(), RunView::of(ctx).simulated_time());

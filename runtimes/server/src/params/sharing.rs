@@ -60,6 +60,17 @@ impl Sharing {
                 }
             }
         }
+        // A driver often mounts the whole project for its code. That must not keep the power
+        // failures from a data folder in it.
+        let writable = Vec::from_iter(
+            mounts
+                .iter()
+                .filter(|(.., mount)| !mount.is_read_only)
+                .map(|(location, ..)| location.clone()),
+        );
+        mounts.retain(|(location, _, service, _)| {
+            !service.driver || writable.iter().any(|outer| outer.path_to(location).is_some())
+        });
         // A folder now precedes its parts.
         mounts.sort_by(|one, other| one.0.cmp(&other.0));
         let mut groups = BTreeMap::<Location, MountGroup>::new();
@@ -90,10 +101,12 @@ impl Sharing {
     }
 
     /// Replaces the source of each shared mount.
-    pub(crate) fn apply(&self, container: &mut Container) {
+    pub(crate) fn apply(&self, service: &str, container: &mut Container) {
         for mount in &mut container.mounts {
             let Some(location) = Location::of(&mount.source) else { continue };
-            for (outer, group) in &self.0 {
+            for (outer, group) in
+                self.0.iter().filter(|(_, group)| group.services.contains(service))
+            {
                 if let Some(part) = outer.path_to(&location) {
                     let source = SharedSource { part: part.to_owned(), ..group.source.clone() };
                     mount.source = MountSource::Shared(source);

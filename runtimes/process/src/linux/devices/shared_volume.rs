@@ -36,6 +36,8 @@ pub(super) struct UserState {
     locks: BTreeMap<u64, Vec<FileLock>>,
     /// The inodes with an [`InodeUse::Exclusive`].
     claims: BTreeSet<u64>,
+    /// The inodes that it has open for writing.
+    written: BTreeSet<u64>,
 }
 
 impl SharedVolume {
@@ -74,7 +76,14 @@ impl SharedVolume {
     }
 
     pub(super) fn detach(&mut self, host: NodeId) {
-        for inode in self.users.remove(&host).unwrap_or_default().locks.into_keys() {
+        let UserState { locks, written, .. } = self.users.remove(&host).unwrap_or_default();
+        // A power failure may have lost the file.
+        for inode in written {
+            if self.volume.path_of(inode).is_some() {
+                self.announce(host, self.change_of(inode, InodeChange::Closed));
+            }
+        }
+        for inode in locks.into_keys() {
             self.announce(host, SharedChange::Unlocked(host, inode));
         }
     }
@@ -124,6 +133,9 @@ impl SharedVolume {
         let from = request.source.as_ref().map(|source| self.path_at(source)).unwrap_or_default();
         let reply = self.volume.answer(DiskRequest::Path(request.clone()), now);
         let inode = reply.adopted.unwrap_or(reply.file.inode);
+        if let Some(own) = self.users.get_mut(&host).filter(|_| reply.file.can_write()) {
+            own.written.insert(inode);
+        }
         let change = match request.action {
             _ if reply.error.is_some() => return reply,
             _ if request.creates() || reply.adopted.is_some() => {
@@ -147,7 +159,10 @@ impl SharedVolume {
             self.users.iter().any(|(other, state)| *other != host && state.claims.contains(&inode));
         let own = self.users.get_mut(&host).expect("it has mounted the volume");
         match usage {
-            InodeUse::Closed => self.announce(host, self.change_of(inode, InodeChange::Closed)),
+            InodeUse::Closed => {
+                own.written.remove(&inode);
+                self.announce(host, self.change_of(inode, InodeChange::Closed));
+            }
             InodeUse::Locked(locks) => {
                 own.locks.insert(inode, locks.clone());
                 self.announce(host, SharedChange::Unlocked(host, inode));

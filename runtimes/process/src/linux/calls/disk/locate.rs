@@ -81,6 +81,11 @@ impl Located {
         if self.name.is_empty() { anchor } else { anchor.join(OsStr::from_bytes(&self.name)) }
     }
 
+    /// The program's path to the file, without links.
+    pub(super) fn absolute_path(&self) -> Option<PathBuf> {
+        Some(own_path(&self.anchor).read_link().ok()?.join(OsStr::from_bytes(&self.name)))
+    }
+
     /// The device of the file, or of its folder if it does not exist.
     pub(super) fn device(&self) -> u64 {
         self.file.or(self.folder).expect("a descriptor has a file").st_dev

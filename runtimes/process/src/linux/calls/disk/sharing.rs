@@ -63,7 +63,12 @@ impl Supervisor {
                 rewritten.insert(status.inode);
             }
             if let Err(error) = self.repeat(change) {
-                return self.give_up(format!("cannot follow a change of a shared volume: {error}"));
+                return self.give_up(match error.kind() {
+                    io::ErrorKind::ResourceBusy => {
+                        "has a mount point that another service removes or renames".to_owned()
+                    }
+                    _ => format!("cannot follow a change of a shared volume: {error}"),
+                });
             }
         }
         for inode in rewritten {

@@ -62,12 +62,17 @@ struct MountPoint {
     path: PathBuf,
     /// The source of a read-only bind mount.
     real: Option<PathBuf>,
+    is_read_only: bool,
 }
 
 impl ContainerFiles {
+    fn mount_of(&self, path: &Path) -> Option<&MountPoint> {
+        self.mounts.iter().rfind(|mount| path.starts_with(&mount.path))
+    }
+
     /// The real path of a file in a read-only bind mount. `path` has no links.
     pub(in crate::linux::calls) fn real_path(&self, path: &Path) -> Option<PathBuf> {
-        let mount = self.mounts.iter().rfind(|mount| path.starts_with(&mount.path))?;
+        let mount = self.mount_of(path)?;
         let mut real = mount.real.clone()?;
         real.extend(path.strip_prefix(&mount.path).ok()?);
         Some(real)

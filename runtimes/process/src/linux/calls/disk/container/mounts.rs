@@ -182,7 +182,7 @@ impl TreeBuilder<'_> {
 
     fn add_mount(&mut self, OpenMount { mount, source }: OpenMount) -> io::Result<()> {
         if let MountSource::Shared(shared) = &mount.source {
-            return self.mount_shared(&mount.target, shared, source);
+            return self.mount_shared(&mount, shared, source);
         }
         let original = source.as_ref().and_then(|source| source.find(Path::new("")));
         let is_file = matches!(mount.source, MountSource::Text(_))
@@ -228,7 +228,11 @@ impl TreeBuilder<'_> {
         {
             kernel::make_read_only(&path)?;
         }
-        self.supervisor.data.container.mounts.push(MountPoint { path, real });
+        self.supervisor.data.container.mounts.push(MountPoint {
+            path,
+            real,
+            is_read_only: mount.is_read_only,
+        });
         Ok(())
     }
 

@@ -165,7 +165,14 @@ impl Supervisor {
         let (container, path) = (&self.data.container, found.path());
         let folder_of_bound = self.folder_of_bound(found);
         let device = folder_of_bound.map_or(found.device(), |folder| folder.st_dev);
-        if container.read_only_devices.contains(&device) {
+        // The mounts of a shared volume may differ in this.
+        let is_in_read_only_mount = || {
+            let mount = found.absolute_path().and_then(|path| container.mount_of(&path));
+            mount.is_some_and(|mount| mount.is_read_only)
+        };
+        if container.read_only_devices.contains(&device)
+            || (self.data.shared.devices.contains(&device) && is_in_read_only_mount())
+        {
             return Err(Errno::EROFS);
         }
         let Some(file) = found.file else { return Ok(()) };

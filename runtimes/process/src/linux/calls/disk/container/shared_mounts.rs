@@ -13,7 +13,7 @@ use super::imports::IfMissing;
 use super::mounts::{LayerSource, TreeBuilder, name_of_layer};
 use super::sources::Source;
 use super::{MountPoint, as_path};
-use crate::container::{Mount, MountSource, SharedSource};
+use crate::container::{Mount, SharedSource};
 use crate::linux::queries::Report;
 use crate::linux::sandbox::bind;
 use crate::linux::sharing::SharingQuery;
@@ -22,7 +22,7 @@ use crate::wire::DATA_FOLDER;
 impl TreeBuilder<'_> {
     pub(super) fn mount_shared(
         &mut self,
-        target: &str,
+        Mount { target, is_read_only, .. }: &Mount,
         shared: &SharedSource,
         mut source: Option<Source>,
     ) -> io::Result<()> {
@@ -48,7 +48,11 @@ impl TreeBuilder<'_> {
         };
         let path = self.mount_point(target, part.is_dir())?;
         bind(&part, &path)?;
-        self.supervisor.data.container.mounts.push(MountPoint { path, real: None });
+        self.supervisor.data.container.mounts.push(MountPoint {
+            path,
+            real: None,
+            is_read_only: *is_read_only,
+        });
         Ok(())
     }
 
@@ -74,7 +78,7 @@ impl TreeBuilder<'_> {
         }
         self.tree.extend(reply.tree);
         fs::create_dir(folder)?;
-        self.mount_layer(layer, folder, source, !self.may_write(shared))?;
+        self.mount_layer(layer, folder, source, false)?;
         self.supervisor.data.shared.devices.insert(stat(folder)?.st_dev);
         match image {
             Some(LayerSource { source, path }) if reply.value == 1 => {
@@ -82,13 +86,6 @@ impl TreeBuilder<'_> {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Whether any of the container's mounts of this volume is writable.
-    fn may_write(&self, shared: &SharedSource) -> bool {
-        let is_same = |mount: &&Mount| matches!(&mount.source, MountSource::Shared(other) if other.name == shared.name);
-        let mounts = self.supervisor.launch.container.iter().flat_map(|own| &own.mounts);
-        mounts.filter(is_same).any(|mount| !mount.is_read_only)
     }
 
     /// Copies all that a source has below `path`.
