@@ -18,7 +18,7 @@ services:
     ));
     fs::create_dir(folder.path("scripts")).unwrap();
     for (name, script) in ["a", "b"].into_iter().zip(scripts) {
-        folder.write(&format!("scripts/{name}"), &script.replace("python3", PYTHON));
+        folder.write(&format!("scripts/{name}"), script.replace("python3", PYTHON));
     }
     folder
 }

@@ -10,7 +10,7 @@ fn script_in(keys: &str, script: &str) -> TestDir {
 services:
   a: {{command: bash -ex /a.sh, volumes: [./a.sh:/a.sh:ro], x-seedbed: {{driver: true}}, {keys}}}"
     ));
-    folder.write("a.sh", &script.replace("python3", PYTHON));
+    folder.write("a.sh", script.replace("python3", PYTHON));
     folder
 }
 
