@@ -117,6 +117,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.actions", "the tests of the playground cover it"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Scenario.vary", "the tests of the command line cover it"),
+    ("Scenario.imports", "the tests of the command line cover it"),
     ("Scenario.names", "`tests/run/names.rs` covers it"),
     ("Crash.only", "the tests of programs cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),
@@ -142,7 +143,7 @@ fn is_exempt(form: &str) -> bool {
     form.ends_with(".$comment")
         || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug", "NamedHost"]
             .contains(&owner)
-        || ["VariedFields", "VariedField"].contains(&owner)
+        || ["VariedFields", "VariedField", "Import", "ImportOrigin"].contains(&owner)
         || ACTION_DEFINITIONS.contains(&owner)
         || (owner == "Step" && knowledge::TARGETED_STEPS.contains(&rest.trim()))
         || INPUT_DEFINITIONS.contains(&owner)

@@ -27,7 +27,7 @@ fn the_system_is_read_only() {
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn access_stat_and_open_agree_about_the_files_in_proc() {
     let cluster = guest(|| {
-        for path in ["/proc/vmstat", "/proc/meminfo"] {
+        for path in ["/proc/zoneinfo", "/proc/meminfo"] {
             let is_readable = nix::unistd::access(path, AccessFlags::R_OK).is_ok();
             let (exists, opens) = (fs::metadata(path).is_ok(), fs::File::open(path).is_ok());
             say(format!("{is_readable} {exists} {opens}"));

@@ -158,7 +158,8 @@ fn the_restart_policy_decides_the_verdict_on_an_exit() {
     assert_says(&exit_twice("exit 1", limited(1)), 100, &["keeps-running"]);
     assert_says(&exit_twice("exit 1", limited(2)), 0, &["PASS"]);
     assert_says(&exit_twice("exit 0", json!({ "restart": "always" })), 0, &["PASS"]);
-    assert_says(&exit_twice("kill -SEGV $$", limited(2)), 100, &["no-crashes", "SIGSEGV"]);
+    let with_init = json!({ "restart": "always", "init": true });
+    assert_says(&exit_twice("kill -SEGV $$", with_init), 100, &["no-crashes", "SIGSEGV"]);
     assert_says(&exit_twice("exit 0", json!({})), 5, &["all services have exited"]);
 
     let looping = service("sleep 1", json!({ "restart": "always" }));

@@ -257,7 +257,7 @@ services:
     };
     assert_says(&test("stop_signal: USR1\n    stop_grace_period: 5m"), 0, &["code 9 at a stop"]);
     assert_says(&test("stop_signal: USR1"), 100, &["SIGKILL at a stop", "File exists"]);
-    assert_says(&test("stop_grace_period: 5m"), 100, &["SIGTERM at a stop"]);
+    assert_says(&test("init: true"), 100, &["SIGTERM at a stop"]);
     assert_says(&test("stop_signal: USR7"), 3, &["compose.yaml:6:", "unknown signal"]);
 }
 

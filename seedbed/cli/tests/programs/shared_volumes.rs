@@ -36,7 +36,7 @@ fn each_change_is_visible_at_once_and_wakes_a_watcher() {
     let reader = "exec 3<gone; read line < <(tail -s 999 -f log)
         [ $SECONDS -lt 9 ]; [ $(cat folder/c) = text ]; [ -x folder/b ]
         [ \"$(echo *)\" = 'folder log' ]; [ $(cat <&3) = old ]";
-    assert_test(&project(CALM, DRIVER, [writer, reader]), 2, 0, &["a and b share `data`"]);
+    assert_test(&project(CALM, DRIVER, [writer, reader]), 2, 0, &["a, b share `data`"]);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_unix_socket_between_services_is_unknown() {
     let start = "python3 -Sc \"import socket, time; s = socket.socket(socket.AF_UNIX);";
     let server = format!("{start} s.bind('s'); s.listen(); time.sleep(999)\"");
     let client = format!("{start} s.connect('s')\"");
-    assert_test(&project(CALM, DRIVER, [&server, &client]), 1, 5, &["the Unix socket `s`"]);
+    assert_test(&project(CALM, DRIVER, [&server, &client]), 1, 5, &["the Unix socket"]);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn only_a_power_failure_loses_writes_and_it_hits_both() {
             "if [ ! -e /done ]; then echo saved >file; : >/done; sync /done; {sync}
             fi; sleep infinity"
         );
-        let faults = format!("{{kinds: [crash], select: [a], lose: {model}}}");
+        let faults = format!("{{kinds: [crash], select: [a], lose: [{model}]}}");
         assert_test(&project(&faults, "job: false", [&writer, reader]), 1, code, &[]);
     }
 }

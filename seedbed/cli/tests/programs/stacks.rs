@@ -27,7 +27,7 @@ fn process_one_ignores_unhandled_signals_and_adopts_orphans() {
         orphan=$(sh -c 'sleep 99 >/dev/null & echo $!')
         grep -q 'PPid:.1$' /proc/$orphan/status
         kill -TERM -1; sleep 1; [ ! -e /proc/$orphan ]
-        [ $(echo /proc/[0-9]*) = /proc/1 ]; cat
+        [ /proc/[0-9]* = /proc/1 ]; cat
         mkfifo p; cat p & sleep 1; mv p q; mkfifo p; echo a >q; wait $!
         ln -s /run/log /dev/log; [ -c /dev/tty ]; [ -e /.dockerenv ]
         trap 'exit 7' TERM; kill 1; sleep 9"#;
@@ -95,7 +95,7 @@ fn a_tmpfs_has_its_size() {
 #[ignore = "needs python3"]
 fn the_report_names_a_lost_file_that_the_service_misses() {
     let folder = folder_with(
-        "x-seedbed: {faults: {kinds: [crash], lose: strict}}
+        "x-seedbed: {faults: {kinds: [crash], lose: [strict]}}
 services:
   a:
     command: sh -ec '[ -e /made ] || { >/made; sync; echo >/a.conf; }; cat /a.conf; sleep 999'

@@ -34,8 +34,8 @@ fn only_changed_services_are_replaced_and_jobs_run_again() {
     let rows = [
         "same - - - 4 none",
         "job - - - 8 8 x code 0",
-        "web - - - 8 4 x SIGTERM at a stop",
-        "gone - - - 4 4 x SIGTERM at a stop",
+        "web - - - 8 4 x SIGKILL at a stop",
+        "gone - - - 4 4 x SIGKILL at a stop",
         "added - - - 4 4 x code 0",
     ];
     assert_says(&upgrade(old, new, ""), 0, &rows);

@@ -68,8 +68,8 @@ fn proc_shows_no_real_value(runtime: Runtime) {
 }
 
 fn a_failure_after_a_hidden_file_is_unknown(runtime: Runtime) {
-    let run = Trial::new(runtime, |_, _| fs::read("/proc/vmstat").map(drop)).run(0);
-    assert!(run.is_not_simulated() && run.describe().contains("vmstat"), "{}", run.describe());
+    let run = Trial::new(runtime, |_, _| fs::read("/proc/zoneinfo").map(drop)).run(0);
+    assert!(run.is_not_simulated() && run.describe().contains("zoneinfo"), "{}", run.describe());
 }
 
 fn system_v_memory_and_semaphores(log: &mut Transcript, _: &Path) -> io::Result<()> {
