@@ -84,7 +84,7 @@ const fn program(name: &'static str) -> Tool {
     Tool { name, probe: Probe::Program(name) }
 }
 
-const fn file(name: &'static str, path: &'static str) -> Tool {
+pub const fn file(name: &'static str, path: &'static str) -> Tool {
     Tool { name, probe: Probe::File(path) }
 }
 

@@ -4,6 +4,7 @@
 
 mod browser;
 pub mod checkers;
+mod common_servers;
 pub mod crates;
 mod documents;
 pub mod labs;
@@ -31,6 +32,7 @@ pub fn units() -> Result<Vec<Unit>> {
         checkers::units(),
         linux::units(),
         servers::units()?,
+        common_servers::units(),
         orders::units(),
         maelstrom::units(),
         crates::units(),
