@@ -90,7 +90,7 @@ fn only_a_power_failure_loses_writes_and_it_hits_both() {
     // Only a restart of the second service can notice the loss.
     let reader = "if [ -e /seen ]; then grep -q saved file; fi
         sleep 1; grep -q saved file; : >/seen; sync /seen; sleep infinity";
-    for (model, sync, code) in [("process", "", 0), ("strict", "", 100), ("strict", "sync file", 0)]
+    for (model, sync, code) in [("nothing", "", 0), ("strict", "", 100), ("strict", "sync file", 0)]
     {
         let writer = format!(
             "if [ ! -e /done ]; then echo saved >file; : >/done; sync /done; {sync}

@@ -53,7 +53,7 @@ impl Supervisor {
         }
         self.give_up(format!(
             "uses {feature}, which seedbed does not simulate\n\
-             to let `{name}` fail there instead, add `--set params.process.errors.{name}={:?}`",
+             if the program can do without it, add `--set params.process.errors.{name}={:?}`",
             usual_error(call.name)
         ));
         result
