@@ -38,12 +38,13 @@ pub(crate) const JOBS_SUCCEED: &str = "jobs-succeed";
 pub(crate) const NO_CRASHES: &str = "no-crashes";
 
 pub(crate) const INVARIANTS: &[(&str, &str)] = &[
+    // Within one step, the first one counts. A logged violation explains the exit after it.
+    (CLEAN_LOG, "no log line matches `log.violation`"),
     (DRIVERS_SUCCEED, "each driver and test command exits with 0"),
     (DRIVERS_FINISH, "without faults, each driver and test command ends in time"),
     (JOBS_SUCCEED, "each job exits with 0, or its policy restarts it"),
     (KEEPS_RUNNING, "a program exits only when asked, or for a reason and with a restart"),
     (NO_CRASHES, "the program of a service does not crash or abort"),
-    (CLEAN_LOG, "no log line matches `log.violation`"),
     (WELL_FORMED, "a client program prints only valid replies"),
     CHILD_INVARIANT,
     ASSERTIONS_INVARIANT,
