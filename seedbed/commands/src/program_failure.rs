@@ -25,7 +25,7 @@ pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
     text += &section("Deployment:", &deployment_steps(explained));
     if explained.explanation.clue.is_some() {
         text += &section(&wrap(&explained.explanation.how, 2), &first_steps(explained));
-    } else if !explained.explanation.how.is_empty() {
+    } else if explained.graph.follows_logs && !explained.explanation.how.is_empty() {
         text += &format!("\n  {}\n", wrap(explained.explanation.how.trim(), 2));
     }
     text + &section(

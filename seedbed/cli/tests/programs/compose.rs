@@ -285,3 +285,30 @@ fn a_link_in_the_project_redirects_no_write() {
     }
     assert_eq!(fs::read_dir(outside.path("")).unwrap().count(), 0);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_crash_loop_hides_behind_neither_a_short_driver_nor_an_exit_with_0() {
+    for (script, seconds) in
+        [("sleep 5; exit 1", 1), ("rm /odd && exit 0; >/odd; sleep 12; exit 1", 40)]
+    {
+        let folder = folder_with(&format!(
+            "services:
+  worker: {{command: sh -c '{script}', restart: always}}
+  driver: {{command: sleep {seconds}, x-seedbed: {{driver: true}}}}"
+        ));
+        assert_says(&folder.run(&format!("{TEST} --trust")), 100, &["even without faults"]);
+    }
+}
+
+#[test]
+fn a_value_reaches_the_scenario_through_neither_a_name_nor_a_second_use() {
+    for (command, variables) in
+        [("a \"$A\" $A", "A=made up"), ("a", "A=madeup\nCOMPOSE_PROJECT_NAME=x-$A")]
+    {
+        let folder = TestDir::new();
+        folder.write("compose.yaml", format!("services: {{a: {{command: {command}}}}}"));
+        folder.write(".env", variables);
+        assert_says(&folder.run(TEST), 3, &["--store-env A"]);
+    }
+}

@@ -119,3 +119,20 @@ services:
     assert_test(&folder, 1, 0, &[]);
     assert_eq!(fs::read_to_string(folder.path("app/static/file")).unwrap(), "old");
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_driver_that_mounts_the_project_does_not_hide_a_lost_write() {
+    let with_mount = |mount: &str| {
+        folder_with(&format!(
+            "x-seedbed: {{faults: {{kinds: [crash], lose: [strict]}}}}
+services:
+  a:
+    command: sh -ec '[ -e /made ] || {{ >/made; sync; >/data/f; }}; cat /data/f; sleep 999'
+    volumes: [./data:/data]
+  b: {{command: sleep 9, volumes: [{mount}], x-seedbed: {{driver: true}}}}"
+        ))
+    };
+    assert_test(&with_mount(".:/src:ro"), 1, 100, &["No such file"]);
+    assert_test(&with_mount("./data:/data"), 1, 0, &["no write could be lost"]);
+}

@@ -96,7 +96,7 @@ fn check_upgrade(run: &UnitRun) -> Result<()> {
     check_sweep_into(test().args(["--seeds", &seeds]), &out.join("linearizable"))?;
     let stale = test().env("SERIALIZABLE", "true").arg("--out").arg(out.join("serializable"));
     let text = expect_exit(stale, Exit::Violated)?;
-    ensure!(text.contains("not linearizable"), "a read must be stale:\n{text}");
+    ensure!(text.contains("cannot linearize"), "a read must be stale:\n{text}");
     Ok(())
 }
 
