@@ -186,11 +186,16 @@ fn milestones() -> Vec<Milestone<Epidemic>> {
             |_, _, node: &Epidemic| node.knows_anything(),
         ),
         state_converged(),
-        // Section 1.4. A host without partners has no reason to lose interest.
-        Milestone::everywhere(
+        // Section 1.4. With `everywhere`, this would count as convergence, and prolong each run.
+        Milestone::anywhere(
             RUMORS_STOPPED,
             "no host that is up spreads a rumor",
-            |world, _, node: &Epidemic| node.hot_rumors.is_empty() || world.host_count() == 1,
+            |world, _, node| {
+                let is_quiet = |node: &Epidemic| node.hot_rumors.is_empty();
+                // A host without partners has no reason to lose interest.
+                let is_alone = world.host_count() == 1;
+                is_alone || (is_quiet(node) && world.nodes().all(|(_, other)| is_quiet(other)))
+            },
         ),
     ]
 }
