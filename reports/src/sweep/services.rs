@@ -10,7 +10,7 @@ pub(super) fn section(overview: Overview<'_>) -> Markup {
         @for (tally, verdict) in overview.tallies.iter().zip(overview.verdicts) {
             @if let Some((head, rows)) = service_table(&tally.services, tally.runs).split_first() {
                 h2 { "Services of " (unit_name(&verdict.unit)) }
-                table {
+                table.services {
                     tr { @for cell in head { th { (cell) } } }
                     @for row in rows { tr { @for cell in row { td { (cell) } } } }
                 }
