@@ -45,6 +45,10 @@ pub const HARMLESS: &[(&str, &str)] = &[
         "A simulated packet has no checksum, no options and no flow label.",
     ),
     ("`IP_FREEBIND`, `IPV6_FREEBIND`", "A `bind` to a foreign address ends the run as unknown."),
+    (
+        "`SO_TIMESTAMPING` for UDP, `SO_SELECT_ERR_QUEUE`",
+        "No packet gets such a timestamp. On Linux, that depends on the device and its driver.",
+    ),
     ("`SO_OOBINLINE`", "A program that sends urgent data ends the run as unknown."),
     (
         "`MSG_CMSG_CLOEXEC` in the tokio runtime",
@@ -138,6 +142,8 @@ fn socket_rule(socket: SocketType, name: i32) -> Option<OptionRule> {
         libc::SO_DONTROUTE | libc::SO_OOBINLINE | libc::SO_NO_CHECK => OFF,
         libc::SO_BSDCOMPAT => OptionRule::Masked(0),
         libc::SO_PASSCRED if socket.is_inet() => OFF,
+        libc::SO_SELECT_ERR_QUEUE => OFF,
+        libc::SO_TIMESTAMPING if socket.is_udp() => number(0, ANY),
         libc::SO_MAX_PACING_RATE => number(u32::MAX, ANY),
         libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS if socket.is_udp() => OFF,
         libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS | libc::SO_PASSCRED | libc::SO_DEBUG => {

@@ -103,3 +103,20 @@ services:
     );
     assert_test(&folder, 100, &["lost the creation of root/a.conf"]);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_unix_datagram_has_the_simulated_user_and_time() {
+    let folder = ready_folder();
+    let script = "import os, struct, time
+from socket import *
+near, far = socketpair(AF_UNIX, SOCK_DGRAM)
+SO_TIMESTAMP = 29
+for option in SO_PASSCRED, SO_TIMESTAMP: far.setsockopt(SOL_SOCKET, option, 1)
+os.setgid(8); os.setuid(7); near.send(b'x')
+stamp, sender = (data for _, _, data in far.recvmsg(1, 200)[1])
+assert struct.unpack('iii', sender) == (os.getpid(), 7, 8)
+assert abs(struct.unpack('qq', stamp)[0] - time.time()) < 2";
+    folder.write("check.py", script);
+    assert_says(&folder.run(&format!("test --seeds 1 -- {PYTHON} check.py")), 0, &[]);
+}

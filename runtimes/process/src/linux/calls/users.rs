@@ -206,7 +206,7 @@ impl Supervisor {
     /// Handles the calls on a Unix socket that pass credentials.
     pub(super) fn peer_call(&mut self, call: &Call) -> Option<CallResult> {
         self.users.as_ref()?;
-        let [_, level, option, value, ..] = call.arguments;
+        let [_, level, option, ..] = call.arguments;
         match (call.name, [level as i32, option as i32]) {
             (Sysno::connect | Sysno::listen, _) => {
                 self.note_peer(call);
@@ -217,11 +217,6 @@ impl Supervisor {
             }
             (Sysno::getsockopt, [libc::SOL_SOCKET, libc::SO_PEERGROUPS]) => {
                 Some(self.refuse("`SO_PEERGROUPS` in a service"))
-            }
-            (Sysno::setsockopt, [libc::SOL_SOCKET, libc::SO_PASSCRED])
-                if call.thread.read_int(value) != Ok(0) =>
-            {
-                Some(self.refuse("`SO_PASSCRED` in a service"))
             }
             _ => None,
         }

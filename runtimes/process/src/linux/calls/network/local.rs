@@ -26,9 +26,8 @@ use crate::linux::tracee::Registers;
 
 const WOULD_BLOCK: i64 = -(Errno::EAGAIN as i64);
 const BATCH_ENTRY_BYTES: u64 = size_of::<libc::mmsghdr>() as u64;
-/// The options that would show the real clock: `SO_TIMESTAMP` and its variants, old and new.
-const TIMESTAMPS: [i32; 6] =
-    [libc::SO_TIMESTAMP, libc::SO_TIMESTAMPNS, libc::SO_TIMESTAMPING, 63, 64, 65];
+/// The variants of `SO_TIMESTAMP` that would show the real clock.
+const TIMESTAMPS: [i32; 4] = [libc::SO_TIMESTAMPING, 63, 64, 65];
 
 fn sends(call: &Call) -> bool {
     use Sysno::{connect, sendfile, sendmmsg, sendmsg, sendto, write, writev};
@@ -138,10 +137,16 @@ impl Supervisor {
         {
             self.name_automatically(socket);
         }
-        if is_nonblocking(call, socket)? {
-            return Ok(Outcome::Executed(self.execute_locally(call, None)));
+        let outcome = if is_nonblocking(call, socket)? {
+            Outcome::Executed(self.execute_locally(call, None))
+        } else {
+            self.execute_blocking(call, socket)?
+        };
+        if let Outcome::Executed(count @ 0..) | Outcome::Return(count @ 0..) = outcome {
+            // This fails only if the program has made its buffers overlap.
+            let _ = self.correct_ancillary_data(call, count as u64);
         }
-        self.execute_blocking(call, socket)
+        Ok(outcome)
     }
 
     /// Ends a blocked call whose descriptor another thread has closed, usually after `shutdown`.
@@ -280,7 +285,7 @@ impl Supervisor {
         match [level as i32, name as i32] {
             [libc::SOL_SOCKET, libc::SO_RCVLOWAT] if value > 1 => self.refuse("`SO_RCVLOWAT`"),
             [libc::SOL_SOCKET, name] if TIMESTAMPS.contains(&name) && value != 0 => {
-                self.refuse("timestamps on a Unix socket")
+                self.refuse("`SO_TIMESTAMPING` or `SO_TIMESTAMP_NEW` on a Unix socket")
             }
             // A larger buffer may end the wait of a writer.
             _ => self.pass_with_change(),

@@ -1,5 +1,6 @@
 //! The calls on sockets. [`seedbed_linux::sockets`] has the rules of the simulated ones.
 
+mod ancillary;
 mod local;
 mod mirrors;
 mod send_file;
