@@ -9,9 +9,11 @@
 //! store.rs      the members of a layout or an archive
 //! manifests.rs  finds the configuration and the layers among them
 //! config.rs     the configuration
-//! unpack/       the cache, decompression, and the rules for layers
+//! cache.rs      the entries of the cache, and its limit
+//! unpack/       decompression, and the rules for layers
 //! ```
 
+mod cache;
 mod config;
 mod manifests;
 mod source;
@@ -20,13 +22,14 @@ mod store;
 mod unpack;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::{env, fmt, io};
+use std::{fmt, io};
 
 use oci_spec::image::Digest;
 use seedbed_linux::owners::FileOwners;
 
+pub use cache::{Cache, CacheEntry};
 use config::ConfigFile;
 pub use config::{HealthCheck, ImageConfig};
 pub use source::ImageSource;
@@ -86,6 +89,8 @@ pub struct UnpackedImage {
     pub root: PathBuf,
     /// The owners and the modes of these files.
     pub owners: Arc<FileOwners>,
+    /// These keep the image and its layers in the cache.
+    _entries: Vec<CacheEntry>,
 }
 
 impl Image {
@@ -114,25 +119,16 @@ impl Image {
     }
 
     /// Unpacks the image, unless `cache` has it. Several processes may do so at once.
-    pub fn unpack(&self, cache: &Path) -> Result<UnpackedImage, ImageError> {
+    pub fn unpack(&self, cache: &Cache) -> Result<UnpackedImage, ImageError> {
         #[cfg(target_os = "linux")]
         let result = unpack::into_cache(self, cache);
         #[cfg(not(target_os = "linux"))]
         let result = invalid("this needs Linux");
         result.map_err(|error| {
-            let (source, cache) = (&self.source, cache.display());
+            let (source, cache) = (&self.source, cache.folder.display());
             ImageError(format!("cannot unpack the image `{source}` into {cache}: {error}"))
         })
     }
-}
-
-/// `$SEEDBED_CACHE`, or else the folder `seedbed` in the user's cache.
-pub fn default_cache() -> Result<PathBuf, ImageError> {
-    let folder = |name| env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
-    folder("SEEDBED_CACHE")
-        .or_else(|| Some(folder("XDG_CACHE_HOME")?.join("seedbed")))
-        .or_else(|| Some(env::home_dir()?.join(".cache/seedbed")))
-        .ok_or_else(|| ImageError("images need a cache; set SEEDBED_CACHE to a folder".to_owned()))
 }
 
 /// Unpacks an image into the default cache. All later calls in this process get the same result,
@@ -141,7 +137,8 @@ pub fn load(source: &ImageSource) -> Result<Arc<UnpackedImage>, ImageError> {
     type Loaded = Result<Arc<UnpackedImage>, ImageError>;
     static LOADED: Mutex<BTreeMap<ImageSource, Loaded>> = Mutex::new(BTreeMap::new());
 
-    let unpack = || Image::open(source)?.unpack(&default_cache()?).map(Arc::new);
+    let cache = Cache::of_user().map_err(|error| ImageError(error.to_string()))?;
+    let unpack = || Image::open(source)?.unpack(&cache).map(Arc::new);
     let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
     loaded.entry(source.clone()).or_insert_with(unpack).clone()
 }

@@ -35,6 +35,8 @@ enum CompleteCommand {
     Maelstrom(Box<maelstrom::MaelstromCommand>),
     /// Tests the application of a Compose file with faults.
     Test(Box<seedbed_compose::TestArgs>),
+    /// Shows or clears the images and the first boots that `test` keeps.
+    Cache(seedbed_compose::CacheArgs),
     /// Prints a script that completes commands and flags in your shell.
     Completions(completions::CompletionsArgs),
 }
@@ -54,6 +56,7 @@ impl Execute for CompleteCommand {
             CompleteCommand::New(arguments) => arguments.execute(testbed, console),
             CompleteCommand::Lab(command) => command.execute(testbed, console, info),
             CompleteCommand::CheckHistory(arguments) => arguments.execute(console),
+            CompleteCommand::Cache(arguments) => arguments.execute(console),
             CompleteCommand::Test(arguments) => arguments.execute(testbed, console),
             CompleteCommand::Maelstrom(command) => command.execute(testbed, console, info),
         }

@@ -18,7 +18,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Debug", &["replay", "explain", "shrink", "export"]),
     ("Results", &["report", "compare", "merge"]),
     ("Scenarios", &["list", "copy", "validate", "schema"]),
-    ("Your code", &["new", "grade", "doctor"]),
+    ("Your code", &["new", "grade", "doctor", "cache"]),
     ("Shell", &["completions"]),
 ];
 
@@ -61,6 +61,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("grade A", "part A, in the package of a lab"),
     ("grade --lab raft --program ./raft.py", "a solution in any language"),
     ("doctor", "before the first test of an external program"),
+    ("cache --clear", "frees the space; no run changes"),
     ("completions bash", "in ~/.bashrc: source <(seedbed completions bash)"),
 ];
 

@@ -46,8 +46,8 @@ pub use crate::console::{Console, Format};
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
-pub const OPTIONAL_COMMANDS: [&str; 7] =
-    ["new", "grade", "play", "check-history", "maelstrom", "test", "completions"];
+pub const OPTIONAL_COMMANDS: [&str; 8] =
+    ["new", "grade", "play", "check-history", "maelstrom", "test", "cache", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,6 +6,7 @@
 //! The tree and the scenario have references in place of the values of variables. `secrets` puts
 //! the values into each run.
 
+mod cache;
 mod command;
 mod listing;
 mod read;
@@ -13,6 +14,7 @@ mod report;
 mod secrets;
 mod translate;
 
+pub use cache::CacheArgs;
 pub use command::TestArgs;
 pub use secrets::read_imports;
 pub use translate::{Application, ProjectFlags};

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -17,6 +17,7 @@ use seedbed_linux::owners::{FileOwners, Ownership};
 use seedbed_sim::disk::FileOwner;
 use tar::{Entry, EntryType, Header};
 
+use super::LayerFiles;
 use crate::invalid;
 use crate::store::normalize;
 
@@ -93,6 +94,7 @@ impl Tree {
         &mut self,
         name: &Path,
         entry: &mut Entry<'_, impl Read>,
+        files: LayerFiles<'_>,
     ) -> io::Result<()> {
         self.reserve(entry.size().saturating_add(NAME_BYTES))?;
         if entry.header().entry_type().is_pax_global_extensions() {
@@ -122,17 +124,22 @@ impl Tree {
             None => {
                 self.create_folders(folder)?;
                 self.remove(&path, self.layer)?;
-                self.create_entry(path, entry)
+                self.create_entry(path, entry, files)
             }
         }
     }
 
-    fn create_entry(&mut self, path: PathBuf, entry: &mut Entry<'_, impl Read>) -> io::Result<()> {
+    fn create_entry(
+        &mut self,
+        path: PathBuf,
+        entry: &mut Entry<'_, impl Read>,
+        files: LayerFiles<'_>,
+    ) -> io::Result<()> {
         let (real, header) = (self.real(&path), entry.header().clone());
         let target = entry.link_name()?.unwrap_or_default().into_owned();
         let node = match header.entry_type() {
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                io::copy(entry, &mut File::create_new(real)?)?;
+                fs::hard_link(files.store(entry)?, real)?;
                 TreeNode::new(FileType::RegularFile, &header)
             }
             EntryType::Directory => {
@@ -162,6 +169,10 @@ impl Tree {
         };
         self.record(path, node);
         Ok(())
+    }
+
+    pub(super) fn count_folders(&self) -> u64 {
+        self.nodes.values().filter(|node| node.kind.is_dir()).count() as u64
     }
 
     /// Sets the modes and the times of the unpacked files.

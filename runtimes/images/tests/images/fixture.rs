@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use seedbed_images::{Image, ImageError, UnpackedImage};
+use seedbed_format::Size;
+use seedbed_images::{Cache, Image, ImageError, UnpackedImage};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tar::{Builder, EntryType, Header};
@@ -115,7 +116,11 @@ impl Fixture {
     /// The path in `source` is relative to the fixture.
     pub fn unpack(&self, source: &str) -> Result<UnpackedImage, ImageError> {
         let source = source.replacen(':', &format!(":{}/", self.0.path().display()), 1);
-        Image::open(&source.parse()?)?.unpack(&self.path("cache"))
+        Image::open(&source.parse()?)?.unpack(&self.cache())
+    }
+
+    pub fn cache(&self) -> Cache {
+        Cache { folder: self.path("cache"), limit: Size(1 << 30) }
     }
 
     pub fn files(&self, source: &str) -> Vec<String> {
@@ -126,7 +131,10 @@ impl Fixture {
     pub fn assert_rejects(&self, source: &str, reason: &str) {
         let error = self.unpack(source).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
-        let mut cached = fs::read_dir(self.path("cache/images-1")).into_iter().flatten().flatten();
-        assert!(!cached.any(|entry| entry.path().is_dir()), "a rejected image leaves no files");
+        let mut cached = fs::read_dir(self.path("cache/entries-1")).into_iter().flatten().flatten();
+        let has_root = |entry: fs::DirEntry| {
+            ["content/root", "content.partial"].iter().any(|name| entry.path().join(name).exists())
+        };
+        assert!(!cached.any(has_root), "a rejected image leaves no files");
     }
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{fs, thread};
 
+use seedbed_format::Size;
 use seedbed_linux::owners::Ownership;
 use seedbed_sim::disk::FileOwner;
 use tar::EntryType;
@@ -105,4 +106,22 @@ fn an_image_is_unpacked_once_even_after_an_interruption() {
     });
     fs::write(root.join("a-mark"), "").unwrap();
     assert_eq!(fixture.files("oci:layout")[0], "a-mark=");
+}
+
+#[test]
+fn images_share_a_layer_and_the_cache_removes_only_unused_ones() {
+    let fixture = Fixture::new();
+    let unpack = |version: &str| {
+        fixture.write_image(&[file("base", vec![7; 20 << 20]), file("app", version)]);
+        fixture.unpack("oci:layout").unwrap()
+    };
+    let (old, new) = (unpack("1").root, unpack("2"));
+    let [one, other] = [&old, &new.root].map(|root| root.join("base").metadata().unwrap().ino());
+    assert_eq!(one, other);
+    assert_eq!(fixture.cache().size(), Size(24 << 20));
+
+    fixture.cache().shrink_to(Size(0)).unwrap();
+    assert!(!old.exists());
+    assert_eq!(fs::read_to_string(new.root.join("app")).unwrap(), "2");
+    assert_eq!(fixture.cache().size(), Size(22 << 20));
 }

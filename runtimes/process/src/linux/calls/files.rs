@@ -238,6 +238,10 @@ impl Supervisor {
                 let time = FileTime { seconds: words[MODIFIED] as i64, nanos: 0 };
                 times = FileTimes::at(time);
             }
+            // The cache links a file into each image that has its layer.
+            if self.identity_in_layer(real).is_some() {
+                words[LINKS] = 1;
+            }
             if kind == libc::S_IFDIR {
                 words[LINKS] = 1;
                 words[SIZE] = 4096;
