@@ -39,7 +39,7 @@ use crate::seed_pages::{self, SeedPages};
 use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
-use crate::text::{conclude_with_defaults, describe_defaults};
+use crate::text::{conclude_with_defaults, describe_defaults, shell_path};
 use crate::watch::WatchedFiles;
 use crate::{CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, filters, junit};
 
@@ -253,6 +253,14 @@ impl SweepArgs {
         // The text of a program's failure quotes the trace for its page.
         let mut failures = failures_with_pages(plan, outcome);
         failures.retain(|(_, report)| report.failure.external.is_some());
+        if let Some((path, FailureReport { failure, .. })) = failures.first() {
+            console.print_stderr(&format!(
+                "seed {}: {}\n  saved in {}; repeating it for the details\n",
+                failure.seed,
+                failure.message.lines().next().unwrap_or_default(),
+                shell_path(path)
+            ));
+        }
         let pages = draw_pages(testbed, console, &failures, self.many.jobs.get());
         let commands_work =
             outcome.fatal_run.as_ref().map_or(Ok(()), filters::require_working_filters);
