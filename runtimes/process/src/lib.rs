@@ -63,9 +63,11 @@ use linux as platform;
 #[cfg(not(has_runtime))]
 use unsupported as platform;
 
-pub use container::{Container, FolderEntry, Mount, MountSource, Root, SharedSource};
+pub use container::{
+    Container, FolderEntry, Mount, MountSource, Root, SavedVolume, SharedSource, host_paths_behind,
+};
 pub use log_tail::{LogTail, quote_line};
-pub use platform::{SharedVolumes, probe_machine};
+pub use platform::{SharedVolumes, describe_machine, probe_machine};
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};
 pub use seedbed_linux::exits::{self, ExitReason};
 pub use wire::{CommandEnd, CommandId, DATA_FOLDER, HEAL_FILE, PROJECT_FOLDER, SubstituteError};

@@ -100,6 +100,8 @@ pub struct ProcessSpec {
     pub container: Option<Container>,
     /// The files behind each [`MountSource::Shared`](crate::MountSource::Shared).
     pub volumes: SharedVolumes,
+    /// Its wall clock is ahead of that of the host by this time.
+    pub clock_lead: Duration,
     /// Whether its standard output goes to the log too.
     pub logs_stdout: bool,
     /// Whether the run judges the assertions that it makes with one of Antithesis' SDKs.
@@ -117,6 +119,7 @@ pub struct Process {
     signal: Option<i32>,
     announces_heal: bool,
     commands: Commands,
+    clock_lead: Duration,
     has_disk: bool,
     stdout: LineBuffer,
     stderr: LineBuffer,
@@ -201,6 +204,7 @@ impl Process {
             signal: None,
             announces_heal: false,
             commands: Commands::default(),
+            clock_lead: spec.clock_lead,
             has_disk: spec.has_disk,
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
@@ -261,7 +265,7 @@ impl Process {
         }
         let input = StepInput {
             monotonic_ns: ctx.monotonic_clock().as_nanos() as u64,
-            wall_ns: ctx.wall_clock().nanos(),
+            wall_ns: (ctx.wall_clock() + self.clock_lead).nanos(),
             stdin: std::mem::take(&mut self.stdin),
             signal: self.signal.take(),
             announces_heal: std::mem::take(&mut self.announces_heal),

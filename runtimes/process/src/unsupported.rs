@@ -6,6 +6,7 @@ use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_sim::runtime::Footprint;
 use seedbed_sim::{Context, DiskResult, Node, NodeId, SyncToken};
 
+use crate::container::SavedVolume;
 use crate::wire::{Launch, StepInput, StepOutput};
 
 const NEEDS: &str = "seedbed runs external programs only on Linux with glibc, on x86-64. Use a \
@@ -19,6 +20,14 @@ pub use NoVolumes as SharedVolumes;
 pub struct NoVolumes {}
 
 impl NoVolumes {
+    /// Returns no volume.
+    pub fn save(&self) -> Vec<SavedVolume> {
+        Vec::new()
+    }
+
+    /// Does nothing.
+    pub fn restore(&self, _: &[SavedVolume]) {}
+
     /// Does nothing.
     pub fn sync(&self, _: NodeId) {}
 }
@@ -57,7 +66,8 @@ impl NoSupervisor {
     }
 }
 
-pub(crate) fn describe_machine(_: &mut Footprint) {}
+/// Does nothing.
+pub fn describe_machine(_: &mut Footprint) {}
 
 /// Reports that this platform cannot run external programs.
 pub fn probe_machine() -> Vec<Probe> {

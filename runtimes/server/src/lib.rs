@@ -12,6 +12,7 @@
 //! protocol.rs     its invariants, milestones, selectors and contract
 //! host/           a host: its program, its client, and their sockets
 //! orchestrator/   the phases of a test, restarts, test commands and upgrades
+//! first_boot/     the boot from whose disks most runs start, and its cache
 //! clients/        the built-in clients, and client programs
 //! templates/      the placeholders in commands, files and requests
 //! log.rs          the patterns over log lines
@@ -20,6 +21,7 @@
 //! ```
 
 mod clients;
+mod first_boot;
 mod host;
 mod log;
 mod orchestrator;
@@ -29,8 +31,8 @@ mod protocol;
 mod summary;
 mod templates;
 
-pub use params::find_test_commands;
-pub use protocol::{UPGRADE_TESTED, UPGRADED};
+pub use params::{BootMode, find_test_commands};
+pub use protocol::{UPGRADE_TESTED, UPGRADED, WARM_BOOT};
 pub use summary::{describe_application, describe_sharing, spared_volumes};
 
 /// The protocols of this package, for the registry.

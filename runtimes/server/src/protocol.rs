@@ -28,6 +28,8 @@ use crate::params::{self, ApplicationParams, ExtraFault, FINAL_READ_DELAY};
 pub const UPGRADED: &str = "upgraded";
 /// The milestone of an upgrade that ends while the drivers or the workload are active.
 pub const UPGRADE_TESTED: &str = "upgrade-tested";
+/// The milestone of a run that starts from the disks of the first boot.
+pub const WARM_BOOT: &str = "warm-boot";
 /// A healed run goes on until it reaches this milestone.
 const TEST_COMPLETE: &str = "test-complete";
 
@@ -52,6 +54,7 @@ pub(crate) const INVARIANTS: &[(&str, &str)] = &[
 ];
 
 // The properties of runs that end as unknown.
+pub(crate) const FIRST_BOOT_FAILED: &str = "first-boot-failed";
 pub(crate) const NEVER_READY: &str = "never-ready";
 pub(crate) const UNCLEAR_EXIT: &str = "unclear-exit";
 pub(crate) const UNTESTED: &str = "untested";
@@ -198,6 +201,9 @@ fn milestones() -> Vec<Milestone<ServiceHost>> {
 
 fn test_milestones() -> Vec<Milestone<ServiceHost>> {
     vec![
+        milestone(WARM_BOOT, "the services start from the disks of one first boot", |run| {
+            run.first_boot.is_some()
+        }),
         milestone("services-up", "all services but the drivers are up", |run| {
             run.phase > Phase::Starting
         }),

@@ -9,6 +9,8 @@ pub const PROJECT_PLACEHOLDER: &str = "{{ project }}";
 pub const MOUNT_PREFIX: &str = "mount:";
 /// Begins the note with which a host reports a step of an upgrade.
 pub const DEPLOYMENT_NOTE: &str = "deployment: ";
+/// Begins the note that says with which disks the services of a run start.
+pub const BOOT_NOTE: &str = "boot: ";
 /// Follows the description of a packet, and precedes the ids that are encoded or cut off in it.
 pub const HIDDEN_VALUES: &str = " | also has: ";
 /// The folders in the `PATH` of every program.
@@ -34,4 +36,10 @@ pub fn is_executable(path: &Path) -> bool {
         return false;
     }
     metadata.is_file()
+}
+
+/// Programs often read `.env` themselves. Its hash would let anyone test a guess of a password.
+#[must_use]
+pub fn is_env_file(path: &str) -> bool {
+    path.ends_with(".env") || path.contains("/.env.")
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 
 use seedbed_format::imports::IMPORT_PREFIX;
-use seedbed_format::programs::{MOUNT_PREFIX, find_in_path};
+use seedbed_format::programs::{MOUNT_PREFIX, find_in_path, is_env_file};
 use seedbed_interface::filter::FILTER_PREFIX;
 use seedbed_sim::VecMap;
 use seedbed_sim::runtime::Footprint;
@@ -183,11 +183,6 @@ impl ExternalInputs {
         }
         changes
     }
-}
-
-/// Programs often read `.env` themselves. Its hash would let anyone test a guess of a password.
-fn is_env_file(path: &str) -> bool {
-    path.ends_with(".env") || path.contains("/.env.")
 }
 
 /// Whether a command only runs the program under test. Another machine has another build of it,

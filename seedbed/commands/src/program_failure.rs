@@ -1,7 +1,7 @@
 //! The failure of external programs in the terminal: its faults, its steps and its last log lines.
 
 use seedbed_scenarios::failure::explain::{ExplainedRun, LineKind};
-use seedbed_scenarios::format::programs::DEPLOYMENT_NOTE;
+use seedbed_scenarios::format::programs::{BOOT_NOTE, DEPLOYMENT_NOTE};
 use seedbed_scenarios::util::text::{abridge, count_of, seconds};
 
 use crate::text::{indented, wrap};
@@ -22,6 +22,11 @@ pub(crate) fn excerpt(explained: &ExplainedRun) -> String {
         0 => section("Faults:", &faults),
         _ => section(&format!("Faults, after {earlier} earlier ones:"), &faults),
     };
+    for line in explained.graph.merged_log(None).iter().filter(|line| line.kind == LineKind::Note) {
+        if let Some(boot) = line.text.strip_prefix(BOOT_NOTE) {
+            text += &format!("\n  The boot was {boot}.\n");
+        }
+    }
     text += &section("Deployment:", &deployment_steps(explained));
     if explained.explanation.clue.is_some() {
         text += &section(&wrap(&explained.explanation.how, 2), &first_steps(explained));

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use seedbed_commands::commands::sweep::{FrontEndOptions, SweepArgs};
 use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, with_note};
-use seedbed_commands::text::{describe_services, shell_path};
+use seedbed_commands::text::{describe_services, indented, shell_path};
 use seedbed_commands::watch::WatchedFiles;
 use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
 use seedbed_scenarios::OutputFolder;
@@ -17,7 +17,8 @@ use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use seedbed_scenarios::sweep::{SeedRange, Seeds};
-use seedbed_server::describe_sharing;
+use seedbed_server::{BootMode, describe_sharing};
+use serde_json::json;
 
 use crate::listing;
 use crate::report::describe_pass;
@@ -33,7 +34,7 @@ const MILLISECOND: u64 = 1_000_000;
 /// The time that a driver gets to report its setup, if it has done so in the trial run.
 const SETUP_WAIT: Nanos = Nanos(300_000 * MILLISECOND);
 /// The properties of a run whose services never came up. Other seeds would most likely repeat it.
-const START_FAILURES: &[&str] = &["never-ready", "setup-failed"];
+const START_FAILURES: &[&str] = &["first-boot-failed", "never-ready", "setup-failed"];
 
 /// The arguments of `test`.
 #[derive(Debug, Args)]
@@ -141,12 +142,17 @@ impl TestArgs {
                     console.print_stderr("note: that run did not pass, so it is the only one\n");
                     unit = *calm;
                     finished_run = Some(output);
-                    let (seeds, junit) = (Some(SeedRange::Count(1)), self.many.junit.clone());
-                    many = ManyRunsFlags { seeds, junit, ..ManyRunsFlags::default() };
+                    let ManyRunsFlags { junit, jobs, .. } = many;
+                    let seeds = Some(SeedRange::Count(1));
+                    many = ManyRunsFlags { seeds, junit, jobs, ..ManyRunsFlags::default() };
                 }
             }
         }
 
+        if finished_run.is_none() && self.mixes_boots(&unit)? {
+            self.try_warm_boot(testbed, console, application)?;
+            unit = self.load(testbed, application)?;
+        }
         let file = self.save_scenario(&folder, &unit)?;
         let names = Vec::from_iter(application.hosts.iter().map(|host| host.name.as_str()));
         console.print_stderr(&format!("testing {} with {}\n", names.join(", "), shell_path(&file)));
@@ -184,7 +190,7 @@ impl TestArgs {
             let circumstances =
                 if upgrades { "with the upgrade, without faults" } else { "without faults" };
             console.print_stderr(&format!("running once {circumstances}\n"));
-            let unit = self.load_calm(testbed, application, upgrades)?;
+            let unit = self.load_calm(testbed, application, upgrades, BootMode::Fresh)?;
             let series = Some(SeriesOptions::default());
             let output = testbed.run(&unit, 0, &RunOptions { series, ..RunOptions::default() });
             if output.record.verdict != Verdict::Pass {
@@ -206,17 +212,51 @@ impl TestArgs {
         run(application, true)
     }
 
+    /// Whether a seed of the sweep may choose a warm boot.
+    fn mixes_boots(&self, unit: &Unit) -> Result<bool, CommandError> {
+        let has_warm_seed = match self.many.chosen_seeds()? {
+            Some(Seeds::Range { from, count: 1 }) => BootMode::Mixed.is_warm(from),
+            _ => true,
+        };
+        Ok(has_warm_seed && unit.json["params"]["boot"] == json!(BootMode::Mixed))
+    }
+
+    /// Makes every seed boot afresh if the application needs that. For example, a job may have
+    /// filled a cache that a stop loses.
+    fn try_warm_boot(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        application: &mut Application,
+    ) -> Result<(), CommandError> {
+        console.print_stderr("running once from the disks of the first boot, without faults\n");
+        let unit = self.load_calm(testbed, application, true, BootMode::Warm)?;
+        let RunRecord { verdict, message, .. } =
+            testbed.run(&unit, 0, &RunOptions::default()).record;
+        if verdict != Verdict::Pass {
+            application.plan.params["boot"] = json!(BootMode::Fresh);
+            console.print_stderr(&format!(
+                "note: that run did not pass, so every seed boots afresh:\n{}  \
+                 help: `x-seedbed: {{ boot: fresh }}` skips this attempt; `boot: warm` explains it\n",
+                indented(&message.unwrap_or_default(), 4)
+            ));
+        }
+        Ok(())
+    }
+
     fn load_calm(
         &self,
         testbed: &Testbed,
         application: &Application,
         upgrades: bool,
+        boot: BootMode,
     ) -> Result<Unit, CommandError> {
         let mut plan = application.plan.clone();
         plan.upgrade = plan.upgrade.filter(|_| upgrades);
         plan.has_faults = false;
+        plan.params["boot"] = json!(boot);
         let is_kept = |setting: &&String| {
-            !setting.starts_with("faults") && !setting.starts_with("params.upgrade")
+            !["faults", "params.upgrade", "params.boot"].iter().any(|own| setting.starts_with(own))
         };
         let settings = Vec::from_iter(self.set.settings.iter().filter(is_kept).cloned());
         let scenario = application.scenario_with(&plan);

@@ -6,7 +6,7 @@ use seedbed_commands::{Console, Exit};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::read_rows;
-use seedbed_server::{UPGRADE_TESTED, describe_application, spared_volumes};
+use seedbed_server::{UPGRADE_TESTED, WARM_BOOT, describe_application, spared_volumes};
 
 use crate::translate::Application;
 
@@ -24,6 +24,7 @@ struct Totals {
     runs: u64,
     good_answers: u64,
     tested_upgrades: u64,
+    warm_boots: u64,
 }
 
 impl Totals {
@@ -33,6 +34,9 @@ impl Totals {
         let _ = read_rows(&folder.join("results.jsonl"), |row| {
             totals.runs += 1;
             totals.good_answers += good_answers(&row.record);
+            if row.record.milestones.contains_key(WARM_BOOT) {
+                totals.warm_boots += 1;
+            }
             if row.record.milestones.contains_key(UPGRADE_TESTED) {
                 totals.tested_upgrades += 1;
             }
@@ -58,7 +62,7 @@ pub(crate) fn describe_pass(
     calm: Option<&RunRecord>,
     folder: &Path,
 ) -> Exit {
-    let Totals { runs, good_answers: answers, tested_upgrades } = Totals::read(folder);
+    let Totals { runs, good_answers: answers, tested_upgrades, warm_boots } = Totals::read(folder);
     if unit.scenario.faults.is_empty() {
         console.conclude("without faults".to_owned());
     } else {
@@ -68,6 +72,11 @@ pub(crate) fn describe_pass(
     }
     for sentence in describe_application(&unit.json["params"]) {
         console.print_aside(&format!("{sentence}\n"));
+    }
+    if warm_boots > 0 {
+        console.print_aside(&format!(
+            "{warm_boots} of {runs} runs started from the disks of one first boot.\n"
+        ));
     }
     if let Some(percent) = (100 * answers).checked_div(runs * calm.map_or(0, good_answers)) {
         console.print_aside(&format!(

@@ -21,8 +21,8 @@ use sha2::{Digest, Sha256};
 use crate::read::{Environment, IMPORTS_MAX, ImportTable, ImportedValue, find_in_env_files};
 
 /// The properties whose messages quote the options of a service.
-const QUOTING_PROPERTIES: [&str; 4] =
-    ["cannot-start", "invalid-description", "setup-failed", "untested"];
+const QUOTING_PROPERTIES: [&str; 5] =
+    ["cannot-start", "first-boot-failed", "invalid-description", "setup-failed", "untested"];
 
 /// The values that this process has hashed, by their check. Each run asks for them.
 static KNOWN: Mutex<BTreeMap<String, KnownValue>> = Mutex::new(BTreeMap::new());

@@ -1,16 +1,13 @@
-//! Files that count as present since before the run: those of an image, and of a prepared disk.
+//! Files that count as present since before the run, such as those of an image.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Disk;
 use super::attributes::Attributes;
 use super::contents::Contents;
 use super::inode::InodeId;
 use super::names::EntryName;
-use super::store::Store;
-use super::tree::Tree;
 use crate::util::codec;
 
 /// A file or directory that is durable at once. No fault applies to its creation.
@@ -25,26 +22,6 @@ pub struct InstalledInode {
     pub content: Vec<u8>,
     /// The runtime's name for the original. The disk keeps it even if the inode is removed.
     pub origin: Option<Vec<u8>>,
-}
-
-/// The files of a disk at one instant. The disks that start from it share its blocks.
-#[derive(Debug)]
-pub struct DiskSnapshot {
-    tree: Tree,
-    store: Store,
-    origins: BTreeMap<u64, Vec<u8>>,
-    files_created: u64,
-    directories_created: u64,
-}
-
-impl Disk {
-    /// The files as the node reads them, whether or not they are durable.
-    pub fn snapshot(&self) -> DiskSnapshot {
-        let Contents { mut cache, store, origins, files_created, directories_created, .. } =
-            *self.contents.clone().unwrap_or_default();
-        cache.drop_unreachable();
-        DiskSnapshot { tree: cache, store, origins, files_created, directories_created }
-    }
 }
 
 impl Contents {
@@ -75,16 +52,5 @@ impl Contents {
 
     pub(crate) fn origins(&self) -> &BTreeMap<u64, Vec<u8>> {
         &self.origins
-    }
-
-    /// Replaces all files. The settings and the faults of the disk stay.
-    pub(crate) fn restore(&mut self, snapshot: &DiskSnapshot) {
-        self.blank();
-        self.cache = snapshot.tree.clone();
-        self.durable = snapshot.tree.clone();
-        self.origins = snapshot.origins.clone();
-        self.store.share_blocks(&snapshot.store);
-        self.files_created = self.files_created.max(snapshot.files_created);
-        self.directories_created = self.directories_created.max(snapshot.directories_created);
     }
 }

@@ -31,7 +31,7 @@ struct Directory {
     entries: BTreeMap<Box<str>, InodeId>,
 }
 
-/// An index that a lookup may replace. It is atomic only because jobs share a prepared disk.
+/// An index that a lookup may replace. It is atomic only because the empty tree is a static.
 #[derive(Debug, Default)]
 struct Hint(AtomicUsize);
 

@@ -192,7 +192,7 @@ impl Kernel {
 
     pub(super) fn announce_heal(&mut self) {
         self.core.shared.has_healed = true;
-        if self.core.shared.orchestrator.get().is_some() {
+        if self.core.shared.orchestrator.is_some() {
             for host in self.membership.current(&self.core.shared.members) {
                 let incarnation = self.incarnation(host);
                 schedule_peer_wake(&mut self.core, &HostedEvent::Wake { host, incarnation });

@@ -17,8 +17,10 @@ use crate::kernel::typed_nodes::TypedNodes;
 use crate::kernel::{Kernel, Stop};
 use crate::network::{Transport, TransportNeeds};
 use crate::node::client::{ClientConfig, ClientRecord, Target, Workload};
+use crate::node::hosted::RuntimeSpec;
 use crate::node::{Message, Node, Op, Ret, Service};
 use crate::util::id::NodeId;
+use crate::util::rng::{Purpose, Streams};
 use crate::util::time::SimTime;
 use crate::util::value::Value;
 
@@ -64,6 +66,12 @@ impl<N: Node> Simulation<N> {
     /// A simulation at time zero, with the params of each host.
     pub fn with_params(mut config: Config, params: Vec<Rc<N::Params>>) -> Self {
         assert_eq!(params.len(), config.hosts.len(), "`params` must have one entry per host");
+        let runtime = N::RUNTIME.unwrap_or(RuntimeSpec::EMPTY);
+        let orchestrator = runtime.orchestrator.and_then(|create| {
+            let rng =
+                Streams::new(config.seed).open_named(Purpose::Fault, u64::MAX, "orchestrator");
+            create(&config, &params, rng)
+        });
         let nodes = TypedNodes::<N>::new(params, MilestoneTracker::new(Vec::new(), 0));
         let retry = <N::Service as Service>::RETRY;
         if N::TRANSPORT.contains(TransportNeeds::STREAMS) {
@@ -71,6 +79,8 @@ impl<N: Node> Simulation<N> {
         }
         let mut kernel = Kernel::new(config, N::Message::kinds(), Box::new(nodes), retry);
         kernel.core.network.needs = N::TRANSPORT;
+        kernel.core.shared.orchestrator = orchestrator;
+        kernel.core.invariants = runtime.invariants.iter().map(|(name, _)| *name).collect();
         let mut sim = Simulation { kernel, protocol: PhantomData };
         sim.set_milestones(Vec::new());
         sim

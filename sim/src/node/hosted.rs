@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::kernel::config::Config;
 use crate::network::payload::Payload;
 use crate::node::Node;
 use crate::node::files::SharedDisk;
 use crate::node::isolation::Isolation;
 use crate::util::id::NodeId;
+use crate::util::rng::Rng;
 
 /// The property that a host which has been ready is ready again after the heal.
 pub const RECOVERS: &str = "recovers";
@@ -28,12 +30,23 @@ pub struct RuntimeSpec<N: Node> {
     pub invariants: &'static [(&'static str, &'static str)],
     /// Present if the node's messages are the packets of sockets.
     pub packets: Option<PacketFormat<N::Message>>,
+    /// Creates the state that all hosts and boots of a run share. With that, the heal fires the
+    /// `wake_timer` of each host.
+    pub orchestrator: Option<CreateOrchestrator<N::Params>>,
 }
+
+/// It gets the settings of the run, the params of each host, and a random stream of its own.
+type CreateOrchestrator<P> = fn(&Config, &[Rc<P>], Rng) -> Option<Rc<dyn Any>>;
 
 impl<N: Node> RuntimeSpec<N> {
     /// Declares nothing. Use it for the remaining fields of a struct expression.
-    pub const EMPTY: Self =
-        RuntimeSpec { wake_timer: None, isolation: None, invariants: &[], packets: None };
+    pub const EMPTY: Self = RuntimeSpec {
+        wake_timer: None,
+        isolation: None,
+        invariants: &[],
+        packets: None,
+        orchestrator: None,
+    };
 }
 
 /// Converts between a runtime's messages and their payloads.

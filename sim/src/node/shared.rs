@@ -55,7 +55,7 @@ pub(crate) struct Shared {
     /// them apart.
     pub(crate) has_plain_datagrams: bool,
     /// See [`orchestrator`](crate::runtime::RunView::orchestrator).
-    pub(crate) orchestrator: OnceCell<Rc<dyn Any>>,
+    pub(crate) orchestrator: Option<Rc<dyn Any>>,
     /// The zone of each host by index. Hosts without an entry have no zone.
     pub(crate) zones: Vec<Option<u16>>,
     /// Whether a tracer reads notes. If not, handlers skip formatting them.

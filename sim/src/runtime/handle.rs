@@ -17,7 +17,6 @@ use crate::node::shared::Shared;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 use crate::util::limit::Limit;
-use crate::util::rng::{Purpose, Rng};
 use crate::util::time::SimTime;
 
 /// The calls with which a runtime reports on its hosted program, and directs the run.
@@ -157,15 +156,9 @@ impl<'a> RunView<'a> {
         self.shared.host_names.of(self.me)
     }
 
-    /// The orchestrator, which all hosts and boots share. The first call of a run creates it. From
-    /// then on, the heal fires the [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) of each
-    /// host.
-    ///
-    /// Panics if the calls of one run name different types.
-    pub fn orchestrator<T: 'static>(self, create: impl FnOnce(Rng) -> T) -> Rc<T> {
-        let rng = self.shared.first_streams.open_named(Purpose::Fault, u64::MAX, "orchestrator");
-        let shared = self.shared.orchestrator.get_or_init(|| Rc::new(create(rng)));
-        shared.clone().downcast().expect("a run has one type of orchestrator")
+    /// The run's [`orchestrator`](crate::runtime::RuntimeSpec::orchestrator), if it has this type.
+    pub fn orchestrator<T: 'static>(self) -> Option<Rc<T>> {
+        self.shared.orchestrator.clone()?.downcast().ok()
     }
 
     /// Whether any fault has been injected in this run.

@@ -59,8 +59,7 @@ mod watchdog;
 
 pub use devices::SharedVolumes;
 pub(crate) use link::SupervisorLink;
-pub(crate) use probes::describe_machine;
-pub use probes::probe_machine;
+pub use probes::{describe_machine, probe_machine};
 
 /// Adds the failed action to an error of the supervisor's setup.
 fn cannot<E: std::fmt::Display>(action: &str) -> impl FnOnce(E) -> String {

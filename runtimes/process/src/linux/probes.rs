@@ -80,7 +80,7 @@ fn test_cpuid() -> Result<(), String> {
 }
 
 /// Adds the CPU and the kernel to a footprint.
-pub(crate) fn describe_machine(footprint: &mut Footprint) {
+pub fn describe_machine(footprint: &mut Footprint) {
     static CPU: LazyLock<String> = LazyLock::new(|| {
         let text = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
         let model = text.lines().find_map(|line| line.strip_prefix("model name"));

@@ -294,6 +294,7 @@ impl Node for ServiceHost {
     const RUNTIME: Option<RuntimeSpec<Self>> = Some(RuntimeSpec {
         wake_timer: Some(HostTimer::News),
         invariants: INVARIANTS,
+        orchestrator: Some(Orchestrator::create),
         packets: Some(Packet::FORMAT),
         ..RuntimeSpec::EMPTY
     });

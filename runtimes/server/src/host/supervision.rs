@@ -4,19 +4,20 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use seedbed_common::words::{count, duration};
-use seedbed_format::programs::DEPLOYMENT_NOTE;
+use seedbed_format::programs::{BOOT_NOTE, DEPLOYMENT_NOTE};
 use seedbed_process::exits::KEEPS_RUNNING;
 use seedbed_process::{ExitReason, Progress};
-use seedbed_sim::runtime::{RECOVERS, RunView, Runtime};
+use seedbed_sim::runtime::{Inodes, RECOVERS, RunView, Runtime};
 
 use super::container::RunningContainer;
 use super::health::HealthMonitor;
-use super::{HostContext, HostTimer, NOT_READY, ServiceHost, give_up, watcher_of};
+use super::{HostContext, HostTimer, NOT_READY, ServiceHost, give_up, reject_options, watcher_of};
 use crate::orchestrator::service::{Exit, ExitVerdict, ServiceState, Stage};
 use crate::orchestrator::{Orchestrator, Phase};
 use crate::params::{Dependency, Version, is_awaited};
 use crate::protocol::{
-    DRIVERS_FINISH, DRIVERS_SUCCEED, JOBS_SUCCEED, NEVER_READY, NO_CRASHES, UNCLEAR_EXIT, UNTESTED,
+    DRIVERS_FINISH, DRIVERS_SUCCEED, FIRST_BOOT_FAILED, JOBS_SUCCEED, NEVER_READY, NO_CRASHES,
+    UNCLEAR_EXIT, UNTESTED,
 };
 
 /// A late service reports its own delay. If it has not done so after this time, its host is gone.
@@ -36,16 +37,43 @@ fn count_exit(ctx: &mut HostContext<'_>, reason: &ExitReason, circumstance: &str
     *Runtime::of(ctx).activity().exits.entry(kind).or_default() += 1;
 }
 
+/// Gives a host of a warm run its disk from the first boot.
+fn prepare_disk(ctx: &mut HostContext<'_>, orchestrator: &mut Orchestrator) {
+    if let Some(plan) = orchestrator.boot_plan.take() {
+        let boot = plan.result().unwrap_or_else(|problem| {
+            give_up(
+                ctx,
+                FIRST_BOOT_FAILED,
+                format!("the first boot or its stop has failed: {problem}"),
+            )
+        });
+        ctx.note(|| format!("{BOOT_NOTE}warm, from the disks of one first boot and a clean stop"));
+        Runtime::of(ctx).add_to_digest(boot.digest);
+        Runtime::of(ctx).footprint().merge(boot.footprint.clone());
+        orchestrator.continue_from(boot);
+    }
+    if let Some(boot) = &orchestrator.first_boot {
+        Inodes::new(ctx.file_system()).restore(&boot.disks[ctx.me().index()]);
+    } else if orchestrator.services.values().all(|state| state.boot.is_none()) {
+        ctx.note(|| format!("{BOOT_NOTE}fresh, with new disks"));
+    }
+}
+
 /// Starts and exits.
 impl ServiceHost {
     /// Tells the orchestrator of this boot. A service returns after a fault, whatever its policy.
     pub(super) fn register(&mut self, ctx: &mut HostContext<'_>) {
-        let create = |rng| RefCell::new(Orchestrator::new(&self.params, rng));
-        let shared = self.orchestrator.insert(RunView::of(ctx).orchestrator(create));
+        self.orchestrator = RunView::of(ctx).orchestrator();
+        let Some(shared) = &self.orchestrator else {
+            reject_options(ctx, "a fault cannot add `services`")
+        };
         let (name, mut orchestrator) = (&self.name, shared.borrow_mut());
         if !orchestrator.services.contains_key(name) {
             let message = format!("no service has the name `{name}`: list the services in `names`");
             give_up(ctx, UNTESTED, message);
+        }
+        if orchestrator.services[name].boot.is_none() {
+            prepare_disk(ctx, &mut orchestrator);
         }
         self.service = orchestrator.service(name).clone();
         orchestrator.tests.on_service_down(name);
@@ -78,6 +106,8 @@ impl ServiceHost {
             .sharing
             .apply(&self.name, spec.container.as_mut().expect("each service has one"));
         spec.volumes = orchestrator.volumes.clone();
+        spec.clock_lead =
+            orchestrator.first_boot.as_ref().map_or(Duration::ZERO, |boot| boot.duration);
         ctx.note(|| match state.version {
             _ if !state.is_deployed() || state.restarts > 0 => "starts its program".to_owned(),
             Version::Old => format!("{DEPLOYMENT_NOTE}starts the old version"),

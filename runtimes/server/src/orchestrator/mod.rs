@@ -5,29 +5,40 @@
 mod rollout;
 pub(crate) mod service;
 pub(crate) mod test_commands;
+mod warm_start;
 
+use std::any::Any;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_common::units::Nanos;
 use seedbed_process::SharedVolumes;
 use seedbed_sim::Rng;
+use seedbed_sim::control::Config;
 
 use self::rollout::{Rollout, RolloutStep};
 use self::service::{STABLE_UPTIME, ServiceState, Stage};
 use self::test_commands::{TestCommand, TestPlan};
-use crate::params::{ApplicationParams, Dependency, ServiceParams, Sharing, Version, is_job};
+use crate::first_boot::{BootPlan, FirstBoot};
+use crate::params::{
+    ApplicationParams, BootMode, Dependency, ServiceParams, Sharing, Version, is_job,
+};
 
 /// The default of `setup_wait` with test commands, whose conventions include the report.
 const SETUP_WAIT: Nanos = Nanos::from_secs(30);
 /// Many programs give up after 30 s if they cannot start. This uptime reveals that.
 const UNCHECKED_WATCH_TIME: Duration = Duration::from_secs(45);
 
-/// A run passes through all phases, in this order.
+/// A run passes through the phases in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Phase {
     /// All services but the drivers start.
     Starting,
+    /// Only a first boot has this phase, and ends in it. All services stop.
+    Stopping,
     /// The drivers start, and a program may report that setup is complete.
     Setup,
     /// A `first_` command runs.
@@ -51,6 +62,10 @@ pub(crate) struct Orchestrator {
     pub(crate) services: BTreeMap<String, ServiceState>,
     pub(crate) sharing: Sharing,
     pub(crate) volumes: SharedVolumes,
+    /// The boot from which a warm run starts, until its first host asks for it.
+    pub(crate) boot_plan: Option<BootPlan>,
+    /// The result of that plan.
+    pub(crate) first_boot: Option<Arc<FirstBoot>>,
     pub(crate) tests: TestPlan,
     pub(crate) rollout: Rollout,
     /// Whether a driver or a workload was still active when the upgrade ended.
@@ -67,7 +82,19 @@ pub(crate) struct Orchestrator {
 }
 
 impl Orchestrator {
-    pub(crate) fn new(params: &ApplicationParams, rng: Rng) -> Orchestrator {
+    /// `None` for servers, which need no orchestrator.
+    pub(crate) fn create(
+        config: &Config,
+        host_params: &[Rc<ApplicationParams>],
+        rng: Rng,
+    ) -> Option<Rc<dyn Any>> {
+        let params = host_params.iter().find(|params| params.has_services())?;
+        let boot_plan =
+            params.boot.is_warm(config.seed).then(|| BootPlan::new(config, host_params));
+        Some(Rc::new(RefCell::new(Orchestrator::new(params, boot_plan, rng))))
+    }
+
+    fn new(params: &ApplicationParams, boot_plan: Option<BootPlan>, rng: Rng) -> Orchestrator {
         let mut services = BTreeMap::<String, ServiceState>::new();
         for (name, _) in params.all_services() {
             let state = services.entry(name.clone()).or_default();
@@ -86,6 +113,8 @@ impl Orchestrator {
             services,
             sharing: Sharing::of(params),
             volumes: SharedVolumes::default(),
+            boot_plan,
+            first_boot: None,
             tests: TestPlan::new(rng),
             rollout: Rollout::default(),
             is_upgrade_tested: false,
@@ -126,7 +155,7 @@ impl Orchestrator {
         let service = self.service(name);
         match self.services[name].stage {
             // An earlier driver could do its work before the faults begin.
-            Stage::Waiting if service.driver && self.phase == Phase::Starting => false,
+            Stage::Waiting if service.driver && self.phase < Phase::Setup => false,
             Stage::Waiting => {
                 service.depends_on.iter().all(|(other, state)| self.has_reached(other, *state))
             }
@@ -193,7 +222,7 @@ impl Orchestrator {
                 let start = check.map_or(0, |check| check.start_period.0 + check.interval.0);
                 params.recovery().duration() + Duration::from_nanos(start)
             }
-            Phase::Faults | Phase::Complete => return None,
+            Phase::Stopping | Phase::Faults | Phase::Complete => return None,
         };
         // A graceful stop may have begun just before the phase.
         let grace_periods = params.all_services().map(|(_, service)| service.stop_grace_period);
@@ -212,7 +241,7 @@ impl Orchestrator {
             Phase::Concluding => with_task.or_else(down),
             Phase::Upgrading => self.rollout.awaited.as_deref(),
             Phase::Draining => self.unfinished_driver().or(with_task),
-            Phase::Setup | Phase::Faults | Phase::Complete => None,
+            Phase::Stopping | Phase::Setup | Phase::Faults | Phase::Complete => None,
         }
     }
 
@@ -243,6 +272,9 @@ impl Orchestrator {
         self.advance_rollout(now, has_healed);
         while self.is_phase_over(now, has_healed) {
             self.begin_next_phase(now);
+        }
+        if self.phase == Phase::Stopping {
+            self.stop_unneeded_services();
         }
         if self.tests.next_attempt.is_some_and(|at| at <= now) {
             self.tests.drive(now);
@@ -318,7 +350,7 @@ impl Orchestrator {
                 let is_stopping = self.services.values().any(|state| state.is_stopping);
                 has_healed && self.rollout.is_done() && !is_stopping
             }
-            Phase::Complete => false,
+            Phase::Stopping | Phase::Complete => false,
             _ => self.awaited_service().is_none(),
         }
     }
@@ -327,6 +359,7 @@ impl Orchestrator {
         self.phase_start = now;
         self.has_news = true;
         self.phase = match self.phase {
+            Phase::Starting if self.params.boot == BootMode::First => Phase::Stopping,
             Phase::Starting => Phase::Setup,
             Phase::Setup => {
                 self.tests.prepare(self.available_commands());
@@ -353,7 +386,7 @@ impl Orchestrator {
                 self.tests.conclude();
                 Phase::Concluding
             }
-            Phase::Concluding | Phase::Complete => Phase::Complete,
+            Phase::Stopping | Phase::Concluding | Phase::Complete => Phase::Complete,
         };
     }
 

@@ -26,7 +26,7 @@ pub(crate) enum Stage {
     Completed,
     /// Its exit has violated an invariant.
     Failed,
-    /// An upgrade has not added it yet, or has removed it.
+    /// An upgrade has not added it yet, or has removed it. A first boot removes it too.
     Absent,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct ServiceState {
     pub(crate) has_lost_peer: bool,
     /// Whether it works, as far as its health check or its sockets show.
     pub(crate) is_up: bool,
-    /// Whether a fault has sent its stop signal, and the program still runs.
+    /// Whether a fault or a first boot stops it, and the program still runs.
     pub(crate) is_stopping: bool,
     pub(crate) has_been_healthy: bool,
     /// Whether this deployment has been healthy, or has given an answer other than an error.
@@ -110,6 +110,19 @@ impl ServiceState {
 
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self.stage, Stage::Completed | Stage::Failed | Stage::Absent)
+    }
+
+    /// Whether its program runs, or will run again.
+    pub(crate) fn is_active(&self) -> bool {
+        !self.has_ended() || self.is_stopping
+    }
+
+    /// Notes that it has done its work before this run, so that no service waits for it.
+    pub(crate) fn skip_job(&mut self) {
+        self.stage = Stage::Completed;
+        self.is_up = true;
+        self.has_completed = true;
+        self.has_been_healthy = true;
     }
 
     /// Makes its host stop the running program, and start this version.

@@ -34,6 +34,11 @@ options! {
         /// Boots an older version, and replaces it with `services` during the faults.
         #[nested(UpgradeParams::schema)]
         pub(crate) upgrade: Option<UpgradeParams> = None,
+        /// The disks with which `services` start. `fresh` ones are empty, and `warm` ones come from
+        /// one first boot. With `mixed`, only the seeds that 8 divides are fresh.
+        pub(crate) boot: BootMode = BootMode::Fresh,
+        /// Whether the cache keeps the disks of that first boot for later commands.
+        pub(crate) caches_boot: bool = false,
         /// Without `services`, the server of each host: a path or a name in `PATH`, and then its
         /// arguments, which are templates. Without it, `client.program` gets the disk.
         pub(crate) command: Vec<String> = Vec::new(),
@@ -109,6 +114,28 @@ pub(crate) enum ExtraFault {
     Clocks,
     BlankDisks,
     BitRot,
+}
+
+/// The disks with which the services of a run start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BootMode {
+    /// Empty disks.
+    Fresh,
+    /// The disks of the first boot.
+    Warm,
+    /// The seed chooses.
+    Mixed,
+    /// The first boot itself, which stops the services once they are up. No scenario can name it.
+    #[serde(skip)]
+    First,
+}
+
+impl BootMode {
+    /// Whether this seed starts from the disks of the first boot.
+    pub fn is_warm(self, seed: u64) -> bool {
+        self == BootMode::Warm || (self == BootMode::Mixed && !seed.is_multiple_of(8))
+    }
 }
 
 /// A test without an upgrade has only the new version.

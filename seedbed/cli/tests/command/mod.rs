@@ -10,6 +10,7 @@ use tempfile::TempDir;
 /// A temporary working directory, removed on drop.
 pub(crate) struct TestDir {
     folder: TempDir,
+    cache: TempDir,
 }
 
 #[derive(Debug)]
@@ -21,7 +22,8 @@ pub(crate) struct CommandOutput {
 
 impl TestDir {
     pub(crate) fn new() -> TestDir {
-        TestDir { folder: TempDir::new().expect("a temporary folder") }
+        let create = || TempDir::new().expect("a temporary folder");
+        TestDir { folder: create(), cache: create() }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -42,6 +44,7 @@ impl TestDir {
             .args(shlex::split(line).expect("balanced quotes"))
             .current_dir(&self.folder)
             .env("NO_COLOR", "1")
+            .env("SEEDBED_CACHE", self.cache.path())
             .env_remove("RUST_BACKTRACE")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -9,6 +9,7 @@ mod command;
 mod compose;
 mod crash_points;
 mod field_reports;
+mod first_boots;
 mod labs;
 mod misbehaviour;
 mod races;

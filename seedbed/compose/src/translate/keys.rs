@@ -42,7 +42,7 @@ pub(super) const TOP: KeyTable = &[
         "x-seedbed",
         Nested(&[
             ("root faults seeds ignore process workload consistency_models", Accepted),
-            ("startup recovery driver_timeout setup_wait", Accepted),
+            ("boot startup recovery driver_timeout setup_wait", Accepted),
         ]),
     ),
 ];

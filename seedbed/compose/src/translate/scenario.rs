@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use seedbed_scenarios::format::{Error, Errors, Nanos, Segment, Selector};
-use seedbed_server::UPGRADED;
+use seedbed_server::{BootMode, UPGRADED};
 use serde_json::{Map, Value, json};
 
 use super::service::Service;
@@ -111,8 +111,11 @@ impl TestPlan {
         for key in ["startup", "recovery", "driver_timeout"] {
             params.insert(key.to_owned(), json!(settings.read(key, Node::duration)?));
         }
-        for key in ["process", "consistency_models"] {
+        for key in ["boot", "process", "consistency_models"] {
             params.insert(key.to_owned(), settings.get(key).map(Node::to_json).into());
+        }
+        if params["boot"].is_null() && hosts.iter().any(|host| !host.params.is_driver) {
+            params["boot"] = json!(BootMode::Mixed);
         }
         let mut random = Map::from_iter(random);
         if lengths.is_none() && !random.contains_key("times") {
@@ -198,6 +201,8 @@ impl Application {
     pub(crate) fn scenario_with(&self, plan: &TestPlan) -> Value {
         let mut params = Value::from(plan.params.clone());
         params["setup_wait"] = json!(plan.setup_wait);
+        // A disk may hold an imported value, which no file of seedbed may store.
+        params["caches_boot"] = json!(self.imports.is_empty());
         let old_hosts = if plan.upgrade.is_some() { &self.old_hosts[..] } else { &[] };
         // The hosts that an upgrade removes come last.
         let is_removed = |old: &&Host| self.hosts.iter().all(|new| new.name != old.name);

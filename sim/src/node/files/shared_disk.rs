@@ -2,7 +2,7 @@
 
 use super::FileSystem;
 use super::mount::Mount;
-use crate::disk::{CrashLoss, CrashModel, Disk, FileSystemKind, InodeId};
+use crate::disk::{CrashLoss, CrashModel, Disk, DiskSnapshot, FileSystemKind, InodeId};
 use crate::node::effects::RawEffect;
 
 /// Each disk has this many numbers for its files, and as many for its directories.
@@ -13,7 +13,8 @@ const INODES_PER_DISK: u64 = 1 << 24;
 #[derive(Clone, Debug)]
 pub struct SharedDisk {
     mount: Mount,
-    pub(crate) number: u8,
+    /// It identifies the disk in its run.
+    pub number: u8,
 }
 
 impl SharedDisk {
@@ -35,6 +36,11 @@ impl SharedDisk {
     /// Its files. They work in the handler of any host.
     pub fn files(&self) -> FileSystem {
         FileSystem { mount: self.mount.clone(), root: InodeId::ROOT }
+    }
+
+    /// The files as its users read them.
+    pub fn snapshot(&self) -> DiskSnapshot {
+        self.with_disk(|disk| disk.snapshot())
     }
 
     /// Completes the syncs that have been started. No node hears of them.

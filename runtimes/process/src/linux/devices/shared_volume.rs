@@ -11,6 +11,7 @@ use seedbed_sim::NodeId;
 use seedbed_sim::disk::{FileTime, InstalledInode};
 use seedbed_sim::runtime::{Inodes, SharedDisk};
 
+use crate::container::SavedVolume;
 use crate::linux::sharing::{FileLock, InodeChange, InodeUse, SharedChange};
 
 /// Another host may still have a removed file open, so the volume frees none.
@@ -46,6 +47,16 @@ impl SharedVolume {
         volume.skip_permissions();
         let request = DiskRequest::Install { folder: volume.root(), name: layer.into(), inode };
         let top = volume.answer(request, INSTALLED.changed).status.expect("it cannot fail").inode;
+        SharedVolume { disk, volume, top, written_bytes: 0, users: BTreeMap::new() }
+    }
+
+    pub(super) fn restore(SavedVolume { layer, number, files }: &SavedVolume) -> SharedVolume {
+        let disk = SharedDisk::new(*number);
+        let inodes = Inodes::new(disk.files());
+        inodes.restore(files);
+        let top = inodes.lookup(inodes.root(), layer).expect("each volume has its layer");
+        let mut volume = Volume::new(disk.files());
+        volume.skip_permissions();
         SharedVolume { disk, volume, top, written_bytes: 0, users: BTreeMap::new() }
     }
 

@@ -10,6 +10,7 @@ use seedbed_sim::runtime::{Runtime, SharedDisk};
 use seedbed_sim::{Context, Node, NodeId};
 
 use super::shared_volume::SharedVolume;
+use crate::container::SavedVolume;
 use crate::linux::sharing::{SharedChange, SharingQuery};
 
 /// The volumes that several hosts mount. Each of their programs needs a clone of the same value.
@@ -19,6 +20,23 @@ pub struct SharedVolumes(Arc<Mutex<BTreeMap<String, SharedVolume>>>);
 impl SharedVolumes {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, SharedVolume>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The files of all volumes.
+    pub fn save(&self) -> Vec<SavedVolume> {
+        let save = |(layer, SharedVolume { disk, .. }): (&String, &SharedVolume)| SavedVolume {
+            layer: layer.clone(),
+            number: disk.number,
+            files: disk.snapshot(),
+        };
+        self.lock().iter().map(save).collect()
+    }
+
+    /// Gives a run the volumes of another one, before any program starts.
+    pub fn restore(&self, saved: &[SavedVolume]) {
+        for volume in saved {
+            self.lock().insert(volume.layer.clone(), SharedVolume::restore(volume));
+        }
     }
 
     /// Makes all writes durable, on each volume that the running program of this host has mounted.

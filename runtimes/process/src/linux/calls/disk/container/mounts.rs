@@ -18,7 +18,7 @@ use seedbed_sim::rng::hash_name;
 use super::imports::IfMissing;
 use super::sources::{OpenMount, OpenSources, Source, SourceKind};
 use super::{MountPoint, as_path};
-use crate::container::{Container, Mount, MountSource, Root};
+use crate::container::{Container, HOST_LAYER, Mount, MountSource, Root};
 use crate::linux::calls::disk::{identity_of, mirror};
 use crate::linux::cannot;
 use crate::linux::layout::HOME_FOLDER;
@@ -49,7 +49,7 @@ pub(super) struct TreeBuilder<'a> {
 /// new container.
 fn name_of_root(container: &Container) -> String {
     let name = match &container.root {
-        Root::Host => "root".to_owned(),
+        Root::Host => HOST_LAYER.to_owned(),
         Root::Folder(folder) => format!("root-{:08x}", hash_name(&folder.to_string_lossy()) as u32),
         Root::Image { digest, .. } => format!("root-{:08x}", hash_name(digest) as u32),
     };

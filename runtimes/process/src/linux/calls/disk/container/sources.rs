@@ -15,15 +15,12 @@ use nix::unistd::{AccessFlags, eaccess, faccessat};
 use seedbed_linux::files::INSTALLED;
 use seedbed_sim::disk::{Attributes, FILE_BYTES_MAX, FileTime, FileTimes, InstalledInode};
 
-use crate::container::{Container, Mount, MountSource, Root, SharedSource};
+use crate::container::{Container, Mount, MountSource, Root, SharedSource, is_in_live_folder};
 use crate::linux::calls::disk::{kind_of, own_path};
 use crate::linux::cannot;
 use crate::linux::layout::{is_compiled_python, is_installed_python};
 use crate::linux::native::kernel;
 use crate::wire::RealFile;
-
-/// The files in these folders belong to the running services of this machine, and keep changing.
-const LIVE_FOLDERS: [&str; 3] = ["run", "var/log", "var/tmp"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum SourceKind {
@@ -87,10 +84,6 @@ impl OpenSources {
         }
         Ok(OpenSources { root, mounts })
     }
-}
-
-fn is_in_live_folder(path: &Path) -> bool {
-    LIVE_FOLDERS.iter().any(|folder| path.starts_with(folder))
 }
 
 /// A relative path begins with a dot, so that a footprint does not take it for a name in `PATH`.

@@ -1,0 +1,131 @@
+//! The first boot of an application, from whose disks a *warm* run starts.
+//!
+//! It is a simulation of its own, with a fixed seed, no fault and no driver. It starts the services,
+//! and stops them once all are up. Its result depends on no run, so it does not matter which run
+//! asks first, or whether the cache has it.
+
+mod cached;
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+use std::{panic, thread};
+
+use seedbed_process::SavedVolume;
+use seedbed_sim::NodeId;
+use seedbed_sim::control::{Config, Simulation, Stop};
+use seedbed_sim::disk::DiskSnapshot;
+use seedbed_sim::runtime::Footprint;
+use serde::{Deserialize, Serialize};
+
+use self::cached::CachedBoot;
+use crate::host::ServiceHost;
+use crate::orchestrator::service::Stage;
+use crate::params::{ApplicationParams, BootMode, UpgradeParams};
+
+/// A process keeps this many results in memory. `shrink` tries many settings.
+const RESULTS_MAX: usize = 4;
+/// The interval at which the boot looks whether all services have stopped.
+const POLL_PERIOD: Duration = Duration::from_millis(100);
+
+/// The settings on which a first boot depends.
+#[derive(Debug)]
+pub(crate) struct BootPlan {
+    config: Config,
+    host_params: Vec<ApplicationParams>,
+}
+
+/// The state that a first boot leaves behind.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FirstBoot {
+    /// By the index of the host.
+    pub(crate) disks: Vec<DiskSnapshot>,
+    pub(crate) volumes: Vec<SavedVolume>,
+    pub(crate) completed_jobs: BTreeSet<String>,
+    pub(crate) is_setup_reported: bool,
+    pub(crate) duration: Duration,
+    pub(crate) digest: u64,
+    pub(crate) footprint: Footprint,
+}
+
+/// The runs that need a first boot wait here while one of them executes it.
+type SharedResult = Arc<OnceLock<Result<Arc<FirstBoot>, String>>>;
+
+impl BootPlan {
+    pub(crate) fn new(config: &Config, host_params: &[Rc<ApplicationParams>]) -> BootPlan {
+        let without_test = |params: &Rc<ApplicationParams>| {
+            let mut params = ApplicationParams::clone(params);
+            params.boot = BootMode::First;
+            params.setup_wait = None;
+            params.upgrade = params
+                .upgrade
+                .map(|old| UpgradeParams { from: old.from, ..UpgradeParams::default() });
+            params
+        };
+        let config = Config { seed: 0, ..config.clone() };
+        BootPlan { config, host_params: host_params.iter().map(without_test).collect() }
+    }
+
+    /// Takes the result from memory or from the cache, or else boots.
+    pub(crate) fn result(&self) -> Result<Arc<FirstBoot>, String> {
+        static RESULTS: Mutex<Vec<(String, SharedResult)>> = Mutex::new(Vec::new());
+        let key = format!("{self:?}");
+        let mut results = RESULTS.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = results.iter().position(|(other, _)| *other == key);
+        let shared = known.map(|index| results.remove(index).1).unwrap_or_default();
+        results.insert(0, (key, shared.clone()));
+        results.truncate(RESULTS_MAX);
+        drop(results);
+        shared.get_or_init(|| self.load_or_run().map(Arc::new)).clone()
+    }
+
+    fn load_or_run(&self) -> Result<FirstBoot, String> {
+        let cached = CachedBoot::open(self);
+        if let Some(boot) = cached.as_ref().and_then(CachedBoot::load) {
+            return Ok(boot);
+        }
+        // The thread of the current run has its log capture, which must not see this boot.
+        let result = thread::scope(|scope| scope.spawn(|| self.run()).join());
+        let boot = result.unwrap_or_else(|payload| panic::resume_unwind(payload))?;
+        if let Some(cached) = cached {
+            // Without a cache, the next command boots again.
+            let _ = cached.save(&boot);
+        }
+        Ok(boot)
+    }
+
+    fn run(&self) -> Result<FirstBoot, String> {
+        let params = self.host_params.iter().cloned().map(Rc::new).collect();
+        let mut sim = Simulation::<ServiceHost>::with_params(self.config.clone(), params);
+        // The orchestrator limits the time of a start, and that of a stop.
+        let orchestrator = loop {
+            let stop = sim.run(sim.now() + POLL_PERIOD);
+            if stop != Stop::Until {
+                let violation = sim.violations().first().map(|found| &found.message);
+                let obstacle = sim.programs().obstacle().map(|obstacle| &obstacle.message);
+                let problem = violation.or(obstacle).cloned();
+                return Err(
+                    problem.unwrap_or_else(|| "it has reached one of the `limits`".to_owned())
+                );
+            }
+            let shared = sim.view().nodes().find_map(|(_, host)| host.orchestrator.clone());
+            if let Some(shared) = shared.filter(|shared| shared.borrow().has_stopped_all()) {
+                break shared;
+            }
+        };
+        let orchestrator = orchestrator.borrow();
+        let hosts = (0..).map(NodeId::host).take(self.config.hosts.len());
+        let jobs =
+            orchestrator.services.iter().filter(|(_, state)| state.stage == Stage::Completed);
+        Ok(FirstBoot {
+            disks: hosts.map(|host| sim.disk(host).snapshot()).collect(),
+            volumes: orchestrator.volumes.save(),
+            completed_jobs: jobs.map(|(name, _)| name.clone()).collect(),
+            is_setup_reported: orchestrator.is_setup_reported,
+            duration: Duration::from_nanos(sim.now().nanos()),
+            digest: sim.digest(),
+            footprint: sim.programs().footprint(),
+        })
+    }
+}

@@ -1,0 +1,72 @@
+//! Runs that start from the disks of one first boot.
+
+use super::*;
+use crate::compose::folder_with;
+
+const TEST: &str = "test --root host --trust";
+const WARM_SEED: &str = "run .seedbed/latest/scenario.json --trust --seed 1";
+
+/// The server and the job keep a diary, which the driver can read.
+fn project(driver: &str) -> TestDir {
+    let folder = folder_with(
+        "x-seedbed: {faults: {kinds: []}}
+volumes: {data: }
+x-all: &all {volumes: [data:/data, ./scripts:/scripts:ro], working_dir: /data}
+services:
+  server: {<<: *all, command: sh /scripts/server, environment: [TOKEN]}
+  job: {<<: *all, command: sh /scripts/job}
+  test: {<<: *all, command: sh -e /scripts/test, x-seedbed: {driver: true}}",
+    );
+    fs::create_dir(folder.path("scripts")).unwrap();
+    let server = "[ -e /own ] && echo again >>diary; : >/own
+        trap 'echo stop >>diary; date +%s >time; exit' TERM; sleep infinity & wait";
+    folder.write("scripts/server", server);
+    folder.write(
+        "scripts/job",
+        "sleep 1; [ -e /scripts/extra ] && echo extra >>diary; echo job >>diary",
+    );
+    folder.write("scripts/test", driver);
+    folder
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_warm_run_follows_a_clean_stop_and_repeats_no_job() {
+    let folder = project(
+        "echo test >>diary; case $(echo $(cat diary)) in
+        'job test') ;; 'job stop again test') [ $(date +%s) -gt $(cat time) ] ;; *) exit 1 ;; esac",
+    );
+    assert_says(&folder.run(&format!("{TEST} --seeds 9")), 0, &["7 of 9 runs started from"]);
+
+    let digest = || {
+        let output = folder.run(&format!("{WARM_SEED} --format json"));
+        serde_json::from_str::<Value>(&output.stdout).unwrap()["digest"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    assert_says(&folder.run("cache"), 0, &["holds 1MiB"]);
+    let from_cache = digest();
+    assert_says(&folder.run("cache --clear"), 0, &["holds 0MiB"]);
+    assert_eq!(digest(), from_cache);
+
+    // The cached boot has not read this file.
+    folder.write("scripts/extra", "");
+    assert_says(&folder.run(WARM_SEED), 100, &["The boot was warm"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_application_that_needs_a_fresh_boot_gets_it() {
+    let output = project("! grep stop diary").run(&format!("{TEST} --seeds 2"));
+    assert_says(&output, 0, &["every seed boots afresh", "boot: fresh"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_cache_keeps_no_disk_that_may_have_a_secret() {
+    let folder = project("");
+    folder.write(".env", "TOKEN=very-secret");
+    assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["1 of 2 runs started from"]);
+    assert_says(&folder.run("cache"), 0, &["holds 0MiB"]);
+}
