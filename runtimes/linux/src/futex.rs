@@ -35,6 +35,11 @@ pub enum FutexCall {
         /// The address of the second word.
         target: u64,
     },
+    /// Takes a lock with priority inheritance, whose word has the id of its owner. Without a
+    /// timeout, it fails with `EAGAIN` instead of waiting.
+    Lock(Option<Timeout>),
+    /// Passes such a lock to a waiter.
+    Unlock,
 }
 
 impl FutexCall {
@@ -70,6 +75,16 @@ impl FutexCall {
                 }
                 FutexCall::Requeue { wake_count: value as u32, move_count: fourth as u32, target }
             }
+            libc::FUTEX_LOCK_PI => {
+                FutexCall::Lock(Some(match Timeout::read(memory, fourth, Fraction::Nanoseconds)? {
+                    Timeout::After(time_ns) => {
+                        Timeout::At(Deadline { clock: libc::CLOCK_REALTIME, time_ns })
+                    }
+                    never => never,
+                }))
+            }
+            libc::FUTEX_TRYLOCK_PI => FutexCall::Lock(None),
+            libc::FUTEX_UNLOCK_PI => FutexCall::Unlock,
             other => return Err(CallError::NotSimulated(format!("futex operation {other}"))),
         };
         if uses_wall_clock && command != libc::FUTEX_WAIT_BITSET {

@@ -120,3 +120,23 @@ assert abs(struct.unpack('qq', stamp)[0] - time.time()) < 2";
     folder.write("check.py", script);
     assert_says(&folder.run(&format!("test --seeds 1 -- {PYTHON} check.py")), 0, &[]);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_mutex_with_priority_inheritance_excludes_and_survives_its_owner() {
+    let folder = ready_folder();
+    let script = "import ctypes, errno, signal, threading, time
+c = ctypes.CDLL(None)
+kind, mutex = ctypes.create_string_buffer(8), ctypes.create_string_buffer(64)
+c.pthread_mutexattr_setprotocol(kind, 1); c.pthread_mutexattr_setrobust(kind, 1)
+assert c.pthread_mutex_init(mutex, kind) == 0
+def hold(release): c.pthread_mutex_lock(mutex); time.sleep(3); release(mutex)
+signal.signal(signal.SIGALRM, lambda *_: None)
+for release, result in (c.pthread_mutex_unlock, 0), (id, errno.EOWNERDEAD):
+    start = time.time()
+    threading.Thread(target=hold, args=[release]).start(); time.sleep(1); signal.alarm(1)
+    assert c.pthread_mutex_lock(mutex) == result and time.time() - start >= 3
+    c.pthread_mutex_unlock(mutex)";
+    folder.write("check.py", script);
+    assert_says(&folder.run(&format!("test --seeds 3 -- {PYTHON} check.py")), 0, &[]);
+}

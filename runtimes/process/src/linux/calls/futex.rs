@@ -10,7 +10,7 @@ use syscalls::Sysno;
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::supervisor::Supervisor;
 use crate::linux::thread::{ThreadState, Wait};
-use crate::linux::tracee::Tracee;
+use crate::linux::tracee::{Registers, Tracee};
 
 /// The identity of a futex word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +45,12 @@ impl FutexKey {
     }
 }
 
+/// Whether a thread is at `FUTEX_LOCK_PI`, which returns only with the lock or after its timeout.
+pub(super) fn is_futex_lock(registers: &Registers) -> bool {
+    registers.orig_rax == Sysno::futex.id() as u64
+        && registers.rsi as i32 & libc::FUTEX_CMD_MASK == libc::FUTEX_LOCK_PI
+}
+
 impl Supervisor {
     pub(super) fn futex_call(&mut self, call: &Call) -> Option<CallResult> {
         if call.name != Sysno::futex {
@@ -61,12 +67,16 @@ impl Supervisor {
             Ok(FutexCall::Wait { expected, bits, timeout }) => {
                 return Some(self.wait_on_futex(call, expected, bits, timeout));
             }
-            Ok(FutexCall::Wake { count, bits }) => self.wake_futex(key(), bits, count as usize),
+            Ok(FutexCall::Wake { count, bits }) => {
+                self.wake_futex(key(), bits, count as usize).len()
+            }
             Ok(FutexCall::Requeue { wake_count, move_count, target }) => {
                 let (source, target) = (key(), FutexKey::of(call, target));
-                self.wake_futex(source, ALL_BITS, wake_count as usize)
+                self.wake_futex(source, ALL_BITS, wake_count as usize).len()
                     + self.move_waiters(source, target, move_count as usize)
             }
+            Ok(FutexCall::Lock(timeout)) => return Some(self.lock_futex(call, timeout)),
+            Ok(FutexCall::Unlock) => return Some(self.unlock_futex(call)),
             Err(error) => return Some(self.fail_call(error)),
         };
         Some(Ok(Outcome::Return(count as i64)))
@@ -85,6 +95,32 @@ impl Supervisor {
         }
         let wait = Wait::Futex { key: FutexKey::of(call, address), bits };
         self.block(call, wait, timeout, Err(Errno::ETIMEDOUT))
+    }
+
+    /// The scheduler has no priorities, so only the owner in the word matters.
+    fn lock_futex(&mut self, call: &Call, timeout: Option<Timeout>) -> CallResult {
+        let (address, caller) = (call.arguments[0], call.thread.0.as_raw() as u32);
+        let word = u32::from_le_bytes(call.thread.read_array(address)?);
+        match word & libc::FUTEX_TID_MASK {
+            0 => call.thread.write(address, &(word | caller).to_le_bytes()).and(SUCCESS),
+            owner if owner == caller => Err(Errno::EDEADLK),
+            _ => {
+                let timeout = timeout.ok_or(Errno::EAGAIN)?;
+                call.thread.write(address, &(word | libc::FUTEX_WAITERS).to_le_bytes())?;
+                self.wait_on_futex(call, word | libc::FUTEX_WAITERS, ALL_BITS, timeout)
+            }
+        }
+    }
+
+    fn unlock_futex(&mut self, call: &Call) -> CallResult {
+        let address = call.arguments[0];
+        let owner = u32::from_le_bytes(call.thread.read_array(address)?) & libc::FUTEX_TID_MASK;
+        if owner != call.thread.0.as_raw() as u32 {
+            return Err(Errno::EPERM);
+        }
+        let woken = self.wake_futex(FutexKey::of(call, address), ALL_BITS, 1);
+        let word = woken.first().map_or(0, |next| next.0.as_raw() as u32 | libc::FUTEX_WAITERS);
+        call.thread.write(address, &word.to_le_bytes()).and(SUCCESS)
     }
 
     /// Moves up to `limit` waiters to a second futex. Returns their number.
@@ -107,20 +143,26 @@ impl Supervisor {
         const ABANDONED: u32 = libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED;
         for (id, thread) in &mut self.threads {
             let (address, expected) = (thread.registers.rdi, thread.registers.rdx as u32);
+            let takes_lock = is_futex_lock(&thread.registers);
             if matches!(thread.state, ThreadState::Blocked(Wait::Futex { .. }))
-                && expected & libc::FUTEX_WAITERS != 0
+                && (takes_lock || expected & libc::FUTEX_WAITERS != 0)
                 && id.read_array(address).map(u32::from_le_bytes) == Ok(ABANDONED)
             {
                 thread.state = ThreadState::AtCall;
-                thread.call.is_woken = true;
+                thread.call.is_woken = !takes_lock;
             }
         }
     }
 
-    /// Wakes up to `count` waiters, which the seed chooses. Returns their number.
-    pub(in crate::linux) fn wake_futex(&mut self, key: FutexKey, bits: u32, count: usize) -> usize {
-        let mut waiters: Vec<_> = self.threads.values_mut().collect();
-        waiters.retain(|thread| match thread.state {
+    /// Wakes up to `count` waiters, which the seed chooses, and returns them.
+    pub(in crate::linux) fn wake_futex(
+        &mut self,
+        key: FutexKey,
+        bits: u32,
+        count: usize,
+    ) -> Vec<Tracee> {
+        let mut waiters: Vec<_> = self.threads.iter_mut().collect();
+        waiters.retain(|(_, thread)| match thread.state {
             ThreadState::Blocked(Wait::Futex { key: own, bits: own_bits }) => {
                 own == key && own_bits & bits != 0
             }
@@ -128,10 +170,10 @@ impl Supervisor {
         });
         self.rng.shuffle(&mut waiters);
         waiters.truncate(count);
-        for thread in &mut waiters {
+        for (_, thread) in &mut waiters {
             thread.state = ThreadState::AtCall;
             thread.call.is_woken = true;
         }
-        waiters.len()
+        waiters.into_iter().map(|(id, _)| *id).collect()
     }
 }

@@ -114,6 +114,9 @@ fn futex(thread: &'static Thread, all: &[Word; 6]) -> CallResult {
             wait(thread, word.size(), deadline)
         }
         FutexCall::Wake { .. } | FutexCall::Wait { .. } => not_simulated("a futex with a bit set"),
+        FutexCall::Lock(_) | FutexCall::Unlock => {
+            not_simulated("a mutex with priority inheritance")
+        }
         FutexCall::Requeue { .. } => not_simulated("`FUTEX_REQUEUE`"),
     }
 }
