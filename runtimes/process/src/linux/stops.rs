@@ -151,9 +151,8 @@ impl Supervisor {
             if instruction == Instruction::Rdtscp {
                 registers.rcx = 0;
             }
-            // Some loops wait by reading this counter.
             let now_ns = self.clock.now();
-            self.thread(id).count_call(true, now_ns);
+            self.thread(id).count_cycle_read([registers.rip, registers.rsp], now_ns);
         }
         registers.rip += instruction.length();
         id.set_registers(registers);

@@ -107,6 +107,8 @@ pub(super) struct Thread {
     calls_awake: u64,
     /// The polls without a result since it last waited.
     empty_polls: u64,
+    /// The instruction and the stack pointer of its latest different reads of the cycle counter.
+    cycle_readers: [[u64; 2]; 4],
 }
 
 impl Thread {
@@ -129,6 +131,7 @@ impl Thread {
             awake_since: None,
             calls_awake: 0,
             empty_polls: 0,
+            cycle_readers: Default::default(),
         }
     }
 
@@ -158,6 +161,17 @@ impl Thread {
 
     pub(super) fn count_transfer(&mut self) {
         self.empty_polls = self.empty_polls.min(FREE_POLLS - FREE_POLLS_AFTER_TRANSFER);
+    }
+
+    /// Some loops wait by reading the cycle counter. A read in a new place shows progress instead:
+    /// MySQL times each part of a query.
+    pub(super) fn count_cycle_read(&mut self, place: [u64; 2], now_ns: u64) {
+        if !self.cycle_readers.contains(&place) {
+            self.cycle_readers.rotate_right(1);
+            self.cycle_readers[0] = place;
+            self.empty_polls = 0;
+        }
+        self.count_call(true, now_ns);
     }
 
     /// Counts a finished call, and slows down a thread that never waits. Its loop would otherwise
