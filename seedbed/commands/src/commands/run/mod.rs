@@ -156,12 +156,16 @@ impl RunArgs {
         let members = scenario.nodes.hosts().into_iter().map(|host| host.number);
         let numbers = members.chain(scenario.spare_hosts());
         let hosts: Vec<String> = numbers.map(|number| format!("n{number}")).collect();
-        for name in &self.show {
+        let names = scenario.host_names();
+        for name in self.show.iter().filter(|name| names.find(name).is_none()) {
             if !hosts.contains(name) {
                 // A valid scenario has at least one host.
-                let (first, last) = (&hosts[0], &hosts[hosts.len() - 1]);
-                let message = format!("--show {name}: unknown host; use {first} to {last}");
-                return Err(CommandError::usage(message));
+                let range = format!("{} to {}", hosts[0], hosts[hosts.len() - 1]);
+                let known =
+                    if names.is_empty() { range } else { names.substitute(&hosts.join(", ")) };
+                return Err(CommandError::usage(format!(
+                    "--show {name}: unknown host; use {known}"
+                )));
             }
         }
         Ok(())
