@@ -24,12 +24,16 @@ pub struct PageRun {
     pub label: &'static str,
     /// The run and its explanation.
     pub explained: ExplainedRun,
-    /// Shell commands, each with its purpose: `Replay` or `Shrink`.
+    /// Shell commands, each with its purpose: `Replay`, `Inspect` or `Shrink`.
     pub commands: Vec<(&'static str, String)>,
 }
 
 impl From<TraceFile> for PageRun {
-    fn from(TraceFile { replay, run }: TraceFile) -> PageRun {
-        PageRun { label: "Original run", explained: run, commands: vec![("Replay", replay)] }
+    fn from(TraceFile { replay, inspect, run }: TraceFile) -> PageRun {
+        PageRun {
+            label: "Original run",
+            explained: run,
+            commands: vec![("Replay", replay), ("Inspect", inspect)],
+        }
     }
 }

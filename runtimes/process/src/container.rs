@@ -22,8 +22,6 @@ const CODE_PATHS: [&str; 8] = [
 ];
 /// As on Linux, a path may lead through this many symbolic links.
 const LINKS_MAX: u32 = 40;
-/// The folder of the simulated disk with the changes to [`Root::Host`].
-pub(crate) const HOST_LAYER: &str = "root";
 
 /// A file tree like that of a Docker container. All changes go to the host's simulated disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,21 +112,6 @@ pub struct SavedVolume {
     pub(crate) layer: String,
     pub(crate) number: u8,
     pub(crate) files: DiskSnapshot,
-}
-
-/// The paths of this machine that a container with [`Root::Host`] has brought to its disk. They
-/// include each folder in which it has looked for a name.
-pub fn host_paths_behind(disk: &DiskSnapshot) -> Vec<PathBuf> {
-    let origins =
-        disk.origins.values().map(|origin| PathBuf::from(&*String::from_utf8_lossy(origin)));
-    let paths = origins.filter_map(|origin| Some(origin.strip_prefix(HOST_LAYER).ok()?.to_owned()));
-    let shown = paths.filter(|path| !is_in_live_folder(path) && path != Path::new("tmp"));
-    shown.map(|path| Path::new("/").join(path)).collect()
-}
-
-/// Whether a relative path belongs to the running services of this machine, and keeps changing.
-pub(crate) fn is_in_live_folder(path: &Path) -> bool {
-    ["run", "var/log", "var/tmp"].iter().any(|folder| path.starts_with(folder))
 }
 
 /// A name in the result of [`Container::list_folder`].

@@ -46,6 +46,7 @@
 //! ```
 
 mod container;
+mod layers;
 #[cfg(has_runtime)]
 mod linux;
 mod log_tail;
@@ -63,9 +64,8 @@ use linux as platform;
 #[cfg(not(has_runtime))]
 use unsupported as platform;
 
-pub use container::{
-    Container, FolderEntry, Mount, MountSource, Root, SavedVolume, SharedSource, host_paths_behind,
-};
+pub use container::{Container, FolderEntry, Mount, MountSource, Root, SavedVolume, SharedSource};
+pub use layers::host_paths_behind;
 pub use log_tail::{LogTail, quote_line};
 pub use platform::{SharedVolumes, describe_machine, probe_machine};
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};

@@ -106,6 +106,8 @@ pub struct ProcessSpec {
     pub logs_stdout: bool,
     /// Whether the run judges the assertions that it makes with one of Antithesis' SDKs.
     pub reads_sdk_output: bool,
+    /// Whether the program never begins, so that only further commands run.
+    pub is_held: bool,
     /// Advice for a user whose machine lacks the program.
     pub install_hint: Option<String>,
 }
@@ -191,6 +193,10 @@ impl Process {
             call_limit: spec.options.call_limit,
             errors: spec.options.errors.clone(),
             traces_calls: RunView::of(ctx).traces_calls(),
+            dumps_crashes: RunView::of(ctx)
+                .inspection()
+                .is_some_and(|look| look.borrow().dumps_crashes),
+            is_held: spec.is_held,
         };
         let link = SupervisorLink::start(ctx, &launch, &spec.volumes).unwrap_or_else(|problem| {
             let hint = spec.install_hint.as_ref().map(|hint| format!("\nto install it: {hint}"));

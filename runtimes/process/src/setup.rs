@@ -104,6 +104,7 @@ fn setup_spec(service: &ProcessSpec) -> Option<ProcessSpec> {
             ..ProcessOptions::default()
         },
         logs_stdout: true,
+        is_held: false,
         clock_lead: Duration::ZERO,
         volumes: SharedVolumes::default(),
         // The command may start the service's own program.

@@ -18,6 +18,8 @@ use crate::container::Container;
 
 /// The working directory of a program without a container.
 pub const DATA_FOLDER: &str = "/seedbed/data";
+/// The default of `HOME`. It is empty and writable.
+pub(crate) const HOME_FOLDER: &str = "/seedbed/home";
 /// The path under which a program sees the folder in which seedbed runs. It is read-only.
 pub const PROJECT_FOLDER: &str = "/seedbed/up3/up2/up1/project";
 /// The file whose existence tells a program that the faults have ended.
@@ -76,6 +78,8 @@ pub(crate) struct Launch {
     pub(crate) call_limit: u64,
     pub(crate) errors: BTreeMap<String, SubstituteError>,
     pub(crate) traces_calls: bool,
+    pub(crate) dumps_crashes: bool,
+    pub(crate) is_held: bool,
 }
 
 impl Launch {

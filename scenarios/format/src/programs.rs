@@ -13,6 +13,10 @@ pub const DEPLOYMENT_NOTE: &str = "deployment: ";
 pub const BOOT_NOTE: &str = "boot: ";
 /// Follows the description of a packet, and precedes the ids that are encoded or cut off in it.
 pub const HIDDEN_VALUES: &str = " | also has: ";
+/// The folder beside a core file that has its program and its libraries, under their own paths.
+pub const CORE_ROOT: &str = "root";
+/// The folder beside it with a link to each library, under the name that programs ask for.
+pub const CORE_LIBRARIES: &str = "libraries";
 /// The folders in the `PATH` of every program.
 pub const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

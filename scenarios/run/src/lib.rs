@@ -70,10 +70,10 @@ pub use outcome::{
 pub use panics::stable_location;
 pub use properties::bounds::describe_miss;
 pub use record::digest::RunDigest;
-pub use record::output::{RunOutput, ViolationPoint};
+pub use record::output::{HostSummary, Inspected, RunOutput, ViolationPoint};
 pub use record::run_record::{RECORD_VERSION, RunRecord};
 pub use record::window::TraceWindow;
-pub use request::{Interrupt, RunOptions, RunRequest, TraceLevel};
+pub use request::{InspectOptions, InspectTask, Interrupt, RunOptions, RunRequest, TraceLevel};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
 pub use seedbed_sim::control::{HostNames, MessageFate, OutcomeKind};
 pub use series::over_time::{OverTime, Reach};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use seedbed_format::Scenario;
 use seedbed_interface::AnyProtocol;
+use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::series::SeriesOptions;
@@ -51,12 +52,39 @@ pub struct RunOptions {
     pub show: Vec<String>,
     /// Keeps the run's output files.
     pub files: bool,
+    /// Looks inside the run when it ends.
+    pub inspection: Option<InspectOptions>,
     /// Lets the caller end the run early.
     #[serde(skip)]
     pub interrupt: Option<Interrupt>,
     /// Set by a registry; see `Registry::with_constructor`.
     #[serde(skip)]
     pub constructor: Option<fn() -> Box<dyn Any>>,
+}
+
+/// A look inside a run. [`RunOptions::until_ns`] or `last_event` chooses the moment.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct InspectOptions {
+    /// Ends the run after this event.
+    pub last_event: Option<u64>,
+    /// Set under a debugger, which may stop after this event.
+    pub breakpoint: Option<u64>,
+    /// Whether hosted code prints each log line at once.
+    pub prints_log: bool,
+    /// The work at that moment.
+    pub task: Option<InspectTask>,
+}
+
+/// The work of an inspection. After cores or a command, the record of the run has no meaning.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "each variant describes its fields")]
+pub enum InspectTask {
+    /// The files of one host, or those of all hosts below their names.
+    Files { host: Option<NodeId>, after_power_failure: bool },
+    /// The core files of all crashes so far, and those of the running processes of `host`.
+    Cores { host: Option<NodeId> },
+    /// A command on a host. If it `heals`, all faults end first.
+    Command { host: NodeId, words: Vec<String>, heals: bool },
 }
 
 /// The amount of detail that a run records.

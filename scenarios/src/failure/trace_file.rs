@@ -17,6 +17,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub struct TraceFile {
     /// The shell command that replays the failure.
     pub replay: String,
+    /// The shell command that looks inside it.
+    pub inspect: String,
     /// The events of the run, and their explanation.
     pub run: ExplainedRun,
 }

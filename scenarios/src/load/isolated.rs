@@ -38,6 +38,7 @@ pub(super) fn run(isolation: Isolation, request: RunRequest<'_>) -> RunOutput {
         protocol: options.constructor.unwrap_or(protocol.constructor()),
         run: run_in_new_process,
         input: &serde_json::to_vec(&input).expect("a scenario is JSON"),
+        replaces_caller: options.inspection.as_ref().is_some_and(|look| look.breakpoint.is_some()),
         is_interrupted: &|| options.interrupt.as_ref().is_some_and(|interrupt| (interrupt.0)()),
     };
     match isolation(job).map(|output| serde_json::from_slice(&output)) {

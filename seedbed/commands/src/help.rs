@@ -15,7 +15,7 @@ A scenario describes hosts, clients and faults. Each seed gives one run of it.";
 /// The commands of all programs, with the main job first. A program shows those that it has.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Run", &["sweep", "run", "play", "test", "maelstrom", "check-history"]),
-    ("Debug", &["replay", "explain", "shrink", "export"]),
+    ("Debug", &["replay", "explain", "inspect", "shrink", "export"]),
     ("Results", &["report", "compare", "merge"]),
     ("Scenarios", &["list", "copy", "validate", "schema"]),
     ("Your code", &["new", "grade", "doctor", "cache"]),
@@ -43,6 +43,9 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("replay raft/bugs/stale-vote-counted --seed 409", "runs twice, and compares the digests"),
     ("explain failures/raft-calm-0.json", "the steps to the violation"),
     ("explain raft/bugs/commit-by-half --causality", "also finds the point of no return"),
+    ("inspect raft/quickstart --at 3s --host n2", "the hosts, and the state of one"),
+    ("inspect failures/raft-calm-0.json --files disks", "all disks at the failure"),
+    ("inspect failures/shop-3.json --trust --host db -- sh", "a shell in a service"),
     ("shrink failures/raft-calm-0.json", "writes beside the failure file"),
     ("shrink raft/bugs/commit-by-half --out small.json", "starts from a scenario"),
     ("export raft/calm --seed 1 --to perfetto --out trace.json", "for ui.perfetto.dev"),

@@ -121,14 +121,18 @@ fn explain_runs_within(
             format!("cannot draw {}: {problem}; use `replay`", path.display()),
         ));
     };
-    let commands = vec![("Replay", replay), ("Shrink", format!("{program} shrink {file}{inputs}"))];
+    let commands = vec![
+        ("Replay", replay),
+        ("Inspect", format!("{program} inspect {file}{inputs}")),
+        ("Shrink", format!("{program} shrink {file}{inputs}")),
+    ];
     let shrunk = ShrunkRun::read(&ShrunkRun::beside(path), failure).and_then(|run| {
         let file = match &run.file {
             Some(file) => shell_path(Path::new(file)),
             None => portable(&path.with_extension("shrunk.json")),
         };
-        let commands =
-            vec![("Replay", format!("{program} run {file} --seed {}{inputs}", run.seed))];
+        let command = |name| format!("{program} {name} {file} --seed {}{inputs}", run.seed);
+        let commands = vec![("Replay", command("run")), ("Inspect", command("inspect"))];
         Some(PageRun {
             label: "Shrunk run",
             explained: explain(&run.scenario, run.seed, None)?,

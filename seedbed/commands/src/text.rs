@@ -74,6 +74,7 @@ pub fn failure_block(
     let arguments = shell_path(path) + &permissions(failure);
     let command = |name: &str| format!("{} {name} {arguments}", console.program);
     let _ = writeln!(text, "\n  replay     {}", command("replay"));
+    push_field(&mut text, "inspect", &command("inspect"));
     if failure.external.is_some() {
         push_field(&mut text, "all logs", &command("export --to log"));
         push_field(&mut text, "shrink", &command("shrink"));

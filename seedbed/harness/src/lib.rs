@@ -8,6 +8,7 @@ mod consent;
 mod error;
 mod exit_codes;
 pub mod files;
+pub mod inspect;
 pub mod machine;
 pub mod outcome;
 pub mod testbed;

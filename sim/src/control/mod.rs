@@ -12,6 +12,7 @@
 //! | move single messages and timers | [`ManualDriver`], [`ManualView`] |
 //! | choose every delivery | [`ScheduleDriver`], [`ScheduleView`] |
 //! | see every event | [`Tracer`], [`Observer`] |
+//! | look at files and programs | [`Inspector`] |
 //! | read the results | [`Violation`], [`MilestoneLog`], [`MessageCounts`], [`NetworkView`] |
 //!
 //! A fault *holds* its links or its host until it is released. The kernel has no selectors, random
@@ -29,10 +30,10 @@ pub use crate::kernel::simulation::{
 pub use crate::kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
 pub use crate::kernel::{
     ClientDriver, ClientProgress, ClockFault, Condition, CrashPoint, CrashTiming, FastWorld, Input,
-    InputEvent, Kernel, KernelFault, ManualDriver, ManualView, MilestoneLog, NODE_PANICKED,
-    NetworkView, OperatorDriver, OperatorView, Outstanding, PassedPoint, PendingMessage,
-    ProgramReports, ScheduleDriver, ScheduleView, StepEvent, StepWatcher, Stop, Submission, Taken,
-    TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
+    InputEvent, Inspector, Kernel, KernelFault, ManualDriver, ManualView, MilestoneLog,
+    NODE_PANICKED, NetworkView, OperatorDriver, OperatorView, Outstanding, PassedPoint,
+    PendingMessage, ProgramReports, ScheduleDriver, ScheduleView, StepEvent, StepWatcher, Stop,
+    Submission, Taken, TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
 };
 pub use crate::network::{
     BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Capacity,

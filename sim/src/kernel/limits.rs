@@ -11,6 +11,7 @@ use crate::kernel::core::Core;
 use crate::kernel::counters::MessageCounts;
 use crate::kernel::erased_nodes::Nodes;
 use crate::kernel::history::History;
+use crate::kernel::inspector::moment_reached;
 use crate::kernel::{Kernel, Stop};
 use crate::network::Connections;
 use crate::node::client::HistoryEvent;
@@ -78,6 +79,8 @@ pub(crate) struct Watchdog {
     traffic: TrafficSamples,
     /// Returns true once the caller wants the run to end.
     interrupt: Option<Box<dyn Fn() -> bool>>,
+    /// The event after which a debugger may stop.
+    pub(super) breakpoint: Option<u64>,
 }
 
 /// The parts outside [`Core`] whose memory grows during a run.
@@ -92,6 +95,9 @@ impl Watchdog {
     /// Checks the event limit, the interrupt and the memory limit, and schedules the next check.
     fn check(&mut self, core: &mut Core, users: &MemoryUsers<'_>) {
         let (events, limits) = (core.events, core.limits);
+        if self.breakpoint.take_if(|event| events >= *event).is_some() {
+            moment_reached();
+        }
         if events >= limits.events {
             return core.pending_stops.push(Stop::Limit(Limit::Events));
         }
@@ -106,7 +112,7 @@ impl Watchdog {
             self.check_memory(core, users);
         }
         let next = self.memory.next_estimate.min(events + CHECK_INTERVAL);
-        core.next_check = next.min(limits.events);
+        core.next_check = next.min(limits.events).min(self.breakpoint.unwrap_or(u64::MAX));
     }
 
     fn check_memory(&mut self, core: &mut Core, users: &MemoryUsers<'_>) {

@@ -17,7 +17,7 @@
 //! | `watches.rs`, `milestone_log.rs`, `limits.rs` | the progress of a run, and reasons to stop |
 //! | `hosted.rs` | the reports of runtimes |
 //!
-//! `manual.rs` and `schedule.rs` direct the kernel from above.
+//! `manual.rs`, `schedule.rs` and `inspector.rs` direct the kernel from above.
 
 pub(crate) mod activity;
 mod blocking;
@@ -41,6 +41,7 @@ mod holds;
 mod host;
 mod hosted;
 mod inbox;
+mod inspector;
 mod lifecycle;
 mod limits;
 mod manual;
@@ -103,6 +104,7 @@ pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::fast_world::{FastWorld, Outstanding};
 pub use self::faults::KernelFault;
 pub use self::hosted::ProgramReports;
+pub use self::inspector::Inspector;
 pub use self::limits::TrafficSample;
 pub use self::manual::{ManualDriver, ManualView, PendingMessage};
 pub use self::milestone_log::MilestoneLog;

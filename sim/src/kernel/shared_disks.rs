@@ -34,6 +34,10 @@ impl SharedDisks {
         self.by_number.values().filter(move |users| users.hosts.contains(&host))
     }
 
+    pub(super) fn all(&self) -> impl Iterator<Item = &SharedDisk> {
+        self.by_number.values().map(|users| &users.disk)
+    }
+
     pub(super) fn has_user(&self, host: NodeId) -> bool {
         self.of(host).next().is_some()
     }

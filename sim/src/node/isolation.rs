@@ -18,6 +18,8 @@ pub struct IsolatedJob<'a> {
     pub run: fn(Box<dyn Any>, &[u8]) -> Vec<u8>,
     /// The encoded scenario, seed and options.
     pub input: &'a [u8],
+    /// Whether the run takes the place of the calling process, so that its debugger stays attached.
+    pub replaces_caller: bool,
     /// The runtime ends the process soon after this function returns true.
     pub is_interrupted: &'a dyn Fn() -> bool,
 }

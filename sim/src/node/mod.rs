@@ -15,6 +15,7 @@ pub(crate) mod files;
 pub(crate) mod footprint;
 pub(crate) mod foreign;
 pub(crate) mod hosted;
+pub(crate) mod inspection;
 pub(crate) mod isolation;
 pub(crate) mod logs;
 pub(crate) mod machine;

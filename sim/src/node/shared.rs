@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::node::address_book::AddressBook;
+use crate::node::inspection::Inspection;
 use crate::node::logs::LogBridges;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
@@ -56,6 +57,7 @@ pub(crate) struct Shared {
     pub(crate) has_plain_datagrams: bool,
     /// See [`orchestrator`](crate::runtime::RunView::orchestrator).
     pub(crate) orchestrator: Option<Rc<dyn Any>>,
+    pub(crate) inspection: Option<Rc<RefCell<Inspection>>>,
     /// The zone of each host by index. Hosts without an entry have no zone.
     pub(crate) zones: Vec<Option<u16>>,
     /// Whether a tracer reads notes. If not, handlers skip formatting them.

@@ -1,6 +1,7 @@
 //! The calls and the knowledge that a runtime has in addition to those of a node.
 
 use std::any::Any;
+use std::cell::RefCell;
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use crate::node::effects::RawEffect;
 use crate::node::files::SharedDisk;
 use crate::node::footprint::Footprint;
 use crate::node::hosted::{Activity, HostedEvent, Startup};
+use crate::node::inspection::Inspection;
 use crate::node::isolation::Obstacle;
 use crate::node::shared::Shared;
 use crate::util::host_names::HostNames;
@@ -159,6 +161,11 @@ impl<'a> RunView<'a> {
     /// The run's [`orchestrator`](crate::runtime::RuntimeSpec::orchestrator), if it has this type.
     pub fn orchestrator<T: 'static>(self) -> Option<Rc<T>> {
         self.shared.orchestrator.clone()?.downcast().ok()
+    }
+
+    /// Present if the user looks inside this run.
+    pub fn inspection(self) -> Option<&'a Rc<RefCell<Inspection>>> {
+        self.shared.inspection.as_ref()
     }
 
     /// Whether any fault has been injected in this run.

@@ -10,6 +10,7 @@
 //! | read the true time, or the names of hosts | [`RunView`] |
 //! | implement sockets | [`net`] |
 //! | implement the system calls on files | [`Inodes`] |
+//! | let the user look inside | [`Inspection`] |
 //! | let hosts use the same files | [`SharedDisk`] |
 //!
 //! ```
@@ -32,4 +33,5 @@ pub use crate::node::assertions::{
 pub use crate::node::files::{Inodes, SharedDisk};
 pub use crate::node::footprint::Footprint;
 pub use crate::node::hosted::{Activity, PacketFormat, RECOVERS, RuntimeSpec, Startup};
+pub use crate::node::inspection::{DiskLayout, HostRequest, Inspection};
 pub use crate::node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};

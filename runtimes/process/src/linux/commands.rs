@@ -1,6 +1,7 @@
 //! Further commands beside the main program. Each is a child of the supervisor.
 
 use std::fs::File;
+use std::os::fd::OwnedFd;
 use std::path;
 
 use nix::libc;
@@ -9,6 +10,7 @@ use seedbed_format::programs::PROJECT_PLACEHOLDER;
 
 use super::calls::OutputPipe;
 use super::image::ForkSide;
+use super::inspection::SESSION;
 use super::supervisor::Supervisor;
 use super::tracee::{Stop, Tracee};
 use super::{cannot, image};
@@ -26,7 +28,7 @@ impl Supervisor {
     pub(super) fn on_command_request(&mut self, request: CommandRequest) {
         match request {
             CommandRequest::Start(id, words) => {
-                if let Err(problem) = self.start_command(id, words) {
+                if let Err(problem) = self.start_command(id, words, None) {
                     self.report_end(id, CommandEnd::NotStarted(problem));
                 }
             }
@@ -34,7 +36,13 @@ impl Supervisor {
         }
     }
 
-    fn start_command(&mut self, id: CommandId, mut words: Vec<String>) -> Result<(), String> {
+    /// Without `stdio`, the command has no input, and the node gets its output.
+    pub(super) fn start_command(
+        &mut self,
+        id: CommandId,
+        mut words: Vec<String>,
+        stdio: Option<&[OwnedFd; 3]>,
+    ) -> Result<(), String> {
         for word in &mut words {
             *word = word.replace(PROJECT_PLACEHOLDER, PROJECT_FOLDER);
         }
@@ -44,10 +52,14 @@ impl Supervisor {
 
         let input = File::open("/dev/null").map_err(cannot("open /dev/null"))?.into();
         let (output, writer) = OutputPipe::new().map_err(cannot("create a pipe"))?;
-        let first =
-            image::spawn(&self.launch, &words, [&input, &writer, &writer], ForkSide::Child)?;
+        let stdio = stdio.map_or([&input, &writer, &writer], |given| given.each_ref());
+        let startup_error = || match output.startup_error() {
+            text if text.is_empty() => format!("cannot execute {}", words[0]),
+            text => text,
+        };
+        let first = image::spawn(&self.launch, &words, stdio, ForkSide::Child)?;
         if !self.adopt(first) {
-            return Err(output.startup_error());
+            return Err(startup_error());
         }
         let process = self.processes.get_mut(&first).expect("a known process");
         process.parent = Some(Tracee::supervisor());
@@ -60,7 +72,7 @@ impl Supervisor {
             if !self.waiter.run_until(first, |stop| stop == Stop::Executed) {
                 self.threads.remove(&first);
                 self.processes.remove(&first);
-                return Err(output.startup_error());
+                return Err(startup_error());
             }
             self.on_stop(first, Stop::Executed);
         }
@@ -77,7 +89,7 @@ impl Supervisor {
         }
     }
 
-    fn processes_of(&self, command: CommandId) -> Vec<Tracee> {
+    pub(super) fn processes_of(&self, command: CommandId) -> Vec<Tracee> {
         let own = self.processes.iter().filter(|(_, process)| process.command == Some(command));
         own.map(|(id, _)| *id).collect()
     }
@@ -93,13 +105,16 @@ impl Supervisor {
     }
 
     pub(super) fn report_end(&mut self, id: CommandId, end: CommandEnd) {
+        if id == SESSION {
+            return self.end_session(end);
+        }
         self.output.commands.entry(id).or_default().end = Some(end);
     }
 
     /// Takes the bytes if the file is the output of a command.
     pub(super) fn capture_command_output(&mut self, file: &FileStat, bytes: &[u8]) -> bool {
         let found = self.commands.iter().find(|(_, command)| command.output.is(file));
-        let Some((id, command)) = found else { return false };
+        let Some((id, command)) = found else { return self.capture_session_output(file, bytes) };
         match command.first {
             Some(_) => self.output.commands.entry(*id).or_default().bytes.extend(bytes),
             None => self.output.stderr.extend(bytes),

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ffi::CString;
+use std::fs::File;
+use std::io::IsTerminal;
 use std::os::fd::OwnedFd;
 
 use elf::ElfBytes;
@@ -113,6 +115,10 @@ fn become_program(
         .and_then(|()| kernel::close_others_on_exec())
         .map_err(cannot("set up the descriptors"))?;
     setsid().map_err(cannot("start a session"))?;
+    if stdin.is_terminal() {
+        // The first terminal that the leader of a session opens becomes its controlling terminal.
+        File::open("/proc/self/fd/0").map_err(cannot("take its terminal"))?;
+    }
     kernel::reset_signals();
     SigSet::empty().thread_set_mask().map_err(cannot("unblock signals"))?;
     limits::set_program_limits().map_err(cannot("set a limit"))?;

@@ -19,10 +19,8 @@ use seedbed_format::programs::{PROJECT_PLACEHOLDER, SYSTEM_PATH, find_in_path, i
 
 use super::cannot;
 use crate::container::Root;
-use crate::wire::{Launch, PROJECT_FOLDER, RealFile};
+use crate::wire::{HOME_FOLDER, Launch, PROJECT_FOLDER, RealFile};
 
-/// The default of `HOME`. It is empty and writable.
-pub(super) const HOME_FOLDER: &str = "/seedbed/home";
 /// The outermost stand-in for a parent of the project.
 pub(super) const PARENTS_FOLDER: &str = "/seedbed/up3";
 /// The name of the mount point of a real parent. It lies beside the parent's stand-in.

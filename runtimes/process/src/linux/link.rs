@@ -13,6 +13,7 @@ use super::cannot;
 use super::channel::Channel;
 use super::cores::CoreLease;
 use super::devices::{DiskDevice, NetworkDevice, SharedVolumes, VolumeUser};
+use super::inspection::UserLink;
 use super::native::entry::role_variable;
 use super::queries::{Report, StepStart};
 use super::serve::SUPERVISOR;
@@ -36,6 +37,7 @@ pub(crate) struct SupervisorLink {
     network: NetworkDevice,
     disk: DiskDevice,
     volumes: VolumeUser,
+    user: Option<UserLink>,
     _core: Option<Rc<CoreLease>>,
 }
 
@@ -61,6 +63,7 @@ impl SupervisorLink {
             network: NetworkDevice::default(),
             disk: DiskDevice::new(ctx.file_system()),
             volumes: VolumeUser::new(ctx, volumes.clone()),
+            user: UserLink::new(ctx),
             _core: core,
         };
         if launch.user.is_some() {
@@ -90,6 +93,7 @@ impl SupervisorLink {
             sockets: sockets.as_deref().map_or_else(Vec::new, |all| self.network.take_changes(all)),
             syncs: std::mem::take(&mut self.disk.finished_syncs),
             changes: self.volumes.take_changes(),
+            inspection: self.user.as_mut().and_then(UserLink::take_task),
         };
         let mut report = self.ask(&start);
         loop {
@@ -124,6 +128,10 @@ impl SupervisorLink {
                 let text =
                     sockets.and_then(|all| self.network.table.proc_file(all, &name, inode_of));
                 self.ask(&text)
+            }
+            Report::User(query) => {
+                let input = self.user.as_mut().expect("the user has asked").answer(query);
+                self.ask(&input)
             }
             Report::Started(_) | Report::Done(_) => unreachable!("each ends only its own phase"),
         }

@@ -13,6 +13,7 @@
 //!   channel.rs     the pipes between them
 //!   queries.rs     the messages about sockets and files
 //!   sharing.rs     the messages about shared volumes
+//!   inspection/    a shell and core files, for a user who looks inside
 //! In the supervisor:
 //!   serve.rs       its main function
 //!   layout.rs      the fixed paths of the program and its project
@@ -39,6 +40,7 @@ mod commands;
 mod cores;
 mod devices;
 mod image;
+mod inspection;
 mod layout;
 mod link;
 #[allow(unsafe_code, reason = "`fork`, signal handlers and shared memory have no safe interface")]

@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::channel::Channel;
+use super::inspection::{InspectionTask, UserQuery};
 use super::native::kernel;
 use super::sharing::{SharedChange, SharingQuery};
 use crate::wire::{StepInput, StepOutput};
@@ -25,6 +26,7 @@ pub(super) struct StepStart {
     pub(super) sockets: Vec<SocketStatus>,
     pub(super) syncs: Vec<FinishedSync>,
     pub(super) changes: Vec<SharedChange>,
+    pub(super) inspection: Option<InspectionTask>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -43,6 +45,7 @@ pub(super) enum Report {
     Network(SocketQuery),
     /// A name in `/proc/net`, and the inode of each socket. The node answers with any text.
     NetworkFile(String, BTreeMap<SocketHandle, u64>),
+    User(UserQuery),
     Started(Result<(), String>),
     Done(StepOutput),
 }

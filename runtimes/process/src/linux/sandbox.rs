@@ -28,9 +28,9 @@ use seedbed_linux::machine::USER_ID;
 use seedbed_sim::runtime::net::NAME_SERVER;
 
 use super::cannot;
-use super::layout::{HOME_FOLDER, Layout, MovedFolder, PARENT_MOUNT, PARENTS_FOLDER, is_root};
+use super::layout::{Layout, MovedFolder, PARENT_MOUNT, PARENTS_FOLDER, is_root};
 use super::native::kernel;
-use crate::wire::{DATA_FOLDER, Launch};
+use crate::wire::{DATA_FOLDER, HOME_FOLDER, Launch};
 
 /// The file that holds the clock page.
 pub(super) const CLOCK_FILE: &str = "/seedbed/clock";

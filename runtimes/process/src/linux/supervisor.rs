@@ -22,6 +22,7 @@ use super::calls::{
 use super::clock::Clock;
 use super::commands::RunningCommand;
 use super::image::ForkSide;
+use super::inspection::Session;
 use super::layout::Layout;
 use super::native::kernel;
 
@@ -108,7 +109,9 @@ pub(super) struct Supervisor {
     pub(super) ipc: IpcObjects,
     /// `None` if the host has only one user.
     pub(super) users: Option<Users>,
-    stalls: Stalls,
+    /// The command of a user who looks inside.
+    pub(super) session: Option<Session>,
+    pub(super) stalls: Stalls,
     /// Whether the current turn may close the last descriptor of a socket or a file.
     pub(super) may_close: bool,
     /// Whether a Unix socket has had `FIOASYNC`. The real kernel then sends SIGIO by itself.
@@ -170,6 +173,7 @@ impl Supervisor {
             stand_ins: StandIns::default(),
             ipc: IpcObjects::default(),
             users: None,
+            session: None,
             stalls,
             may_close: false,
             has_async_socket: false,
@@ -196,7 +200,13 @@ impl Supervisor {
             self.create_streams_of_init().map_err(cannot("fill /proc/1/fd"))?;
         }
         kernel::start_ticking(watchdog::TICK).map_err(cannot("start the watchdog"))?;
-        if self.adopt(first) { Ok(()) } else { Err(self.streams.startup_error()) }
+        if !self.adopt(first) {
+            return Err(self.streams.startup_error());
+        }
+        if self.launch.is_held {
+            self.thread(first).stalled_until_ns = u64::MAX;
+        }
+        Ok(())
     }
 
     fn on_host_requests(&mut self, input: &mut StepInput) {
@@ -217,7 +227,7 @@ impl Supervisor {
 
     /// Runs threads until all of them wait, or until the step is long enough.
     pub(super) fn step(&mut self, start: StepStart) -> StepOutput {
-        let StepStart { mut input, sockets, syncs, changes } = start;
+        let StepStart { mut input, sockets, syncs, changes, inspection } = start;
         // The usage of a program grows only during its steps.
         kernel::take_tick();
         self.clock.synchronize(input.monotonic_ns, input.wall_ns);
@@ -227,7 +237,33 @@ impl Supervisor {
         self.streams.add_input(&input.stdin);
         self.on_socket_events(&sockets);
         self.on_finished_syncs(&syncs);
+        if let Some(task) = inspection {
+            self.begin_inspection(task);
+        }
+        self.feed_session();
         self.on_host_requests(&mut input);
+        self.run_threads();
+        self.flush_mappings();
+        self.publish_locks();
+        self.has_sent = false;
+        let session_delay_ns = self.review_session();
+        let mut output = std::mem::take(&mut self.output);
+        output.digest = self.digest.value();
+        output.busy_ns = self.clock.now() - started_ns;
+        if output.ending.is_none() {
+            let lead_ns = started_ns - input.monotonic_ns;
+            let on_kernel_clock = |delay_ns: u64| match delay_ns {
+                0 => 0,
+                _ => delay_ns.saturating_add(lead_ns),
+            };
+            let delays = self.next_delay_ns().into_iter().chain(session_delay_ns);
+            output.idle_ns = delays.min().map(on_kernel_clock);
+            output.awaits_input = output.idle_ns != Some(0) && self.awaits_input();
+        }
+        output
+    }
+
+    fn run_threads(&mut self) {
         let mut previous = None;
         for _ in 0..TURNS_PER_STEP {
             if self.output.ending.is_some() || self.sockets.delivery_delay_ns(self.clock.now()) > 0
@@ -253,23 +289,6 @@ impl Supervisor {
             self.finish_turn();
             previous = Some(thread);
         }
-
-        self.flush_mappings();
-        self.publish_locks();
-        self.has_sent = false;
-        let mut output = std::mem::take(&mut self.output);
-        output.digest = self.digest.value();
-        output.busy_ns = self.clock.now() - started_ns;
-        if output.ending.is_none() {
-            let lead_ns = started_ns - input.monotonic_ns;
-            let on_kernel_clock = |delay_ns: u64| match delay_ns {
-                0 => 0,
-                _ => delay_ns.saturating_add(lead_ns),
-            };
-            output.idle_ns = self.next_delay_ns().map(on_kernel_clock);
-            output.awaits_input = output.idle_ns != Some(0) && self.awaits_input();
-        }
-        output
     }
 
     fn finish_turn(&mut self) {

@@ -5,11 +5,13 @@
 //! supervision.rs  starts and judges a service, as the orchestrator directs
 //! container.rs    one start of a program, and the commands beside it
 //! health.rs       its health check
+//! inspection.rs   a service into which the user looks
 //! requests.rs     counts its requests
 //! ```
 
 mod container;
 mod health;
+mod inspection;
 mod requests;
 mod server;
 mod supervision;

@@ -6,11 +6,12 @@ use std::time::Duration;
 use seedbed_common::words::{count, duration};
 use seedbed_format::programs::{BOOT_NOTE, DEPLOYMENT_NOTE};
 use seedbed_process::exits::KEEPS_RUNNING;
-use seedbed_process::{ExitReason, Progress};
+use seedbed_process::{ExitReason, ProcessSpec, Progress};
 use seedbed_sim::runtime::{Inodes, RECOVERS, RunView, Runtime};
 
 use super::container::RunningContainer;
 use super::health::HealthMonitor;
+use super::inspection::is_past_moment;
 use super::{HostContext, HostTimer, NOT_READY, ServiceHost, give_up, reject_options, watcher_of};
 use crate::orchestrator::service::{Exit, ExitVerdict, ServiceState, Stage};
 use crate::orchestrator::{Orchestrator, Phase};
@@ -76,6 +77,7 @@ impl ServiceHost {
             prepare_disk(ctx, &mut orchestrator);
         }
         self.service = orchestrator.service(name).clone();
+        self.describe_mounts(ctx, &orchestrator);
         orchestrator.tests.on_service_down(name);
         let state = orchestrator.update(name);
         state.is_stopping = false;
@@ -91,13 +93,12 @@ impl ServiceHost {
         state.stage = Stage::Restarting { at: RunView::of(ctx).simulated_time() };
     }
 
-    fn start_service(&mut self, ctx: &mut HostContext<'_>, orchestrator: &Orchestrator) {
+    pub(super) fn process_spec(
+        &self,
+        ctx: &mut HostContext<'_>,
+        orchestrator: &Orchestrator,
+    ) -> ProcessSpec {
         let state = &orchestrator.services[&self.name];
-        // The scenario or a fault may have given this host its own options.
-        if let Some(service) = self.params.services_of(state.version).get(&self.name) {
-            self.service = service.clone();
-        }
-        self.watcher = watcher_of(&self.service);
         let mut spec =
             self.service.process_spec(&self.params.process, state.deployments).unwrap_or_else(
                 |error| give_up(ctx, UNTESTED, format!("{} cannot start: {error}", self.name)),
@@ -108,6 +109,18 @@ impl ServiceHost {
         spec.volumes = orchestrator.volumes.clone();
         spec.clock_lead =
             orchestrator.first_boot.as_ref().map_or(Duration::ZERO, |boot| boot.duration);
+        spec
+    }
+
+    fn start_service(&mut self, ctx: &mut HostContext<'_>, orchestrator: &Orchestrator) {
+        let state = &orchestrator.services[&self.name];
+        // The scenario or a fault may have given this host its own options.
+        if let Some(service) = self.params.services_of(state.version).get(&self.name) {
+            self.service = service.clone();
+        }
+        self.watcher = watcher_of(&self.service);
+        let spec = self.process_spec(ctx, orchestrator);
+        self.describe_mounts(ctx, orchestrator);
         ctx.note(|| match state.version {
             _ if !state.is_deployed() || state.restarts > 0 => "starts its program".to_owned(),
             Version::Old => format!("{DEPLOYMENT_NOTE}starts the old version"),
@@ -428,6 +441,10 @@ impl ServiceHost {
             orchestrator.on_start(&self.name);
             self.start_service(ctx, orchestrator);
         }
+        if is_past_moment(ctx) {
+            self.provide_container(ctx, orchestrator);
+            return self.set_deadline(ctx, orchestrator);
+        }
         if orchestrator.services[&self.name].stage == Stage::Running {
             self.watch_container(ctx, orchestrator);
         } else if self.container.as_ref().is_some_and(|old| !old.is_signalled) {
@@ -455,7 +472,7 @@ impl ServiceHost {
     /// The step that had the news has ended by now, so its violations precede an unknown verdict.
     pub(super) fn on_news(&mut self, ctx: &mut HostContext<'_>) {
         let Some(orchestrator) = self.orchestrator.as_deref().map(RefCell::borrow) else { return };
-        if let Some(reason) = orchestrator.why_untested() {
+        if let Some(reason) = orchestrator.why_untested().filter(|_| !is_past_moment(ctx)) {
             give_up(ctx, UNTESTED, reason);
         }
         self.is_done = orchestrator.phase == Phase::Complete;

@@ -1,6 +1,7 @@
 //! The path of one seed: set-up, run, verdict and record.
 
 mod direct;
+mod inspect;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -26,15 +27,23 @@ pub fn simulate(
     allowed: &AllowedPrograms,
     search: Option<SearchFn>,
 ) -> RunOutput {
-    let ready = match prepare(request, allowed, search) {
+    let mut ready = match prepare(request, allowed, search) {
         Ok(ready) => ready,
         Err(reason) => return RunOutput::aborted(request, reason),
     };
+    let inspection = request.options.inspection.as_ref();
+    if let Some(options) = inspection {
+        inspect::attach(&mut ready.world, options);
+    }
     let properties = properties_of(&ready);
-    let finished = direct::run_to_end(ready, &properties);
+    let mut finished = direct::run_to_end(ready, &properties);
     let measured = Measurements::of(&finished.for_measures());
     let conclusion = decide(&finished, &properties, &measured);
-    output_of(finished, measured, conclusion)
+    let inspected = inspection.map(|options| inspect::inspect(&mut finished.world, options));
+    RunOutput {
+        inspected: inspected.unwrap_or_default(),
+        ..output_of(finished, measured, conclusion)
+    }
 }
 
 /// Calls `run`. A panic becomes the verdict of the run.

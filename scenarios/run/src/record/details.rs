@@ -5,7 +5,7 @@ use seedbed_sim::control::Violation;
 use serde_json::Value;
 
 use super::host_names::use_names;
-use super::output::{RunOutput, ViolationPoint};
+use super::output::{Inspected, RunOutput, ViolationPoint};
 use super::run_record::RunRecord;
 use super::{record_of, stall};
 use crate::drive::FinishedRun;
@@ -58,6 +58,7 @@ pub(crate) fn output_of(
         programs: world.programs.clone(),
         footprint: world.programs().footprint(),
         host_names: world.host_names().clone(),
+        inspected: Inspected::default(),
     };
     // Until here, all texts name hosts by their ids.
     use_names(&mut output);

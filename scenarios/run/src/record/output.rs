@@ -1,8 +1,9 @@
 //! Everything that a run returns.
 
-use seedbed_sim::Subject;
 use seedbed_sim::control::{HostNames, PassedPoint};
+use seedbed_sim::disk::SavedFile;
 use seedbed_sim::runtime::Footprint;
+use seedbed_sim::{NodeId, Subject};
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::run_record::RunRecord;
@@ -50,6 +51,34 @@ pub struct RunOutput {
     pub programs: Vec<String>,
     /// The parts of the real machine that those programs have used.
     pub footprint: Footprint,
+    /// The result of an inspection, if requested.
+    pub inspected: Inspected,
+}
+
+/// The inside of a run at one moment.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Inspected {
+    /// The hosts that take part, in order.
+    pub hosts: Vec<HostSummary>,
+    /// The files or the cores of the task.
+    pub files: Vec<SavedFile>,
+    /// Why the task has failed.
+    pub problem: Option<String>,
+}
+
+/// One host at that moment.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HostSummary {
+    /// Its id.
+    pub id: NodeId,
+    /// Its name in reports.
+    pub name: String,
+    /// `down`, `paused`, or the status of its node, such as `leader`.
+    pub status: String,
+    /// The number of its boots so far.
+    pub boots: u32,
+    /// Whether a power failure could lose a write to its own disk.
+    pub has_unsynced_writes: bool,
 }
 
 impl RunOutput {

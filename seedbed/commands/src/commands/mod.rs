@@ -7,6 +7,7 @@ mod determinism;
 pub mod doctor;
 mod explain;
 mod export;
+mod inspect;
 mod list;
 mod merge;
 pub(crate) mod replay;
@@ -102,6 +103,8 @@ pub enum Command {
     Replay(replay::ReplayArgs),
     /// Shows why a run failed: the events that led there, and the faults needed.
     Explain(explain::ExplainArgs),
+    /// Stops a run at a moment, and gives you its files, a shell, core files or gdb.
+    Inspect(inspect::InspectArgs),
     /// Finds the smallest scenario that still fails in the same way.
     Shrink(shrink::ShrinkArgs),
     /// Writes the trace of a run for Perfetto, ShiViz or Mermaid, or as JSON Lines.
@@ -135,6 +138,7 @@ impl Command {
             Command::Run(arguments) => Some(&arguments.run.flags.overrides),
             Command::Replay(arguments) => Some(&arguments.run.flags.overrides),
             Command::Explain(arguments) => Some(&arguments.run.flags.overrides),
+            Command::Inspect(arguments) => Some(&arguments.run.flags.overrides),
             Command::Shrink(arguments) => Some(&arguments.run.flags.overrides),
             Command::Export(arguments) => Some(&arguments.run.flags.overrides),
             Command::Report(arguments) => Some(&arguments.run.overrides),
@@ -172,6 +176,7 @@ impl Execute for Command {
             Command::Run(arguments) => arguments.execute(testbed, console),
             Command::Replay(arguments) => arguments.execute(testbed, console),
             Command::Explain(arguments) => arguments.execute(testbed, console),
+            Command::Inspect(arguments) => arguments.execute(testbed, console),
             Command::Export(arguments) => arguments.execute(testbed, console),
             Command::Shrink(arguments) => arguments.execute(testbed, console),
             Command::Sweep(arguments) => arguments.execute(testbed, console),

@@ -17,7 +17,7 @@ use crate::pages::write_pages;
 use crate::text::{describe_other_result, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
-/// The arguments of `run`, `replay`, `explain`, `shrink` and `export`.
+/// The arguments of `run`, `replay`, `explain`, `inspect`, `shrink` and `export`.
 #[derive(Debug, Args)]
 pub struct OneRunArgs {
     /// A scenario file, a built-in name such as `raft/quickstart`, or a failure file.

@@ -11,6 +11,7 @@ use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::util::text::{abridge, seconds};
 
+use super::inspect::INSPECT;
 use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
 use crate::text::{panic_help, push_field, shell_path, shell_word};
 use crate::{CommandError, Testbed};
@@ -32,7 +33,7 @@ pub(super) struct FailureText {
     pub(super) steps: String,
     pub(super) faults: String,
     pub(super) log: String,
-    /// The fields `page`, `help` and `replay`.
+    /// The fields `replay`, `inspect`, `page` and `help`.
     pub(super) next_steps: String,
 }
 
@@ -47,12 +48,19 @@ impl FailureText {
         let replay = test_command(&format!("{REPLAY}={}", shell_path(path)));
         let mut text = FailureText::default();
         push_field(&mut text.next_steps, "replay", &replay);
+        let inspect = format!("{INSPECT}=--gdb {replay}");
+        push_field(&mut text.next_steps, "inspect", &inspect);
+        push_field(
+            &mut text.next_steps,
+            "",
+            "'--files DIR' in place of --gdb writes the disks; --nocapture prints the log of a replay",
+        );
         if let Some(run) = explain_failure(testbed, report) {
             push_field(&mut text.how, "how", &run.explanation.how);
             text.steps = steps(&run);
             text.faults = latest_faults(&run.graph);
             text.log = last_log_lines(&run.graph);
-            let page = write_page_or_trace(library, path, TraceFile { replay, run });
+            let page = write_page_or_trace(library, path, TraceFile { replay, inspect, run });
             push_field(&mut text.next_steps, "page", &page.unwrap_or_else(|error| error.to_text()));
         }
         if env::var_os("RUST_BACKTRACE").is_none_or(|value| value == "0") {

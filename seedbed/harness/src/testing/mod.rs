@@ -2,6 +2,7 @@
 
 mod campaign;
 mod cargo_options;
+mod inspect;
 mod message;
 mod replay;
 mod simulation;
@@ -127,6 +128,9 @@ impl TestSweep {
             failure.protocol == unit.protocol
                 && failure.scenario == *unit.for_seed(failure.seed).json
         };
+        if let Some(text) = inspect::look_inside(&testbed, &plan, &is_own)? {
+            return Ok(text);
+        }
         if let Some(text) = replay::replay_if_asked(&testbed, &is_own, &describe)? {
             return Ok(text);
         }

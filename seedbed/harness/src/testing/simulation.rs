@@ -17,6 +17,7 @@ use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, trace_failure};
 use seedbed_scenarios::util::text::{count_of, seconds};
 
 use super::campaign::TestCampaign;
+use super::inspect::look_inside;
 use super::message::{FailureText, test_name};
 use super::replay::{print_note, replay_if_asked};
 use super::{
@@ -89,6 +90,9 @@ fn find_problems(test: &TestSweep, campaign: TestCampaign) -> Result<String, Com
     let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
     let describe_replay =
         |path: &Path, report: &_| describe(&testbed, test.library, path, report, "");
+    if let Some(text) = look_inside(&testbed, &plan, &is_own)? {
+        return Ok(text);
+    }
     if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
         return Ok(text);
     }

@@ -2,7 +2,7 @@
 
 use super::FileSystem;
 use super::mount::Mount;
-use crate::disk::{CrashLoss, CrashModel, Disk, DiskSnapshot, FileSystemKind, InodeId};
+use crate::disk::{CrashLoss, CrashModel, Disk, FileSystemKind, InodeId};
 use crate::node::effects::RawEffect;
 
 /// Each disk has this many numbers for its files, and as many for its directories.
@@ -38,9 +38,9 @@ impl SharedDisk {
         FileSystem { mount: self.mount.clone(), root: InodeId::ROOT }
     }
 
-    /// The files as its users read them.
-    pub fn snapshot(&self) -> DiskSnapshot {
-        self.with_disk(|disk| disk.snapshot())
+    /// A copy of the disk as it is now.
+    pub fn copy(&self) -> Disk {
+        self.with_disk(|disk| disk.clone())
     }
 
     /// Completes the syncs that have been started. No node hears of them.

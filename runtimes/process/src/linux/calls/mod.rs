@@ -45,7 +45,7 @@ pub(super) use disk::{DataFiles, OpenSources};
 pub(super) use files::FileTable;
 pub(super) use futex::FutexKey;
 pub(super) use ipc::IpcObjects;
-pub(super) use network::SocketMirrors;
+pub(super) use network::{SocketMirrors, is_socket};
 pub(super) use sdk_output::SdkFile;
 pub(super) use stand_ins::StandIns;
 pub(super) use streams::{OutputPipe, StandardStreams};

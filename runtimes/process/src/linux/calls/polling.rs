@@ -1,9 +1,12 @@
 //! Waits for several descriptors. The supervisor asks the real kernel, with a timeout of 0.
 
+use std::cell::RefCell;
+use std::fs;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
 use nix::poll::PollFlags;
+use nix::sys::stat::FileStat;
 use seedbed_linux::polling::{self, Selection};
 use seedbed_linux::time::{Fraction, Timeout, split_time};
 use syscalls::Sysno;
@@ -12,6 +15,8 @@ use super::time::read_timeout;
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::linux::native::kernel;
 use crate::linux::supervisor::Supervisor;
+use crate::linux::thread::ThreadState;
+use crate::linux::tracee::Tracee;
 
 /// One call of `epoll_wait` returns at most this many events.
 const EVENTS_MAX: usize = 4096;
@@ -112,6 +117,39 @@ impl Supervisor {
             selection.store(&call.thread).or(Err(Errno::EFAULT))?;
         }
         Ok(outcome)
+    }
+
+    /// The files that a blocked thread reads or polls.
+    pub(in crate::linux) fn awaited_files(&self, id: Tracee) -> Vec<FileStat> {
+        let is_blocked = matches!(self.threads[&id].state, ThreadState::Blocked(_));
+        let Some(call) = self.call_of(id).filter(|_| is_blocked) else { return Vec::new() };
+        let [first, second, ..] = call.arguments;
+        let numbers = RefCell::new(Vec::new());
+        let note = |number: i32| {
+            numbers.borrow_mut().push(number);
+            Some(0)
+        };
+        match call.name {
+            Sysno::poll | Sysno::ppoll => _ = polling::poll(&id, first, second as u32, note),
+            Sysno::select | Sysno::pselect6 => _ = Selection::new(&id, call.arguments, note),
+            Sysno::epoll_wait | Sysno::epoll_pwait | Sysno::epoll_pwait2 => {
+                let details = fs::read_to_string(id.proc_file(&format!("fdinfo/{}", first as i32)));
+                let member = |line: &str| {
+                    line.strip_prefix("tfd:")?.split_whitespace().next()?.parse::<i32>().ok()
+                };
+                numbers.borrow_mut().extend(details.unwrap_or_default().lines().filter_map(member));
+            }
+            Sysno::read
+            | Sysno::readv
+            | Sysno::recvfrom
+            | Sysno::recvmsg
+            | Sysno::connect
+            | Sysno::splice => _ = note(first as i32),
+            _ => {}
+        }
+        let files =
+            numbers.take().into_iter().flat_map(|number| self.current_file(call.process, number));
+        files.map(|file| file.status).collect()
     }
 
     fn return_or_block(&mut self, call: &Call, count: i64, timeout: Timeout) -> CallResult {

@@ -45,6 +45,12 @@ impl Supervisor {
             _ => return result,
         };
         let name = call.name.name();
+        // The run has no verdict any more, and the user's shell should go on.
+        if self.session.is_some() {
+            self.output.ending = None;
+            self.tell_user(&format!("`{name}` fails, because {feature} is not simulated"));
+            return Err(Errno::from_raw(usual_error(call.name) as i32));
+        }
         if let Some(&error) = self.launch.errors.get(name) {
             self.output.refused_calls.pop();
             self.output.refused_calls.push(format!("{feature} ({error:?}, as chosen)"));

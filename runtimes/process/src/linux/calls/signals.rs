@@ -16,6 +16,7 @@ use seedbed_linux::signals::{IGNORED_BY_DEFAULT, STOPPING, bit};
 use seedbed_linux::time::Fraction;
 use syscalls::Sysno;
 
+use super::futex::is_futex_lock;
 use super::processes::process_of_descriptor;
 use super::time::read_timeout;
 use super::{Call, CallResult, Outcome, SUCCESS};
@@ -28,6 +29,8 @@ use crate::linux::tracee::{Registers, Tracee};
 
 /// The kernel's `ERESTARTSYS`. It becomes a restart or `EINTR`, as the signal's handler has asked.
 const RESTART_IF_WANTED: i64 = 512;
+/// `ERESTARTNOINTR`.
+const RESTART_ALWAYS: i64 = 513;
 
 /// The sets of signals of one thread, each with one [`bit`] per signal.
 pub(super) struct SignalSets {
@@ -214,8 +217,16 @@ impl Supervisor {
                 .give_up("stops a process with a signal, which is not simulated".to_owned());
         }
         let mut info = SignalInfo::arriving_at(id.0).expect("the thread has a signal");
+        let is_fatal = !is_process_one || process_one::is_fatal(&info);
+        if self.launch.dumps_crashes
+            && is_fatal
+            && ExitReason::of_signal(signal).is_crash()
+            && has_default_action()
+        {
+            self.dump_crash(id, signal);
+        }
         // The real kernel spares a traced process 1, which would repeat its fault for ever.
-        if is_process_one && process_one::is_fatal(&info) && has_default_action() {
+        if is_process_one && is_fatal && has_default_action() {
             return self.end_program(ExitReason::of_signal(signal));
         }
         if let Some(user) = self.user_of_sender(signal, info.code, info.source) {
@@ -289,19 +300,24 @@ impl Supervisor {
         }
         Some(match progress.deadline {
             _ if progress.transferred > 0 => Ok(Outcome::Return(progress.transferred as i64)),
+            _ if is_futex_lock(&call.registers) => self.interrupt_with(call, RESTART_ALWAYS),
             Some(deadline) => self
                 .report_remaining_sleep(call, deadline.left_ns(&self.clock))
                 .and(Err(Errno::EINTR)),
             // The real call would use the near end or another file, so it must not run.
             None if self.waits_for_simulated_stream(call) || self.has_lost_descriptor(call) => {
-                let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };
-                self.execute(call, Some(harmless));
-                let rax = -RESTART_IF_WANTED as u64;
-                call.thread.set_registers(Registers { rax, ..call.registers });
-                Ok(Outcome::Executed(-(Errno::EINTR as i64)))
+                self.interrupt_with(call, RESTART_IF_WANTED)
             }
             // The real call sees the signal at once, and the kernel knows whether to restart it.
             None => Ok(Outcome::Pass),
         })
+    }
+
+    /// The real kernel runs the handler, and then treats the call as `restart` says.
+    fn interrupt_with(&mut self, call: &Call, restart: i64) -> CallResult {
+        let harmless = Registers { orig_rax: Sysno::getpid.id() as u64, ..call.registers };
+        self.execute(call, Some(harmless));
+        call.thread.set_registers(Registers { rax: -restart as u64, ..call.registers });
+        Ok(Outcome::Executed(-(Errno::EINTR as i64)))
     }
 }

@@ -162,7 +162,7 @@ impl Supervisor {
             }
             return Ok(Outcome::Return(total as i64));
         }
-        if !is_stream(&file) {
+        if !is_stream(&file) && !self.is_terminal(&file) {
             return self.execute_and_touch(call, &file, TimeChange::Read);
         }
         if has_offset(call) {

@@ -19,11 +19,11 @@ use syscalls::Sysno;
 
 use super::{Call, CallResult, Outcome, SUCCESS};
 use crate::container::Root;
-use crate::linux::layout::HOME_FOLDER;
 use crate::linux::native::capabilities;
 use crate::linux::supervisor::Supervisor;
 use crate::linux::tracee::Tracee;
 use crate::linux::{cannot, image};
+use crate::wire::HOME_FOLDER;
 
 /// These calls stop only on a host with simulated users.
 pub(in crate::linux) const ID_QUERIES: [Sysno; 4] =

@@ -27,7 +27,7 @@ impl SharedVolumes {
         let save = |(layer, SharedVolume { disk, .. }): (&String, &SharedVolume)| SavedVolume {
             layer: layer.clone(),
             number: disk.number,
-            files: disk.snapshot(),
+            files: disk.copy().snapshot(),
         };
         self.lock().iter().map(save).collect()
     }

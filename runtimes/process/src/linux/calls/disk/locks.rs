@@ -101,7 +101,11 @@ impl Supervisor {
         if flags_of(&descriptor)?.contains(OFlag::O_PATH) {
             return Err(Errno::EBADF);
         }
-        let kind = kind_of(&fstat(descriptor)?);
+        let file = fstat(descriptor)?;
+        if self.is_terminal(&file) {
+            return self.pass_with_change();
+        }
+        let kind = kind_of(&file);
         match self.file_result(FileControl::answer(call.arguments, kind, &call.thread))? {
             FileControl::Done => SUCCESS,
             FileControl::ChangeDescriptor | FileControl::CountUnread => Ok(Outcome::Pass),

@@ -31,7 +31,7 @@ impl Supervisor {
         };
         let leads_outside = target.file.is_some_and(|file| match kind_of(&file) {
             libc::S_IFIFO => !target.is_unnamed_pipe(),
-            libc::S_IFCHR => !HARMLESS_DEVICES.contains(&file.st_rdev),
+            libc::S_IFCHR => !HARMLESS_DEVICES.contains(&file.st_rdev) && !self.is_terminal(&file),
             kind => kind == libc::S_IFBLK,
         });
         if leads_outside {

@@ -32,7 +32,7 @@ use crate::linux::tracee::Registers;
 const GENERAL_CALLS: [Sysno; 6] =
     [Sysno::read, Sysno::readv, Sysno::write, Sysno::writev, Sysno::ioctl, Sysno::sendfile];
 
-pub(super) fn is_socket(file: &FileStat) -> bool {
+pub(in crate::linux) fn is_socket(file: &FileStat) -> bool {
     file.st_mode & libc::S_IFMT == libc::S_IFSOCK
 }
 

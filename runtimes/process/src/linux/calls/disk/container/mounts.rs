@@ -13,19 +13,18 @@ use nix::sys::stat::stat;
 use nix::unistd::{chdir, chroot};
 use seedbed_linux::files::{DiskRequest, TreeEntry};
 use seedbed_sim::disk::InstalledInode;
-use seedbed_sim::rng::hash_name;
 
 use super::imports::IfMissing;
 use super::sources::{OpenMount, OpenSources, Source, SourceKind};
 use super::{MountPoint, as_path};
-use crate::container::{Container, HOST_LAYER, Mount, MountSource, Root};
+use crate::container::{Container, Mount, MountSource, Root};
+use crate::layers::{MOUNTED_FILE, name_of_layer, name_of_root};
 use crate::linux::calls::disk::{identity_of, mirror};
 use crate::linux::cannot;
-use crate::linux::layout::HOME_FOLDER;
 use crate::linux::native::kernel;
 use crate::linux::sandbox::{self, NONE, bind};
 use crate::linux::supervisor::Supervisor;
-use crate::wire::DATA_FOLDER;
+use crate::wire::{DATA_FOLDER, HOME_FOLDER};
 
 /// A container shares these folders with the outer root.
 const SYSTEM_FOLDERS: [&str; 3] = ["proc", "seedbed", "sys"];
@@ -43,24 +42,6 @@ pub(super) struct TreeBuilder<'a> {
     pub(super) tree: Vec<TreeEntry>,
     /// The first mount point of each layer, by its name.
     pub(super) layers: BTreeMap<String, PathBuf>,
-}
-
-/// As in Docker, a service loses the changes to its root when it gets another image, or a
-/// new container.
-fn name_of_root(container: &Container) -> String {
-    let name = match &container.root {
-        Root::Host => HOST_LAYER.to_owned(),
-        Root::Folder(folder) => format!("root-{:08x}", hash_name(&folder.to_string_lossy()) as u32),
-        Root::Image { digest, .. } => format!("root-{:08x}", hash_name(digest) as u32),
-    };
-    match container.generation {
-        0 => name,
-        number => format!("{name}-{number}"),
-    }
-}
-
-pub(super) fn name_of_layer(kind: &str, name: &str) -> String {
-    format!("{kind}-{}", name.replace('%', "%25").replace('/', "%2F"))
 }
 
 impl Supervisor {
@@ -324,7 +305,7 @@ impl TreeBuilder<'_> {
 
     /// Returns the only file of a layer, which starts as a copy of `source`.
     pub(super) fn provide_copy(&mut self, folder: &Path, source: &Source) -> io::Result<PathBuf> {
-        let (file, itself) = (folder.join("file"), Path::new(""));
+        let (file, itself) = (folder.join(MOUNTED_FILE), Path::new(""));
         if !file.exists() {
             let original = source.find(itself).ok_or(Errno::ENOENT)?;
             self.supervisor.record_original(source, itself, &original);

@@ -10,10 +10,11 @@ use nix::sys::stat::stat;
 use seedbed_linux::files::DiskReply;
 
 use super::imports::IfMissing;
-use super::mounts::{LayerSource, TreeBuilder, name_of_layer};
+use super::mounts::{LayerSource, TreeBuilder};
 use super::sources::Source;
 use super::{MountPoint, as_path};
 use crate::container::{Mount, SharedSource};
+use crate::layers::name_of_layer;
 use crate::linux::queries::Report;
 use crate::linux::sandbox::bind;
 use crate::linux::sharing::SharingQuery;

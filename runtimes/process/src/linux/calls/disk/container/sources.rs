@@ -15,7 +15,8 @@ use nix::unistd::{AccessFlags, eaccess, faccessat};
 use seedbed_linux::files::INSTALLED;
 use seedbed_sim::disk::{Attributes, FILE_BYTES_MAX, FileTime, FileTimes, InstalledInode};
 
-use crate::container::{Container, Mount, MountSource, Root, SharedSource, is_in_live_folder};
+use crate::container::{Container, Mount, MountSource, Root, SharedSource};
+use crate::layers::is_in_live_folder;
 use crate::linux::calls::disk::{kind_of, own_path};
 use crate::linux::cannot;
 use crate::linux::layout::{is_compiled_python, is_installed_python};
