@@ -47,3 +47,15 @@ pub(crate) mod testing {
 
     pub(crate) fn start_watchdog(_: std::time::Duration, _: impl FnOnce()) {}
 }
+
+pub(crate) mod hangs {
+    pub(crate) fn probe() -> std::task::Waker {
+        std::task::Waker::noop().clone()
+    }
+
+    pub(crate) fn end_stalls() {}
+
+    pub(crate) fn note_fact(_: &str) {}
+
+    pub(crate) async fn note_spawned_tasks() {}
+}

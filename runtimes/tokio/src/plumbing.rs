@@ -21,6 +21,7 @@ pub const fn runtime_spec<P: Program>() -> RuntimeSpec<P> {
         isolation: Some(platform::ISOLATION),
         invariants: &[EXIT_INVARIANT],
         packets: Some(Packet::FORMAT),
+        orchestrator: None,
     }
 }
 

@@ -71,15 +71,15 @@ impl Ending {
 }
 
 #[derive(PartialEq)]
-struct Frame {
-    function: String,
+pub(super) struct Frame {
+    pub(super) function: String,
     /// Only an executable with debug information has it.
-    location: Option<String>,
+    pub(super) location: Option<String>,
 }
 
 /// The innermost functions of the running thread, one on each line.
 pub(super) fn backtrace() -> String {
-    let mut frames = frames();
+    let mut frames = frames_of(&Backtrace::force_capture());
     frames.dedup_by(|one, other| one.function == other.function);
     frames.iter().take(FRAMES_MAX).map(|frame| format!("\n  in {}", frame.function)).collect()
 }
@@ -87,7 +87,9 @@ pub(super) fn backtrace() -> String {
 /// All functions of the running thread, with their source lines.
 pub(super) fn full_backtrace() -> String {
     let mut text = "\nstack backtrace:".to_owned();
-    for (number, Frame { function, location }) in frames().iter().enumerate() {
+    for (number, Frame { function, location }) in
+        frames_of(&Backtrace::force_capture()).iter().enumerate()
+    {
         text += &format!("\n{number:4}: {function}");
         if let Some(location) = location {
             text += &format!("\n             {location}");
@@ -96,17 +98,18 @@ pub(super) fn full_backtrace() -> String {
     text
 }
 
-/// The frames of the running thread, innermost first. It omits the frames of this crate.
-fn frames() -> Vec<Frame> {
+/// The frames of a hosted thread, innermost first. It omits the frames of this crate.
+pub(super) fn frames_of(backtrace: &Backtrace) -> Vec<Frame> {
     /// Up to these functions, the frames belong to the handling of the call, fault or panic.
-    const HANDLERS: [&str; 5] = [
+    const HANDLERS: [&str; 6] = [
+        "seedbed_tokio::linux::hangs",
         "seedbed_tokio::linux::calls",
         "seedbed_tokio::linux::ending",
         "seedbed_tokio::linux::native::traps",
         "__rust_end_short_backtrace",
         "rust_begin_unwind",
     ];
-    let text = Backtrace::force_capture().to_string();
+    let text = backtrace.to_string();
     let mut lines = text.lines().map(str::trim_start).peekable();
     let mut frames = Vec::new();
     while let Some(line) = lines.next_if(|line| !line.contains("corosensei")) {

@@ -8,16 +8,19 @@
 //! | `calls` | the simulated system calls |
 //! | `ending` | the ways in which a process or a run ends early |
 //! | `panics` | the verdict on a panic |
-//! | `logs` | the lines of `tracing` and `log` |
+//! | `hangs` | the places at which the threads and tasks of a stuck test wait |
+//! | `logs`, `spans` | the lines of `tracing` and `log` |
 //! | `native` | all `unsafe` code |
 
 mod calls;
 mod ending;
+pub(crate) mod hangs;
 mod logs;
 mod native;
 pub(crate) mod node;
 mod panics;
 mod process;
+mod spans;
 pub(crate) mod testing;
 mod thread;
 

@@ -16,6 +16,7 @@ use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
 use super::calls::signals::Signals;
 use super::calls::{FutexKey, Io};
 use super::ending::Ending;
+use super::hangs::WaitingPlace;
 use super::native::statics::Statics;
 use super::native::traps;
 use super::thread::{Thread, Wait};
@@ -33,7 +34,10 @@ pub(super) struct Run {
     pub(super) test: RefCell<TestState>,
     /// The operations that a program has received and not refused.
     pub(super) started_operations: RefCell<BTreeSet<OpId>>,
-    boots: Cell<u32>,
+    /// All boots so far.
+    pub(super) processes: RefCell<Vec<&'static Process>>,
+    /// Where the threads and tasks of a stuck test wait.
+    pub(super) places: RefCell<Vec<WaitingPlace>>,
     /// The other processes that the current step has woken.
     pub(super) woken: RefCell<Vec<&'static Process>>,
     /// Whether any process has woken another through a shared value.
@@ -76,7 +80,7 @@ pub(super) struct Process {
     step_time: Cell<Duration>,
     /// Whether a fault has stopped the monotonic clock. A stall would then never end.
     is_frozen: Cell<bool>,
-    threads: RefCell<Vec<&'static Thread>>,
+    pub(super) threads: RefCell<Vec<&'static Thread>>,
     /// The number of `threads` that are not helpers.
     program_threads: Cell<usize>,
     threads_created: Cell<u32>,
@@ -85,6 +89,8 @@ pub(super) struct Process {
     entropy: RefCell<Rng>,
     /// `None` unless the run is traced.
     lines: Option<RefCell<Vec<LogLine>>>,
+    /// Whether each line also goes to the terminal at once.
+    prints_log: bool,
     ending: Cell<Option<Box<Ending>>>,
 }
 
@@ -94,9 +100,10 @@ impl Process {
             let message = format!("this machine has no memory for the statics of {}", ctx.me());
             Runtime::of(ctx).give_up(Obstacle { property: "limits", message })
         };
-        Box::leak(Box::new(Process {
+        let prints_log = RunView::of(ctx).inspection().is_some_and(|look| look.borrow().prints_log);
+        let process: &Process = Box::leak(Box::new(Process {
             run,
-            number: run.boots.replace(run.boots.get() + 1),
+            number: run.processes.borrow().len() as u32,
             host: ctx.me(),
             incarnation: ctx.incarnation(),
             io: RefCell::new(Io::new(ctx)),
@@ -120,9 +127,15 @@ impl Process {
             threads_created: Cell::new(0),
             rng: RefCell::new(ctx.rng().fork()),
             entropy: RefCell::new(ctx.rng().fork()),
-            lines: ctx.is_traced().then(RefCell::default),
+            lines: (ctx.is_traced() || prints_log).then(RefCell::default),
+            prints_log,
             ending: Cell::new(None),
-        }))
+        }));
+        run.processes.borrow_mut().push(process);
+        if prints_log && process.incarnation > 1 {
+            process.print(RunView::of(ctx).simulated_time(), "boots again");
+        }
+        process
     }
 
     /// Reads the host's clocks.
@@ -301,7 +314,15 @@ impl Process {
         self.lines.is_some()
     }
 
+    fn print(&self, time: Duration, text: &str) {
+        let (seconds, micros) = (time.as_secs(), time.subsec_micros());
+        traps::print_to_stderr(&format!("{seconds:3}.{micros:06}s {} {text}\n", self.host_name()));
+    }
+
     pub(super) fn log(&self, line: LogLine) {
+        if self.prints_log {
+            self.print(self.step_time.get(), &format!("{}: {}", line.level, line.text));
+        }
         if let Some(lines) = &self.lines {
             lines.borrow_mut().push(line);
         }

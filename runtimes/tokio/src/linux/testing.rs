@@ -9,11 +9,13 @@ use std::time::Duration;
 use seedbed_sim::runtime::{RunView, Runtime};
 use seedbed_sim::{Context, NodeId};
 
+use super::hangs;
 use super::native::Mode;
 use super::node::current_run;
 use super::process::Process;
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::Program;
+use crate::testing::protocol::FINISHES;
 use crate::testing::state::{BODY_HOST, Boot, ProgramPhase, TestEffect, TestState, Waiter};
 
 /// Sets the state, before the first boot.
@@ -104,7 +106,7 @@ pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>
 
 #[inline(never)]
 fn apply_changes<P: Program>(process: &Process, state: &mut TestState, ctx: &mut Context<'_, P>) {
-    for effect in state.effects.drain(..) {
+    for effect in Vec::from_iter(state.effects.drain(..)) {
         match effect {
             TestEffect::Command(command) => Runtime::of(ctx).command(Rc::new(command)),
             TestEffect::NextStep => Runtime::of(ctx).wake(process.host, process.incarnation),
@@ -112,6 +114,10 @@ fn apply_changes<P: Program>(process: &Process, state: &mut TestState, ctx: &mut
             TestEffect::Note(text) => ctx.note(|| text.clone()),
             TestEffect::Violation { property, message } => {
                 Runtime::of(ctx).violate(property, message.clone())
+            }
+            TestEffect::Hang { summary, help } => {
+                let places = hangs::describe(process.run, state);
+                Runtime::of(ctx).violate(FINISHES, format!("{summary}{places}{help}"));
             }
             TestEffect::Assertion(assertion) => {
                 Runtime::of(ctx).report_assertion(assertion.clone())

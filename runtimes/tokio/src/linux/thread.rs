@@ -14,7 +14,7 @@ use super::native::Mode;
 use super::native::fiber::{self, Fiber};
 use super::native::overrides::destroy_keys;
 use super::process::Process;
-use super::{logs, panics};
+use super::{hangs, logs, panics};
 
 /// The stack of a main thread on Linux, and of a thread that asks for no size.
 pub(super) const STACK_BYTES: usize = 8 << 20;
@@ -75,6 +75,8 @@ pub(super) struct Thread {
     pub(super) is_helper: Cell<bool>,
     /// Whether the panic that is about to unwind is an allowed one.
     pub(super) may_unwind: Cell<bool>,
+    /// Whether it is resumed only to capture its stack.
+    is_asked_for_place: Cell<bool>,
     destructors: RefCell<Vec<Box<dyn FnOnce()>>>,
 }
 
@@ -105,6 +107,7 @@ impl Thread {
             ),
             is_helper: Cell::new(false),
             may_unwind: Cell::new(false),
+            is_asked_for_place: Cell::new(false),
             destructors: RefCell::default(),
         }));
         let fiber = Fiber::new(&process.statics, stack_bytes, move || thread.run(body))?;
@@ -212,7 +215,26 @@ impl Thread {
         self.wait.set(event);
         self.deadline.set(deadline);
         fiber::suspend();
+        if self.is_asked_for_place.get() {
+            self.tell_place();
+        }
         logs::unsubscribe_if_replaced();
+    }
+
+    /// Makes a waiting thread note its place. It goes on waiting.
+    pub(super) fn ask_for_place(&self) {
+        let mut fiber = self.fiber.take().expect("the thread is suspended");
+        self.is_asked_for_place.set(true);
+        fiber.resume();
+        self.fiber.set(Some(fiber));
+    }
+
+    #[cold]
+    fn tell_place(&self) {
+        while self.is_asked_for_place.take() {
+            hangs::note_thread_place();
+            fiber::suspend();
+        }
     }
 
     /// Lets the seed choose again among the ready threads, including this one.

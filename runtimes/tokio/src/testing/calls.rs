@@ -52,7 +52,7 @@ pub(super) fn perform(step: Step, among: Option<Vec<NodeId>>) -> Option<usize> {
     command.fault_number.get().copied()
 }
 
-fn await_next_step() {
+pub(super) fn await_next_step() {
     emit(TestEffect::NextStep);
     runtime::block_until_next_step();
 }
@@ -98,7 +98,7 @@ pub(super) fn give_up(property: &'static str, host: NodeId, text: &str) -> ! {
     end_run(TestEffect::GiveUp(Obstacle { property, message: format!("{host} {text}") }))
 }
 
-fn end_run(effect: TestEffect) -> ! {
+pub(super) fn end_run(effect: TestEffect) -> ! {
     emit(effect);
     loop {
         runtime::block_until_next_step();

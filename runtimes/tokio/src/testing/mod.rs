@@ -17,6 +17,7 @@ pub(crate) mod assertions;
 mod calls;
 pub(crate) mod client;
 pub(crate) mod fault;
+mod hang;
 pub(crate) mod history;
 pub(crate) mod options;
 pub(crate) mod protocol;

@@ -21,6 +21,7 @@ use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
 use super::calls::{self, with_state};
+use super::hang;
 use super::sim::{Sim, Transition, all_hosts, is_up};
 use super::state::{
     Awaited, BODY_HOST, BODY_HOST_NAME, Body, LocalFuture, NamedHost, ProgramPhase, TestEffect,
@@ -32,10 +33,7 @@ use crate::{Host, Program, Result};
 pub(super) const TEST_DONE: &str = "test-done";
 pub(super) const ALWAYS: &str = "always";
 pub(super) const RETURNS_OK: &str = "returns-ok";
-pub(super) const FINISHES: &str = "finishes";
-/// A message names at most this many unfinished clients.
-const LISTED_CLIENTS_MAX: usize = 8;
-
+pub(crate) const FINISHES: &str = "finishes";
 #[derive(Debug, Default, Serialize)]
 pub(super) struct TestProgram {}
 
@@ -95,7 +93,7 @@ impl Program for TestProgram {
             host.limit_stalls(Duration::from_nanos(longest.0));
         }
         let main: LocalFuture<Result> = match host.me() {
-            BODY_HOST => Box::pin(run_body(host.clone())),
+            BODY_HOST => hang::watched(Box::pin(run_body(host.clone()))),
             other => Box::pin(run_work(other)),
         };
         // A `LocalSet` forbids `block_in_place`.
@@ -147,7 +145,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     let TestParams { limit, hosts, .. } = *host.params();
     runtime::start_waker_thread();
     // A timer of tokio would not fire if the body blocked its thread.
-    runtime::start_watchdog(Duration::from_nanos(limit.0), move || report_hang(limit));
+    runtime::start_watchdog(Duration::from_nanos(limit.0), move || hang::report(limit));
     let name = BODY_HOST_NAME.to_owned();
     calls::execute(RunnerCommand::AddHost { host: BODY_HOST, name });
     let body = with_state(|state| {
@@ -170,7 +168,9 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {
         check();
     }
-    host.reached(TEST_DONE);
+    if !hang::is_stuck() {
+        host.reached(TEST_DONE);
+    }
     std::future::pending().await
 }
 
@@ -191,40 +191,19 @@ fn report_error(error: &str) -> ! {
     calls::violate(RETURNS_OK, BODY_HOST, &text)
 }
 
-fn report_hang(limit: Nanos) {
-    let text = with_state(|state| {
-        let mut text = match state.host(BODY_HOST).phase() {
-            Some(ProgramPhase::Returned) => format!("has unfinished clients after {limit}"),
-            _ => format!("has not returned after {limit}"),
-        };
-        text += " of simulated time";
-        let required = state.clients.values().filter(|client| !client.is_detached);
-        for client in required.take(LISTED_CLIENTS_MAX) {
-            let host = &state.hosts[client.host.index()];
-            let status = if host.boot.is_some() { "still runs" } else { "is down, and cannot run" };
-            text += &format!("\n  {} {status} the client of {}", host.name, client.caller);
-        }
-        if state.downs_seen > 0 {
-            text += "\nnote: a crashed host never releases a shared lock, or closes a channel";
-        }
-        text += "\nhelp: a lost peer may never answer: put `tokio::time::timeout` around requests";
-        text + "\nhelp: if this is not a hang, raise `limit` in `#[seedbed::test]`, or `detach` \
-                a client that never ends"
-    });
-    calls::violate(FINISHES, BODY_HOST, &text)
-}
-
 /// Runs the program and the clients of a host. It returns when the process should exit.
 async fn run_work(me: NodeId) -> Result {
     runtime::start_waker_thread();
     let mut tasks = FuturesUnordered::new();
+    // Spawned tasks may outlive all other work, and a hang must still report them.
+    tasks.push(hang::watched(Box::pin(std::future::pending())));
     poll_fn(|cx| {
         loop {
             while calls::poll(Awaited::Work(me), cx).is_ready() {
                 if with_state(|state| state.host(me).must_exit()) {
                     return Poll::Ready(Ok(()));
                 }
-                tasks.extend(take_work(me));
+                tasks.extend(take_work(me).into_iter().map(hang::watched));
             }
             match tasks.poll_next_unpin(cx) {
                 Poll::Ready(Some(result)) => result?,

@@ -15,6 +15,7 @@ use seedbed_sim::NodeId;
 use seedbed_sim::runtime::{Assertion, Obstacle};
 
 use super::fault::InjectedFault;
+use super::hang::HangWatch;
 use super::shortcuts::LinkSetting;
 use crate::{Result, Sim};
 
@@ -49,6 +50,7 @@ pub(crate) struct TestState {
     /// Whether the run has met each goal, such as a `sometimes!`.
     pub(super) goals: BTreeMap<String, bool>,
     pub(crate) waiters: Vec<Waiter>,
+    pub(super) hang: HangWatch,
     /// Whether the condition of a waiter may have become true.
     pub(crate) has_changed: bool,
     /// Invariant: all belong to the running host, which takes them before its step ends.
@@ -111,6 +113,11 @@ pub(crate) enum TestEffect {
         property: &'static str,
         message: String,
     },
+    /// The test is stuck. The places of its threads and tasks go between these texts.
+    Hang {
+        summary: String,
+        help: String,
+    },
     GiveUp(Obstacle),
 }
 
@@ -127,6 +134,8 @@ pub(crate) enum Awaited {
     Client(u64),
     /// Only detached clients remain.
     AllClients,
+    /// The test has reached its limit.
+    Hang,
 }
 
 pub(crate) struct Waiter {
@@ -160,6 +169,11 @@ impl TestState {
         &mut self.hosts[host.index()]
     }
 
+    /// Whether this boot of a host still runs.
+    pub(crate) fn is_running(&self, host: NodeId, boot: u32) -> bool {
+        self.hosts.get(host.index()).is_some_and(|host| host.boot.is_some() && host.boots == boot)
+    }
+
     /// As in DNS, the case of a name does not matter.
     pub(crate) fn find(&self, name: &str) -> Option<NodeId> {
         let index = self.hosts.iter().position(|host| host.name.eq_ignore_ascii_case(name))?;
@@ -168,6 +182,7 @@ impl TestState {
 
     pub(super) fn holds(&self, awaited: Awaited) -> bool {
         match awaited {
+            Awaited::Hang => self.hang.is_stuck,
             Awaited::Work(host) => {
                 let host = &self.hosts[host.index()];
                 let has_work = host.has_program_to_start() || !host.queue.is_empty();

@@ -6,6 +6,8 @@ mod assertions;
 mod disks;
 mod hosts;
 #[cfg(has_runtime)]
+mod inspection;
+#[cfg(has_runtime)]
 mod messages;
 mod network;
 mod processes;

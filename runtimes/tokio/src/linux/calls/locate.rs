@@ -4,7 +4,7 @@
 //!
 //! | path | content |
 //! |---|---|
-//! | [`SYSTEM_FOLDERS`] | the real files, read-only |
+//! | [`SYSTEM_FOLDERS`], and the program itself | the real files, read-only |
 //! | `/dev/null`, `/dev/zero`, `/dev/random`, `/dev/urandom` | simulated devices |
 //! | `/dev/stdin`, `/dev/stdout`, `/dev/stderr` | no input, and the log |
 //! | `/proc/self/fd/N`, `/dev/fd/N` | the open files |
@@ -111,6 +111,9 @@ fn outside_disk(process: &Process, path: &[u8]) -> Option<CallResult<Location>> 
         b"/dev/null" | b"/dev/stdin" => Location::Device(Object::Null),
         b"/dev/zero" => Location::Device(Object::Zero),
         b"/dev/random" | b"/dev/urandom" => Location::Device(Object::Random),
+        _ if path == Path::new(proc_files::EXECUTABLE) => {
+            Location::System(std::env::current_exe().ok()?)
+        }
         _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder)) => Location::System(path),
         _ => return None,
     }))

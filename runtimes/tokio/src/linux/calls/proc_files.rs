@@ -6,10 +6,11 @@ use seedbed_linux::machine::{CPUS, MEMORY_BYTES};
 use seedbed_linux::proc_files::{MachineFacts, ProcessFacts};
 
 use super::{CallResult, Errno};
+use crate::linux::native::statics;
 use crate::linux::process::Process;
 
 /// The path of the program. The real one differs between machines.
-const EXECUTABLE: &str = "/seedbed/program";
+pub(super) const EXECUTABLE: &str = "/seedbed/program";
 
 /// A file with the text that it had when its path was resolved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +30,8 @@ pub(super) fn find(process: &Process, name: &str) -> CallResult<ProcFile> {
     let own = in_own_folder(process, name);
     let text = match own {
         Some("cmdline") => Some(format!("{EXECUTABLE}\0")),
+        // `std` asks this file for the path of the program, and then falls back on `self/exe`.
+        Some("maps") if statics::has_backtrace() => return Err(Errno(libc::ENOENT)),
         Some(rest) => facts_of(process).file(rest),
         None if name == "mounts" => facts_of(process).file(name),
         None => {

@@ -7,7 +7,7 @@ use std::ffi::{CStr, CString, c_char, c_int};
 
 use super::Mode;
 use super::overrides::original;
-use crate::linux::logs::LEVEL_VARIABLE;
+use crate::linux::logs::FILTER_VARIABLE;
 
 /// No variable of the user's shell may change a run. Colours would clutter the trace.
 const VARIABLES: [&CStr; 3] = [c"HOME=/data", c"NO_COLOR=1", c"PATH=/usr/local/bin:/usr/bin:/bin"];
@@ -24,8 +24,9 @@ impl Environment {
     /// The variables of a new boot.
     pub(super) fn fixed() -> Environment {
         let mut entries = VARIABLES.map(CStr::as_ptr).to_vec();
-        if let Ok(level) = std::env::var(LEVEL_VARIABLE) {
-            let entry = CString::new(format!("RUST_LOG={level}")).expect("a variable has no zero");
+        if let Ok(filter) = std::env::var(FILTER_VARIABLE) {
+            let entry = CString::new(format!("{FILTER_VARIABLE}={filter}"))
+                .expect("a variable has no zero");
             entries.push(entry.into_raw());
         }
         Environment::of(entries)

@@ -34,6 +34,26 @@ impl Symbol<'_> {
 /// Visits the defined symbols of these kinds, and allocates nothing. Returns `None` if the
 /// executable is stripped.
 pub(super) fn visit_symbols(kinds: &[u8], visit: &mut dyn FnMut(Symbol<'_>)) -> Option<()> {
+    with_executable(|file| read_symbols(file, kinds, visit))
+}
+
+/// The addresses of a section of the executable, if it has one with this name.
+pub(super) fn find_section(name: &str) -> Option<Range<usize>> {
+    with_executable(|file| {
+        let section = file.section_header_by_name(name).ok()??;
+        let start = (base_of(file) + section.sh_addr) as usize;
+        Some(start..start + section.sh_size as usize)
+    })
+}
+
+type ElfFile<'a> = ElfBytes<'a, NativeEndian>;
+
+fn base_of(file: &ElfFile<'_>) -> u64 {
+    // SAFETY: The call has no preconditions.
+    unsafe { libc::getauxval(libc::AT_ENTRY) - file.ehdr.e_entry }
+}
+
+fn with_executable<T>(read: impl FnOnce(&ElfFile<'_>) -> Option<T>) -> Option<T> {
     let file = File::open("/proc/self/exe").ok()?;
     let len = file.metadata().ok()?.len() as usize;
     // SAFETY: Linux forbids writes to a running executable. No reference outlives the mapping.
@@ -43,17 +63,16 @@ pub(super) fn visit_symbols(kinds: &[u8], visit: &mut dyn FnMut(Symbol<'_>)) -> 
         if start == libc::MAP_FAILED {
             return None;
         }
-        let result = read_symbols(slice::from_raw_parts(start.cast(), len), kinds, visit);
+        let parsed = ElfBytes::minimal_parse(slice::from_raw_parts(start.cast(), len));
+        let result = parsed.ok().and_then(|parsed| read(&parsed));
         libc::munmap(start, len);
         result
     }
 }
 
-fn read_symbols(bytes: &[u8], kinds: &[u8], visit: &mut dyn FnMut(Symbol<'_>)) -> Option<()> {
-    let file = ElfBytes::<NativeEndian>::minimal_parse(bytes).ok()?;
+fn read_symbols(file: &ElfFile<'_>, kinds: &[u8], visit: &mut dyn FnMut(Symbol<'_>)) -> Option<()> {
     let (symbols, names) = file.symbol_table().ok()??;
-    // SAFETY: The call has no preconditions.
-    let base = unsafe { libc::getauxval(libc::AT_ENTRY) } - file.ehdr.e_entry;
+    let base = base_of(file);
     for symbol in symbols.iter() {
         let kind = symbol.st_symtype();
         if kinds.contains(&kind) && !symbol.is_undefined() {

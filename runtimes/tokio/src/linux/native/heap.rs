@@ -16,6 +16,8 @@ use super::{Mode, startup_heap};
 
 const HEAP_ADDRESS: usize = 0x1000_0000_0000;
 const HEAP_BYTES: usize = 16 << 30;
+/// The rest is for the formatting of log lines.
+const PROGRAM_BYTES: usize = 15 << 30;
 /// A multiple of the page size of every supported machine.
 const PAGE_BYTES: usize = 64 << 10;
 
@@ -61,7 +63,8 @@ unsafe impl Allocator for Reservation {
 
 struct Heap {
     start: usize,
-    allocator: UnsafeCell<Dlmalloc<Reservation>>,
+    for_program: UnsafeCell<Dlmalloc<Reservation>>,
+    for_logs: UnsafeCell<Dlmalloc<Reservation>>,
 }
 
 // SAFETY: In the process of a run, only one thread at a time executes code that can allocate.
@@ -71,24 +74,47 @@ unsafe impl Sync for Heap {}
 #[unsafe(link_section = "seedbed_run")]
 static HEAP: OnceLock<Heap> = OnceLock::new();
 
+thread_local! {
+    static IS_LOGGING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs hosted code whose allocations must not move those of the program.
+pub(crate) fn for_logs<T>(work: impl FnOnce() -> T) -> T {
+    let earlier = IS_LOGGING.replace(true);
+    let result = work();
+    IS_LOGGING.set(earlier);
+    result
+}
+
 pub(super) fn install() -> Result<(), String> {
     let start = map_anonymous(HEAP_ADDRESS, HEAP_BYTES, 0)
         .ok_or("cannot reserve 16 GiB of address space: check `ulimit -v`")?;
-    let reservation = Reservation { next: Cell::new(start), end: start + HEAP_BYTES };
-    let allocator = UnsafeCell::new(Dlmalloc::new_with_allocator(reservation));
-    HEAP.get_or_init(|| Heap { start, allocator });
+    let allocator = |from: usize, until: usize| {
+        let reservation = Reservation { next: Cell::new(start + from), end: start + until };
+        UnsafeCell::new(Dlmalloc::new_with_allocator(reservation))
+    };
+    HEAP.get_or_init(|| Heap {
+        start,
+        for_program: allocator(0, PROGRAM_BYTES),
+        for_logs: allocator(PROGRAM_BYTES, HEAP_BYTES),
+    });
     Ok(())
 }
 
 /// The allocator for a new block, unless that is the C library's.
 fn allocator_of_caller() -> Option<*mut Dlmalloc<Reservation>> {
-    Some(HEAP.get().filter(|_| Mode::current() == Mode::Hosted)?.allocator.get())
+    let heap = HEAP.get().filter(|_| Mode::current() == Mode::Hosted)?;
+    Some(if IS_LOGGING.get() { heap.for_logs.get() } else { heap.for_program.get() })
 }
 
 /// The allocator of an existing block, unless that is the C library's.
 fn allocator_of(block: *mut c_void) -> Option<*mut Dlmalloc<Reservation>> {
     let heap = HEAP.get()?;
-    (heap.start..heap.start + HEAP_BYTES).contains(&(block as usize)).then(|| heap.allocator.get())
+    match (block as usize).wrapping_sub(heap.start) {
+        ..PROGRAM_BYTES => Some(heap.for_program.get()),
+        PROGRAM_BYTES..HEAP_BYTES => Some(heap.for_logs.get()),
+        _ => None,
+    }
 }
 
 unsafe extern "C" {

@@ -14,19 +14,23 @@
 //! | `executable` | the symbols and the libraries of the running program |
 //! | `heap` | memory whose addresses are the same in every run |
 //! | `memory` | access to the arguments of a system call |
+//! | `coverage` | the counters of `-C instrument-coverage` |
+//! | `probe` | a waker that reveals where a future waits |
 //! | `cpu` | the registers of each architecture |
 
 #![allow(unsafe_code)]
 
 mod c_random;
 mod changes;
+mod coverage;
 mod cpu;
 mod environment;
 mod executable;
 pub(super) mod fiber;
-mod heap;
+pub(super) mod heap;
 pub(super) mod memory;
 pub(super) mod overrides;
+pub(super) mod probe;
 mod redirects;
 pub(super) mod signals;
 mod startup_heap;

@@ -4,10 +4,11 @@
 //! boot starts from it. A process's copy is in place exactly while one of its threads runs. The
 //! simulator has its own, so that a trace cannot change what hosted code finds there.
 //!
-//! Three kinds of statics exist only once in a run:
+//! Four kinds of statics exist only once in a run:
 //! - This crate's statics with `#[unsafe(link_section = "seedbed_run")]`.
 //! - Those of the [`SYSTEM_LIBRARIES`], which manage the real threads and the simulator's heap.
 //! - Those in [`RUN_WIDE`].
+//! - The counters for coverage.
 
 use std::cell::{Cell, RefCell};
 use std::mem::MaybeUninit;
@@ -19,6 +20,7 @@ use std::{ptr, slice};
 use elf::abi::{STT_OBJECT, STT_TLS};
 
 use super::changes::{Baseline, Changes};
+use super::coverage;
 use super::cpu::thread_pointer;
 use super::environment::Environment;
 use super::executable::{loaded_objects, subtract, visit_symbols};
@@ -107,6 +109,11 @@ pub(super) fn note_backtrace() {
     HAS_BACKTRACE.store(true, Ordering::Relaxed);
 }
 
+/// Whether any code of this run has captured a backtrace.
+pub(crate) fn has_backtrace() -> bool {
+    HAS_BACKTRACE.load(Ordering::Relaxed)
+}
+
 /// Saves the image. No static may own memory outside `startup_heap`, or each copy would free it.
 pub(super) fn save_image(startup_heap: Range<usize>) {
     let mut image = Image::default();
@@ -120,6 +127,7 @@ pub(super) fn save_image(startup_heap: Range<usize>) {
 
     let own = &raw const __start_seedbed_run as usize..&raw const __stop_seedbed_run as usize;
     let mut holes = Vec::from([own]);
+    holes.extend(coverage::locate_counters());
     let mut cache = Vec::new();
     let thread_locals = objects[0].thread_locals.wrapping_sub(thread_pointer());
     let symbols = visit_symbols(&[STT_OBJECT, STT_TLS], &mut |symbol| {

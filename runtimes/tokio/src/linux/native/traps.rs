@@ -249,3 +249,10 @@ extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
 pub(crate) fn begin_step() {
     TICKS_IN_STEP.store(0, Ordering::Relaxed);
 }
+
+/// Writes to the real standard error. `eprint!` would need a lock that the hosted thread may hold.
+pub(crate) fn print_to_stderr(text: &str) {
+    let arguments = [libc::STDERR_FILENO as usize, text.as_ptr() as usize, text.len(), 0, 0, 0];
+    // SAFETY: The text outlives the call.
+    unsafe { real_system_call(libc::SYS_write, arguments) };
+}

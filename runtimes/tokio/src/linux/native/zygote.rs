@@ -6,9 +6,10 @@
 //! result. If a child fails, the zygote ends with it, and the next job starts a new one.
 
 use std::any::Any;
+use std::convert::Infallible;
 use std::ffi::{CStr, c_char, c_int};
 use std::fs::File;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::os::fd::{FromRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -16,14 +17,17 @@ use std::process::{Child, Command};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use rustix::fs::{MemfdFlags, memfd_create};
 use seedbed_sim::runtime::{IsolatedJob, IsolationError};
 
 use super::overrides::original;
-use super::{executable, fiber, heap, redirects, startup_heap, statics, traps};
+use super::{coverage, executable, fiber, heap, redirects, startup_heap, statics, traps};
 use crate::linux::{logs, node};
 
 /// A process with this variable becomes a zygote.
 const ZYGOTE_VARIABLE: &CStr = c"SEEDBED_TOKIO_ZYGOTE";
+/// With this variable too, it does not fork, and runs one job itself.
+const ONE_JOB_VARIABLE: &str = "SEEDBED_TOKIO_ONE_JOB";
 /// How often a caller that waits for a result looks for an interrupt.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// As in a shell, a zygote's exit code is this number plus the signal that has ended its child.
@@ -43,6 +47,10 @@ struct Zygote {
 
 /// Runs the job in a fresh process.
 pub(crate) fn isolate(job: IsolatedJob<'_>) -> Result<Vec<u8>, IsolationError> {
+    if job.replaces_caller {
+        let Err(error) = become_run(&job);
+        return Err(IsolationError::Failed(format!("cannot start the run: {error}")));
+    }
     let idle = || IDLE.lock().unwrap_or_else(PoisonError::into_inner);
     let reused = idle().pop();
     let mut zygote = reused.map_or_else(Zygote::start, Ok).map_err(|error| {
@@ -59,6 +67,39 @@ pub(crate) fn isolate(job: IsolatedJob<'_>) -> Result<Vec<u8>, IsolationError> {
     }
 }
 
+/// A debugger follows `execve`, but it would not find a grandchild.
+fn become_run(job: &IsolatedJob<'_>) -> io::Result<Infallible> {
+    let mut file = File::from(memfd_create("job", MemfdFlags::CLOEXEC)?);
+    write_job(&mut file, job)?;
+    file.rewind()?;
+    Err(zygote_command(file.into()).env(ONE_JOB_VARIABLE, "1").exec())
+}
+
+fn zygote_command(jobs: OwnedFd) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.env(&*ZYGOTE_VARIABLE.to_string_lossy(), "1").stdin(jobs);
+    // Lazy binding would write to the statics, and so repeat in each boot.
+    command.env("LD_BIND_NOW", "1");
+    // Its profile must not replace that of the test.
+    command.env(coverage::PROFILE_VARIABLE, "/dev/null");
+    // Statics then have the same addresses in every run. Some containers refuse the request.
+    let fix_addresses = || {
+        // SAFETY: The call only sets a flag of the new process.
+        unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as _) };
+        Ok(())
+    };
+    // SAFETY: The closure makes one system call, and takes no lock.
+    unsafe { command.pre_exec(fix_addresses) };
+    command
+}
+
+fn write_job(to: &mut impl Write, job: &IsolatedJob<'_>) -> io::Result<()> {
+    for function in [job.protocol as usize, job.run as usize] {
+        to.write_all(&function.wrapping_sub(code_base()).to_ne_bytes())?;
+    }
+    write_frame(to, job.input)
+}
+
 impl Zygote {
     fn start() -> io::Result<Zygote> {
         // Each Rust dylib needs this library. The entry point and the symbols may then be in any.
@@ -71,32 +112,17 @@ impl Zygote {
         }
         let (socket, its_socket) = UnixStream::pair()?;
         socket.set_read_timeout(Some(POLL_INTERVAL))?;
-        let mut command = Command::new("/proc/self/exe");
-        command.env(&*ZYGOTE_VARIABLE.to_string_lossy(), "1").stdin(OwnedFd::from(its_socket));
-        // Lazy binding would write to the statics, and so repeat in each boot.
-        command.env("LD_BIND_NOW", "1");
         // The sweep decides what Ctrl-C does to its runs.
-        command.process_group(0);
-        // Statics then have the same addresses in every run. Some containers refuse the request.
-        let fix_addresses = || {
-            // SAFETY: The call only sets a flag of the new process.
-            unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as _) };
-            Ok(())
-        };
-        // SAFETY: The closure makes one system call, and takes no lock.
-        unsafe { command.pre_exec(fix_addresses) };
-        Ok(Zygote { process: command.spawn()?, socket })
+        let process = zygote_command(its_socket.into()).process_group(0).spawn()?;
+        Ok(Zygote { process, socket })
     }
 
     fn exchange(&mut self, job: &IsolatedJob<'_>) -> io::Result<Vec<u8>> {
-        for function in [job.protocol as usize, job.run as usize] {
-            self.socket.write_all(&function.wrapping_sub(code_base()).to_ne_bytes())?;
-        }
-        write_frame(&mut self.socket, job.input)?;
-        read_frame(&mut InterruptibleReader {
-            socket: &self.socket,
-            is_interrupted: job.is_interrupted,
-        })
+        write_job(&mut self.socket, job)?;
+        let mut reader =
+            InterruptibleReader { socket: &self.socket, is_interrupted: job.is_interrupted };
+        coverage::add_counts(&read_frame(&mut reader)?);
+        read_frame(&mut reader)
     }
 
     /// Ends a zygote that has not answered, and says why it has not.
@@ -220,6 +246,11 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
     // SAFETY: The call only changes a setting. Without it, each donor would map its own heap.
     unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
     let image = prepare_image();
+    // Each child would report the counts so far again.
+    coverage::take_counts();
+    if std::env::var_os(ONE_JOB_VARIABLE).is_some() {
+        serve_and_exit(image);
+    }
     loop {
         let mut status = 0;
         // SAFETY: The zygote has only one thread, so the child inherits no lock. The child ends
@@ -229,7 +260,7 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
                 -1 => return libc::EXIT_FAILURE,
                 0 => {
                     libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
-                    libc::_exit(serve_one_job(image).map_or(libc::EXIT_FAILURE, |()| 0))
+                    serve_and_exit(image)
                 }
                 child => libc::waitpid(child, &mut status, 0),
             };
@@ -276,6 +307,12 @@ fn prepare_run() -> Result<(), String> {
     traps::install()
 }
 
+fn serve_and_exit(image: Result<(), String>) -> ! {
+    let code = serve_one_job(image).map_or(libc::EXIT_FAILURE, |()| 0);
+    // SAFETY: The call has no preconditions.
+    unsafe { libc::_exit(code) }
+}
+
 /// Fails if the caller has closed the socket.
 fn serve_one_job(image: Result<(), String>) -> io::Result<()> {
     type Protocol = fn() -> Box<dyn Any>;
@@ -284,7 +321,7 @@ fn serve_one_job(image: Result<(), String>) -> io::Result<()> {
     let mut socket = unsafe { File::from_raw_fd(libc::STDIN_FILENO) };
     let protocol = code_base().wrapping_add(read_word(&mut socket)?);
     let run = code_base().wrapping_add(read_word(&mut socket)?);
-    // SAFETY: `Zygote::exchange` has sent functions of these types; see `code_base`.
+    // SAFETY: `write_job` has sent functions of these types; see `code_base`.
     let (protocol, run) = unsafe {
         (std::mem::transmute::<usize, Protocol>(protocol), std::mem::transmute::<usize, Run>(run))
     };
@@ -294,5 +331,6 @@ fn serve_one_job(image: Result<(), String>) -> io::Result<()> {
         Ok(()) => [&[OUTPUT], &run(protocol(), &input)[..]].concat(),
         Err(reason) => [&[ERROR], reason.as_bytes()].concat(),
     };
+    write_frame(&mut socket, &coverage::take_counts())?;
     write_frame(&mut socket, &answer)
 }
