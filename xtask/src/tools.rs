@@ -42,6 +42,7 @@ pub const GUNICORN: Tool = program("gunicorn");
 pub const IP: Tool = program("ip");
 pub const JAVAC: Tool = program("javac");
 pub const LEVELDB: Tool = python("leveldb", "import ctypes; ctypes.CDLL('libleveldb.so.1d')");
+pub const GDB: Tool = file("gdb", "/usr/bin/gdb");
 pub const LLVM_PROFDATA: Tool = file("llvm-profdata", "bin/llvm-profdata");
 pub const LMDB: Tool = file("lmdb", "lmdb");
 pub const MDBOOK: Tool = program("mdbook");

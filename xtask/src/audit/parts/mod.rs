@@ -7,6 +7,7 @@ pub mod checkers;
 mod common_servers;
 pub mod crates;
 mod documents;
+mod inspection;
 pub mod labs;
 mod linux;
 mod maelstrom;
@@ -34,6 +35,7 @@ pub fn units() -> Result<Vec<Unit>> {
         servers::units()?,
         common_servers::units(),
         orders::units(),
+        inspection::units(),
         maelstrom::units(),
         crates::units(),
         packages::units(),
