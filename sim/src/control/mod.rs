@@ -22,7 +22,6 @@ pub use crate::check::milestone::MilestoneTimes;
 pub use crate::check::observer::{Observer, ObserverEvent};
 pub use crate::disk::{DiskFault, FailureMode, FileSystemKind, Rate, SpaceLimit};
 pub use crate::kernel::activity::LatestActivity;
-pub use crate::kernel::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
 pub use crate::kernel::counters::MessageCounts;
 pub use crate::kernel::simulation::{
     RESTARTED, STREAM_BROKEN, Simulation, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST,
@@ -42,6 +41,7 @@ pub use crate::network::{
 };
 pub use crate::node::address_book::DnsFault;
 pub use crate::node::client::{AnyWorkload, OperationCounts};
+pub use crate::node::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
 pub use crate::node::shared::Buggify;
 pub use crate::util::host_names::HostNames;
 pub use crate::util::id::HoldId;

@@ -63,8 +63,8 @@ impl DiskSnapshot {
         Some(inode)
     }
 
-    /// The inode `top` under the name `path`, and everything below it, each with its inode. A folder
-    /// precedes its entries. Pipes and sockets are left out.
+    /// The inode `top` under the name `path`, and everything below it, each with its inode.
+    /// A folder precedes its entries. Pipes and sockets are left out.
     pub fn save_tree(&self, top: u64, path: &Path) -> Vec<(u64, SavedFile)> {
         let (mut files, mut pending) = (Vec::new(), vec![(top, path.to_owned())]);
         while let Some((number, path)) = pending.pop() {

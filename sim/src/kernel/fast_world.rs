@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use crate::kernel::Kernel;
-use crate::kernel::config::{Cpu, DiskConfig};
 use crate::kernel::events::{InternalEvent, Slot};
+use crate::node::config::{Cpu, DiskConfig};
 use crate::util::distribution::Distribution;
 use crate::util::id::NodeId;
 use crate::util::time::{SimTime, duration_nanos};

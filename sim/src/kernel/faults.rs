@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::disk::{CrashModel, DiskFault};
 use crate::kernel::Kernel;
 use crate::kernel::clocks::ClockFault;
-use crate::kernel::config::Cpu;
 use crate::kernel::core::Core;
 use crate::kernel::crash_points::{CrashPoint, CrashTiming};
 use crate::kernel::events::InternalEvent;
@@ -17,6 +16,7 @@ use crate::network::{
     Capacity, LinkEffect, LinkFilter, Links, MessageRule, NodeSet, PortFilter, Shaping,
 };
 use crate::node::address_book::DnsFault;
+use crate::node::config::Cpu;
 use crate::util::codec;
 use crate::util::id::{HoldId, NodeId};
 

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use crate::disk::{SyncRequest, SyncScope};
 use crate::kernel::Kernel;
-use crate::kernel::config::Cpu;
 use crate::kernel::erased_nodes::Event;
 use crate::kernel::events::InternalEvent;
 use crate::kernel::fast_world::WORK_SPEEDUP;
 use crate::kernel::faults::{KernelFault, tag};
 use crate::kernel::trace::TraceEvent;
+use crate::node::config::Cpu;
 use crate::node::effects::RawEffect;
 use crate::util::id::{HoldId, NodeId};
 

@@ -6,7 +6,6 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::kernel::clients::ClientPool;
-use crate::kernel::config::Limits;
 use crate::kernel::core::Core;
 use crate::kernel::counters::MessageCounts;
 use crate::kernel::erased_nodes::Nodes;
@@ -15,6 +14,7 @@ use crate::kernel::inspector::moment_reached;
 use crate::kernel::{Kernel, Stop};
 use crate::network::Connections;
 use crate::node::client::HistoryEvent;
+use crate::node::config::Limits;
 use crate::util::limit::Limit;
 use crate::util::time::SimTime;
 

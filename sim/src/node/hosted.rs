@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::config::Config;
 use crate::network::payload::Payload;
 use crate::node::Node;
+use crate::node::config::Config;
 use crate::node::files::SharedDisk;
 use crate::node::isolation::Isolation;
 use crate::util::id::NodeId;

@@ -6,6 +6,7 @@
 pub(crate) mod address_book;
 pub(crate) mod assertions;
 pub(crate) mod client;
+pub(crate) mod config;
 pub(crate) mod connections;
 pub(crate) mod context;
 pub(crate) mod disk_handle;
