@@ -209,7 +209,7 @@ fn test_milestones() -> Vec<Milestone<ServiceHost>> {
             run.phase > Phase::Starting
         }),
         milestone("setup-reported", "a program reports that setup is complete", |run| {
-            run.is_setup_reported
+            run.is_setup_reported()
         }),
         milestone("setup-complete", "faults may begin", |run| run.phase >= Phase::Faults),
         milestone("restarted", "a service exits, and its policy restarts it", |run| {

@@ -22,9 +22,10 @@ impl CacheArgs {
             cache.shrink_to(Size(0)).map_err(CommandError::disk(&cache.folder))?;
         }
         let (folder, Size(bytes), limit) = (cache.folder.display(), cache.size(), cache.limit);
+        let held = format!("{}MiB of at most {limit} (SEEDBED_CACHE_LIMIT)", bytes >> 20);
         console.print_result(
             || json!({ "folder": folder.to_string(), "bytes": bytes, "limit_bytes": limit.0 }),
-            || format!("{folder} (SEEDBED_CACHE) holds {}MiB of at most {limit} (SEEDBED_CACHE_LIMIT)\n", bytes >> 20),
+            || format!("{folder} (SEEDBED_CACHE) holds {held}\n"),
         );
         Ok(Exit::Success)
     }

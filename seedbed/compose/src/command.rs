@@ -237,7 +237,8 @@ impl TestArgs {
             application.plan.params["boot"] = json!(BootMode::Fresh);
             console.print_stderr(&format!(
                 "note: that run did not pass, so every seed boots afresh:\n{}  \
-                 help: `x-seedbed: {{ boot: fresh }}` skips this attempt; `boot: warm` explains it\n",
+                 help: `x-seedbed: {{ boot: fresh }}` skips this attempt; \
+                 `boot: warm` explains it\n",
                 indented(&message.unwrap_or_default(), 4)
             ));
         }

@@ -75,7 +75,8 @@ pub(crate) fn describe_pass(
     }
     if warm_boots > 0 {
         console.print_aside(&format!(
-            "{warm_boots} of {runs} runs started from the disks of one first boot.\n"
+            "{warm_boots} of {runs} runs started from the disks of one first boot, \
+             and did not repeat its jobs.\n"
         ));
     }
     if let Some(percent) = (100 * answers).checked_div(runs * calm.map_or(0, good_answers)) {

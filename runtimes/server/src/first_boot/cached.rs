@@ -50,7 +50,12 @@ impl CachedBoot {
     pub(super) fn save(&self, boot: &FirstBoot) -> io::Result<()> {
         self.entry.empty()?;
         // A program that reads such a file may copy a secret to its disk.
-        if boot.footprint.files.keys().any(|name| is_env_file(name)) {
+        if boot
+            .footprint
+            .files
+            .iter()
+            .any(|(name, path)| is_env_file(name) || is_private(Path::new(path)))
+        {
             return Ok(());
         }
         let bytes = codec::encode(&(self.checksum(boot), boot));
@@ -99,6 +104,16 @@ fn version_of_known_inputs(plan: &BootPlan) -> Option<u64> {
         }
     }
     Some(codec::digest_of(&versions))
+}
+
+/// Whether only its owner may read a file, as is usual for keys.
+fn is_private(path: &Path) -> bool {
+    let Ok(metadata) = path.metadata() else { return false };
+    #[cfg(unix)]
+    if std::os::unix::fs::MetadataExt::mode(&metadata) & 0o044 != 0 {
+        return false;
+    }
+    metadata.is_file()
 }
 
 fn version_of(path: &Path) -> String {

@@ -1,12 +1,12 @@
 //! The first boot of an application, from whose disks a *warm* run starts.
 //!
-//! It is a simulation of its own, with a fixed seed, no fault and no driver. It starts the services,
-//! and stops them once all are up. Its result depends on no run, so it does not matter which run
-//! asks first, or whether the cache has it.
+//! It is a simulation of its own, with a fixed seed, no fault and no driver. It starts the
+//! services, and stops them once all are up. Its result depends on no run, so it does not matter
+//! which run asks first, or whether the cache has it.
 
 mod cached;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -16,14 +16,15 @@ use seedbed_process::SavedVolume;
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{Config, Simulation, Stop};
 use seedbed_sim::disk::DiskSnapshot;
-use seedbed_sim::runtime::Footprint;
+use seedbed_sim::runtime::{Assertion, Footprint};
 use serde::{Deserialize, Serialize};
 
 use self::cached::CachedBoot;
 use crate::host::ServiceHost;
-use crate::orchestrator::service::Stage;
 use crate::params::{ApplicationParams, BootMode, UpgradeParams};
 
+/// No sweep is likely to use this seed. That run would draw the same "unique" ids again.
+const SEED: u64 = 0xf125_7b00_7000_0000;
 /// A process keeps this many results in memory. `shrink` tries many settings.
 const RESULTS_MAX: usize = 4;
 /// The interval at which the boot looks whether all services have stopped.
@@ -42,11 +43,27 @@ pub(crate) struct FirstBoot {
     /// By the index of the host.
     pub(crate) disks: Vec<DiskSnapshot>,
     pub(crate) volumes: Vec<SavedVolume>,
-    pub(crate) completed_jobs: BTreeSet<String>,
-    pub(crate) is_setup_reported: bool,
+    pub(crate) completed_jobs: BTreeMap<String, CompletedJob>,
+    /// As JSON, because the binary codec cannot read optional fields back.
+    assertions: String,
     pub(crate) duration: Duration,
     pub(crate) digest: u64,
     pub(crate) footprint: Footprint,
+}
+
+/// A job that a warm run does not repeat.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct CompletedJob {
+    /// The services for which it may have waited. Its dependents may rely on them.
+    pub(crate) awaited: Vec<String>,
+    pub(crate) has_reported_setup: bool,
+}
+
+impl FirstBoot {
+    /// The outcomes of the programs' own assertions.
+    pub(crate) fn assertions(&self) -> Vec<Assertion> {
+        serde_json::from_str(&self.assertions).expect("the cache has a checksum")
+    }
 }
 
 /// The runs that need a first boot wait here while one of them executes it.
@@ -63,7 +80,7 @@ impl BootPlan {
                 .map(|old| UpgradeParams { from: old.from, ..UpgradeParams::default() });
             params
         };
-        let config = Config { seed: 0, ..config.clone() };
+        let config = Config { seed: SEED, ..config.clone() };
         BootPlan { config, host_params: host_params.iter().map(without_test).collect() }
     }
 
@@ -104,7 +121,8 @@ impl BootPlan {
             if stop != Stop::Until {
                 let violation = sim.violations().first().map(|found| &found.message);
                 let obstacle = sim.programs().obstacle().map(|obstacle| &obstacle.message);
-                let problem = violation.or(obstacle).cloned();
+                let problem =
+                    violation.or(obstacle).map(|text| self.config.host_names.substitute(text));
                 return Err(
                     problem.unwrap_or_else(|| "it has reached one of the `limits`".to_owned())
                 );
@@ -114,15 +132,17 @@ impl BootPlan {
                 break shared;
             }
         };
+        if let Some(problem) = sim.programs().assertion_problem() {
+            return Err(self.config.host_names.substitute(&problem));
+        }
         let orchestrator = orchestrator.borrow();
         let hosts = (0..).map(NodeId::host).take(self.config.hosts.len());
-        let jobs =
-            orchestrator.services.iter().filter(|(_, state)| state.stage == Stage::Completed);
+        let assertions = Vec::from_iter(sim.programs().assertions());
         Ok(FirstBoot {
             disks: hosts.map(|host| sim.disk(host).snapshot()).collect(),
             volumes: orchestrator.volumes.save(),
-            completed_jobs: jobs.map(|(name, _)| name.clone()).collect(),
-            is_setup_reported: orchestrator.is_setup_reported,
+            completed_jobs: orchestrator.completed_jobs(),
+            assertions: serde_json::to_string(&assertions).expect("they are plain data"),
             duration: Duration::from_nanos(sim.now().nanos()),
             digest: sim.digest(),
             footprint: sim.programs().footprint(),

@@ -51,6 +51,9 @@ fn prepare_disk(ctx: &mut HostContext<'_>, orchestrator: &mut Orchestrator) {
         ctx.note(|| format!("{BOOT_NOTE}warm, from the disks of one first boot and a clean stop"));
         Runtime::of(ctx).add_to_digest(boot.digest);
         Runtime::of(ctx).footprint().merge(boot.footprint.clone());
+        for assertion in boot.assertions() {
+            Runtime::of(ctx).report_assertion(assertion);
+        }
         orchestrator.continue_from(boot);
     }
     if let Some(boot) = &orchestrator.first_boot {
@@ -139,7 +142,9 @@ impl ServiceHost {
         progress: Progress,
     ) {
         let container = self.container.as_mut().expect("it has had a step");
-        orchestrator.is_setup_reported |= progress.is_setup_complete;
+        if progress.is_setup_complete && !orchestrator.services[&self.name].has_reported_setup {
+            orchestrator.update(&self.name).has_reported_setup = true;
+        }
         for command in &progress.commands {
             container.on_command_progress(ctx, command, &mut orchestrator.tests);
         }

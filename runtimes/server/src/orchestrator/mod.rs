@@ -76,7 +76,6 @@ pub(crate) struct Orchestrator {
     pub(crate) is_disturbed: bool,
     pub(crate) phase: Phase,
     phase_start: Duration,
-    pub(crate) is_setup_reported: bool,
     /// Whether the hosts must be woken, because something has changed for them.
     pub(crate) has_news: bool,
 }
@@ -122,7 +121,6 @@ impl Orchestrator {
             is_disturbed: false,
             phase: Phase::Starting,
             phase_start: Duration::ZERO,
-            is_setup_reported: false,
             has_news: false,
         }
     }
@@ -156,15 +154,20 @@ impl Orchestrator {
         match self.services[name].stage {
             // An earlier driver could do its work before the faults begin.
             Stage::Waiting if service.driver && self.phase < Phase::Setup => false,
-            Stage::Waiting => {
-                service.depends_on.iter().all(|(other, state)| self.has_reached(other, *state))
-            }
+            Stage::Waiting => self.are_dependencies_met(name),
             Stage::Restarting { at } => at <= now,
             Stage::Running | Stage::Completed | Stage::Failed | Stage::Absent => false,
         }
     }
 
+    fn are_dependencies_met(&self, name: &str) -> bool {
+        self.service(name).depends_on.iter().all(|(other, state)| self.has_reached(other, *state))
+    }
+
     fn has_reached(&self, name: &str, wanted: Dependency) -> bool {
+        if self.is_skipped_job_pending(name, wanted) {
+            return false;
+        }
         // A new driver may wait for a health check that the old version lacks.
         let lacks_check = wanted == Dependency::Healthy && self.service(name).healthcheck.is_none();
         if lacks_check { self.services[name].is_up } else { self.services[name].satisfies(wanted) }
@@ -180,6 +183,10 @@ impl Orchestrator {
             state.watch_time = state.watch_time.max(UNCHECKED_WATCH_TIME);
         }
         state.stage = Stage::Running;
+    }
+
+    pub(crate) fn is_setup_reported(&self) -> bool {
+        self.services.values().any(|state| state.has_reported_setup)
     }
 
     fn has_tests(&self) -> bool {
@@ -274,7 +281,7 @@ impl Orchestrator {
             self.begin_next_phase(now);
         }
         if self.phase == Phase::Stopping {
-            self.stop_unneeded_services();
+            self.stop_unneeded_services(now);
         }
         if self.tests.next_attempt.is_some_and(|at| at <= now) {
             self.tests.drive(now);
@@ -328,9 +335,8 @@ impl Orchestrator {
             state.is_up = false;
             // It may be a test or a job that the file has not marked, and that fails later.
             let service = &self.params.services_of(state.version)[name];
-            let is_server = state.has_listened() || service.healthcheck.is_some();
             let may_end = service.may_be_job() && service.test_commands.is_empty();
-            if !is_server && !self.is_disturbed {
+            if !state.is_server(service) && !self.is_disturbed {
                 let time =
                     if may_end { self.params.driver_timeout.duration() } else { STABLE_UPTIME };
                 state.watch_time = state.watch_time.max(time);
@@ -342,7 +348,7 @@ impl Orchestrator {
         match self.phase {
             Phase::Setup => {
                 let is_late = self.deadline().is_some_and(|deadline| deadline <= now);
-                self.is_setup_reported || is_late || self.are_drivers_done()
+                self.is_setup_reported() || is_late || self.are_drivers_done()
             }
             Phase::Faults => has_healed || self.rollout.faults_end.is_some_and(|end| end <= now),
             Phase::Upgrading => {

@@ -58,6 +58,8 @@ pub(crate) struct ServiceState {
     /// Whether the options say that it is a job. It is then up only after an exit with 0.
     pub(crate) is_job: bool,
     has_completed: bool,
+    /// Whether it has reported that the setup of the whole application is complete.
+    pub(crate) has_reported_setup: bool,
     /// The restarts after its own exits.
     pub(crate) restarts: u32,
     restart_delay: Duration,
@@ -102,6 +104,10 @@ impl ServiceState {
 
     pub(crate) fn has_listened(&self) -> bool {
         self.listener.is_some()
+    }
+
+    pub(crate) fn is_server(&self, params: &ServiceParams) -> bool {
+        self.has_listened() || params.healthcheck.is_some()
     }
 
     pub(crate) fn is_deployed(&self) -> bool {

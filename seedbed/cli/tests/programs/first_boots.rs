@@ -70,3 +70,33 @@ fn the_cache_keeps_no_disk_that_may_have_a_secret() {
     assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["1 of 2 runs started from"]);
     assert_says(&folder.run("cache"), 0, &["holds 0MiB"]);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_skipped_job_keeps_the_start_order_and_its_assertions() {
+    let folder = folder_with(
+        "x-seedbed: {boot: warm, faults: {kinds: []}}
+volumes: {data: }
+x-all: &all {volumes: [data:/data, ./report:/report:ro], working_dir: /data}
+services:
+  db:
+    <<: *all
+    command: sh -c 'trap \"rm up; exit\" TERM; sleep 1; touch up; sleep infinity & wait'
+    healthcheck: {test: test -e up, interval: 1s}
+  migrate:
+    <<: *all
+    command: sh -c 'sleep 3; cat /report >>$$ANTITHESIS_OUTPUT_DIR/sdk.jsonl'
+  web:
+    <<: *all
+    command: sh -ec 'test -e up; mkdir $$(shuf -i 1-999999999 -n 1); sleep infinity'
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  unmarked: {<<: *all, command: sh -c 'mkdir once && sleep 20'}
+  test: {command: sleep 1, x-seedbed: {driver: true}}",
+    );
+    let hit = json!({ "antithesis_assert": {
+        "id": "migrated", "assert_type": "sometimes", "must_hit": true, "hit": true,
+        "condition": true,
+    } });
+    folder.write("report", format!("{hit}\n"));
+    assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["2 of 2 runs started from"]);
+}
