@@ -88,7 +88,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/linux" => &["protocols/common", "sim"],
         "runtimes/conformance" => &[],
         "runtimes/describe" => &["sim"],
-        "runtimes/images" => &["runtimes/linux", "sim"],
+        "runtimes/images" => &["runtimes/linux", "scenarios/format", "sim"],
         "runtimes/tokio" => &[
             "checkers",
             "protocols/interface",

@@ -48,7 +48,7 @@ fn no_entry_reads_changes_or_removes_a_file_outside() {
         (list(&outside), files.map(|file| (file.mode(), file.nlink(), file.mtime())))
     };
     let before = state();
-    for path in [outside.to_str().unwrap(), "../../../../outside"] {
+    for path in [outside.to_str().unwrap(), "../../../../../outside"] {
         for (number, entries) in attacks(path).into_iter().enumerate() {
             for layers in [vec![entries.concat()], entries] {
                 fixture.write_image(&layers);

@@ -49,7 +49,8 @@ fn a_layer_replaces_and_hides_only_the_files_of_lower_layers() {
          three=1, two=1, usr/, usr/bin/, usr/bin/one=2"
     );
     let linked = root.join("three").metadata().unwrap();
-    assert_eq!((linked.nlink(), linked.mtime()), (2, 1_000));
+    let original = root.join("two").metadata().unwrap();
+    assert_eq!((linked.ino(), linked.mtime()), (original.ino(), 1_000));
 }
 
 #[test]
