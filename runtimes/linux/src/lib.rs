@@ -31,6 +31,7 @@ pub mod scheduling;
 pub mod signals;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod sockets;
+pub mod spelling;
 pub mod stalls;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod time;

@@ -7,14 +7,16 @@ fn escape(byte: &u8) -> char {
     char::from_u32(FIRST_ESCAPE + u32::from(*byte)).expect("a valid character")
 }
 
-pub(super) fn to_disk(name: &[u8]) -> String {
+/// The name under which the disk stores a name of Linux.
+pub fn to_disk(name: &[u8]) -> String {
     match str::from_utf8(name) {
         Ok(text) if text.chars().all(|letter| u32::from(letter) < FIRST_ESCAPE) => text.to_owned(),
         _ => name.iter().map(escape).collect(),
     }
 }
 
-pub(super) fn from_disk(path: &str) -> Vec<u8> {
+/// Undoes [`to_disk`] for each name in a path.
+pub fn from_disk(path: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(path.len());
     for letter in path.chars() {
         match u32::from(letter).checked_sub(FIRST_ESCAPE) {

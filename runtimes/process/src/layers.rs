@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use seedbed_format::programs::is_executable;
+use seedbed_linux::spelling::from_disk;
 use seedbed_sim::disk::{DiskSnapshot, SavedContent, SavedFile};
 use seedbed_sim::rng::hash_name;
 use seedbed_sim::runtime::DiskLayout;
@@ -50,8 +51,21 @@ pub(crate) fn is_in_live_folder(path: &Path) -> bool {
     ["run", "var/log", "var/tmp"].iter().any(|folder| path.starts_with(folder))
 }
 
-fn path_of(origin: &[u8]) -> PathBuf {
-    String::from_utf8_lossy(origin).into_owned().into()
+fn path_of(bytes: &[u8]) -> PathBuf {
+    #[cfg(unix)]
+    let text: &std::ffi::OsStr = std::os::unix::ffi::OsStrExt::from_bytes(bytes);
+    #[cfg(not(unix))]
+    let text = String::from_utf8_lossy(bytes).into_owned();
+    text.into()
+}
+
+/// Like [`DiskSnapshot::save_tree`], with the names that the program sees.
+fn save_tree(disk: &DiskSnapshot, top: u64, path: &Path) -> Vec<(u64, SavedFile)> {
+    let mut files = disk.save_tree(top, path);
+    for (_, file) in &mut files {
+        file.path = path_of(&from_disk(&file.path.to_string_lossy()));
+    }
+    files
 }
 
 /// The result has each writable mount whole, and the changes to the root.
@@ -101,7 +115,7 @@ impl Container {
         let (disk, inode) = disks.iter().find_map(|disk| Some((disk, disk.find(&top)?)))?;
         let imported = BTreeSet::from_iter(disk.origins.values().map(|origin| path_of(origin)));
         let mut files = Vec::new();
-        for (inode, file) in disk.save_tree(inode, target) {
+        for (inode, file) in save_tree(disk, inode, target) {
             if let (SavedContent::Folder, Some(origin), Some(source)) =
                 (&file.content, disk.origins.get(&inode), source)
             {
@@ -119,7 +133,7 @@ impl Container {
 /// A layer has a copy of each folder and link that a path has led through. Those are no changes.
 fn changes_in(disk: &DiskSnapshot, layer: &str) -> Vec<SavedFile> {
     let Some(top) = disk.find(Path::new(layer)) else { return Vec::new() };
-    let mut files = disk.save_tree(top, Path::new(""));
+    let mut files = save_tree(disk, top, Path::new(""));
     files.retain(|(inode, file)| {
         matches!(file.content, SavedContent::Data { .. }) || !disk.origins.contains_key(inode)
     });

@@ -14,8 +14,14 @@ fn project() -> TestDir {
         "x-seedbed: {{root: host, faults: {{kinds: []}}}}
 volumes: {{data: , both: }}
 services:
-  web: {{command: sh /site/start, volumes: [data:/data, both:/both, ./site:/site], working_dir: /data}}
-  test: {{command: '{PYTHON} -c \"import os, time; time.sleep(5); os.abort()\"', volumes: [both:/in], x-seedbed: {{driver: true}}}}"
+  web:
+    command: sh /site/start
+    volumes: [data:/data, both:/both, ./site:/site]
+    working_dir: /data
+  test:
+    command: '{PYTHON} -c \"import os, time; time.sleep(5); os.abort()\"'
+    volumes: [both:/in]
+    x-seedbed: {{driver: true}}"
     ));
     fs::create_dir(folder.path("site")).unwrap();
     folder.write("site/unread", "original");
@@ -84,7 +90,7 @@ fn a_shell_has_a_terminal_and_time_stands_still_between_its_keys() {
         ["# $", "start=${EPOCHREALTIME/.}; tty\r"],
         ["pts/0", "cat pa\t\r"],
         ["old\r\n", "echo took $((${EPOCHREALTIME/.} - start)) us\r"],
-        [r"took \d{1,4} us", "echo $((6 * 7)); cat\r"],
+        [r"took \d{1,4} us", "read -t 0.1; echo $((6 * 7)); cat\r"],
         ["42", "\u{3}"],
         ["# $", "echo code $?; sleep 3; cat page\r"],
         ["(?s)code 130.*new", "exit\r"],

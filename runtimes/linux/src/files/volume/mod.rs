@@ -2,7 +2,6 @@
 
 mod data;
 mod names;
-mod spelling;
 mod xattrs;
 
 use std::collections::BTreeSet;
@@ -13,7 +12,6 @@ use seedbed_sim::FileSystem;
 use seedbed_sim::disk::{Attributes, FileOwner, FileTime, SECTOR_BYTES};
 use seedbed_sim::runtime::Inodes;
 
-use self::spelling::{from_disk, to_disk};
 use super::file_calls::{Operation, round_to_pages};
 use super::listing::ListedName;
 use super::path_calls::Place;
@@ -22,6 +20,7 @@ use super::times::{INSTALLED, TimeChange};
 use super::{NAME_BYTES_MAX, PAGE_BYTES, fail, require};
 use crate::errno::{CallError, CallResult};
 use crate::exits::DiskTrouble;
+use crate::spelling::{from_disk, to_disk};
 
 /// The disk of a host. Its methods work only while a handler of that host runs.
 #[derive(Debug)]

@@ -7,10 +7,10 @@ use seedbed_sim::disk::Attributes;
 
 use super::Volume;
 use super::data::wrapped;
-use super::spelling::to_disk;
 use crate::errno::{CallError, CallResult};
 use crate::files::{Action, DiskReply, FileDescription, INSTALLED, PathRequest, Place, TimeChange};
 use crate::files::{fail, require};
+use crate::spelling::to_disk;
 
 /// Whether a place is a name that a call can create or remove.
 fn is_entry(place: &Place) -> bool {

@@ -213,6 +213,9 @@ impl Supervisor {
         let is_process_one = self.thread(id).process == Tracee::PROCESS_ONE;
         let has_default_action = || SignalSets::of(id).by_default & bit(signal) != 0;
         if STOPPING & bit(signal) != 0 && !is_process_one && has_default_action() {
+            if self.session.is_some() {
+                self.tell_user("a shell cannot stop a job here, or let it read in the background");
+            }
             return self
                 .give_up("stops a process with a signal, which is not simulated".to_owned());
         }

@@ -24,6 +24,8 @@ pub(in crate::linux) const SESSION: CommandId = CommandId(u64::MAX);
 const INPUT_PERIOD_NS: u64 = SECOND_NS / 20;
 /// A command that waits for both a key and a socket, as `nc` does, gets this long for an answer.
 const ANSWER_TIME_NS: u64 = SECOND_NS;
+/// A wait for a key may time out this long after the last input or output. `vim` needs that to end.
+const SHORT_WAIT_NS: u64 = SECOND_NS / 4;
 
 #[derive(Debug)]
 pub(in crate::linux) struct Session {
@@ -138,6 +140,15 @@ impl Supervisor {
         self.watched_files().iter().any(|file| session.streams.is_input(file))
     }
 
+    fn has_short_wait(&self, session: &Session) -> bool {
+        let left_ns = (session.active_at_ns + SHORT_WAIT_NS).saturating_sub(self.clock.now());
+        self.threads.iter().any(|(id, thread)| {
+            let delay_ns = thread.delay_ns(&self.clock, self.epoch, self.turn);
+            delay_ns.is_some_and(|delay_ns| delay_ns < left_ns)
+                && self.awaited_files(*id).iter().any(|file| session.streams.is_input(file))
+        })
+    }
+
     fn awaits_only_key(&self, session: &Session) -> bool {
         let processes = self.processes_of(SESSION);
         let mut own = self.threads.values().filter(|thread| processes.contains(&thread.process));
@@ -147,7 +158,7 @@ impl Supervisor {
         });
         let may_get_answer = self.clock.now() < session.active_at_ns + ANSWER_TIME_NS
             && self.watched_files().iter().any(is_socket);
-        is_idle && !may_get_answer && self.watches_input(session)
+        is_idle && !may_get_answer && !self.has_short_wait(session) && self.watches_input(session)
     }
 
     /// Takes the bytes if the file is an output of the user's command.
