@@ -70,7 +70,7 @@ fn a_run_fits_half_a_screen() {
         [("raft/quickstart", 0), ("--protocol raft", 0), ("raft/bugs/commit-by-half", 100)]
     {
         let short = run(&format!("run {name}"), code);
-        assert!(short.lines().count() <= 13 && short.contains("\n  next  "), "{short}");
+        assert!(short.lines().count() <= 14 && short.contains("\n  next  "), "{short}");
         assert_narrow(&short);
         let long = run(&format!("run {name} -v"), code);
         assert!(long.contains("\n  measures  "), "{long}");

@@ -147,10 +147,12 @@ pub(super) fn describe(run: &Run, state: &TestState) -> String {
     text
 }
 
-/// The library function that waits, and then its callers. `None` for an idle thread of tokio.
+/// The library function that waits, and then its callers. `None` if only tokio or seedbed waits.
 fn describe_frames(frames: &[Frame]) -> Option<String> {
     let is_idle = |frame: &Frame| {
-        ["::park", "blocking::pool::Inner"].iter().any(|name| frame.function.contains(name))
+        ["::park", "blocking::pool::Inner", "testing::calls::"]
+            .iter()
+            .any(|name| frame.function.contains(name))
     };
     let shown: Vec<&Frame> = match frames.iter().position(is_of_program) {
         Some(first) => {

@@ -21,7 +21,7 @@ struct SpanTable {
     open: BTreeMap<u64, OpenSpan>,
     /// Pairs of a thread's handle and a span, with the latest entry last.
     entered: Vec<(usize, u64)>,
-    created: u64,
+    latest_id: u64,
 }
 
 struct OpenSpan {
@@ -35,6 +35,13 @@ struct OpenSpan {
 
 fn thread_handle() -> usize {
     Thread::current().map_or(0, |thread| thread.handle.get())
+}
+
+/// The ids of two boots differ, so that a span from another host means nothing here.
+fn first_id() -> u64 {
+    Thread::current().map_or(0, |thread| {
+        (thread.process.host.index() as u64) << 48 | u64::from(thread.process.incarnation) << 32
+    })
 }
 
 fn describe_fields(values: &Record<'_>) -> String {
@@ -68,12 +75,12 @@ impl Spans {
             self.add_handle(&Id::from_u64(parent));
         }
         let table = &mut *self.table();
-        table.created += 1;
+        table.latest_id = table.latest_id.max(first_id()) + 1;
         table.open.insert(
-            table.created,
+            table.latest_id,
             OpenSpan { metadata: attributes.metadata(), fields, parent, handles: 1 },
         );
-        Id::from_u64(table.created)
+        Id::from_u64(table.latest_id)
     }
 
     pub(super) fn add_fields(&self, id: &Id, values: &Record<'_>) {

@@ -14,8 +14,9 @@ use crate::platform::{hangs, testing as runtime};
 /// A message names at most this many unfinished clients.
 const LISTED_CLIENTS_MAX: usize = 8;
 const HELP: &str = "
-help: a lost peer may never answer: put `tokio::time::timeout` around requests
-help: if this is not a hang, raise `limit` in `#[seedbed::test]`, or `detach` a client that never ends";
+help: if a task waits for a lost peer, put `tokio::time::timeout` around requests
+help: if this is not a hang, raise `limit` in `#[seedbed::test]`, or `detach` a client that \
+never ends";
 
 /// The futures that can say where they wait: the body, the programs and the clients.
 #[derive(Default)]

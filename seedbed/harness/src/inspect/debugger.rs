@@ -21,8 +21,8 @@ const SETTINGS: [&str; 3] = [
     // The runtime for tokio catches system calls and endless loops with these signals.
     "handle SIGSYS SIGPROF nostop noprint pass",
     "set print thread-events off",
-    // Without debug information, each name has a hash, so only a pattern finds it.
-    "rbreak ::panicking::panic_fmt",
+    // Without debug information, the name of its crate has a hash.
+    "break panic_fmt",
 ];
 
 /// The two command lines of a session.

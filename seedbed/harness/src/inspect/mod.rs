@@ -182,6 +182,12 @@ fn describe_moment(open: &OpenRun<'_>) -> String {
         push_field(&mut text, "failure", message.lines().next().unwrap_or_default());
     }
     push_field(&mut text, "faults", &faults_active.join("; "));
+    let unbooted = open.output.inspected.hosts.iter().filter(|host| host.boots == 0);
+    let names = Vec::from_iter(unbooted.take(HOSTS_MAX).map(|host| host.name.as_str()));
+    if !names.is_empty() {
+        text +=
+            &format!("note: before its boot, a host may lack its files: {}\n", names.join(", "));
+    }
     if open.differs_from_file() {
         text += "warning: this run differs from the one in the file; a replay says why\n";
     }

@@ -53,7 +53,7 @@ impl FailureText {
         push_field(
             &mut text.next_steps,
             "",
-            "'--files DIR' in place of --gdb writes the disks; --nocapture prints the log of a replay",
+            "'--files DIR' for --gdb writes the disks; RUST_LOG=debug with --nocapture logs",
         );
         if let Some(run) = explain_failure(testbed, report) {
             push_field(&mut text.how, "how", &run.explanation.how);
