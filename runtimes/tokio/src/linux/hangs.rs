@@ -86,14 +86,10 @@ pub(crate) async fn note_spawned_tasks() {
 #[cfg(tokio_unstable)]
 pub(crate) async fn note_spawned_tasks() {
     let frame_of = |symbol: &tokio::runtime::dump::BacktraceSymbol| {
-        let name = symbol.name_demangled()?;
+        let name = rustc_demangle::demangle(str::from_utf8(symbol.name_raw()?).ok()?);
         let location = symbol.filename().zip(symbol.lineno());
         Some(Frame {
-            function: name
-                .rsplit_once("::h")
-                .filter(|(_, hash)| hash.len() == 16)
-                .map_or(name, |(path, _)| path)
-                .to_owned(),
+            function: format!("{name:#}"),
             location: location.map(|(file, line)| format!("at {}:{line}", file.display())),
         })
     };
@@ -167,12 +163,18 @@ fn describe_frames(frames: &[Frame]) -> Option<String> {
     };
     let mut text = String::new();
     for frame in shown.into_iter().take(FRAMES_MAX) {
-        text += &format!("\n    in {}", frame.function.replace("::{{closure}}", ""));
+        text += &format!("\n    in {}", without_closures(&frame.function));
         if let Some(location) = frame.location.as_ref().filter(|_| is_of_program(frame)) {
             text += &format!(" {location}");
         }
     }
     Some(text)
+}
+
+/// The body of an `async fn` is a closure. Its spelling depends on the flags of the build.
+fn without_closures(function: &str) -> String {
+    let is_closure = |part: &str| part.starts_with("{{closure") || part.starts_with("{closure#");
+    Vec::from_iter(function.split("::").filter(|part| !is_closure(part))).join("::")
 }
 
 fn is_of_program(Frame { function, location }: &Frame) -> bool {
