@@ -112,26 +112,29 @@ impl BootPlan {
         Ok(boot)
     }
 
+    fn advance(&self, sim: &mut Simulation<ServiceHost>) -> Result<(), String> {
+        if sim.run(sim.now() + POLL_PERIOD) == Stop::Until {
+            return Ok(());
+        }
+        let violation = sim.violations().first().map(|found| found.message.as_str());
+        let obstacle = sim.programs().obstacle().map(|obstacle| obstacle.message.as_str());
+        let problem = violation.or(obstacle).unwrap_or("it has reached one of the `limits`");
+        Err(self.config.host_names.substitute(problem))
+    }
+
     fn run(&self) -> Result<FirstBoot, String> {
         let params = self.host_params.iter().cloned().map(Rc::new).collect();
         let mut sim = Simulation::<ServiceHost>::with_params(self.config.clone(), params);
         // The orchestrator limits the time of a start, and that of a stop.
         let orchestrator = loop {
-            let stop = sim.run(sim.now() + POLL_PERIOD);
-            if stop != Stop::Until {
-                let violation = sim.violations().first().map(|found| &found.message);
-                let obstacle = sim.programs().obstacle().map(|obstacle| &obstacle.message);
-                let problem =
-                    violation.or(obstacle).map(|text| self.config.host_names.substitute(text));
-                return Err(
-                    problem.unwrap_or_else(|| "it has reached one of the `limits`".to_owned())
-                );
-            }
+            self.advance(&mut sim)?;
             let shared = sim.view().nodes().find_map(|(_, host)| host.orchestrator.clone());
             if let Some(shared) = shared.filter(|shared| shared.borrow().has_stopped_all()) {
                 break shared;
             }
         };
+        // The kernel learns of a crash at the last stop only when that step has ended.
+        self.advance(&mut sim)?;
         if let Some(problem) = sim.programs().assertion_problem() {
             return Err(self.config.host_names.substitute(&problem));
         }

@@ -100,3 +100,17 @@ services:
     folder.write("report", format!("{hit}\n"));
     assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["2 of 2 runs started from"]);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_crash_at_the_last_stop_fails_the_first_boot() {
+    let folder = folder_with(
+        "x-seedbed: {faults: {kinds: []}}
+services:
+  server: {command: sh /server, init: true, volumes: [./server:/server:ro]}
+  test: {command: sleep 1, x-seedbed: {driver: true}}",
+    );
+    folder.write("server", "trap 'kill -SEGV $$' TERM; sleep infinity & wait");
+    let output = folder.run(&format!("{TEST} --seeds 2"));
+    assert_says(&output, 0, &["every seed boots afresh", "server was killed by SIGSEGV"]);
+}
