@@ -81,18 +81,22 @@ impl Supervisor {
             .replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
         let name =
             format!("{program}-{}{}", process.0, if signal.is_some() { "-crash" } else { "" });
+        let executable = process.proc_file("exe").read_link()?;
         let mut files = vec![
             private(
                 format!("{name}.core"),
                 SavedContent::Data { length: core.length, extents: core.extents },
             ),
-            private(format!("{name}.exe"), link_to(&process.proc_file("exe").read_link()?)),
+            private(format!("{name}.exe"), link_to(&executable)),
         ];
         for map in maps.into_iter().filter(|map| map.perms.contains(MMPermissions::EXECUTE)) {
             if let MMapPath::Path(path) = map.pathname
                 && copied.insert(path.clone())
             {
-                files.extend(copy_code(&path).into_iter().flatten());
+                // The program may have removed its own file.
+                let source =
+                    if path == executable { process.proc_file("exe") } else { path.clone() };
+                files.extend(copy_code(&source, &path).into_iter().flatten());
             }
         }
         self.ask_user(UserQuery::Cores(files));
@@ -114,8 +118,8 @@ fn link_to(original: &Path) -> SavedContent {
 }
 
 /// A copy of an ELF file, and a link with the name under which gdb looks for it.
-fn copy_code(path: &Path) -> Option<[SavedFile; 2]> {
-    let bytes = fs::read(Some(path).filter(|path| path.is_file())?).ok()?;
+fn copy_code(source: &Path, path: &Path) -> Option<[SavedFile; 2]> {
+    let bytes = fs::read(Some(source).filter(|source| source.is_file())?).ok()?;
     let file = ElfBytes::<LittleEndian>::minimal_parse(&bytes).ok()?;
     let name = shared_object_name(&file).map_or(path, Path::new).file_name()?;
     let link = private(Path::new(CORE_LIBRARIES).join(name), link_to(path));
