@@ -51,7 +51,7 @@ impl Cache {
         let folder = folder("SEEDBED_CACHE")
             .or_else(|| Some(folder("XDG_CACHE_HOME")?.join("seedbed")))
             .or_else(|| Some(env::home_dir()?.join(".cache/seedbed")))
-            .ok_or_else(|| io::Error::other("there is no cache; set SEEDBED_CACHE to a folder"))?;
+            .ok_or_else(|| io::Error::other("cannot find a home folder; set SEEDBED_CACHE"))?;
         let limit = match env::var(LIMIT_VARIABLE) {
             Ok(text) => Size::parse(&text).map_err(within(LIMIT_VARIABLE))?,
             Err(_) => DEFAULT_LIMIT,

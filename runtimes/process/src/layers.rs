@@ -130,7 +130,7 @@ impl Container {
     }
 }
 
-/// A layer has a copy of each folder and link that a path has led through. Those are no changes.
+/// A layer has a copy of each folder and link that a path has led through. This omits them.
 fn changes_in(disk: &DiskSnapshot, layer: &str) -> Vec<SavedFile> {
     let Some(top) = disk.find(Path::new(layer)) else { return Vec::new() };
     let mut files = save_tree(disk, top, Path::new(""));

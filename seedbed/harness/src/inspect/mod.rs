@@ -1,6 +1,6 @@
 //! Opens a run at a moment, for the command `inspect` and for tests.
 //!
-//! There are no snapshots. One replay finds the moment, and a second one does the work there.
+//! One replay finds the moment, and a second one does the work there.
 
 mod debugger;
 mod folder;
