@@ -92,12 +92,24 @@ impl HostedState {
 fn trace_pending_log(core: &mut Core, host: NodeId) {
     let mut effects = std::mem::take(&mut core.effects);
     for effect in &mut effects {
-        if let RawEffect::Log(line) = effect {
-            core.trace_log_line(host, line);
+        if trace_evidence(core, host, effect) {
             *effect = RawEffect::Nothing;
         }
     }
     core.effects = effects;
+}
+
+/// Traces a log line or a stall of an unfinished step. Returns false for any other effect.
+pub(super) fn trace_evidence(core: &mut Core, host: NodeId, effect: &RawEffect) -> bool {
+    match effect {
+        RawEffect::Log(line) => core.trace_log_line(host, line),
+        RawEffect::Hosted(event) => {
+            let HostedEvent::Stall(text) = &**event else { return false };
+            core.trace(Some(host), TraceEvent::Stall, text);
+        }
+        _ => return false,
+    }
+    true
 }
 
 fn enabled_reports(core: &Core, host: NodeId) -> Option<&AssertionReports> {

@@ -88,7 +88,6 @@ use crate::network::Connections;
 use crate::node::Retry;
 use crate::node::client::{ClientRecord, OperationCounts};
 use crate::node::config::{Config, Cpu};
-use crate::node::effects::RawEffect;
 use crate::node::shared::Buggify;
 use crate::util::id::{HoldId, NodeId};
 use crate::util::limit::Limit;
@@ -320,13 +319,11 @@ impl Kernel {
     }
 
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
-        // The lines before a panic often explain it.
+        // The lines and stalls before a panic often explain it.
         let mut effects = self.nodes.take_effects();
         self.core.hosts[host.index()].machine.close_side_channels(&mut effects);
         for effect in effects {
-            if let RawEffect::Log(line) = effect {
-                self.core.trace_log_line(host, &line);
-            }
+            hosted::trace_evidence(&mut self.core, host, &effect);
         }
         let text = panic_message(payload);
         self.core.pending_stops.clear();
