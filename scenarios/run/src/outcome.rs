@@ -54,6 +54,8 @@ pub enum Warning {
     IdleFault,
     /// A host has joined, but the checks of convergence read only the initial members.
     UnreadHost,
+    /// A runtime could not simulate or vary a part of its program, and went on without it.
+    SimulationGap,
     /// The clients cannot keep up with their rate, so latencies show their queues.
     OverloadedClients,
 }
@@ -66,6 +68,7 @@ impl fmt::Display for Warning {
             Warning::FewSuccesses => "few successes",
             Warning::IdleFault => "idle fault",
             Warning::UnreadHost => "unread host",
+            Warning::SimulationGap => "simulation gap",
             Warning::OverloadedClients => "overloaded clients",
         })
     }

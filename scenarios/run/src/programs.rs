@@ -125,7 +125,8 @@ impl ExternalInputs {
     /// Hashes the files of a footprint. Returns `None` if the run had no external program.
     #[must_use]
     pub fn of(programs: &[String], footprint: &Footprint) -> Option<ExternalInputs> {
-        if programs.is_empty() {
+        // The scenario of a Rust test does not name the programs that the test starts.
+        if programs.is_empty() && footprint.files.is_empty() {
             return None;
         }
         let hashed = |(name, path): (&String, &String)| Some((name.clone(), hash_path(path).ok()?));

@@ -17,6 +17,8 @@ pub struct Footprint {
     pub settings: BTreeMap<String, String>,
     /// The system calls that failed because the runtime does not simulate them.
     pub refused_calls: BTreeSet<String>,
+    /// The ways in which the run tests less than its user would expect. Each is a warning.
+    pub gaps: BTreeSet<String>,
 }
 
 impl Footprint {
@@ -26,5 +28,6 @@ impl Footprint {
         self.program_files.extend(other.program_files);
         self.settings.extend(other.settings);
         self.refused_calls.extend(other.refused_calls);
+        self.gaps.extend(other.gaps);
     }
 }

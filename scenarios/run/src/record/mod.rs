@@ -54,6 +54,10 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         idle_faults = injector.idle_faults(request.scenario, world);
     }
     let mut warnings = conclusion.warnings;
+    let footprint = world.programs().footprint();
+    if !footprint.gaps.is_empty() {
+        warnings.insert(Warning::SimulationGap, Vec::from_iter(footprint.gaps.clone()).join("\n"));
+    }
     if !idle_faults.is_empty() {
         let explanations: Vec<&str> = idle_faults.values().map(String::as_str).collect();
         warnings.insert(Warning::IdleFault, explanations.join("\n"));
@@ -102,10 +106,10 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         faults: count_faults(run),
         assertions,
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
-        refused_calls: world.programs().footprint().refused_calls.into_iter().collect(),
+        refused_calls: footprint.refused_calls.iter().cloned().collect(),
         reseeds: request.scenario.reseeds.clone(),
         series: None,
-        program_files: hash_program_files(&world.programs().footprint()),
+        program_files: hash_program_files(&footprint),
     }
 }
 
