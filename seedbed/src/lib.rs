@@ -29,11 +29,13 @@
 //! | `pages` | a failed test writes its page, in place of a trace for `seedbed report` |
 //! | `cli` | also the function `main`, with the commands and the plots |
 //! | `play` | also the command `play`, which shows your protocol in the browser |
+//! | `programs` | the module `programs`, with which a test starts a real server |
+//! | `compose` | also the services of a Compose file |
 //! | `search` | scenarios with a `search` over schedules |
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
 //! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
 //! | `transactions` | also the service `transactions`, with the checker of isolation levels |
-//! | `standard` | all of these but `play`, the built-in protocols, and external programs |
+//! | `standard` | all of these but `play` and `compose`, and the built-in protocols |
 //!
 //! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
 //! [`Registry::with_family`]. The package `seedbed-histories` reads the histories of other tools.
@@ -47,6 +49,8 @@
 #[cfg(feature = "cli")]
 mod cli;
 pub mod prelude;
+#[cfg(feature = "programs")]
+pub mod programs;
 mod registry;
 pub mod services;
 mod sweep;

@@ -9,6 +9,7 @@ pub mod catalog;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod errno;
 pub mod exits;
+pub mod external;
 #[cfg(all(
     target_os = "linux",
     target_env = "gnu",

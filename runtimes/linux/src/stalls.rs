@@ -10,6 +10,7 @@ use std::fmt;
 
 use seedbed_common::units::Nanos;
 use seedbed_sim::Rng;
+use seedbed_sim::rng::mix;
 use serde::{Deserialize, Serialize};
 
 /// The default length of the longest stall. It is a few time slices of Linux's scheduler.
@@ -78,16 +79,34 @@ impl Stalls {
     /// The length of the stall at one [`StallPoint`], if there is one. `threads` counts those of
     /// the whole program. A single thread has no races, so it never stalls.
     pub fn generate(&mut self, threads: usize, now_ns: u64) -> Option<u64> {
-        let spent_ns = self.refilled_ns.saturating_sub(now_ns) / TIME_PER_BUDGET;
-        let has_budget = spent_ns < SAVED_STALLS * self.max_ns;
-        if threads < 2 || !has_budget || self.rng.below(self.points_per_stall) != 0 {
+        if threads < 2 || !self.has_budget(now_ns) || self.rng.below(self.points_per_stall) != 0 {
             return None;
         }
-        let bound_ns = (self.max_ns >> self.rng.below(MAGNITUDES)).max(1);
-        let length_ns = bound_ns - self.rng.below(bound_ns.div_ceil(2));
-        self.refilled_ns = self.refilled_ns.max(now_ns) + length_ns * TIME_PER_BUDGET;
-        Some(length_ns)
+        let length_ns = choose_length(self.max_ns, |bound| self.rng.below(bound));
+        Some(self.spend(length_ns, now_ns))
     }
+
+    /// The length of a stall that the caller has decided on, if the budget allows one. It depends
+    /// only on the random `word`.
+    pub fn grant(&mut self, word: u64, now_ns: u64) -> Option<u64> {
+        let length_ns = choose_length(self.max_ns, |bound| mix(word, bound) % bound);
+        self.has_budget(now_ns).then(|| self.spend(length_ns, now_ns))
+    }
+
+    fn has_budget(&self, now_ns: u64) -> bool {
+        let spent_ns = self.refilled_ns.saturating_sub(now_ns) / TIME_PER_BUDGET;
+        spent_ns < SAVED_STALLS * self.max_ns
+    }
+
+    fn spend(&mut self, length_ns: u64, now_ns: u64) -> u64 {
+        self.refilled_ns = self.refilled_ns.max(now_ns) + length_ns * TIME_PER_BUDGET;
+        length_ns
+    }
+}
+
+fn choose_length(max_ns: u64, mut random_below: impl FnMut(u64) -> u64) -> u64 {
+    let bound_ns = (max_ns >> random_below(MAGNITUDES)).max(1);
+    bound_ns - random_below(bound_ns.div_ceil(2))
 }
 
 #[cfg(test)]

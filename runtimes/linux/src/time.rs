@@ -11,6 +11,11 @@ const TIME_BYTES: usize = 16;
 pub trait Clocks {
     /// The reading of the clock with this id, in nanoseconds.
     fn time_on(&self, clock: i32) -> u64;
+
+    /// The nanoseconds by which the program's own readings of that clock are ahead.
+    fn lead_on(&self, _clock: i32) -> u64 {
+        0
+    }
 }
 
 /// Whether the clock with this id stops while its threads wait.
@@ -100,7 +105,9 @@ impl Timeout {
             Timeout::After(time_ns) => {
                 Some(Deadline::monotonic(clocks.time_on(libc::CLOCK_MONOTONIC)).later_by(time_ns))
             }
-            Timeout::At(deadline) => Some(deadline),
+            Timeout::At(Deadline { clock, time_ns }) => {
+                Some(Deadline { clock, time_ns: time_ns.saturating_sub(clocks.lead_on(clock)) })
+            }
         }
     }
 }

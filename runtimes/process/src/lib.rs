@@ -54,6 +54,8 @@ mod name_server;
 mod process;
 mod sdk;
 mod setup;
+mod setup_store;
+mod standalone;
 #[cfg(not(has_runtime))]
 mod unsupported;
 #[cfg_attr(not(has_runtime), allow(dead_code, reason = "only the supervisor sends these"))]
@@ -70,4 +72,5 @@ pub use log_tail::{LogTail, quote_line};
 pub use platform::{SharedVolumes, describe_machine, probe_machine};
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};
 pub use seedbed_linux::exits::{self, ExitReason};
+pub use standalone::{Command, DeferredCommand, Lifecycle};
 pub use wire::{CommandEnd, CommandId, DATA_FOLDER, HEAL_FILE, PROJECT_FOLDER, SubstituteError};

@@ -32,7 +32,7 @@ const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
 pub(crate) const LINE_BYTES_MAX: usize = 64 << 20;
 
 // The properties of runs that end as unknown.
-const CANNOT_START: &str = "cannot-start";
+pub(crate) const CANNOT_START: &str = "cannot-start";
 const SETUP_FAILED: &str = "setup-failed";
 const OUT_OF_MEMORY: &str = "out-of-memory";
 const BUSY_LOOP: &str = "busy-loop";
@@ -130,6 +130,7 @@ pub struct Process {
     excuses: Excuses,
     reboots_after_failed_sync: bool,
     has_exited: bool,
+    install_hint: Option<String>,
 }
 
 /// The results of one step that the node must handle.
@@ -141,6 +142,8 @@ pub struct Progress {
     pub log: Vec<String>,
     /// Whether the program has told its SDK in this step that setup is complete.
     pub is_setup_complete: bool,
+    /// Whether it has nothing to do but to wait for input.
+    pub awaits_input: bool,
     /// Set if the program has ended in this step, unless a fault of the disk explains that.
     pub exit: Option<ExitReason>,
     /// The further commands that have news, oldest first.
@@ -219,6 +222,7 @@ impl Process {
             excuses: Excuses::default(),
             reboots_after_failed_sync: spec.options.reboots_after_failed_sync,
             has_exited: false,
+            install_hint: spec.install_hint.clone(),
         }
     }
 
@@ -310,7 +314,14 @@ impl Process {
         let commands = self.commands.progress(output.commands, self.has_exited);
         let mut lines = self.stdout.push(&output.stdout, self.has_exited);
         lines.retain(|line| !sdk::is_notice(line));
-        Progress { lines, log, is_setup_complete, exit, commands }
+        Progress {
+            lines,
+            log,
+            is_setup_complete,
+            awaits_input: output.awaits_input,
+            exit,
+            commands,
+        }
     }
 
     /// Returns the reason for the program's end, if the node must handle it.
@@ -325,10 +336,14 @@ impl Process {
         match self.excuses.excuse(ctx, &reason, &log) {
             // The program may work in the user's shell, which has another `PATH`.
             None if reason == COMMAND_NOT_FOUND && says_not_found(&log) => {
-                let problem = format!(
-                    "has a program that cannot find a command or a library. It gets no variable \
-                     of your shell: set `PATH` in `params.environment`, or with `--env PATH`{log}"
-                );
+                let help = match &self.install_hint {
+                    Some(hint) => format!("To install it: {hint}"),
+                    None => "It gets no variable of your shell: set `PATH` in \
+                             `params.environment`, or with `--env PATH`"
+                        .to_owned(),
+                };
+                let problem =
+                    format!("has a program that cannot find a command or a library. {help}{log}");
                 give_up(ctx, CANNOT_START, &problem)
             }
             None => return Some(reason),
@@ -393,7 +408,11 @@ fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
 }
 
 /// Ends the run as unknown. `problem` continues a sentence that begins with the host.
-fn give_up<N: Node>(ctx: &mut Context<'_, N>, property: &'static str, problem: &str) -> ! {
+pub(crate) fn give_up<N: Node>(
+    ctx: &mut Context<'_, N>,
+    property: &'static str,
+    problem: &str,
+) -> ! {
     let message = format!("{} {problem}", ctx.me());
     Runtime::of(ctx).give_up(Obstacle { property, message })
 }

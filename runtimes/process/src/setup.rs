@@ -26,18 +26,20 @@ use serde::{Deserialize, Serialize};
 use crate::container::{Container, MountSource};
 use crate::platform::SharedVolumes;
 use crate::process::{Process, ProcessOptions, ProcessSpec};
-use crate::quote_line;
+use crate::{quote_line, setup_store};
 
 const SEED: u64 = 0;
 const HOST: NodeId = NodeId::host(0);
 /// The simulated time that a command may take.
 const TIME_MAX: Duration = Duration::from_secs(300);
 
+#[derive(Serialize, Deserialize)]
 struct PreparedDisk {
     files: DiskSnapshot,
     digest: u64,
     footprint: Footprint,
-    assertions: Vec<Assertion>,
+    /// As JSON, because the binary codec cannot read optional fields back.
+    assertions: String,
 }
 
 /// The runs that need a setup wait here while the first of them executes it.
@@ -58,13 +60,18 @@ pub(crate) fn prepare_disk<N: Node>(
     }
     let name = RunView::of(ctx).host_name();
     let key = format!("{name} {spec:?}");
-    let setup =
-        SETUPS.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default().clone();
-    let result = setup.get_or_init(|| {
+    let setup = SETUPS
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .entry(key.clone())
+        .or_default()
+        .clone();
+    let run_in_thread = || {
         // The thread of the current run has its log capture, which must not see the setup.
         let result = thread::scope(|scope| scope.spawn(|| run(&name, &spec)).join());
         result.unwrap_or_else(|payload| panic::resume_unwind(payload))
-    });
+    };
+    let result = setup.get_or_init(|| setup_store::get_or_compute(&key, run_in_thread));
     let prepared = result.as_ref().map_err(|problem| {
         // The arguments may have secrets.
         let command = quote_line(&spec.command[0]);
@@ -78,8 +85,8 @@ pub(crate) fn prepare_disk<N: Node>(
     disk.restore(&prepared.files);
     Runtime::of(ctx).add_to_digest(prepared.digest);
     Runtime::of(ctx).footprint().merge(prepared.footprint.clone());
-    for assertion in &prepared.assertions {
-        Runtime::of(ctx).report_assertion(assertion.clone());
+    for assertion in serde_json::from_str::<Vec<Assertion>>(&prepared.assertions).expect("JSON") {
+        Runtime::of(ctx).report_assertion(assertion);
     }
     Ok(())
 }
@@ -139,12 +146,13 @@ fn run(name: &str, spec: &ProcessSpec) -> Result<PreparedDisk, String> {
     let Some(SetupHost { process, exit, .. }) = sim.view().node(HOST) else {
         return Err("has ended after an error of its disk".to_owned());
     };
+    let assertions = sim.programs().assertions().cloned().map(attribute_to_setup);
     match exit {
         Some(ExitReason::Code(0)) => Ok(PreparedDisk {
             files: sim.disk(HOST).snapshot(),
             digest: sim.digest(),
             footprint: sim.programs().footprint(),
-            assertions: sim.programs().assertions().cloned().map(attribute_to_setup).collect(),
+            assertions: serde_json::to_string(&Vec::from_iter(assertions)).expect("plain data"),
         }),
         Some(exit) => Err(process.describe_exit(exit) + &process.describe_log()),
         None => Err(format!(

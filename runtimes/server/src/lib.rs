@@ -31,8 +31,9 @@ mod protocol;
 mod summary;
 mod templates;
 
-pub use params::{BootMode, find_test_commands};
+pub use params::{BootMode, find_test_commands, standalone_command};
 pub use protocol::{UPGRADE_TESTED, UPGRADED, WARM_BOOT};
+pub use seedbed_process::Command;
 pub use summary::{describe_application, describe_sharing, spared_volumes};
 
 /// The protocols of this package, for the registry.

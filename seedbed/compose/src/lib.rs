@@ -17,4 +17,4 @@ mod translate;
 pub use cache::CacheArgs;
 pub use command::TestArgs;
 pub use secrets::read_imports;
-pub use translate::{Application, ProjectFlags};
+pub use translate::{Application, ProjectFlags, read_service};

@@ -20,6 +20,7 @@ use serde_json::{Map, Value, json};
 pub(crate) use self::check::check;
 pub(crate) use self::client::{ClientParams, DefiniteError, LogPatterns, RequestMapping};
 pub use self::files::find_test_commands;
+pub use self::service::standalone_command;
 pub(crate) use self::service::{
     Dependency, HealthCheck, RestartPolicy, ServiceParams, Services, is_awaited, is_job,
 };

@@ -6,8 +6,11 @@ use seedbed_common::options;
 use seedbed_common::units::Nanos;
 use seedbed_images::ImageError;
 use seedbed_process::exits::STOP_GRACE;
-use seedbed_process::{Container, ExitReason, HEAL_FILE, ProcessOptions, ProcessSpec};
+use seedbed_process::{
+    Command, Container, ExitReason, HEAL_FILE, Lifecycle, ProcessOptions, ProcessSpec,
+};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::client::{ClientParams, LogPatterns};
 use super::files::{MountParams, RootName};
@@ -202,4 +205,24 @@ impl ServiceParams {
             ..ProcessSpec::default()
         })
     }
+}
+
+/// One of `params.services` as the program of a Rust test. `process` has the options of its
+/// machine. This unpacks its image.
+///
+/// # Errors
+/// If the options or the image are invalid.
+pub fn standalone_command(service: &Value, process: &Value) -> Result<Command, String> {
+    let service = ServiceParams::deserialize(service).map_err(|error| error.to_string())?;
+    service.check_files().map_err(|error| error.to_string())?;
+    let options = ProcessOptions::deserialize(process).map_err(|error| error.to_string())?;
+    let spec = service.process_spec(&options, 0).map_err(|error| error.to_string())?;
+    let lifecycle = Lifecycle {
+        health_check: service.healthcheck.map(|check| check.command).unwrap_or_default(),
+        restarts_after_success: service.restart == RestartPolicy::Always,
+        restarts_after_failure: service.restart != RestartPolicy::No,
+        stop_signal: service.stop_signal.0,
+        stop_grace: service.stop_grace_period.duration(),
+    };
+    Ok(Command::of_service(spec, lifecycle))
 }

@@ -7,6 +7,7 @@ mod networks;
 mod roots;
 mod scenario;
 mod service;
+mod standalone;
 mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +30,7 @@ use roots::RootFinder;
 pub(crate) use scenario::TestPlan;
 use scenario::UpgradePlan;
 use service::{Condition, Service};
+pub use standalone::read_service;
 
 const REPLICAS_MAX: u32 = 100;
 
@@ -204,7 +206,7 @@ fn read_version<'a>(
     let mut translator = Translator { project, replicas: &replicas, roots, found };
     let hosts = translator.read_hosts();
     Errors::check(std::mem::take(&mut translator.found.errors))?;
-    translator.roots.require_images()?;
+    translator.roots.require_images("`--root host`")?;
 
     notes.extend(translator.roots.describe_builds());
     for (name, service) in tree.entries_of("services") {

@@ -118,15 +118,15 @@ impl<'a> RootFinder<'a> {
         resolve(&self.project.tree.scope.folder, Path::new(IMAGES))
     }
 
-    /// Fails with the commands that export all missing images.
-    pub fn require_images(&self) -> std::result::Result<(), CommandError> {
+    /// Fails with the commands that export all missing images. `host_option` avoids them.
+    pub fn require_images(&self, host_option: &str) -> std::result::Result<(), CommandError> {
         let missing: Vec<_> = self.exports.iter().filter(|export| !export.file.exists()).collect();
         if missing.is_empty() {
             return Ok(());
         }
         let message = format!(
             "seedbed reads images from files, and some are missing. Export them:\n    \
-             mkdir -p {}{}\n  help: to use the programs of this machine instead, add `--root host`",
+             mkdir -p {}{}\n  help: to use the programs of this machine instead, add {host_option}",
             shell_path(&self.folder()),
             self.export_commands(&missing)
         );

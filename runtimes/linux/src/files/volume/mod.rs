@@ -4,7 +4,7 @@ mod data;
 mod names;
 mod xattrs;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
@@ -136,6 +136,11 @@ impl Volume {
             true => self.install(inode, S_IFDIR | 0o700),
             false => self.install(inode, S_IFREG | 0o600),
         })
+    }
+
+    /// The original of each inode from [`DiskRequest::Install`], even if that no longer exists.
+    pub fn origins(&self) -> BTreeMap<u64, Vec<u8>> {
+        self.inodes.origins()
     }
 
     /// The inode of the root folder.
