@@ -109,7 +109,7 @@ fn test_servers(shell: &Shell) -> Result<()> {
     for name in ["etcd/cluster", "redis/always"] {
         check_sweep(Example::prepare(&seedbed, name)?.sweep().arg("--seeds=2"))?;
     }
-    Ok(())
+    cargo::test(shell, "attribute", &["programs::"], &["--ignored"])
 }
 
 fn test_programs(shell: &Shell) -> Result<()> {

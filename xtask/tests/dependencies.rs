@@ -86,7 +86,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed/cli-tests" => &["seedbed"],
         "xtask/linked" => return Some(!is_family(to)),
         "runtimes/linux" => &["protocols/common", "sim"],
-        "runtimes/conformance" => &[],
+        "runtimes/conformance" | "runtimes/races" => &[],
         "runtimes/describe" => &["sim"],
         "runtimes/images" => &["runtimes/linux", "scenarios/format", "sim"],
         "runtimes/tokio" => &[

@@ -44,5 +44,5 @@ pub use protocol::{
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{ClientValue, Part, PartKey, Snapshot};
-pub use test_commands::{KEPT_FAULTS_PARAM, TestDefinition};
+pub use test_commands::{KEPT_FAULTS_PARAM, KEPT_SWITCHES_PARAM, SWITCH_GROUPS, TestDefinition};
 pub use tolerance::{ClockTolerance, FaultClass, Tolerance};

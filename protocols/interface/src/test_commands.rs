@@ -10,6 +10,13 @@ use crate::AnyProtocol;
 /// `random`. The numbers count through all random faults of the run.
 pub const KEPT_FAULTS_PARAM: &str = "kept_faults";
 
+/// The field of a test's `params` with the ranges of groups whose thread switches take place.
+/// Shrinking sets it.
+pub const KEPT_SWITCHES_PARAM: &str = "kept_switches";
+/// Each switch belongs to one of this many groups, by a hash. Unlike a position, the group of a
+/// switch survives the removal of others.
+pub const SWITCH_GROUPS: u32 = 1024;
+
 /// A `#[seedbed::test]`, as its runtime describes it to the test harness.
 pub struct TestDefinition {
     /// The protocol, which all tests share.

@@ -20,6 +20,8 @@ pub(crate) mod node {
 
     pub(crate) fn allow_panic(_: &str) {}
 
+    pub(crate) fn use_exact_clocks() {}
+
     pub(crate) fn limit_stalls(_: std::time::Duration) {}
 
     pub(crate) fn handle<P: Program>(_: &mut P, _: &mut Context<'_, P>, _: Event<P>) {
@@ -46,6 +48,14 @@ pub(crate) mod testing {
     pub(crate) fn start_waker_thread() {}
 
     pub(crate) fn start_watchdog(_: std::time::Duration, _: impl FnOnce()) {}
+}
+
+pub(crate) mod counters {
+    pub(crate) fn watch() {}
+
+    pub(crate) fn verdict() -> Option<seedbed_sim::runtime::Obstacle> {
+        None
+    }
 }
 
 pub(crate) mod hangs {

@@ -196,7 +196,7 @@ impl<P: Program> Host<P> {
     }
 
     /// Sets the length of the longest stall for the rest of this boot, up to a minute. The seed
-    /// stalls threads at system calls, to reveal races. The default is 10 ms, and 0 means none.
+    /// stalls threads to reveal races. The default is 10 ms, and 0 means none.
     pub fn limit_stalls(&self, longest: Duration) {
         platform::node::limit_stalls(longest.min(Duration::from_secs(60)));
     }

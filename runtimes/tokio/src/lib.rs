@@ -8,6 +8,7 @@
 //! | to | see |
 //! |---|---|
 //! | start servers and clients, and crash or partition them | [`Sim`], [`Client`] |
+//! | start a real database | [`Sim::program`] |
 //! | inject any other fault, or let the seed choose | [`Fault`], [`RandomFaults`] |
 //! | set the seeds, the latency or the runtime | [`TestOptions`] |
 //! | assert on any host, or over all seeds | [`always!`], [`sometimes!`] |
@@ -24,9 +25,10 @@
 //!
 //! # Limits
 //!
-//! - The crate needs Linux with glibc. It is tested on x86-64, and only compiled for aarch64.
+//! - The crate needs Linux with glibc. It is tested on x86-64, and on emulated aarch64.
 //! - Each boot has fresh statics, so a value that hosts share must not point to a static.
-//! - Threads switch only at system calls, so races between plain memory accesses go unnoticed.
+//! - Threads switch at system calls, locks, channels and atomics. A wrong memory ordering, or a
+//!   race between plain accesses, goes unnoticed.
 //! - A call that is not simulated ends the run as *unknown*.
 //!
 //! The guide `docs/guides/tokio.md` has the details.

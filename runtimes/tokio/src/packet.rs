@@ -4,9 +4,10 @@ use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
+use seedbed_describe::Decoders;
 use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
-use seedbed_sim::runtime::net::Payload;
+use seedbed_sim::runtime::net::{Payload, SocketKind};
 use serde::{Deserialize, Serialize};
 
 use crate::Program;
@@ -32,6 +33,19 @@ impl<P> Packet<P> {
 
     pub(crate) fn new(payload: Payload, text: Option<String>) -> Packet<P> {
         Packet { payload, text: text.map(String::into_boxed_str), program: PhantomData }
+    }
+}
+
+impl<P: Program> Packet<P> {
+    /// Only a traced run passes its `decoders`.
+    #[inline(always)]
+    pub(crate) fn described(
+        kind: SocketKind,
+        payload: Payload,
+        decoders: Option<&mut Decoders>,
+    ) -> Packet<P> {
+        let text = decoders.map(|decoders| decoders.describe(kind, &payload, P::decoder));
+        Packet::new(payload, text)
     }
 }
 

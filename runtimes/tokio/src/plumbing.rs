@@ -13,6 +13,7 @@ use serde::Serialize;
 pub use crate::linux::HARMLESS_CALLS;
 pub use crate::testing::assertions::{fail_always, note_sometimes};
 pub use crate::testing::protocol::{BodyOutput, install_body};
+pub use crate::testing::state::TestPackage;
 use crate::{Packet, Program, platform};
 
 pub const fn runtime_spec<P: Program>() -> RuntimeSpec<P> {
@@ -33,12 +34,15 @@ pub enum HostTimer {
     Stop,
     /// A graceful stop has taken too long.
     Kill,
+    /// The health check of a real program is due.
+    HealthCheck,
 }
 
 impl HostTimer {
     pub fn name(self) -> &'static str {
         match self {
             HostTimer::WakeUp => "wake-up",
+            HostTimer::HealthCheck => "health check",
             HostTimer::Stop => "SIGTERM",
             HostTimer::Kill => "SIGKILL",
         }

@@ -1,7 +1,7 @@
 //! Rejects a test that uses a `static` to pass data between hosts.
 //!
 //! Each host has its own copy, so `assert_eq!(ERRORS.load(..), 0)` in the body could never fail.
-//! The runtime cannot see such a read. This check sees only the tokens of the test's own function.
+//! This check sees the tokens of the test's own function. The runtime finds counters elsewhere.
 
 use std::collections::BTreeMap;
 

@@ -6,6 +6,9 @@ use syn::parse::{ParseStream, Parser};
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Error, LitStr, MetaNameValue, Result, Token, Visibility};
 
+/// If a build has this variable, a test fails on a platform that cannot run it.
+const REQUIRE_VARIABLE: &str = "SEEDBED_REQUIRE_PLATFORM";
+
 struct TestFunction {
     attributes: Vec<Attribute>,
     name: Ident,
@@ -40,19 +43,27 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
     let sim = (!parameters.stream().is_empty()).then(|| quote!(_sim));
     let call = quote_spanned!(name.span()=> #name(#sim).await);
     let goals = sometimes_names(rest.clone());
-    let has = |name| attributes.iter().any(|attribute| attribute.path().is_ident(name));
-    let should_panic = has("should_panic");
-    let platform = (!has("ignore")).then(ignore_elsewhere);
+    let should_panic = attributes.iter().any(|attribute| attribute.path().is_ident("should_panic"));
+    let is_required =
+        std::env::var(REQUIRE_VARIABLE).is_ok_and(|value| !["", "0"].contains(&&*value));
+    let attributes = attributes_by_platform(&attributes, is_required);
     Ok(quote! {
         #[::core::prelude::v1::test]
-        #platform
-        #(#attributes)*
+        #attributes
         fn #name() {
             async fn #name #parameters #rest
 
+            // With this line, a change of the variable makes cargo expand the macro again.
+            let _ = ::core::option_env!(#REQUIRE_VARIABLE);
             let path = ::core::concat!(::core::module_path!(), "::", ::core::stringify!(#name));
             ::seedbed::run_test(::seedbed_tokio::TestOptions::new(path) #(#options)* .define(|| {
-                ::seedbed_tokio::plumbing::install_body(|_sim| ::std::boxed::Box::pin(async move {
+                use ::seedbed_tokio::plumbing::{TestPackage, install_body};
+                let package = TestPackage {
+                    name: ::core::option_env!("CARGO_PKG_NAME"),
+                    folder: ::core::option_env!("CARGO_MANIFEST_DIR"),
+                    test_module: ::core::module_path!(),
+                };
+                install_body(package, |_sim| ::std::boxed::Box::pin(async move {
                     #(::seedbed_tokio::sometimes!(false, #goals);)*
                     ::seedbed_tokio::plumbing::BodyOutput::into_result(#call)
                 }))
@@ -61,18 +72,28 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
     })
 }
 
-/// The condition is that of `has_runtime` in `runtimes/tokio/build.rs`.
-fn ignore_elsewhere() -> TokenStream {
-    quote! {
-        #[cfg_attr(
-            not(all(
-                target_os = "linux",
-                target_env = "gnu",
-                any(target_arch = "x86_64", target_arch = "aarch64"),
-            )),
-            ignore = "seedbed needs Linux with glibc: use a container such as rust:bookworm"
-        )]
+/// On a platform without the runtime, each run is unknown. The test is ignored there, or fails.
+fn attributes_by_platform(attributes: &[Attribute], is_required: bool) -> TokenStream {
+    // The condition is that of `has_runtime` in `runtimes/tokio/build.rs`.
+    let has_runtime = quote! {
+        all(
+            target_os = "linux",
+            target_env = "gnu",
+            any(target_arch = "x86_64", target_arch = "aarch64"),
+        )
+    };
+    let mut all = TokenStream::new();
+    for Attribute { meta, .. } in attributes {
+        all.extend(match meta.path().is_ident("should_panic") {
+            true => quote!(#[cfg_attr(#has_runtime, #meta)]),
+            false => quote!(#[#meta]),
+        });
     }
+    if !is_required && !attributes.iter().any(|attribute| attribute.path().is_ident("ignore")) {
+        let reason = "seedbed needs Linux with glibc: use a container such as rust:bookworm";
+        all.extend(quote!(#[cfg_attr(not(#has_runtime), ignore = #reason)]));
+    }
+    all
 }
 
 /// The literal names of the calls of `sometimes!`. A call that no seed executes must count too.
@@ -92,4 +113,13 @@ fn sometimes_names(code: TokenStream) -> Vec<LitStr> {
         names.extend(sometimes_names(group.stream()));
     }
     names
+}
+
+#[test]
+fn a_required_test_is_never_ignored_and_panics_only_where_it_runs() {
+    let attributes = [syn::parse_quote!(#[should_panic])];
+    let [usual, required] = [false, true]
+        .map(|is_required| attributes_by_platform(&attributes, is_required).to_string());
+    assert!(usual.contains("ignore"));
+    assert!(!required.contains("ignore") && required.starts_with("# [cfg_attr (all"), "{required}");
 }

@@ -6,7 +6,7 @@ use seedbed_linux::exits::{ExitReason, NOT_SIMULATED};
 use seedbed_sim::runtime::Obstacle;
 
 /// The property of a run in which two processes use a value that only one of them can use.
-const SHARED_VALUE: &str = "shared-value";
+pub(super) const SHARED_VALUE: &str = "shared-value";
 /// The property of a run in which a thread never waits.
 const ENDLESS_LOOP: &str = "endless-loop";
 

@@ -19,13 +19,14 @@ use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
 use super::ending::Ending;
-use super::native::Mode;
+use super::native::{Mode, heap, statics};
 use super::panics::is_unrelated_panic;
 use super::process::{Process, Run};
-use super::testing;
 use super::thread::{STACK_BYTES, Thread, Wait};
+use super::{external, testing};
 use crate::host::{Host, Outputs, Request};
 use crate::plumbing::{Event, HostTimer};
+
 use crate::{Packet, Program};
 
 thread_local! {
@@ -40,6 +41,7 @@ thread_local! {
 pub(super) fn allow_boots() {
     let run: &Run = Box::leak(Box::default());
     run.wants_backtraces.set(std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0"));
+    run.gaps.borrow_mut().extend(statics::describe_gap());
     RUN.set(Some(run));
 }
 
@@ -55,6 +57,11 @@ pub(crate) fn address_of(host: NodeId) -> Ipv4Addr {
 pub(crate) fn limit_stalls(longest: Duration) {
     let process = Thread::current().expect("a hosted thread").process;
     process.stalls.borrow_mut().max_ns = longest.as_nanos() as u64;
+}
+
+/// Keeps the readings of a clock from moving it. Call this before the boot has read one.
+pub(crate) fn use_exact_clocks() {
+    Thread::current().expect("a hosted thread").process.has_exact_clocks.set(true);
 }
 
 /// A process, with the parts that depend on the type of its program.
@@ -88,7 +95,15 @@ pub(super) fn current_run() -> &'static Run {
 }
 
 pub(crate) fn boot<P: Program>(ctx: &mut Context<'_, P>, params: P::Params) -> P {
-    let process = Process::new(current_run(), ctx);
+    let run = current_run();
+    run.hosts_booted.update(|count| count.max(ctx.me().index() as u32 + 1));
+    if external::boot(run, ctx) {
+        return P::default();
+    }
+    if ctx.incarnation() > 1 {
+        heap::release_after_crash();
+    }
+    let process = Process::new(run, ctx);
     let (request_sender, requests) = mpsc::unbounded_channel();
     let host = Host::new(ctx, params, requests);
     // Dropping the channel after a crash would wake the threads of the crashed process.
@@ -122,13 +137,17 @@ fn run_main<P: Program>(host: Host<P>) -> ! {
         Ok(()) => Ending::Exit(ExitReason::Code(0), "exited, because `main` returned".to_owned()),
         Err(error) => Ending::Exit(ExitReason::Code(1), format!("exited with an error: {error}")),
     };
-    Thread::current().expect("a hosted thread").end_process(ending)
+    let thread = Thread::current().expect("a hosted thread");
+    thread.run_exit_handlers();
+    thread.end_process(ending)
 }
 
 /// Each handler has its own copy of this function. `Fiber::resume` explains why.
 #[inline(always)]
 pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event: Event<P>) {
-    let instance = INSTANCES.with_borrow(|all| all[&ctx.me()]);
+    let Some(instance) = INSTANCES.with_borrow(|all| all.get(&ctx.me()).copied()) else {
+        return external::handle(current_run(), ctx, event);
+    };
     let instance = instance.downcast_ref::<Instance<P>>().expect("all hosts run the same program");
     let process = instance.process;
     process.begin_step(ctx);
@@ -142,6 +161,7 @@ pub(crate) fn handle<P: Program>(state: &mut P, ctx: &mut Context<'_, P>, event:
             ctx.set_timer(HostTimer::Kill, STOP_GRACE);
             signals::terminate(process);
         }
+        Event::Timer(HostTimer::HealthCheck) => unreachable!("only a real program has one"),
         Event::Timer(HostTimer::Kill) => return ctx.ready_to_stop(),
         Event::Datagram(packet) => process.io.borrow_mut().sockets.on_datagram(packet.payload),
         Event::Connection(connection, event) => {
@@ -201,14 +221,17 @@ impl<P: Program> Instance<P> {
                 self.excuses.borrow_mut().note_refusal(ctx, feature);
             }
         }
+        if !self.process.run.gaps.borrow().is_empty() {
+            Runtime::of(ctx).footprint().gaps.extend(self.process.run.gaps.take());
+        }
         let sequel = ending.map(|ending| self.judge(ctx, *ending));
 
         let mut decoders = self.process.is_traced().then(|| self.decoders.borrow_mut());
-        self.process.io.borrow_mut().sockets.flush(ctx, |kind, payload| {
-            let text =
-                decoders.as_mut().map(|decoders| decoders.describe(kind, &payload, P::decoder));
-            Packet::new(payload, text)
-        });
+        self.process
+            .io
+            .borrow_mut()
+            .sockets
+            .flush(ctx, |kind, payload| Packet::described(kind, payload, decoders.as_deref_mut()));
         match sequel {
             Some(Sequel::Stop) => return ctx.ready_to_stop(),
             Some(Sequel::Restart) => return ctx.crash(),
@@ -244,6 +267,7 @@ impl<P: Program> Instance<P> {
                 Runtime::of(ctx).give_up(Obstacle { property, message })
             }
             Ending::Failure(reason, text) => {
+                self.process.run.excuse(ctx, &text);
                 if !is_excused(ctx, &reason, &text) || is_unrelated_panic(&reason, &text) {
                     // This skips the panic hook, so the message keeps the location in the program.
                     std::panic::resume_unwind(Box::new(text));
@@ -255,6 +279,7 @@ impl<P: Program> Instance<P> {
                     return Sequel::Stop;
                 }
                 if !is_excused(ctx, &reason, &text) {
+                    self.process.run.excuse(ctx, &text);
                     let message = format!("the program on {} {text}", ctx.me());
                     Runtime::of(ctx).violate(KEEPS_RUNNING, message);
                 }
@@ -277,8 +302,8 @@ impl<P: Program> Instance<P> {
                     ctx.log(line.level, || line.text);
                 }
             }
-            if let Some(stall) = self.process.new_stall.take() {
-                Runtime::of(ctx).note_stall(|| stall.to_string());
+            if let Some(switch) = self.process.new_switch.take() {
+                Runtime::of(ctx).note_stall(|| switch.to_string());
             }
             ending = self.process.take_ending();
             // A test's commands must reach the runner before the milestone that ends the run.

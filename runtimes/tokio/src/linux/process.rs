@@ -7,9 +7,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use seedbed_linux::exits::NOT_SIMULATED;
 use seedbed_linux::machine::{ClockKind, SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
-use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls, ThreadStall};
-use seedbed_linux::time::Clocks;
+use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls};
+use seedbed_linux::time::{Clocks, is_cpu_clock};
 use seedbed_sim::runtime::{Obstacle, RunView, Runtime};
 use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
 
@@ -18,9 +19,11 @@ use super::calls::{FutexKey, Io};
 use super::ending::Ending;
 use super::hangs::WaitingPlace;
 use super::native::statics::Statics;
-use super::native::traps;
-use super::thread::{Thread, Wait};
-use crate::testing::state::TestState;
+use super::native::{heap, traps};
+use super::switching::counters::{self, Counters};
+use super::switching::{Schedule, Sites, SwitchNote};
+use super::thread::{Finalizers, Thread, Wait};
+use crate::testing::state::{BODY_HOST, TestState};
 
 const WALL_CLOCK_AT_START_NS: i64 = (WALL_CLOCK_AT_START_S * SECOND_NS) as i64;
 
@@ -34,6 +37,8 @@ pub(super) struct Run {
     pub(super) test: RefCell<TestState>,
     /// The operations that a program has received and not refused.
     pub(super) started_operations: RefCell<BTreeSet<OpId>>,
+    /// The number of the highest host that has booted, from 1.
+    pub(super) hosts_booted: Cell<u32>,
     /// All boots so far.
     pub(super) processes: RefCell<Vec<&'static Process>>,
     /// Where the threads and tasks of a stuck test wait.
@@ -45,6 +50,39 @@ pub(super) struct Run {
     /// A panic unwinds as usual if its message contains one of these texts.
     pub(super) allowed_panics: RefCell<Vec<String>>,
     pub(super) wants_backtraces: Cell<bool>,
+    pub(super) sites: RefCell<Sites>,
+    pub(super) counters: RefCell<Counters>,
+    /// The warnings of the current step. See `Footprint::gaps`.
+    pub(super) gaps: RefCell<Vec<String>>,
+    /// The latest name outside the simulation that a host has looked up.
+    pub(super) outside_name: RefCell<Option<String>>,
+    /// The number of readings of all clocks. See [`Process::read_clock`].
+    clock_readings: Cell<u64>,
+}
+
+impl Run {
+    /// Ends the run as unknown if the simulation may have caused a failure of the running host.
+    pub(super) fn excuse<N: Node>(&self, ctx: &mut Context<'_, N>, failure: &str) {
+        let outside_name = self.outside_name.borrow().clone();
+        // `std` and hyper report a failed lookup with these words.
+        let is_lookup =
+            ["failed to lookup address", "dns error"].iter().any(|text| failure.contains(text));
+        let obstacle = match outside_name.filter(|_| is_lookup) {
+            Some(name) => {
+                let message = format!(
+                    "{} needs the host name `{name}`, which seedbed does not simulate",
+                    ctx.me()
+                );
+                Some(Obstacle { property: NOT_SIMULATED, message })
+            }
+            None if ctx.me() == BODY_HOST => counters::obstacle_in(self),
+            None => None,
+        };
+        if let Some(mut obstacle) = obstacle {
+            obstacle.message += &format!("\nthe failure: {failure}");
+            Runtime::of(ctx).give_up(obstacle);
+        }
+    }
 }
 
 /// Processes are never freed. A crash only stops resuming their threads.
@@ -69,13 +107,19 @@ pub(super) struct Process {
     is_woken: Cell<bool>,
     pub(super) stalled_threads: Cell<u32>,
     pub(super) stalls: RefCell<Stalls>,
-    /// The stall that has just suspended a thread. The node takes it for the trace.
-    pub(super) new_stall: Cell<Option<Box<ThreadStall>>>,
+    /// The switch that has just suspended a thread. The node takes it for the trace.
+    pub(super) new_switch: Cell<Option<Box<SwitchNote>>>,
+    pub(super) schedule: RefCell<Schedule>,
+    pub(super) exit_handlers: Finalizers,
     /// The hidden files and missing calls for which the program got an error in this step.
     pub(super) refusals: RefCell<Vec<String>>,
     /// Both clocks stand still during a step.
     monotonic_ns: Cell<u64>,
     wall_ns: Cell<i64>,
+    /// The time by which the program's readings are ahead of them.
+    clock_lead_ns: Cell<u64>,
+    /// Whether the test asserts exact times, so that a reading must not move a clock.
+    pub(super) has_exact_clocks: Cell<bool>,
     /// The simulated time of the latest step.
     step_time: Cell<Duration>,
     /// Whether a fault has stopped the monotonic clock. A stall would then never end.
@@ -96,7 +140,7 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn new<N: Node>(run: &'static Run, ctx: &mut Context<'_, N>) -> &'static Process {
-        let Some(statics) = Statics::fresh() else {
+        let Some(statics) = Statics::fresh(run.test.borrow().package.folder) else {
             let message = format!("this machine has no memory for the statics of {}", ctx.me());
             Runtime::of(ctx).give_up(Obstacle { property: "limits", message })
         };
@@ -116,7 +160,10 @@ impl Process {
             is_woken: Cell::new(false),
             stalled_threads: Cell::new(0),
             stalls: RefCell::new(Stalls::new(ctx.rng().fork(), STALL_MAX.0)),
-            new_stall: Cell::new(None),
+            new_switch: Cell::new(None),
+            exit_handlers: RefCell::default(),
+            clock_lead_ns: Cell::new(0),
+            has_exact_clocks: Cell::new(false),
             refusals: RefCell::default(),
             monotonic_ns: Cell::new(0),
             wall_ns: Cell::new(0),
@@ -127,6 +174,7 @@ impl Process {
             threads_created: Cell::new(0),
             rng: RefCell::new(ctx.rng().fork()),
             entropy: RefCell::new(ctx.rng().fork()),
+            schedule: RefCell::new(Schedule::new(ctx.rng().next())),
             lines: (ctx.is_traced() || prints_log).then(RefCell::default),
             prints_log,
             ending: Cell::new(None),
@@ -168,6 +216,17 @@ impl Process {
     /// The wall clock, in nanoseconds since 1970.
     pub(super) fn wall_clock(&self) -> u64 {
         self.wall_ns.get().max(0) as u64
+    }
+
+    /// A reading for the program. On a real machine, work takes time, so each reading is at least a
+    /// nanosecond later than the last. All boots share that lead, or a restart would undo it.
+    #[inline]
+    pub(super) fn read_clock(&self, clock: i32) -> u64 {
+        if !self.is_frozen.get() && !self.has_exact_clocks.get() && !heap::is_logging() {
+            self.run.clock_readings.update(|count| count + 1);
+            self.clock_lead_ns.set(self.run.clock_readings.get());
+        }
+        self.time_on(clock) + self.lead_on(clock)
     }
 
     /// Creates a thread, and returns its handle. If that fails, the run ends.
@@ -225,8 +284,21 @@ impl Process {
         self.stalls.borrow_mut().generate(self.thread_count(), self.now())
     }
 
-    pub(super) fn generate_preemption(&self) -> bool {
-        self.random_below(CALLS_PER_PREEMPTION) == 0
+    pub(super) fn grant_stall(&self, word: u64) -> Option<u64> {
+        if self.is_frozen.get() { None } else { self.stalls.borrow_mut().grant(word, self.now()) }
+    }
+
+    /// Whether another thread could run in place of this one.
+    pub(super) fn has_rival_of(&self, running: &Thread) -> bool {
+        self.wake_io_waiters();
+        let could_run = |other: &Thread| other.is_ready() || other.wait.get() == Wait::Preemption;
+        self.find_thread(|other| other.number != running.number && could_run(other)).is_some()
+    }
+
+    /// A random word for the preemption at a system call, if that has one.
+    pub(super) fn generate_preemption(&self) -> Option<u64> {
+        let word = self.rng.borrow_mut().next();
+        word.is_multiple_of(CALLS_PER_PREEMPTION).then_some(word / CALLS_PER_PREEMPTION)
     }
 
     /// Whether no thread is stalled, or waits for a sync.
@@ -246,15 +318,21 @@ impl Process {
     /// Runs one of the ready threads until it waits. Returns false if all threads wait.
     #[inline(always)]
     pub(super) fn run_one_thread(&'static self) -> bool {
-        if self.io.borrow_mut().take_change() {
-            self.wake_all(Wait::Io);
-        }
-        let Some(thread) = self.pick_ready_thread() else { return false };
+        self.wake_io_waiters();
+        let next = self.pick_ready_thread().or_else(|| self.schedule.borrow_mut().end_preemption());
+        let Some(thread) = next else { return false };
         if thread.resume() {
             self.remove_thread(thread);
         }
         self.flush_mappings();
         true
+    }
+
+    #[inline(always)]
+    fn wake_io_waiters(&self) {
+        if self.io.borrow_mut().take_change() {
+            self.wake_all(Wait::Io);
+        }
     }
 
     #[cold]
@@ -315,8 +393,7 @@ impl Process {
     }
 
     fn print(&self, time: Duration, text: &str) {
-        let (seconds, micros) = (time.as_secs(), time.subsec_micros());
-        traps::print_to_stderr(&format!("{seconds:3}.{micros:06}s {} {text}\n", self.host_name()));
+        print_live(time, &self.host_name(), text);
     }
 
     pub(super) fn log(&self, line: LogLine) {
@@ -346,6 +423,11 @@ impl Process {
 
 impl Clocks for Process {
     #[inline]
+    fn lead_on(&self, clock: i32) -> u64 {
+        if is_cpu_clock(clock) { 0 } else { self.clock_lead_ns.get() }
+    }
+
+    #[inline]
     fn time_on(&self, clock: i32) -> u64 {
         match ClockKind::of(clock) {
             Some(ClockKind::Wall) => self.wall_clock(),
@@ -353,4 +435,10 @@ impl Clocks for Process {
             Some(ClockKind::Monotonic) | None => self.now(),
         }
     }
+}
+
+/// Prints a log line at once, for `--nocapture`.
+pub(super) fn print_live(time: Duration, host: &str, text: &str) {
+    let (seconds, micros) = (time.as_secs(), time.subsec_micros());
+    traps::print_to_stderr(&format!("{seconds:3}.{micros:06}s {host} {text}\n"));
 }

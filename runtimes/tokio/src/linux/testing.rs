@@ -12,7 +12,7 @@ use seedbed_sim::{Context, NodeId};
 use super::hangs;
 use super::native::Mode;
 use super::node::current_run;
-use super::process::Process;
+use super::process::{Process, Run};
 use super::thread::{STACK_BYTES, Thread, Wait};
 use crate::Program;
 use crate::testing::protocol::FINISHES;
@@ -74,24 +74,33 @@ pub(super) fn begin_step<P: Program>(
     is_stopping: bool,
 ) {
     let mut state = process.run.test.borrow_mut();
-    state.now = RunView::of(ctx).simulated_time();
-    for host in &RunView::of(ctx).hosts_gone_down()[state.downs_seen..] {
-        state.on_down(*host);
-        state.downs_seen += 1;
-    }
-    let host = state.host(process.host);
-    let is_boot = std::mem::replace(&mut host.boots, process.incarnation) != process.incarnation;
-    host.boot.get_or_insert_with(Boot::default).is_stopping = is_stopping;
-    state.has_changed |= is_boot || is_stopping;
-    if is_boot && process.host == BODY_HOST {
-        Runtime::of(ctx).watch_hosts();
-    }
+    catch_up(&mut state, ctx, is_stopping);
     process.wake_all(Wait::NextStep);
     if state.waiters.iter().any(|waiter| waiter.is_due && waiter.host == process.host) {
         process.wake_all(Wait::DueWaiter);
     }
     drop(state);
     after_turn(process, ctx);
+}
+
+/// Applies the time, the crashes of all hosts, and the boot of this one.
+pub(super) fn catch_up<P: Program>(
+    state: &mut TestState,
+    ctx: &mut Context<'_, P>,
+    is_stopping: bool,
+) {
+    state.now = RunView::of(ctx).simulated_time();
+    for host in &RunView::of(ctx).hosts_gone_down()[state.downs_seen..] {
+        state.on_down(*host);
+        state.downs_seen += 1;
+    }
+    let host = state.host(ctx.me());
+    let is_boot = std::mem::replace(&mut host.boots, ctx.incarnation()) != ctx.incarnation();
+    host.boot.get_or_insert_with(Boot::default).is_stopping = is_stopping;
+    state.has_changed |= is_boot || is_stopping;
+    if is_boot && ctx.me() == BODY_HOST {
+        Runtime::of(ctx).watch_hosts();
+    }
 }
 
 #[inline]
@@ -106,30 +115,41 @@ pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>
 
 #[inline(never)]
 fn apply_changes<P: Program>(process: &Process, state: &mut TestState, ctx: &mut Context<'_, P>) {
+    apply_effects(process.run, state, ctx);
+    for host in state.mark_due_waiters() {
+        if host == process.host {
+            process.wake_all(Wait::DueWaiter);
+        } else {
+            Runtime::of(ctx).wake(host, state.host(host).boots);
+        }
+    }
+}
+
+pub(super) fn apply_effects<P: Program>(
+    run: &Run,
+    state: &mut TestState,
+    ctx: &mut Context<'_, P>,
+) {
+    let (me, incarnation) = (ctx.me(), ctx.incarnation());
     for effect in Vec::from_iter(state.effects.drain(..)) {
         match effect {
             TestEffect::Command(command) => Runtime::of(ctx).command(Rc::new(command)),
-            TestEffect::NextStep => Runtime::of(ctx).wake(process.host, process.incarnation),
+            TestEffect::NextStep => Runtime::of(ctx).wake(me, incarnation),
             // The copies free the hosted memory now, as in a run without a trace.
             TestEffect::Note(text) => ctx.note(|| text.clone()),
             TestEffect::Violation { property, message } => {
+                run.excuse(ctx, &message);
                 Runtime::of(ctx).violate(property, message.clone())
             }
             TestEffect::Hang { summary, help } => {
-                let places = hangs::describe(process.run, state);
+                run.excuse(ctx, &summary);
+                let places = hangs::describe(run, state);
                 Runtime::of(ctx).violate(FINISHES, format!("{summary}{places}{help}"));
             }
             TestEffect::Assertion(assertion) => {
                 Runtime::of(ctx).report_assertion(assertion.clone())
             }
             TestEffect::GiveUp(obstacle) => Runtime::of(ctx).give_up(obstacle),
-        }
-    }
-    for host in state.mark_due_waiters() {
-        if host == process.host {
-            process.wake_all(Wait::DueWaiter);
-        } else {
-            Runtime::of(ctx).wake(host, state.host(host).boots);
         }
     }
 }

@@ -4,9 +4,8 @@ use std::cell::{Cell, RefCell};
 
 use seedbed_linux::exits::ExitReason;
 use seedbed_linux::scheduling::ThreadSettings;
-use seedbed_linux::stalls::{StallPoint, ThreadStall};
+use seedbed_linux::stalls::StallPoint;
 use seedbed_linux::time::Deadline;
-use syscalls::Sysno;
 
 use super::calls::signals;
 use super::ending::Ending;
@@ -14,7 +13,7 @@ use super::native::Mode;
 use super::native::fiber::{self, Fiber};
 use super::native::overrides::destroy_keys;
 use super::process::Process;
-use super::{hangs, logs, panics};
+use super::{hangs, logs, panics, switching};
 
 /// The stack of a main thread on Linux, and of a thread that asks for no size.
 pub(super) const STACK_BYTES: usize = 8 << 20;
@@ -37,6 +36,8 @@ pub(super) enum Wait {
     Time,
     /// The end of a stall.
     Stall,
+    /// Enough progress of other threads, or a wait of all of them.
+    Preemption,
     /// A signal, even one that the thread blocks.
     Signal,
     /// A change of any descriptor.
@@ -55,6 +56,17 @@ pub(super) enum Wait {
     DueWaiter,
 }
 
+/// Hosted code that runs at the end of a thread or a process.
+pub(super) type Finalizers = RefCell<Vec<Box<dyn FnOnce()>>>;
+
+/// Each of them may add further ones.
+fn run_in_reverse(finalizers: &Finalizers) {
+    let next = || finalizers.borrow_mut().pop();
+    while let Some(finalizer) = next() {
+        Mode::Hosted.during(finalizer);
+    }
+}
+
 /// Threads are never freed, because a crash leaves their stacks in place.
 pub(super) struct Thread {
     pub(super) process: &'static Process,
@@ -70,6 +82,12 @@ pub(super) struct Thread {
     /// The value of `pthread_self`.
     pub(super) handle: Cell<usize>,
     pub(super) clock_reads: Cell<u32>,
+    /// The switch points since its last wait for an event.
+    pub(super) points_in_a_row: Cell<u32>,
+    /// An estimate of the locks that it has taken since that wait, and still holds.
+    pub(super) held_locks: Cell<u32>,
+    /// Whether it holds the lock of the dynamic linker, which all hosts share.
+    pub(super) is_loading_library: Cell<bool>,
     pub(super) blocked_signals: Cell<u64>,
     /// Whether the thread belongs to this runtime, and not to the program.
     pub(super) is_helper: Cell<bool>,
@@ -77,7 +95,7 @@ pub(super) struct Thread {
     pub(super) may_unwind: Cell<bool>,
     /// Whether it is resumed only to capture its stack.
     is_asked_for_place: Cell<bool>,
-    destructors: RefCell<Vec<Box<dyn FnOnce()>>>,
+    destructors: Finalizers,
 }
 
 thread_local! {
@@ -102,6 +120,9 @@ impl Thread {
             fiber: Cell::new(None),
             handle: Cell::new(0),
             clock_reads: Cell::new(0),
+            points_in_a_row: Cell::new(0),
+            held_locks: Cell::new(0),
+            is_loading_library: Cell::new(false),
             blocked_signals: Cell::new(
                 Thread::current().map_or(0, |creator| creator.blocked_signals.get()),
             ),
@@ -123,10 +144,7 @@ impl Thread {
             logs::subscribe();
             if self.number == 0 { panics::guard_main(self, body) } else { body() }
         });
-        let next_destructor = || self.destructors.borrow_mut().pop();
-        while let Some(destructor) = next_destructor() {
-            Mode::Hosted.during(destructor);
-        }
+        run_in_reverse(&self.destructors);
         destroy_keys();
         self.process.results.borrow_mut().insert(self.handle.get(), result);
         CURRENT.set(None);
@@ -179,24 +197,9 @@ impl Thread {
         }
         // A single thread has no races.
         if self.process.thread_count() > 1 {
-            self.maybe_stall_or_yield(call, point);
+            switching::on_system_call(self, call, point);
         }
         signals::deliver(self);
-    }
-
-    #[inline(never)]
-    fn maybe_stall_or_yield(&self, call: i64, point: StallPoint) {
-        let process = self.process;
-        if let Some(length_ns) = process.generate_stall() {
-            let call = Sysno::new(call as usize).map_or("?", |call| call.name()).to_owned();
-            let stall = ThreadStall { thread: self.id() as u32, call, point, length_ns };
-            process.new_stall.set(Some(Box::new(stall)));
-            process.stalled_threads.set(process.stalled_threads.get() + 1);
-            self.wait_for(Wait::Stall, Some(process.now() + length_ns));
-            process.stalled_threads.set(process.stalled_threads.get() - 1);
-        } else if process.generate_preemption() {
-            self.let_others_run();
-        }
     }
 
     /// Like [`Thread::wait_until`], with a reading of the monotonic clock.
@@ -211,6 +214,11 @@ impl Thread {
         // A handler may cause the event, so the caller must look again.
         if matches!(event, Wait::Io | Wait::Join) && signals::deliver(self) {
             return;
+        }
+        // An idle worker of tokio waits in one of these ways.
+        if matches!(event, Wait::Io | Wait::Futex) {
+            self.points_in_a_row.set(0);
+            self.held_locks.set(0);
         }
         self.wait.set(event);
         self.deadline.set(deadline);
@@ -294,6 +302,12 @@ impl Thread {
     /// Registers the destructor of a thread-local.
     pub(super) fn at_end(&self, destructor: Box<dyn FnOnce()>) {
         self.destructors.borrow_mut().push(destructor);
+    }
+
+    /// Does what the C library's `exit` does before the process ends.
+    pub(super) fn run_exit_handlers(&self) {
+        run_in_reverse(&self.destructors);
+        run_in_reverse(&self.process.exit_handlers);
     }
 
     /// Ends the process with this code.

@@ -110,6 +110,11 @@ fn summarise(state: &mut TestState, limit: Nanos) -> String {
         _ => "has not returned",
     };
     let mut text = format!("{BODY_HOST} {problem} after {limit} of simulated time");
+    for host in &state.hosts {
+        if let Some(problem) = &host.startup_problem {
+            text += &format!("\n  {} is not ready: {problem}", host.name);
+        }
+    }
     let required = state.clients.values().filter(|client| !client.is_detached);
     for client in required.take(LISTED_CLIENTS_MAX) {
         let host = &state.hosts[client.host.index()];

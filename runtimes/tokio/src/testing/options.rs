@@ -92,8 +92,8 @@ impl TestOptions {
         self.with_disks("file_system", json!(rules))
     }
 
-    /// The longest stall of a thread. The seed stalls threads at system calls, to reveal races. The
-    /// default is `"10ms"`. A test that asserts exact times needs `"0s"`.
+    /// The longest stall of a thread. The seed stalls threads to reveal races. The default is
+    /// `"10ms"`. A test that asserts exact times needs `"0s"`; a reading then moves no clock.
     #[track_caller]
     pub fn stall_max(mut self, time: &str) -> TestOptions {
         self.scenario["params"]["stall_max"] = json!(parse_time(time));
@@ -101,7 +101,7 @@ impl TestOptions {
     }
 
     /// The runtime of each host. The default, `"current_thread"`, has a `LocalSet` for
-    /// `spawn_local`. `"multi_thread"` allows `block_in_place` instead.
+    /// `spawn_local`. `"multi_thread"` allows `block_in_place` instead, and finds races.
     #[track_caller]
     pub fn flavor(self, flavor: &str) -> TestOptions {
         let has_workers = !self.scenario["params"]["worker_threads"].is_null();

@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::fmt::Debug;
 use std::future::poll_fn;
+use std::ops::Range;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -15,19 +16,21 @@ use seedbed_common::{
     default_contract,
 };
 use seedbed_format::RunnerCommand;
+use seedbed_linux::exits::CHILD_INVARIANT;
 use seedbed_sim::{Invariant, Milestone, NodeId, Watch, invariant};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
+use tokio::time::timeout;
 
 use super::calls::{self, with_state};
 use super::hang;
-use super::sim::{Sim, Transition, all_hosts, is_up};
+use super::sim::{STARTUP_MAX, Sim, Transition, all_hosts, is_up};
 use super::state::{
     Awaited, BODY_HOST, BODY_HOST_NAME, Body, LocalFuture, NamedHost, ProgramPhase, TestEffect,
-    TestState,
+    TestPackage, TestState,
 };
-use crate::platform::testing as runtime;
+use crate::platform::{counters, node, testing as runtime};
 use crate::{Host, Program, Result};
 
 pub(super) const TEST_DONE: &str = "test-done";
@@ -47,6 +50,8 @@ pub(super) struct TestParams {
     worker_threads: Option<usize>,
     /// See [`seedbed_interface::KEPT_FAULTS_PARAM`].
     kept_faults: Option<Vec<u32>>,
+    /// See [`seedbed_interface::KEPT_SWITCHES_PARAM`].
+    kept_switches: Option<Vec<Range<u32>>>,
 }
 
 crate::hosted!(TestProgram, params = TestParams);
@@ -81,6 +86,7 @@ fn invariants() -> Vec<Box<dyn Invariant<TestProgram>>> {
         (RETURNS_OK, "the body, and each client that it does not await, returns no error"),
         (FINISHES, "the body and its clients return within the limit"),
         (LINEARIZABLE, "each recorded history is linearizable"),
+        CHILD_INVARIANT,
     ];
     let declare =
         |(name, about)| invariant::<TestProgram>(name, about, Watch::empty(), |_, _| Ok(()));
@@ -104,6 +110,11 @@ impl Program for TestProgram {
     }
 
     fn runtime(params: &TestParams) -> Builder {
+        // This is the first code of each boot. tokio reads the clock, and starts threads, next.
+        with_state(|state| state.kept_switches.clone_from(&params.kept_switches));
+        if params.stall_max == Some(Nanos::ZERO) {
+            node::use_exact_clocks();
+        }
         let Some(count) = params.worker_threads else { return Builder::new_current_thread() };
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(count);
@@ -113,9 +124,9 @@ impl Program for TestProgram {
 
 /// Runs in the fresh process of a run, before the first boot. Returns the registry's entry.
 #[doc(hidden)]
-pub fn install_body(body: Body) -> Box<dyn Any> {
+pub fn install_body(package: TestPackage, body: Body) -> Box<dyn Any> {
     let hosts = vec![NamedHost { name: BODY_HOST_NAME.to_owned(), ..NamedHost::default() }];
-    runtime::install(TestState { body: Some(body), hosts, ..TestState::default() });
+    runtime::install(TestState { package, body: Some(body), hosts, ..TestState::default() });
     seedbed_common::entry::<TestProgram>().constructor()()
 }
 
@@ -154,6 +165,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
         state.body.expect("the test has installed its body")
     });
 
+    counters::watch();
     if let Err(error) = body(Sim::current()).await {
         report_error(&error);
     }
@@ -162,11 +174,14 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     // A program that fails at once must not escape, even if the test has never awaited it.
     let mut running = all_hosts();
     running.retain(|host| is_up(*host));
-    Transition::to_ready(&running).await;
+    let _ = timeout(STARTUP_MAX, Transition::to_ready(&running)).await;
     // Those programs may have started further clients.
     Sim::current().run().await;
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {
         check();
+    }
+    if let Some(obstacle) = counters::verdict() {
+        calls::end_run(TestEffect::GiveUp(obstacle));
     }
     if !hang::is_stuck() {
         host.reached(TEST_DONE);

@@ -1,5 +1,6 @@
 //! [`Sim`], the handle with which a test starts hosts and clients.
 
+use std::any::Any;
 use std::net::IpAddr;
 use std::panic::Location;
 use std::pin::Pin;
@@ -9,17 +10,22 @@ use std::time::Duration;
 
 use seedbed_format::RunnerCommand;
 use seedbed_format::names::suggest;
+use seedbed_linux::external::{ExternalProgram, ProgramTimers};
 use seedbed_sim::NodeId;
 use tokio::time::Sleep;
 
 use super::calls::{self, with_state};
 use super::client::{Client, inspect_any, inspect_result};
-use super::state::{Awaited, BODY_HOST_NAME, NamedHost, ProgramPhase, TestEffect};
+use super::protocol::TestProgram;
+use super::state::{
+    Awaited, BODY_HOST, BODY_HOST_NAME, Launcher, NamedHost, ProgramPhase, TestEffect,
+};
 use crate::platform::node::address_of;
+use crate::plumbing::HostTimer;
 use crate::{Result, platform};
 
 /// A program that keeps its disk busy never looks ready, so a [`Transition`] waits only this long.
-const STARTUP_MAX: Duration = Duration::from_secs(1);
+pub(super) const STARTUP_MAX: Duration = Duration::from_secs(1);
 
 /// The simulation of a `#[seedbed::test]`. Any host may use a copy.
 ///
@@ -78,6 +84,29 @@ impl Sim {
                 Box::pin(program())
             }));
         });
+        Transition::to_ready(&[host])
+    }
+
+    /// Adds a host that runs a real program, such as a database. Each boot starts it again.
+    ///
+    /// Await the result to wait until the program is ready. A job, such as a migration, is ready
+    /// when it exits with 0. Any other exit fails the run, and so does a missing program.
+    ///
+    /// The module `seedbed::programs` describes programs. It needs the feature `programs`.
+    #[track_caller]
+    pub fn program(
+        self,
+        name: impl AsRef<str>,
+        program: impl ExternalProgram + 'static,
+    ) -> Transition {
+        let name = name.as_ref();
+        let is_new = with_state(|state| state.find(name)).is_none();
+        assert!(is_new, "the host `{name}` exists: a real program needs a host of its own");
+        let timers = ProgramTimers { wake_up: HostTimer::WakeUp, health: HostTimer::HealthCheck };
+        let launcher: Launcher<TestProgram> =
+            Box::new(move |ctx, sockets| program.start(ctx, sockets, timers));
+        let host = add_host(name, Some(Rc::new(launcher)));
+        calls::emit(TestEffect::Command(RunnerCommand::AddServer(host)));
         Transition::to_ready(&[host])
     }
 
@@ -144,7 +173,7 @@ impl Sim {
         with_state(|state| {
             let has_client = state.clients.values().any(|client| client.host == id);
             let host = state.host(id);
-            let is_serving = host.program.is_some() && host.phase() != Some(ProgramPhase::Returned);
+            let is_serving = host.is_server() && host.phase() != Some(ProgramPhase::Returned);
             host.boot.is_some() && (is_serving || has_client)
         })
     }
@@ -201,7 +230,8 @@ impl<H: Hosts + ?Sized> Hosts for &H {
 /// Hosts that are starting or stopping. They do so whether or not the test awaits this value.
 ///
 /// A start is complete when the program first waits for input or a timer, but after a second at
-/// the latest. A stop is complete when the host is down.
+/// the latest. A [real program](Sim::program) has no such limit.
+/// A stop is complete when the host is down.
 #[derive(Debug)]
 pub struct Transition {
     remaining: Vec<Awaited>,
@@ -226,8 +256,11 @@ impl Future for Transition {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         self.remaining.retain(|awaited| calls::poll(*awaited, cx).is_pending());
+        let is_real_start =
+            |awaited: &Awaited| matches!(awaited, Awaited::Ready(host) if runs_real_program(*host));
         match self.remaining.first() {
             None => Poll::Ready(()),
+            _ if self.remaining.iter().any(is_real_start) => Poll::Pending,
             Some(Awaited::Ready(_)) => {
                 let start_timer = || Box::pin(tokio::time::sleep(STARTUP_MAX));
                 self.deadline.get_or_insert_with(start_timer).as_mut().poll(cx)
@@ -235,6 +268,10 @@ impl Future for Transition {
             Some(_) => Poll::Pending,
         }
     }
+}
+
+fn runs_real_program(host: NodeId) -> bool {
+    with_state(|state| state.host(host).launcher.is_some())
 }
 
 pub(super) fn all_hosts() -> Vec<NodeId> {
@@ -284,19 +321,20 @@ fn add_server(name: &str) -> NodeId {
 /// Finds or adds a host, and keeps it from starting new work until the caller yields.
 #[track_caller]
 fn prepare_for_work(name: &str) -> NodeId {
-    let is_reserved = [BODY_HOST_NAME, "localhost"].contains(&&*name.to_ascii_lowercase());
-    assert!(!is_reserved, "the host name `{name}` is reserved: choose another");
     let host = match with_state(|state| state.find(name)) {
-        Some(host) => host,
-        None => add_host(name),
+        Some(host) if host != BODY_HOST => host,
+        _ => add_host(name, None),
     };
+    assert!(!runs_real_program(host), "the host `{name}` runs a real program: use another name");
     let adder = calls::me();
     with_state(|state| state.host(host).held_by = Some(adder));
     host
 }
 
 #[track_caller]
-fn add_host(name: &str) -> NodeId {
+fn add_host(name: &str, launcher: Option<Rc<dyn Any>>) -> NodeId {
+    let is_reserved = [BODY_HOST_NAME, "localhost"].contains(&&*name.to_ascii_lowercase());
+    assert!(!is_reserved, "the host name `{name}` is reserved: choose another");
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     assert!(
         name.chars().all(is_allowed) && name.contains(char::is_alphabetic),
@@ -309,7 +347,9 @@ fn add_host(name: &str) -> NodeId {
         2 * max
     );
     let (host, name) = (NodeId::host(index as u32), name.to_owned());
-    with_state(|state| state.hosts.push(NamedHost { name: name.clone(), ..NamedHost::default() }));
+    with_state(|state| {
+        state.hosts.push(NamedHost { name: name.clone(), launcher, ..NamedHost::default() })
+    });
     calls::boot_with(&[host], || calls::execute(RunnerCommand::AddHost { host, name }));
     host
 }

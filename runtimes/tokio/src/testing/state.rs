@@ -3,7 +3,9 @@
 //! Hosted code and the simulator both use it. Neither runs code of the test while it borrows the
 //! state, not even a destructor or a waker, because such code may switch threads.
 
+use std::any::Any;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::panic::Location;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -11,8 +13,10 @@ use std::task::Waker;
 use std::time::Duration;
 
 use seedbed_format::RunnerCommand;
-use seedbed_sim::NodeId;
+use seedbed_linux::external::RunningProgram;
+use seedbed_linux::netstack::Sockets;
 use seedbed_sim::runtime::{Assertion, Obstacle};
+use seedbed_sim::{Context, NodeId};
 
 use super::fault::InjectedFault;
 use super::hang::HangWatch;
@@ -29,8 +33,30 @@ pub(crate) type Body = fn(Sim) -> LocalFuture<std::result::Result<(), String>>;
 /// A line of the test.
 pub(crate) type Caller = &'static Location<'static>;
 
+/// Starts a real program at a boot.
+pub(crate) type Launcher<P> =
+    Box<dyn Fn(&mut Context<'_, P>, &Sockets) -> Box<dyn RunningProgram<P>>>;
+
+/// The package of a test, as cargo has described it to the compiler.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TestPackage {
+    pub name: Option<&'static str>,
+    pub folder: Option<&'static str>,
+    pub test_module: &'static str,
+}
+
+impl TestPackage {
+    /// Whether this is the package's library, or the crate of the test.
+    pub(crate) fn has_crate(&self, name: &str) -> bool {
+        self.test_module.split(':').next() == Some(name)
+            || self.name.is_some_and(|own| own.replace('-', "_") == name)
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct TestState {
+    pub(crate) package: TestPackage,
     /// `None` in a run of any other program.
     pub(crate) body: Option<Body>,
     /// Indexed like the kernel's hosts. It has only the hosts that the test has named.
@@ -38,6 +64,8 @@ pub(crate) struct TestState {
     pub(super) hosts_max: usize,
     /// The numbers of the random faults that shrinking has left. `None` means all.
     pub(super) kept_faults: Option<Vec<u32>>,
+    /// The same for the groups of thread switches.
+    pub(crate) kept_switches: Option<Vec<Range<u32>>>,
     /// The clients that have not ended, by number.
     pub(super) clients: BTreeMap<u64, RunningClient>,
     pub(super) clients_started: u64,
@@ -66,6 +94,10 @@ pub(crate) struct NamedHost {
     pub(crate) name: String,
     /// The closure of [`Sim::host`].
     pub(crate) program: Option<Rc<dyn Fn() -> LocalFuture<Result>>>,
+    /// The [`Launcher`] of [`Sim::program`]. Such a host has no closure and no clients.
+    pub(crate) launcher: Option<Rc<dyn Any>>,
+    /// The reason why that program is not ready.
+    pub(crate) startup_problem: Option<String>,
     pub(crate) boots: u32,
     /// `None` while the host is down.
     pub(crate) boot: Option<Boot>,
@@ -147,6 +179,10 @@ pub(crate) struct Waiter {
 }
 
 impl NamedHost {
+    pub(super) fn is_server(&self) -> bool {
+        self.program.is_some() || self.launcher.is_some()
+    }
+
     pub(super) fn has_program_to_start(&self) -> bool {
         self.program.is_some() && self.phase() == Some(ProgramPhase::NotStarted)
     }
@@ -190,7 +226,7 @@ impl TestState {
             }
             Awaited::Ready(host) => {
                 let host = &self.hosts[host.index()];
-                host.program.is_none() || host.phase() >= Some(ProgramPhase::Ready)
+                !host.is_server() || host.phase() >= Some(ProgramPhase::Ready)
             }
             Awaited::Down { host, boot } => {
                 let host = &self.hosts[host.index()];

@@ -8,9 +8,13 @@ mod hosts;
 #[cfg(has_runtime)]
 mod inspection;
 #[cfg(has_runtime)]
+mod machine;
+#[cfg(has_runtime)]
 mod messages;
 mod network;
 mod processes;
+#[cfg(all(has_runtime, target_arch = "x86_64"))]
+mod programs;
 mod socket_faults;
 mod support;
 mod verdicts;

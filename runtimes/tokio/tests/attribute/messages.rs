@@ -134,7 +134,8 @@ fn a_campaign_records_a_failure_that_only_its_test_tries_again() {
     const OWN: &str = "a_campaign_records";
     // The second process runs the expansion of a failing test without `should_panic`.
     if std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {
-        let body = || install_body(|_| Box::pin(async { Err("unfixed".into()) }));
+        let body =
+            || install_body(Default::default(), |_| Box::pin(async { Err("unfixed".into()) }));
         return seedbed::run_test(TestOptions::new("messages::open_bug").define(body), false);
     }
     let test = |setting: &str, name: &str| {

@@ -219,7 +219,7 @@ async fn real_address(_: Host<Probe>) -> Result<String> {
 }
 
 async fn real_name(_: Host<Probe>) -> Result<String> {
-    Ok(format!("{:?}", tokio::net::TcpStream::connect("example.com:80").await))
+    Ok(format!("{:?}", tokio::net::TcpStream::connect("example.com:80").await.unwrap()))
 }
 
 async fn system_file(_: Host<Probe>) -> Result<String> {

@@ -22,6 +22,8 @@ const LINES_PER_HOST: usize = 8;
 const LOG_LINES_MAX: usize = 40;
 /// A message lists this many of the latest faults.
 const FAULTS_MAX: usize = 12;
+/// A longer list of thread switches would explain nothing.
+const SWITCHES_PER_HOST: usize = 20;
 /// A longer step loses its middle.
 const STEP_CHARS_MAX: usize = 160;
 
@@ -32,6 +34,7 @@ pub(super) struct FailureText {
     pub(super) how: String,
     pub(super) steps: String,
     pub(super) faults: String,
+    pub(super) switches: String,
     pub(super) log: String,
     /// The fields `replay`, `inspect`, `page` and `help`.
     pub(super) next_steps: String,
@@ -59,6 +62,7 @@ impl FailureText {
             push_field(&mut text.how, "how", &run.explanation.how);
             text.steps = steps(&run);
             text.faults = latest_faults(&run.graph);
+            text.switches = remaining_switches(&run.graph);
             text.log = last_log_lines(&run.graph);
             let page = write_page_or_trace(library, path, TraceFile { replay, inspect, run });
             push_field(&mut text.next_steps, "page", &page.unwrap_or_else(|error| error.to_text()));
@@ -133,6 +137,23 @@ fn latest_faults(graph: &EventGraph) -> String {
     let latest = graph.faults[omitted..].iter();
     let lines = latest.map(|fault| describe_fault(fault, graph.end_ns));
     section(if omitted == 0 { "faults" } else { "last faults" }, &lines.collect::<Vec<_>>())
+}
+
+/// The switches that shrinking has left. It cannot remove those within a real program.
+fn remaining_switches(graph: &EventGraph) -> String {
+    let mut all = Vec::new();
+    for lane in &graph.lanes {
+        let mut lines = Vec::new();
+        for event in lane.events.iter().map(|index| &graph.events[*index]) {
+            let start = format!("{} {}", seconds(event.time_ns), lane.name);
+            lines.extend(event.stalls.iter().map(|text| format!("{start} {text}")));
+        }
+        if lines.len() > SWITCHES_PER_HOST {
+            lines = vec![format!("{} has {}; the page shows them", lane.name, lines.len())];
+        }
+        all.extend(lines);
+    }
+    section("thread switches", &all)
 }
 
 fn describe_fault(fault: &FaultSpan, end_ns: u64) -> String {

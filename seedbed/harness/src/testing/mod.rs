@@ -6,6 +6,7 @@ mod inspect;
 mod message;
 mod replay;
 mod simulation;
+mod switches;
 
 use std::collections::BTreeSet;
 use std::env;

@@ -1,8 +1,9 @@
 //! Runs a `#[seedbed::test]`: seeds until one fails, then shrinking, and then the message.
 
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Once;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, Once, PoisonError};
 use std::time::Duration;
 use std::{env, thread};
 
@@ -12,14 +13,15 @@ use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::shrink::{ShrinkOptions, shrink};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
 use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
-use seedbed_scenarios::run::{RunOptions, Verdict};
+use seedbed_scenarios::run::{RunOptions, Verdict, Warning};
 use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, trace_failure};
 use seedbed_scenarios::util::text::{count_of, seconds};
 
 use super::campaign::TestCampaign;
 use super::inspect::look_inside;
 use super::message::{FailureText, test_name};
-use super::replay::{print_note, replay_if_asked};
+use super::replay::{print_note, print_uncaptured, replay_if_asked};
+use super::switches::shrink_switches;
 use super::{
     LibraryBuild, ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result,
     sweep,
@@ -121,6 +123,7 @@ fn run_seeds(
     }
     // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.
     let outcome = sweep(testbed, plan, &Build::default(), failure_folder(), Some(1))?;
+    warn_of_gaps(&outcome);
     let broken = describe_mismatches(plan, &outcome.broken);
     for written in &outcome.written {
         written.path.remove()?;
@@ -139,6 +142,17 @@ fn run_seeds(
             problems
         }
     })
+}
+
+/// Most gaps concern the whole executable, so each appears only once.
+fn warn_of_gaps(outcome: &SweepOutcome) {
+    static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let Some(gaps) = outcome.tallies[0].warnings.get(&Warning::SimulationGap) else { return };
+    for gap in gaps.message.lines() {
+        if SHOWN.lock().unwrap_or_else(PoisonError::into_inner).insert(gap.to_owned()) {
+            print_uncaptured(&format!("warning: {}: {gap}\n", test_name()));
+        }
+    }
 }
 
 /// The test harness shows this only with `--nocapture` or `--show-output`.
@@ -179,6 +193,9 @@ fn shrink_and_describe(
         let (after, runs) = (shrunk.after.random_faults(), count_of(shrunk.runs, "run"));
         summary = format!("from {before} to {after}, in {runs}");
     }
+    if let Some(smaller) = shrink_switches(testbed, &report.failure) {
+        (_, report) = trace_failure(testbed, &smaller, seed, &build);
+    }
     let path = save_failure(&failure_folder(), &unit.file_stem, &report.failure)?;
     Ok(describe(testbed, library, &path, &report, &summary))
 }
@@ -190,10 +207,10 @@ fn describe(
     report: &FailureReport,
     shrinking: &str,
 ) -> String {
-    let FailureText { steps, faults, log, next_steps, .. } =
+    let FailureText { steps, faults, switches, log, next_steps, .. } =
         FailureText::new(testbed, library, path, report);
     let Failure { message, seed, virtual_time_ns, .. } = &report.failure;
-    let mut text = format!("{message}\n\n{steps}{log}{faults}");
+    let mut text = format!("{message}\n\n{steps}{log}{faults}{switches}");
     push_field(&mut text, "seed", &format!("{seed}, which fails at {}", seconds(*virtual_time_ns)));
     push_field(&mut text, "shrunk", shrinking);
     text + &next_steps

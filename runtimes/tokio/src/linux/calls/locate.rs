@@ -8,7 +8,7 @@
 //! | `/dev/null`, `/dev/zero`, `/dev/random`, `/dev/urandom` | simulated devices |
 //! | `/dev/stdin`, `/dev/stdout`, `/dev/stderr` | no input, and the log |
 //! | `/proc/self/fd/N`, `/dev/fd/N` | the open files |
-//! | the rest of `/proc` | generated texts |
+//! | the rest of `/proc`, and files such as `/etc/hosts` | generated texts |
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -18,7 +18,7 @@ use seedbed_linux::files::{PathArgument, Place, SYMBOLIC_LINKS_MAX, open_termina
 
 use super::io::Object;
 use super::proc_files::{self, ProcFile};
-use super::{CallResult, Errno, not_simulated};
+use super::{CallResult, Errno, fixtures, names, not_simulated};
 use crate::linux::process::Process;
 
 /// Programs read certificates, time zones and settings from these.
@@ -50,7 +50,7 @@ impl From<Target> for Location {
     }
 }
 
-fn as_path(bytes: &[u8]) -> &Path {
+pub(super) fn as_path(bytes: &[u8]) -> &Path {
     Path::new(OsStr::from_bytes(bytes))
 }
 
@@ -100,6 +100,12 @@ fn outside_disk(process: &Process, path: &[u8]) -> Option<CallResult<Location>> 
     if let Ok(name) = path.strip_prefix("/proc") {
         return Some(proc_files::find(process, &name.to_string_lossy()).map(Location::Proc));
     }
+    if let Some(text) = names::resolver_file(process, path.as_os_str().as_bytes()) {
+        return Some(Ok(Location::Proc(ProcFile {
+            path: path.display().to_string(),
+            text: text.into(),
+        })));
+    }
     if let Some(error) = open_terminal(path.as_os_str().as_bytes()) {
         return Some(Err(error.into()));
     }
@@ -120,11 +126,12 @@ fn outside_disk(process: &Process, path: &[u8]) -> Option<CallResult<Location>> 
 }
 
 fn walk(process: &Process, mut folder: u64, path: &[u8], follows: bool) -> CallResult<Location> {
-    let volume = &process.io.borrow().disk.volume;
+    let root = process.io.borrow().disk.volume.root();
+    let mut real = fixtures::start_of(process, path, folder == root);
     let mut rest = path.to_vec();
     let mut links_left = SYMBOLIC_LINKS_MAX;
     loop {
-        if folder == volume.root()
+        if folder == root
             && let Some(location) = outside_disk(process, &rest)
         {
             return location;
@@ -133,14 +140,18 @@ fn walk(process: &Process, mut folder: u64, path: &[u8], follows: bool) -> CallR
         let length = rest[start..].iter().take_while(|byte| **byte != b'/').count();
         let (name, after) = rest[start..].split_at(length);
         let is_last = after.iter().all(|byte| *byte == b'/');
-        let inode = volume.lookup(folder, name)?;
+        let volume = &mut process.io.borrow_mut().disk.volume;
+        let inode = volume
+            .lookup(folder, name)?
+            .or_else(|| fixtures::import(process, volume, folder, real.as_deref(), name));
+        real = real.map(|real| real.join(as_path(name)));
 
         let link = inode.filter(|inode| volume.kind(*inode) == libc::S_IFLNK);
         if let Some(link) = link.filter(|_| follows || !is_last) {
             links_left = links_left.checked_sub(1).ok_or(Errno(libc::ELOOP))?;
             rest = [&volume.attributes(link).target, after].concat();
             if rest.starts_with(b"/") {
-                folder = volume.root();
+                folder = root;
             }
         } else if is_last {
             let (name, has_trailing_slash) = (name.to_vec(), !after.is_empty());

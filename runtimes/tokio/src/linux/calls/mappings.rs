@@ -46,9 +46,6 @@ pub(super) fn map(process: &Process, all: [Word; 6]) -> CallResult {
     }
 
     // A private mapping is a copy: POSIX leaves open whether it shows later writes to the file.
-    if flags & (libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE | libc::MAP_DENYWRITE) != 0 {
-        not_simulated("a library that it loads at run time");
-    }
     let bytes = match file {
         Some(_) => read_at(process, fd, offset, (len as u64).next_multiple_of(page_bytes()))?,
         None => Vec::new(),

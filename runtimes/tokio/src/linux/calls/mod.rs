@@ -9,6 +9,7 @@ mod descriptors;
 mod disk;
 mod exec_flags;
 mod files;
+mod fixtures;
 mod io;
 #[cfg(target_arch = "x86_64")]
 mod legacy;
@@ -120,8 +121,9 @@ pub(super) fn read_plain_clock(thread: &Thread, clock: i32, out: Word) -> bool {
         && !thread.process.io.borrow().socket_table.has_local_output();
     if is_plain {
         thread.count_clock_read();
+        let now = waiting::timespec_of(thread.process.read_clock(libc::CLOCK_MONOTONIC));
         // A bad address must count as a fault within the call.
-        Mode::Simulator.during(|| out.write_optional(waiting::timespec_of(thread.process.now())));
+        Mode::Simulator.during(|| out.write_optional(now));
     }
     is_plain
 }

@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::not_simulated;
+use seedbed_sim::NodeId;
+use seedbed_sim::runtime::net::NAME_SERVER;
+
 use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
 
@@ -27,7 +29,10 @@ pub(crate) fn resolve(thread: &Thread, name: &str) -> Option<Vec<IpAddr>> {
         addresses.clear();
     }
     if addresses.is_empty() && name.contains('.') {
-        not_simulated(&format!("the host name `{name}`"));
+        let gap =
+            format!("the lookup of `{name}` has failed, because no simulated host has that name");
+        process.run.outside_name.replace(Some(name.to_owned()));
+        process.run.gaps.borrow_mut().push(gap);
     }
     Some(addresses.into_iter().map(IpAddr::V4).collect())
 }
@@ -58,4 +63,24 @@ fn wait_for_name_server(thread: &Thread, name: &str) -> bool {
         }
     }
     false
+}
+
+/// The text of a file with names. A resolver that bypasses the C library finds the hosts there.
+pub(super) fn resolver_file(process: &Process, path: &[u8]) -> Option<String> {
+    Some(match path {
+        b"/etc/hostname" => process.host_name() + "\n",
+        b"/etc/resolv.conf" => format!("nameserver {}\n", NAME_SERVER.ip()),
+        b"/etc/hosts" => {
+            let (sockets, mut text) =
+                (&process.io.borrow().sockets, "127.0.0.1 localhost\n".to_owned());
+            for address in (0..process.run.hosts_booted.get())
+                .map(NodeId::host)
+                .map(|host| sockets.address_of(host))
+            {
+                text += &format!("{address} {}\n", sockets.name_of(address).unwrap_or_default());
+            }
+            text
+        }
+        _ => return None,
+    })
 }

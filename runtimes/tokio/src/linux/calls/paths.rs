@@ -63,7 +63,9 @@ fn writable(location: Location) -> Place {
         Location::System(path) => {
             not_simulated(&format!("the system's path `{}` for writing", path.display()))
         }
-        Location::Proc(_) => not_simulated("a change in `/proc`"),
+        Location::Proc(file) => {
+            not_simulated(&format!("the system's path `{}` for writing", file.path))
+        }
         Location::Device(_) => not_simulated("a change in `/dev`"),
     }
 }
@@ -206,7 +208,7 @@ fn name_of_descriptor(process: &Process, fd: i32) -> CallResult<Vec<u8>> {
 pub(super) fn path_of(process: &Process, target: Target) -> Option<Vec<u8>> {
     let mut path = match target {
         Target::Disk(inode) => process.io.borrow().disk.volume.path_of(inode)?,
-        Target::Proc(file) => format!("/proc/{}", file.name).into(),
+        Target::Proc(file) => file.path.into(),
         Target::System(path) => path.into_os_string().into_vec(),
     };
     if path.len() > 1 && path.ends_with(b"/") {

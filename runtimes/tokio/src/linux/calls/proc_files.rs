@@ -15,8 +15,7 @@ pub(super) const EXECUTABLE: &str = "/seedbed/program";
 /// A file with the text that it had when its path was resolved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ProcFile {
-    /// The path below `/proc`.
-    pub(super) name: String,
+    pub(super) path: String,
     pub(super) text: Rc<str>,
 }
 
@@ -51,7 +50,7 @@ pub(super) fn find(process: &Process, name: &str) -> CallResult<ProcFile> {
         process.refusals.borrow_mut().push(listed);
         return Err(Errno(libc::ENOENT));
     };
-    Ok(ProcFile { name: name.to_owned(), text: text.into() })
+    Ok(ProcFile { path: format!("/proc/{name}"), text: text.into() })
 }
 
 /// The target of a link that does not lead to the disk.

@@ -10,7 +10,7 @@ use seedbed_sim::rng::hash_name;
 
 use super::io::Object;
 use super::locate::{Location, Target, locate};
-use super::{CallResult, Errno, paths};
+use super::{CallResult, Errno, fixtures, paths};
 use crate::linux::native::memory::{Plain, Word};
 use crate::linux::process::Process;
 
@@ -41,7 +41,7 @@ fn status_of_location(process: &Process, location: Location) -> CallResult<FileS
         }
         Location::System(path) => system_status(&path),
         Location::Proc(file) => Ok(FileStatus {
-            inode: hash_name(&file.name),
+            inode: hash_name(&file.path),
             mode: libc::S_IFREG | 0o444,
             ..special(0)
         }),
@@ -153,7 +153,10 @@ pub(super) fn list(process: &Process, fd: i32, mut out: Word, room: usize) -> Ca
     file.description.require_open()?;
     let salt = *io.disk.listing_salt.get_or_insert_with(|| process.random_below(u64::MAX));
     let listing = Listing::read(file.description.position, room, salt, || match &file.target {
-        Target::Disk(inode) => io.disk.volume.list(*inode),
+        Target::Disk(inode) => {
+            fixtures::import_all(process, &mut io.disk.volume, *inode);
+            io.disk.volume.list(*inode)
+        }
         Target::Proc(_) => Err(Errno(libc::ENOTDIR).into()),
         Target::System(path) => Ok(system_names(path)?),
     })?;

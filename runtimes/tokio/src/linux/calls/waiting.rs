@@ -3,7 +3,7 @@
 use libc::{CLOCK_REALTIME, timespec};
 use seedbed_linux::futex::{ALL_BITS, FutexCall};
 use seedbed_linux::machine::{ClockKind, SECOND_NS};
-use seedbed_linux::time::{Clocks, Deadline, Fraction, Timeout, is_cpu_clock, split_time};
+use seedbed_linux::time::{Deadline, Fraction, Timeout, is_cpu_clock, split_time};
 
 use super::{CallResult, Errno, fail_call, not_simulated, sharing, signals};
 use crate::linux::ending::Ending;
@@ -77,7 +77,7 @@ pub(super) fn timespec_of(time_ns: u64) -> timespec {
 #[inline]
 fn read_clock(thread: &Thread, clock: i32) -> timespec {
     thread.count_clock_read();
-    timespec_of(thread.process.time_on(clock))
+    timespec_of(thread.process.read_clock(clock))
 }
 
 fn sleep(thread: &Thread, clock: i32, flags: i32, time: Word, left: Word) -> CallResult {

@@ -99,6 +99,21 @@ struct ChangedBlock<const BYTES: usize> {
 struct ChangedBlocks<const BYTES: usize>(Vec<ChangedBlock<BYTES>>);
 
 impl<const BYTES: usize> ChangedBlocks<BYTES> {
+    fn has_changed(&self, address: usize) -> bool {
+        self.0.iter().any(|block| {
+            let offset = address.wrapping_sub(block.address as usize);
+            // SAFETY: Both bytes exist. Unlike Rust, `memcmp` may read the padding of a value.
+            offset < BYTES
+                && unsafe {
+                    libc::memcmp(
+                        block.own[offset].as_ptr() as _,
+                        block.initial[offset].as_ptr() as _,
+                        1,
+                    )
+                } != 0
+        })
+    }
+
     /// Saves the bytes in memory, and restores the initial ones.
     ///
     /// # Safety
@@ -160,6 +175,11 @@ impl Changes {
             blocks: ChangedBlocks(Vec::with_capacity(blocks)),
             bytes: ChangedBlocks(Vec::with_capacity(bytes)),
         }
+    }
+
+    /// Whether this byte of a copy that is not in place differs from its initial value.
+    pub(super) fn has_changed(&self, address: usize) -> bool {
+        self.blocks.has_changed(address) || self.bytes.has_changed(address)
     }
 
     /// Saves this copy. The memory then equals the baselines.

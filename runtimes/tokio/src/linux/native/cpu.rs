@@ -81,6 +81,9 @@ mod registers {
         context.uc_mcontext.gregs[REG_RAX as usize] = result as i64;
     }
 
+    /// The processor notices changes to code by itself.
+    pub(crate) fn flush_code(_: usize) {}
+
     pub(crate) const JUMP_BYTES: usize = 5;
 
     /// Does nothing if the target is out of reach.
@@ -164,16 +167,27 @@ mod registers {
     /// # Safety
     /// `from` must be writable code that no thread is executing.
     pub(crate) unsafe fn write_jump(from: usize, to: usize) {
+        if let Some(jump) = encode_jump(from, to) {
+            // SAFETY: The caller guarantees that the bytes are writable.
+            unsafe { (from as *mut u32).write(jump) };
+            flush_code(from);
+        }
+    }
+
+    /// `None` if the target is out of reach.
+    pub(crate) fn encode_jump(from: usize, to: usize) -> Option<u32> {
         const BRANCH: u32 = 0x1400_0000;
         const DISTANCE_BITS: u32 = 0x03ff_ffff;
         let distance = (to as isize - from as isize) / JUMP_BYTES as isize;
-        if distance.unsigned_abs() <= DISTANCE_BITS as usize / 2 {
-            // SAFETY: The caller guarantees that the bytes are writable. The instructions pass the
-            // change on to the instruction cache.
-            unsafe {
-                (from as *mut u32).write(BRANCH | (distance as u32 & DISTANCE_BITS));
-                asm!("dc cvau, {0}", "dsb ish", "ic ivau, {0}", "dsb ish", "isb", in(reg) from);
-            }
-        }
+        let is_near = distance.unsigned_abs() <= DISTANCE_BITS as usize / 2;
+        is_near.then_some(BRANCH | (distance as u32 & DISTANCE_BITS))
+    }
+
+    /// Passes a change within one cache line on to the instruction cache.
+    pub(crate) fn flush_code(address: usize) {
+        // SAFETY: The instructions change no memory.
+        unsafe {
+            asm!("dc cvau, {0}", "dsb ish", "ic ivau, {0}", "dsb ish", "isb", in(reg) address)
+        };
     }
 }

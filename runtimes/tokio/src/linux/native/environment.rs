@@ -22,11 +22,14 @@ pub(super) struct Environment(*mut *const c_char);
 
 impl Environment {
     /// The variables of a new boot.
-    pub(super) fn fixed() -> Environment {
+    pub(super) fn fixed(package_folder: Option<&str>) -> Environment {
         let mut entries = VARIABLES.map(CStr::as_ptr).to_vec();
-        if let Ok(filter) = std::env::var(FILTER_VARIABLE) {
-            let entry = CString::new(format!("{FILTER_VARIABLE}={filter}"))
-                .expect("a variable has no zero");
+        let filter = std::env::var(FILTER_VARIABLE).ok();
+        for (name, value) in
+            [(FILTER_VARIABLE, filter.as_deref()), ("CARGO_MANIFEST_DIR", package_folder)]
+        {
+            let Some(value) = value else { continue };
+            let entry = CString::new(format!("{name}={value}")).expect("a variable has no zero");
             entries.push(entry.into_raw());
         }
         Environment::of(entries)

@@ -12,9 +12,8 @@ use std::cell::Cell;
 use std::ffi::c_void;
 use std::mem::ManuallyDrop;
 use std::ops::Range;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
-use std::sync::mpsc::{self, Sender};
+
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use corosensei::stack::{Stack, StackPointer};
 use corosensei::{Coroutine, CoroutineResult, Yielder};
@@ -22,7 +21,7 @@ use corosensei::{Coroutine, CoroutineResult, Yielder};
 use super::cpu::{set_thread_pointer, thread_pointer};
 use super::memory::map_anonymous;
 use super::statics::Statics;
-use super::traps::real_system_call;
+use super::unfiltered::{self, Phase};
 
 /// Stacks follow each other from this address, so that they lie at the same place in every run.
 const STACKS_ADDRESS: usize = 0x2000_0000_0000;
@@ -38,10 +37,6 @@ const FAILED: u32 = 3;
 #[unsafe(link_section = "seedbed_run")]
 static NEXT_STACK: AtomicUsize = AtomicUsize::new(STACKS_ADDRESS);
 
-/// The channel to the thread that starts donors.
-#[unsafe(link_section = "seedbed_run")]
-static FACTORY: OnceLock<Sender<&'static Donor>> = OnceLock::new();
-
 thread_local! {
     static YIELDER: Cell<*const Yielder<(), ()>> = const { Cell::new(std::ptr::null()) };
     static SIMULATOR_POINTER: Cell<usize> = const { Cell::new(0) };
@@ -50,51 +45,9 @@ thread_local! {
 
 struct Donor {
     mapping: Range<usize>,
-    phase: AtomicU32,
+    phase: Phase,
     handle: AtomicUsize,
     thread_pointer: AtomicUsize,
-}
-
-impl Donor {
-    /// This method and the next must not use a thread-local, including `errno`, because the fiber
-    /// may be running.
-    fn enter(&self, phase: u32) {
-        self.phase.store(phase, Ordering::SeqCst);
-        self.futex(libc::FUTEX_WAKE, 1);
-    }
-
-    fn wait_while(&self, phase: u32) {
-        while self.phase.load(Ordering::SeqCst) == phase {
-            self.futex(libc::FUTEX_WAIT, phase);
-        }
-    }
-
-    fn futex(&self, operation: i32, value: u32) {
-        let operation = (operation | libc::FUTEX_PRIVATE_FLAG) as usize;
-        let arguments = [self.phase.as_ptr() as usize, operation, value as usize, 0, 0, 0];
-        // SAFETY: A donor is never freed, so the word stays valid.
-        unsafe { real_system_call(libc::SYS_futex, arguments) };
-    }
-}
-
-/// Starts the thread that starts donors. Call it before the seccomp filter is installed: the filter
-/// then applies to neither, and it can forbid `clone`.
-#[expect(clippy::disallowed_methods, reason = "the thread runs no simulation and no hosted code")]
-pub(super) fn start_factory() {
-    let (sender, requests) = mpsc::channel();
-    FACTORY.get_or_init(|| sender);
-    std::thread::spawn(move || {
-        // SAFETY: The set is initialised before its use. Donors inherit the mask, so only the
-        // simulator's thread handles signals.
-        unsafe {
-            let mut all = std::mem::zeroed();
-            libc::sigfillset(&mut all);
-            libc::pthread_sigmask(libc::SIG_BLOCK, &all, std::ptr::null_mut());
-        }
-        for donor in requests {
-            start_donor(donor);
-        }
-    });
 }
 
 fn start_donor(donor: &'static Donor) {
@@ -106,8 +59,8 @@ fn start_donor(donor: &'static Donor) {
         // SAFETY: The call has no preconditions.
         donor.handle.store(unsafe { libc::pthread_self() } as usize, Ordering::SeqCst);
         donor.thread_pointer.store(thread_pointer(), Ordering::SeqCst);
-        donor.enter(SLEEPING);
-        donor.wait_while(SLEEPING);
+        donor.phase.enter(SLEEPING);
+        donor.phase.wait_while(SLEEPING);
         std::ptr::null_mut()
     }
 
@@ -121,7 +74,7 @@ fn start_donor(donor: &'static Donor) {
         libc::pthread_create(&mut handle, &attributes, sleep, std::ptr::from_ref(donor) as _)
     };
     if error != 0 {
-        donor.enter(FAILED);
+        donor.phase.enter(FAILED);
     }
 }
 
@@ -161,13 +114,12 @@ impl Fiber {
         let start = map_anonymous(address, len, libc::MAP_STACK)?;
         let donor: &Donor = Box::leak(Box::new(Donor {
             mapping: start..start + len,
-            phase: AtomicU32::new(STARTING),
+            phase: Phase::new(STARTING),
             handle: AtomicUsize::new(0),
             thread_pointer: AtomicUsize::new(0),
         }));
-        FACTORY.get()?.send(donor).ok()?;
-        donor.wait_while(STARTING);
-        if donor.phase.load(Ordering::SeqCst) == FAILED {
+        unfiltered::submit(Box::leak(Box::new(|| start_donor(donor))));
+        if donor.phase.wait_while(STARTING) == FAILED {
             return None;
         }
 
@@ -203,7 +155,7 @@ impl Fiber {
     /// Ends the donor and frees the stack of a fiber whose body has ended.
     pub(crate) fn free(self) {
         assert!(self.coroutine.done(), "the fiber still needs its stack");
-        self.donor.enter(RELEASED);
+        self.donor.phase.enter(RELEASED);
         // SAFETY: After the join, neither the fiber nor the donor uses the mapping.
         unsafe {
             libc::pthread_join(self.handle() as libc::pthread_t, std::ptr::null_mut());

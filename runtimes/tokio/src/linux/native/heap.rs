@@ -7,10 +7,12 @@
 use std::cell::{Cell, UnsafeCell};
 use std::ffi::{c_int, c_void};
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use dlmalloc::{Allocator, Dlmalloc};
 
-use super::memory::map_anonymous;
+use super::memory::{map_anonymous, move_to_file};
 use super::overrides::original;
 use super::{Mode, startup_heap};
 
@@ -23,17 +25,17 @@ const PAGE_BYTES: usize = 64 << 10;
 
 /// Hands out the reserved range from its start, and never takes anything back.
 struct Reservation {
-    next: Cell<usize>,
+    next: &'static AtomicUsize,
     end: usize,
 }
 
 // SAFETY: `alloc` returns each byte of the mapping at most once.
 unsafe impl Allocator for Reservation {
     fn alloc(&self, size: usize) -> (*mut u8, usize, u32) {
-        if size > self.end - self.next.get() {
+        if size > self.end - self.next.load(Relaxed) {
             return (std::ptr::null_mut(), 0, 0);
         }
-        (self.next.replace(self.next.get() + size) as *mut u8, size, 0)
+        (self.next.fetch_add(size, Relaxed) as *mut u8, size, 0)
     }
 
     fn remap(&self, _: *mut u8, _: usize, _: usize, _: bool) -> *mut u8 {
@@ -63,6 +65,9 @@ unsafe impl Allocator for Reservation {
 
 struct Heap {
     start: usize,
+    /// The end of the memory that `for_program` has used.
+    program_end: &'static AtomicUsize,
+    released_end: Cell<usize>,
     for_program: UnsafeCell<Dlmalloc<Reservation>>,
     for_logs: UnsafeCell<Dlmalloc<Reservation>>,
 }
@@ -78,25 +83,53 @@ thread_local! {
     static IS_LOGGING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs hosted code whose allocations must not move those of the program.
+/// Runs hosted code that must not change the addresses, the clocks or the schedule of the program.
 pub(crate) fn for_logs<T>(work: impl FnOnce() -> T) -> T {
-    let earlier = IS_LOGGING.replace(true);
-    let result = work();
-    IS_LOGGING.set(earlier);
-    result
+    struct Restore(bool);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            IS_LOGGING.set(self.0);
+        }
+    }
+    let _even_after_a_panic = Restore(IS_LOGGING.replace(true));
+    work()
+}
+
+#[inline]
+pub(crate) fn is_logging() -> bool {
+    IS_LOGGING.get()
+}
+
+/// Gives the memory of crashed boots back to the machine, once it is worth the time.
+///
+/// A shared value may still point to any of their blocks. So the new part of the heap moves to a
+/// file, and a page returns only if a host uses it.
+pub(crate) fn release_after_crash() {
+    const WORTHWHILE_BYTES: usize = 32 << 20;
+    let heap = HEAP.get().expect("the run has a heap");
+    let new = heap.released_end.get()..heap.program_end.load(Relaxed);
+    if new.len() >= WORTHWHILE_BYTES {
+        heap.released_end.set(new.end);
+        // SAFETY: No hosted thread runs during a boot. After an error, the pages stay in memory.
+        let _ = unsafe { move_to_file(new) };
+    }
 }
 
 pub(super) fn install() -> Result<(), String> {
     let start = map_anonymous(HEAP_ADDRESS, HEAP_BYTES, 0)
         .ok_or("cannot reserve 16 GiB of address space: check `ulimit -v`")?;
-    let allocator = |from: usize, until: usize| {
-        let reservation = Reservation { next: Cell::new(start + from), end: start + until };
+    let [program_end, logs_end] =
+        &*Box::leak(Box::new([start, start + PROGRAM_BYTES].map(AtomicUsize::new)));
+    let allocator = |next, until: usize| {
+        let reservation = Reservation { next, end: start + until };
         UnsafeCell::new(Dlmalloc::new_with_allocator(reservation))
     };
     HEAP.get_or_init(|| Heap {
         start,
-        for_program: allocator(0, PROGRAM_BYTES),
-        for_logs: allocator(PROGRAM_BYTES, HEAP_BYTES),
+        program_end,
+        released_end: Cell::new(start),
+        for_program: allocator(program_end, PROGRAM_BYTES),
+        for_logs: allocator(logs_end, HEAP_BYTES),
     });
     Ok(())
 }

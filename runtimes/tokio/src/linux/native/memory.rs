@@ -3,14 +3,18 @@
 //! Hosted code shares the simulator's address space. The caller of a system call guarantees that
 //! its pointers are valid for that call, so a handler may use each one as the manual describes it.
 
-use std::ffi::{CStr, c_char};
+use std::ffi::{CStr, CString, c_char};
 use std::fs::File;
-use std::os::fd::AsRawFd;
+use std::ops::Range;
+use std::os::fd::{AsRawFd, FromRawFd};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::FileExt;
 use std::slice;
 
 use seedbed_linux::errno::CallResult as RuleResult;
 use seedbed_linux::files::CallerMemory;
 
+use super::traps::real_system_call;
 use crate::linux::calls::{CallResult, Errno};
 
 /// One argument of a system call, or a pointer in a structure that an argument leads to.
@@ -183,4 +187,38 @@ pub(crate) fn map_mirror(arguments: [Word; 6], mirror: &File, offset: u64) -> Ca
 pub(crate) fn page_bytes() -> u64 {
     // SAFETY: The call has no preconditions.
     unsafe { libc::getauxval(libc::AT_PAGESZ) }
+}
+
+/// Replaces pages with a private mapping of their content. Its file has no name, and lies beside
+/// the executable, because `/tmp` is often in memory.
+///
+/// # Safety
+/// The pages must be mapped, and no other thread may use them meanwhile.
+pub(super) unsafe fn move_to_file(pages: Range<usize>) -> Option<()> {
+    let folder =
+        CString::new(std::env::current_exe().ok()?.parent()?.as_os_str().as_bytes()).ok()?;
+    let flags = libc::O_TMPFILE | libc::O_RDWR | libc::O_CLOEXEC;
+    let arguments = [0, folder.as_ptr() as usize, flags as usize, 0o600, 0, 0];
+    let zeros = vec![0; 64 << 10];
+    // SAFETY: See above. The descriptor is new, and the mapping gets the bytes that it replaces.
+    unsafe {
+        let fd = real_system_call(libc::SYS_openat, arguments) as i32;
+        let file = (fd >= 0).then(|| File::from_raw_fd(fd))?;
+        file.set_len(pages.len() as u64).ok()?;
+        let chunks =
+            slice::from_raw_parts(pages.start as *const u8, pages.len()).chunks(zeros.len());
+        for (index, chunk) in chunks.enumerate().filter(|(_, chunk)| *chunk != zeros) {
+            file.write_all_at(chunk, (index * zeros.len()) as u64).ok()?;
+        }
+        let flags = libc::MAP_PRIVATE | libc::MAP_FIXED | libc::MAP_NORESERVE;
+        let start = libc::mmap(
+            pages.start as _,
+            pages.len(),
+            libc::PROT_READ | libc::PROT_WRITE,
+            flags,
+            fd,
+            0,
+        );
+        (start != libc::MAP_FAILED).then_some(())
+    }
 }

@@ -11,6 +11,10 @@
 //! | `changes` | the bytes in which such a copy differs from the initial state |
 //! | `startup_heap` | the memory that statics own before `main` |
 //! | `redirects` | replacements for `log::set_logger`, mimalloc and jemalloc |
+//! | `hooks` | a report of each call to a lock, a channel or an atomic |
+//! | `libraries` | an instance of each library from `dlopen` for each boot |
+//! | `cycle_counter` | `rdtsc` |
+//! | `unfiltered` | the thread that starts donors and supervisors |
 //! | `executable` | the symbols and the libraries of the running program |
 //! | `heap` | memory whose addresses are the same in every run |
 //! | `memory` | access to the arguments of a system call |
@@ -24,10 +28,14 @@ mod c_random;
 mod changes;
 mod coverage;
 mod cpu;
+#[cfg(target_arch = "x86_64")]
+mod cycle_counter;
 mod environment;
-mod executable;
+pub(super) mod executable;
 pub(super) mod fiber;
 pub(super) mod heap;
+pub(super) mod hooks;
+mod libraries;
 pub(super) mod memory;
 pub(super) mod overrides;
 pub(super) mod probe;
@@ -36,6 +44,7 @@ pub(super) mod signals;
 mod startup_heap;
 pub(super) mod statics;
 pub(super) mod traps;
+pub(super) mod unfiltered;
 pub(super) mod zygote;
 
 use std::cell::Cell;

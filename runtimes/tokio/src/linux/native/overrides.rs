@@ -15,7 +15,8 @@ use seedbed_linux::sockets::InetAddress;
 use seedbed_linux::stalls::StallPoint;
 
 use super::memory::Word;
-use super::{Mode, statics};
+use super::traps::real_system_call;
+use super::{Mode, hooks, statics};
 use crate::linux::ending::Ending;
 use crate::linux::thread::{STACK_BYTES, Thread};
 use crate::linux::{calls, panics};
@@ -37,7 +38,7 @@ macro_rules! original {
 pub(super) use original;
 
 /// The running thread, if it is executing hosted code.
-fn hosted_caller() -> Option<&'static Thread> {
+pub(super) fn hosted_caller() -> Option<&'static Thread> {
     Thread::current().filter(|_| Mode::current() == Mode::Hosted)
 }
 
@@ -66,7 +67,11 @@ unsafe fn make_call(number: i64, [a, b, c, d, e, f]: [usize; 6]) -> isize {
     const ERRNO_MAX: isize = 4095;
     // SAFETY: The caller guarantees that the arguments are valid for the call.
     let result = unsafe {
-        if Mode::current() == Mode::Simulator || calls::manages_memory(number) {
+        if Mode::current() == Mode::Simulator && matches!(number, libc::SYS_read | libc::SYS_write)
+        {
+            // Each query of a supervisor would otherwise cost two traps.
+            real_system_call(number, [a, b, c, d, e, f])
+        } else if Mode::current() == Mode::Simulator || calls::manages_memory(number) {
             syscalls::raw::syscall6(number as usize, a, b, c, d, e, f) as isize
         } else {
             calls::simulate(number, &[a, b, c, d, e, f].map(|value| Word::new(value)))
@@ -195,7 +200,10 @@ pub(in crate::linux) fn donor_id(thread: &Thread) -> c_int {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn exit(code: c_int) -> ! {
     match hosted_caller() {
-        Some(thread) => Mode::Simulator.during(|| thread.exit(code)),
+        Some(thread) => Mode::Simulator.during(|| {
+            thread.run_exit_handlers();
+            thread.exit(code)
+        }),
         // SAFETY: The type is that of the C library's function.
         None => unsafe { original!(exit: fn(c_int) -> !)(code) },
     }
@@ -237,6 +245,8 @@ unsafe extern "C" fn pthread_create(
     // SAFETY: The caller wants the routine to be called with this argument.
     let body = move || unsafe { start(argument) as usize };
     Mode::Simulator.during(|| {
+        hooks::arm();
+        thread.process.run.gaps.borrow_mut().extend(hooks::code_map().gap.clone());
         let created = thread.process.spawn(stack_bytes, body);
         // SAFETY: The caller has provided room for the handle.
         unsafe { *handle = created as pthread_t };
@@ -343,6 +353,27 @@ unsafe extern "C" fn __cxa_thread_atexit_impl(
     // SAFETY: The caller wants the destructor to be called with this value.
     let destroy = move || unsafe { destructor(value) };
     Mode::Simulator.during(|| thread.at_end(Box::new(destroy)));
+    0
+}
+
+/// Registers an exit handler of one boot. `atexit` calls this function.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn __cxa_atexit(
+    handler: Destructor,
+    value: *mut c_void,
+    library: *mut c_void,
+) -> c_int {
+    let Some(thread) = hosted_caller() else {
+        // SAFETY: The type is that of the C library's function.
+        return unsafe {
+            let register =
+                original!(__cxa_atexit: fn(Destructor, *mut c_void, *mut c_void) -> c_int);
+            register(handler, value, library)
+        };
+    };
+    // SAFETY: The caller wants the handler to be called with this value.
+    let call = move || unsafe { handler(value) };
+    Mode::Simulator.during(|| thread.process.exit_handlers.borrow_mut().push(Box::new(call)));
     0
 }
 

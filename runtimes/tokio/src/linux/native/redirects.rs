@@ -4,11 +4,10 @@
 use std::ffi::{c_int, c_void};
 use std::hint::black_box;
 
-use elf::abi::STT_FUNC;
 use libc::{calloc, free, malloc, malloc_usable_size, memalign, realloc};
 use log::{Log, SetLoggerError};
 
-use super::executable::{redirect, visit_symbols};
+use super::executable::{STT_FUNC, redirect, visit_symbols};
 use super::startup_heap;
 use crate::linux::logs::adopt_logger;
 

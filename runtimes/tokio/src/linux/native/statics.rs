@@ -11,19 +11,20 @@
 //! - The counters for coverage.
 
 use std::cell::{Cell, RefCell};
+use std::hint::black_box;
 use std::mem::MaybeUninit;
 use std::ops::Range;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::{ptr, slice};
 
-use elf::abi::{STT_OBJECT, STT_TLS};
+use seedbed_format::names::list_names;
 
 use super::changes::{Baseline, Changes};
 use super::coverage;
 use super::cpu::thread_pointer;
 use super::environment::Environment;
-use super::executable::{loaded_objects, subtract, visit_symbols};
+use super::executable::{STT_OBJECT, STT_TLS, loaded_objects, mentions, subtract, visit_symbols};
 use super::memory::page_bytes;
 
 /// A test may pass a value from one host to another. These statics hold no data of a program, and
@@ -31,7 +32,8 @@ use super::memory::page_bytes;
 const RUN_WIDE: &[&str] = &[
     // A waker compares ids to learn whether it is on the thread of its task.
     "std::ThreadId::COUNTER",
-    "tokio::runtime::NEXT_ID",
+    "tokio::runtime::task::NEXT_ID",
+    "tokio::runtime::thread_id::NEXT_ID",
     "tokio::runtime::NEXT_OWNED_TASKS_ID",
     // The reference count of every empty `Arc<str>` and `Arc<[T]>`.
     "alloc::sync::STATIC_INNER_SLICE",
@@ -76,6 +78,8 @@ struct Image {
     /// The distance from the thread pointer to each word of a [`PARKED_THREAD`].
     parked_words: Vec<usize>,
     has_symbols: bool,
+    /// The private statics that a linked crate should have, but lacks.
+    missing: Vec<&'static str>,
 }
 
 struct LargeStatic {
@@ -129,15 +133,18 @@ pub(super) fn save_image(startup_heap: Range<usize>) {
     let mut holes = Vec::from([own]);
     holes.extend(coverage::locate_counters());
     let mut cache = Vec::new();
+    image.missing = expected_statics();
     let thread_locals = objects[0].thread_locals.wrapping_sub(thread_pointer());
     let symbols = visit_symbols(&[STT_OBJECT, STT_TLS], &mut |symbol| {
         let Range { start, end } = symbol.range;
         if symbol.kind == STT_TLS && symbol.has_path(PARKED_THREAD) {
+            image.missing.retain(|path| *path != PARKED_THREAD);
             let words = 0..symbol.range.len() / size_of::<usize>();
             let offsets = words.map(|word| start + word * size_of::<usize>());
             image.parked_words.extend(offsets.map(|offset| thread_locals.wrapping_add(offset)));
         } else if writable.iter().any(|range| range.contains(&start)) {
-            if RUN_WIDE.iter().any(|path| symbol.has_path(path)) {
+            if let Some(found) = RUN_WIDE.iter().find(|path| symbol.has_path(path)) {
+                image.missing.retain(|path| path != found);
                 holes.push(start..end);
             } else if symbol.range.len() >= LARGE_BYTES {
                 // Its small neighbours would cause page faults after each switch.
@@ -152,6 +159,32 @@ pub(super) fn save_image(startup_heap: Range<usize>) {
     image.private.sort_by_key(|range| range.start);
     image.save_content(&cache);
     IMAGE.get_or_init(|| image);
+}
+
+/// The user's lock file and compiler choose the crates, and a new version may rename a static.
+fn expected_statics() -> Vec<&'static str> {
+    // The linker would otherwise omit its static.
+    drop(black_box(Arc::<str>::default()));
+    let has_parking_lot = mentions("16parking_lot_core11parking_lot");
+    let has_random_foldhash = mentions("8foldhash4seed6global");
+    let is_linked = |path: &&str| match path.split("::").next() {
+        Some("parking_lot_core") => has_parking_lot,
+        Some("foldhash") => has_random_foldhash,
+        _ => true,
+    };
+    RUN_WIDE.iter().copied().chain([PARKED_THREAD]).filter(is_linked).collect()
+}
+
+/// The warning about the private statics that the image lacks.
+pub(crate) fn describe_gap() -> Option<String> {
+    let Image { missing, has_symbols, .. } = image();
+    (*has_symbols && !missing.is_empty()).then(|| {
+        format!(
+            "seedbed cannot find {} in this build, so a lock, channel or map that hosts share may \
+         misbehave. Update seedbed, or use an older version of that crate",
+            list_names(missing)
+        )
+    })
 }
 
 impl Image {
@@ -194,6 +227,16 @@ impl Image {
 }
 
 impl LargeStatic {
+    /// # Safety
+    /// `copy` must be a result of [`LargeStatic::map_copy`], and have this offset.
+    unsafe fn differs_in(&self, copy: usize, offset: usize) -> bool {
+        let saved =
+            self.content.iter().find_map(|(start, bytes)| bytes.get(offset.checked_sub(*start)?));
+        let initial = saved.copied().unwrap_or(MaybeUninit::zeroed());
+        // SAFETY: See above.
+        unsafe { libc::memcmp((copy + offset) as _, initial.as_ptr() as _, 1) != 0 }
+    }
+
     /// The pages are shared memory, because only that can be mapped at a second address.
     fn map_copy(&self) -> Option<usize> {
         let flags = libc::MAP_SHARED | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
@@ -231,7 +274,7 @@ pub(crate) fn has_symbols() -> bool {
 
 /// Gives the calling thread the simulator's copy. Call it right after the fork.
 pub(super) fn install() -> Result<(), String> {
-    let own = Statics::fresh().ok_or("cannot map a copy of the statics: check `ulimit -v`")?;
+    let own = Statics::fresh(None).ok_or("cannot map a copy of the statics: check `ulimit -v`")?;
     // SAFETY: The statics still equal the image.
     unsafe { own.map_large_statics(image()) };
     OF_SIMULATOR.set(Some(Box::leak(Box::new(own))));
@@ -250,12 +293,26 @@ pub(crate) struct Statics {
 
 impl Statics {
     /// The state of a program that has just been loaded. `None` if the machine lacks the memory.
-    pub(crate) fn fresh() -> Option<Statics> {
+    pub(crate) fn fresh(package_folder: Option<&str>) -> Option<Statics> {
         Some(Statics {
             changes: RefCell::new(Changes::new(&image().compared)),
             mappings: image().mapped.iter().map(LargeStatic::map_copy).collect::<Option<_>>()?,
-            environment: Cell::new(Environment::fixed()),
+            environment: Cell::new(Environment::fixed(package_folder)),
             threads: RefCell::default(),
+        })
+    }
+
+    /// Whether any of these bytes differs from the image. The copy must not be in place.
+    pub(crate) fn has_changed(&self, mut bytes: Range<usize>) -> bool {
+        bytes.any(|address| {
+            let mut large = image().mapped.iter().zip(&self.mappings);
+            match large.find(|(large, _)| large.pages.contains(&address)) {
+                // SAFETY: The mapping has the length of the pages.
+                Some((large, copy)) => unsafe {
+                    large.differs_in(*copy, address - large.pages.start)
+                },
+                None => self.changes.borrow().has_changed(address),
+            }
         })
     }
 

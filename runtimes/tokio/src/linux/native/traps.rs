@@ -15,6 +15,7 @@ use seccompiler::{
 };
 
 use super::memory::{Word, map_anonymous, page_bytes};
+use super::overrides::hosted_caller;
 use super::{Mode, cpu, fiber};
 use crate::linux::calls::{self, FIRST_DESCRIPTOR};
 use crate::linux::ending::Ending;
@@ -34,7 +35,8 @@ pub const HARMLESS_CALLS: &[i64] = &[
     libc::SYS_rt_sigreturn,
 ];
 
-/// The simulator's own calls: for donors, system files, mirrors, backtraces and its result.
+/// The simulator's own calls: for donors, system files, mirrors, backtraces, supervisors and
+/// its result.
 const SIMULATOR_CALLS: &[i64] = &[
     #[cfg(target_arch = "x86_64")]
     libc::SYS_arch_prctl,
@@ -67,6 +69,7 @@ const SIMULATOR_CALLS: &[i64] = &[
     libc::SYS_setitimer,
     libc::SYS_statx,
     libc::SYS_tgkill,
+    libc::SYS_wait4,
     libc::SYS_write,
     libc::SYS_writev,
 ];
@@ -101,8 +104,10 @@ pub(super) fn install() -> Result<(), String> {
     // A system call may suspend its fiber, so that handler must run on the fiber's own stack.
     handle(libc::SIGSYS, on_system_call, 0);
     for signal in [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGTRAP] {
-        handle(signal, on_fault, libc::SA_ONSTACK | libc::SA_RESETHAND);
+        handle(signal, on_fault, libc::SA_ONSTACK);
     }
+    #[cfg(target_arch = "x86_64")]
+    super::cycle_counter::trap();
     handle(libc::SIGPROF, on_tick, libc::SA_ONSTACK | libc::SA_RESTART);
     start_timer(libc::ITIMER_PROF, 1);
 
@@ -205,7 +210,14 @@ extern "C" fn on_system_call(_: c_int, _: *mut siginfo_t, context: *mut c_void) 
 }
 
 /// Ends the hosted thread. In any other code, the fault repeats and ends the process.
-extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, _: *mut c_void) {
+extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, _context: *mut c_void) {
+    #[cfg(target_arch = "x86_64")]
+    // SAFETY: The kernel passes both structures.
+    if unsafe { super::cycle_counter::emulate(&*info, &mut *_context.cast()) } {
+        return;
+    }
+    // SAFETY: The default action runs no code.
+    Mode::Simulator.during(|| unsafe { libc::signal(signal, libc::SIG_DFL) });
     let Some(thread) = Thread::current() else { return };
     let is_in_call = Mode::current() == Mode::Simulator;
     Mode::Simulator.enter();
@@ -232,13 +244,17 @@ extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, _: *mut c_void) {
 }
 
 extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, _: *mut c_void) {
-    let limit = STEP_SECONDS_MAX.load(Ordering::Relaxed);
-    let is_overdue = TICKS_IN_STEP.fetch_add(1, Ordering::Relaxed) >= limit;
+    TICKS_IN_STEP.fetch_add(1, Ordering::Relaxed);
     // In the other mode, the thread may hold the lock of the simulator's heap.
-    if is_overdue
-        && Mode::current() == Mode::Hosted
-        && let Some(thread) = Thread::current()
-    {
+    if let Some(thread) = hosted_caller() {
+        end_if_overdue(thread);
+    }
+}
+
+/// Ends the run if the current step has used up its CPU time.
+pub(in crate::linux) fn end_if_overdue(thread: &Thread) {
+    let limit = STEP_SECONDS_MAX.load(Ordering::Relaxed);
+    if TICKS_IN_STEP.load(Ordering::Relaxed) > limit {
         Mode::Simulator.enter();
         thread.end_process(Ending::endless_loop(limit, STEP_SECONDS));
     }

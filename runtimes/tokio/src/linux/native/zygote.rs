@@ -10,18 +10,23 @@ use std::convert::Infallible;
 use std::ffi::{CStr, c_char, c_int};
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, Write};
-use std::os::fd::{FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
+use std::panic;
 use std::process::{Child, Command};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustix::fs::{MemfdFlags, memfd_create};
+use seedbed_linux::external::SETUP_STORE_VARIABLE;
 use seedbed_sim::runtime::{IsolatedJob, IsolationError};
 
 use super::overrides::original;
-use super::{coverage, executable, fiber, heap, redirects, startup_heap, statics, traps};
+use super::{
+    coverage, executable, heap, hooks, redirects, startup_heap, statics, traps, unfiltered,
+};
+use crate::linux::switching::CodeMap;
 use crate::linux::{logs, node};
 
 /// A process with this variable becomes a zygote.
@@ -93,6 +98,16 @@ fn zygote_command(jobs: OwnedFd) -> Command {
     command
 }
 
+/// The path of a file in the memory of this process, or else an empty one.
+fn setup_store() -> String {
+    static STORE: LazyLock<Option<OwnedFd>> =
+        LazyLock::new(|| memfd_create("setups", MemfdFlags::CLOEXEC).ok());
+    // Its length must not vary, because the environment moves the addresses of the stack.
+    let path_of =
+        |file: &OwnedFd| format!("/proc/{:/>8}/fd/{:/>8}", std::process::id(), file.as_raw_fd());
+    STORE.as_ref().map(path_of).unwrap_or_default()
+}
+
 fn write_job(to: &mut impl Write, job: &IsolatedJob<'_>) -> io::Result<()> {
     for function in [job.protocol as usize, job.run as usize] {
         to.write_all(&function.wrapping_sub(code_base()).to_ne_bytes())?;
@@ -113,7 +128,8 @@ impl Zygote {
         let (socket, its_socket) = UnixStream::pair()?;
         socket.set_read_timeout(Some(POLL_INTERVAL))?;
         // The sweep decides what Ctrl-C does to its runs.
-        let process = zygote_command(its_socket.into()).process_group(0).spawn()?;
+        let mut command = zygote_command(its_socket.into());
+        let process = command.process_group(0).env(SETUP_STORE_VARIABLE, setup_store()).spawn()?;
         Ok(Zygote { process, socket })
     }
 
@@ -291,6 +307,9 @@ fn prepare_image() -> Result<(), String> {
     }
     logs::install()?;
     redirects::redirect_logger();
+    hooks::install(CodeMap::of_executable());
+    // The first unwinding needs the lock of the dynamic linker, which a stopped host may hold.
+    drop(panic::catch_unwind(|| panic::resume_unwind(Box::new(()))));
     // `std` keeps the answer in a static. In a virtual machine, asking the CPU takes 50 µs.
     #[cfg(target_arch = "x86_64")]
     let _ = std::hint::black_box(std::is_x86_feature_detected!("xsave"));
@@ -301,7 +320,9 @@ fn prepare_image() -> Result<(), String> {
 /// Sets up a fresh process, before its run begins.
 fn prepare_run() -> Result<(), String> {
     statics::install()?;
-    fiber::start_factory();
+    // SAFETY: The process has one thread. A supervisor must not become a zygote.
+    unsafe { libc::unsetenv(ZYGOTE_VARIABLE.as_ptr()) };
+    unfiltered::start()?;
     node::allow_boots();
     heap::install()?;
     traps::install()

@@ -1,0 +1,51 @@
+//! The body of a test has its own copy of each static counter.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::SeqCst;
+
+use seedbed_tokio::Sim;
+
+static ERRORS: AtomicU64 = AtomicU64::new(0);
+
+fn count(errors: u64) {
+    ERRORS.fetch_add(errors, SeqCst);
+}
+
+fn errors() -> u64 {
+    ERRORS.load(SeqCst)
+}
+
+fn reset() {
+    ERRORS.store(0, SeqCst);
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "the body reads the static `races::counters::ERRORS`, but app has")]
+async fn an_assertion_that_cannot_fail_is_unknown(sim: Sim) {
+    reset();
+    sim.client("app", async { count(256) }).await;
+    sim.bounce("app").await;
+    assert_eq!(errors(), 0);
+}
+
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "(unknown): shared-value")]
+async fn an_assertion_that_cannot_hold_is_unknown(sim: Sim) {
+    sim.client("app", async { count(1) }).await;
+    assert_eq!(errors(), 1);
+}
+
+#[seedbed::test(seeds = 1)]
+async fn a_client_reads_the_copy_of_its_host(sim: Sim) {
+    let before = errors();
+    sim.client("app", async { count(1) }).await;
+    assert_eq!(sim.client("app", async { errors() }).await, before + 1);
+}
+
+#[seedbed::test(seeds = 1)]
+async fn the_body_may_count_for_itself(sim: Sim) {
+    sim.client("app", async { count(5) }).await;
+    let before = errors();
+    count(1);
+    assert_eq!(errors(), before + 1);
+}
