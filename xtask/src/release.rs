@@ -7,8 +7,7 @@ use cargo_metadata::{Dependency, MetadataCommand};
 use clap::{Args, ValueEnum};
 use xshell::{Cmd, Shell, cmd};
 
-use crate::audit::builds::Build;
-use crate::audit::parts::{crates, labs, packages};
+use crate::audit::parts::{labs, packages};
 use crate::audit::record::{CheckResult, Entry, Record};
 use crate::example::{self, STORES, STORES_FOLDER};
 use crate::results::{Exit, expect_exit};
@@ -29,13 +28,12 @@ enum ReleaseCheck {
     Reproducers,
     /// Runs clippy on each feature of the library alone, and on each example alone.
     Features,
-    /// Sweeps the tokio examples with the newest versions of tokio and mio.
-    NewestTokio,
+
     /// Builds each packaged crate alone, and uses `seedbed new` from them.
     Packages,
     /// Builds the release archive, and runs the README's uses from it.
     Archive,
-    /// Cross-compiles the tokio runtime, and checks the recorded digests on emulated aarch64.
+    /// Checks the recorded digests on emulated aarch64.
     Aarch64,
 }
 
@@ -70,7 +68,7 @@ impl ReleaseCheck {
             Self::Reproducers => [example::tools_of(&REPRODUCERS)?, vec![STRACE]].concat(),
             Self::Archive => vec![PYTHON, LLVM_PROFDATA],
             Self::Aarch64 => vec![RUST_AARCH64, AARCH64_GCC, QEMU],
-            Self::Features | Self::NewestTokio | Self::Packages => Vec::new(),
+            Self::Features | Self::Packages => Vec::new(),
         })
     }
 
@@ -79,7 +77,7 @@ impl ReleaseCheck {
             Self::Machines => sweep_on_machines(shell),
             Self::Reproducers => run_reproducers(shell),
             Self::Features => check_features(shell),
-            Self::NewestTokio => check_newest_tokio(shell),
+
             Self::Packages => check_packages(shell),
             Self::Archive => check_archive(shell),
             Self::Aarch64 => check_aarch64(shell),
@@ -117,16 +115,6 @@ fn run_reproducers(shell: &Shell) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Restores the lock file at the end. After an interruption, `git restore` does that.
-fn check_newest_tokio(shell: &Shell) -> Result<()> {
-    let folder = root().join(crates::FOLDER);
-    let locked = shell.read_file(folder.join("Cargo.lock"))?;
-    cmd!(shell, "cargo update --manifest-path {folder}/Cargo.toml tokio mio").run()?;
-    let result = Build::Adapters.make().and_then(|()| crates::sweep_tokio(shell));
-    shell.write_file(folder.join("Cargo.lock"), locked)?;
-    result
 }
 
 /// A build of the whole workspace unifies the features, and so hides a missing one.
@@ -210,11 +198,10 @@ fn check_archive(shell: &Shell) -> Result<()> {
 }
 
 fn check_aarch64(shell: &Shell) -> Result<()> {
-    aarch64_cargo(shell, "build")?.args(["--package", "seedbed-tokio"]).run()?;
     Ok(aarch64_cargo(shell, "run")?.args(["--bin", "xtask-linked", "--", "digests"]).run()?)
 }
 
-fn aarch64_cargo<'a>(shell: &'a Shell, subcommand: &str) -> Result<Cmd<'a>> {
+pub fn aarch64_cargo<'a>(shell: &'a Shell, subcommand: &str) -> Result<Cmd<'a>> {
     prepend_to_path(shell, RUST_AARCH64.program_folders())?;
     let emulator = "qemu-aarch64 -L /usr/aarch64-linux-gnu";
     Ok(cmd!(shell, "cargo {subcommand} --locked --quiet --target aarch64-unknown-linux-gnu")

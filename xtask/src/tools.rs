@@ -26,6 +26,10 @@ enum Probe {
 }
 
 pub const AARCH64_GCC: Tool = program("aarch64-linux-gnu-gcc");
+/// The folder with a kernel and a small system. It is installed together with their emulator.
+pub const AARCH64_IMAGES: &str =
+    "/usr/lib/debian-installer/images/12/arm64/text/debian-installer/arm64";
+pub const AARCH64_MACHINE: Tool = file("aarch64-machine", AARCH64_IMAGES);
 pub const ACTIONLINT: Tool = program("actionlint");
 pub const CARGO_DENY: Tool = program("cargo-deny");
 pub const CARGO_FUZZ: Tool = program("cargo-fuzz");

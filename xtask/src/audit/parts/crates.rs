@@ -125,7 +125,7 @@ fn sweep_adapters(shell: &Shell) -> Result<()> {
     check(&["automerge"], "5")
 }
 
-pub fn sweep_tokio(shell: &Shell) -> Result<()> {
+fn sweep_tokio(shell: &Shell) -> Result<()> {
     shell.change_dir(FOLDER);
     let sweep = || TOKIO_ADAPTERS.command(shell).arg("sweep");
     // Without a scenario, a sweep finds a bug of openraft, and each planted bug.
@@ -153,8 +153,16 @@ fn the_tokio_guides_show_tested_code() {
     let shell = crate::shell().unwrap();
     let without_layout =
         |path: &str| Vec::from_iter(shell.read_file(path).unwrap().split_whitespace()).join(" ");
-    let tested = without_layout("runtimes/tokio/tests/guide.rs");
-    for path in ["README.md", "docs/guides/tokio.md", "docs/guides/tokio-scenarios.md"] {
+    let tests = [
+        "runtimes/tokio/tests/guide.rs",
+        "runtimes/tokio/tests/attribute/programs.rs",
+        "runtimes/races/tests/races/guide.rs",
+        "examples/real/tokio/payments/tests/simulation.rs",
+    ];
+    let tested = tests.map(without_layout).concat();
+    let guides =
+        ["", "-programs", "-races", "-scenarios"].map(|end| format!("docs/guides/tokio{end}.md"));
+    for path in guides.iter().map(String::as_str).chain(["README.md"]) {
         let page = without_layout(path);
         assert!(page.contains("```rust "), "{path} has no code");
         for block in page.split("```rust ").skip(1).filter_map(|rest| rest.split(" ```").next()) {

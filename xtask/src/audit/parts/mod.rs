@@ -14,6 +14,7 @@ mod maelstrom;
 mod orders;
 pub mod packages;
 mod protocols;
+mod rust_tests;
 mod servers;
 
 use anyhow::Result;
@@ -38,6 +39,7 @@ pub fn units() -> Result<Vec<Unit>> {
         inspection::units(),
         maelstrom::units(),
         crates::units(),
+        rust_tests::units(),
         packages::units(),
         labs::units(),
         browser::units(),
