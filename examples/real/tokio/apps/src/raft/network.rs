@@ -94,7 +94,7 @@ impl RaftNetworkFactory<Types> for Connections {
     type Network = Peer;
 
     async fn new_client(&mut self, id: u64, node: &BasicNode) -> Peer {
-        Peer { connections: self.clone(), id, address: node.addr.clone() }
+        Peer { connections: self.clone(), id, address: node.addr.clone(), entries_max: usize::MAX }
     }
 }
 
@@ -102,6 +102,9 @@ pub struct Peer {
     connections: Connections,
     id: u64,
     address: String,
+    /// openraft cancels a call after one heartbeat interval, and repeats its whole batch. On a thin
+    /// link that never ends, so each failure halves the batch, and each success doubles it.
+    entries_max: usize,
 }
 
 impl Peer {
@@ -124,10 +127,25 @@ impl Peer {
 impl RaftNetwork<Types> for Peer {
     async fn append_entries(
         &mut self,
-        request: AppendEntriesRequest<Types>,
+        mut request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, CallError> {
-        self.call(Call::Append(request)).await
+        if request.entries.is_empty() {
+            return self.call(Call::Append(request)).await;
+        }
+        let (entries_max, is_partial) =
+            (self.entries_max, request.entries.len() > self.entries_max);
+        request.entries.truncate(entries_max);
+        let last = request.entries.last().map(|entry| entry.log_id);
+        self.entries_max = request.entries.len().div_ceil(2);
+        let response = self.call(Call::Append(request)).await?;
+        self.entries_max = entries_max.saturating_mul(2);
+        Ok(match response {
+            AppendEntriesResponse::Success if is_partial => {
+                AppendEntriesResponse::PartialSuccess(last)
+            }
+            other => other,
+        })
     }
 
     async fn install_snapshot(
