@@ -51,7 +51,9 @@ async fn each_host_has_its_own_copy_of_the_fixtures(sim: Sim) -> Result {
     let change = move || async move {
         assert_eq!(Path::new(&env::var("CARGO_MANIFEST_DIR")?), package);
         assert_eq!(fs::read_to_string(package.join("Cargo.toml"))?, manifest);
-        assert!(fs::exists("../linux/src/lib.rs")? && !fs::exists("/build.rs")?);
+        assert!(fs::exists("../linux/src/lib.rs")?);
+        assert!(fs::canonicalize("build.rs")?.exists() && fs::remove_dir("src").is_err());
+        assert!(fs::read_dir(".")?.flatten().any(|entry| entry.file_name() == "tests"));
         assert_eq!(fs::read_to_string("Cargo.toml")?, manifest);
         assert!(fs::read_dir("tests")?.flatten().any(|entry| entry.file_name() == "guide.rs"));
         fs::write("Cargo.toml", "changed")?;

@@ -18,7 +18,7 @@ use crate::linux::process::Process;
 use crate::linux::thread::{Thread, Wait};
 
 /// The folders that exist at the first boot, with their permissions.
-const FOLDERS: [(&str, u32); 4] =
+pub(super) const FOLDERS: [(&str, u32); 4] =
     [("data", 0o755), ("tmp", 0o1777), ("var", 0o755), ("var/tmp", 0o1777)];
 
 pub(super) struct DiskState {

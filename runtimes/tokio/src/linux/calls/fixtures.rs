@@ -1,8 +1,8 @@
 //! Shows the files of a test's workspace on each host's disk.
 //!
 //! The first use of a path copies its file or folder to the disk, as if it had always been there.
-//! The program may then change or remove the copy. As in any Rust test, a relative path also finds
-//! the files of the package.
+//! The program may then change or remove the copy. The root is the working directory, so it also
+//! has the files of the package.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use seedbed_linux::files::{DiskRequest, INSTALLED, Volume};
 use seedbed_sim::disk::{Attributes, InstalledInode};
 
+use super::disk::FOLDERS;
 use super::locate::as_path;
 use super::not_simulated;
 use crate::linux::process::Process;
@@ -30,6 +31,24 @@ pub(super) fn start_of(process: &Process, path: &[u8], is_at_root: bool) -> Opti
     Some(if path.starts_with(b"/") { "/".into() } else { package.join(".") })
 }
 
+/// Whether a relative path from the root begins with a name of the package, such as its own `etc`.
+pub(super) fn is_in_package(process: &Process, path: &[u8]) -> bool {
+    let path = path_clean::clean(as_path(path));
+    let first = path.iter().next().filter(|first| path.is_relative() && *first != "..");
+    package_folder(process).zip(first).is_some_and(|(package, first)| package.join(first).exists())
+}
+
+/// The real folder whose files a folder of the disk shows.
+fn source_of(package: &Path, volume: &Volume, folder: u64) -> Option<PathBuf> {
+    if let Some(origin) = volume.origins().get(&folder) {
+        return Some(as_path(origin).to_owned());
+    }
+    let path = volume.path_of(folder)?;
+    let name = str::from_utf8(&path).ok()?.trim_matches('/');
+    let has_always_existed = name.is_empty() || FOLDERS.iter().any(|(first, _)| *first == name);
+    has_always_existed.then(|| package.join(".").join(name))
+}
+
 /// Copies a name that `folder` lacks. `real_folder` is the result of following the same path on
 /// this machine. It counts unless `folder` is a copy itself.
 pub(super) fn import(
@@ -40,23 +59,23 @@ pub(super) fn import(
     name: &[u8],
 ) -> Option<u64> {
     let (package, origins) = (package_folder(process)?, volume.origins());
-    let real_folder = origins.get(&folder).map(|origin| as_path(origin)).or(real_folder)?;
-    let real = real_folder.join(as_path(name));
-    // Otherwise the program has removed the copy.
-    let is_new = origins.values().all(|origin| origin != real.as_os_str().as_bytes());
-    if is_new { install(package, volume, folder, real) } else { None }
+    let followed = real_folder.filter(|_| !origins.contains_key(&folder)).map(Path::to_owned);
+    followed.into_iter().chain(source_of(package, volume, folder)).find_map(|source| {
+        let real = source.join(as_path(name));
+        // Otherwise the program has removed the copy.
+        let is_new = origins.values().all(|origin| origin != real.as_os_str().as_bytes());
+        if is_new { install(package, volume, folder, real) } else { None }
+    })
 }
 
-/// Completes a copied folder, before its listing.
+/// Completes a folder, before its listing or its removal.
 pub(super) fn import_all(process: &Process, volume: &mut Volume, folder: u64) {
-    let origins = volume.origins();
-    let Some((package, real_folder)) = package_folder(process).zip(origins.get(&folder)) else {
-        return;
-    };
-    let entries = fs::read_dir(as_path(real_folder)).into_iter().flatten().flatten();
+    let Some(package) = package_folder(process) else { return };
+    let Some(source) = source_of(package, volume, folder) else { return };
+    let entries = fs::read_dir(source).into_iter().flatten().flatten();
     let mut paths =
         BTreeSet::from_iter(entries.map(|entry| entry.path().into_os_string().into_vec()));
-    for origin in origins.values() {
+    for origin in volume.origins().values() {
         paths.remove(origin);
     }
     for path in paths {

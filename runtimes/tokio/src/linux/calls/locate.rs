@@ -133,6 +133,7 @@ fn walk(process: &Process, mut folder: u64, path: &[u8], follows: bool) -> CallR
     loop {
         if folder == root
             && let Some(location) = outside_disk(process, &rest)
+            && !fixtures::is_in_package(process, &rest)
         {
             return location;
         }

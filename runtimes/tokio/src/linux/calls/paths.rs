@@ -11,7 +11,7 @@ use super::files::{OpenFile, description_of};
 use super::io::Object;
 use super::locate::{Location, Target, descriptor_in, locate};
 use super::status::{self, status_at};
-use super::{CallResult, Errno, not_simulated, proc_files};
+use super::{CallResult, Errno, fixtures, not_simulated, proc_files};
 use crate::linux::native::memory::{HostedMemory, Word};
 use crate::linux::process::Process;
 use crate::linux::thread::Thread;
@@ -74,6 +74,9 @@ fn on_disk(process: &Process, call: &PathCall) -> CallResult<DiskReply> {
     let source =
         call.source.as_ref().map(|path| locate(process, path).map(writable)).transpose()?;
     let place = writable(locate(process, &call.path)?);
+    if let Some(inode) = place.inode.filter(|_| matches!(call.action, Action::RemoveFolder)) {
+        fixtures::import_all(process, &mut process.io.borrow_mut().disk.volume, inode);
+    }
     let (action, umask) = (call.action.clone(), process.io.borrow().disk.umask);
     let request = PathRequest { action, place, source, umask, owner: None };
     Ok(process.ask_disk(DiskRequest::Path(request)).checked()?)
