@@ -17,6 +17,7 @@ use crate::network::{
 };
 use crate::node::address_book::DnsFault;
 use crate::node::config::Cpu;
+use crate::runtime::Halt;
 use crate::util::codec;
 use crate::util::id::{HoldId, NodeId};
 
@@ -441,6 +442,7 @@ impl Kernel {
         host.update_ready();
         if host.is_up {
             self.core.trace(Some(id), TraceEvent::Pause, &"");
+            self.hosted.report_halt(&mut self.core, Halt::Paused(id));
         }
         true
     }

@@ -17,6 +17,7 @@ use crate::node::effects::RawEffect;
 use crate::node::footprint::Footprint;
 use crate::node::hosted::{Activity, HostedEvent, Startup};
 use crate::node::isolation::Obstacle;
+use crate::runtime::Halt;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 
@@ -78,11 +79,15 @@ impl HostedState {
         }
     }
 
-    /// Tells the caller of [`watch_hosts`](crate::runtime::Runtime::watch_hosts), if there is one.
     pub(super) fn report_down(&mut self, core: &mut Core, down: NodeId) {
         self.disks.wake_neighbours(core, down);
+        self.report_halt(core, Halt::Down(down));
+    }
+
+    /// Tells the caller of [`watch_hosts`](crate::runtime::Runtime::watch_hosts), if there is one.
+    pub(super) fn report_halt(&self, core: &mut Core, halt: Halt) {
         let Some(host) = self.host_watcher else { return };
-        core.shared.gone_down.push(down);
+        core.shared.halts.push(halt);
         let incarnation = core.hosts[host.index()].machine.incarnation;
         core.push_internal(core.now, InternalEvent::WokenByPeer { host, incarnation });
     }

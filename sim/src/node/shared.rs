@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::node::address_book::AddressBook;
 use crate::node::inspection::Inspection;
 use crate::node::logs::LogBridges;
+use crate::runtime::Halt;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 use crate::util::rng::{Probability, Streams};
@@ -37,8 +38,8 @@ pub(crate) struct Shared {
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
     pub(crate) host_names: HostNames,
-    /// See [`hosts_gone_down`](crate::runtime::RunView::hosts_gone_down).
-    pub(crate) gone_down: Vec<NodeId>,
+    /// See [`halts`](crate::runtime::RunView::halts).
+    pub(crate) halts: Vec<Halt>,
     /// The number of clients that have been added.
     pub(crate) clients: usize,
     /// The role names. `roles` holds an index into this list for each host.

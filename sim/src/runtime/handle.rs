@@ -72,7 +72,7 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
     }
 
     /// Fires this host's [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) whenever a host
-    /// goes down.
+    /// goes down or pauses.
     pub fn watch_hosts(self) {
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(HostedEvent::WatchHosts)));
     }
@@ -178,9 +178,9 @@ impl<'a> RunView<'a> {
         self.shared.has_healed
     }
 
-    /// One entry for each crash or stop since any host has called [`Runtime::watch_hosts`].
-    pub fn hosts_gone_down(self) -> &'a [NodeId] {
-        &self.shared.gone_down
+    /// One entry for each crash, stop or pause since any host has called [`Runtime::watch_hosts`].
+    pub fn halts(self) -> &'a [Halt] {
+        &self.shared.halts
     }
 
     /// The true time.
@@ -209,4 +209,13 @@ impl<'a> RunView<'a> {
     pub fn address_of(self, host: NodeId) -> Ipv4Addr {
         self.shared.address_book().borrow().addresses.address_of(host)
     }
+}
+
+/// An event after which a host takes no step.
+#[derive(Clone, Copy, Debug)]
+pub enum Halt {
+    /// The host has crashed or stopped.
+    Down(NodeId),
+    /// The host may go on later.
+    Paused(NodeId),
 }

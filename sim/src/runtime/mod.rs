@@ -26,7 +26,7 @@
 mod handle;
 pub mod net;
 
-pub use self::handle::{RunView, Runtime};
+pub use self::handle::{Halt, RunView, Runtime};
 pub use crate::node::assertions::{
     ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
 };

@@ -70,7 +70,14 @@ impl<T: Copy> RunningCommand<T> {
         let now = ctx.monotonic_clock();
         if self.lifecycle.health_check.is_empty() {
             // Many servers open their port before they load their data.
-            if (self.has_listened && progress.awaits_input) || now >= self.next_check_at {
+            if self.has_listened && progress.awaits_input {
+                self.become_ready(ctx);
+            } else if now >= self.next_check_at {
+                let host = RunView::of(ctx).host_name();
+                Runtime::of(ctx).footprint().gaps.extend([format!(
+                    "the program on {host} has neither exited nor served a TCP port of 0.0.0.0 \
+                     within a minute, so it counts as ready. Give it a `health_check`"
+                )]);
                 self.become_ready(ctx);
             }
             return;

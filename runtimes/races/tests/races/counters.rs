@@ -1,5 +1,6 @@
 //! The body of a test has its own copy of each static counter.
 
+use std::sync::LazyLock;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -48,4 +49,15 @@ async fn the_body_may_count_for_itself(sim: Sim) {
     let before = errors();
     count(1);
     assert_eq!(errors(), before + 1);
+}
+
+static LAZY: [LazyLock<AtomicU64>; 2] = [LazyLock::new(|| 0.into()), LazyLock::new(|| 30.into())];
+
+fn settings() -> [u64; 2] {
+    LAZY.each_ref().map(|setting| setting.load(SeqCst))
+}
+
+#[seedbed::test(seeds = 1)]
+async fn a_lazy_initialisation_is_no_change(sim: Sim) {
+    assert_eq!(sim.client("app", async { settings() }).await, settings());
 }

@@ -92,6 +92,7 @@ async fn threads_race_even_if_they_wake_at_different_times(sim: Sim) {
     let add_after = move |micros| {
         thread::spawn(move || {
             thread::sleep(Duration::from_micros(micros));
+            let _unrelated = leak(Mutex::new(())).lock();
             let old = *count.lock().unwrap();
             *count.lock().unwrap() = old + 1;
         })
@@ -119,7 +120,7 @@ async fn a_spin_lock_works(sim: Sim) {
 }
 
 #[seedbed::test(seeds = 50, flavor = "multi_thread")]
-async fn a_crash_does_not_leave_a_shared_lock_locked(sim: Sim) {
+async fn a_fault_does_not_leave_a_shared_lock_locked(sim: Sim) {
     let seen = leak(Mutex::new(Vec::new()));
     sim.host("app", move || async move {
         let value = Arc::new(7);
@@ -132,5 +133,7 @@ async fn a_crash_does_not_leave_a_shared_lock_locked(sim: Sim) {
         sim.sleep(Duration::from_millis(10)).await;
         sim.bounce("app");
     }
+    sim.sleep(Duration::from_millis(10)).await;
+    sim.pause("app");
     assert!(seen.lock().unwrap().iter().all(|value| **value == 7));
 }

@@ -90,8 +90,8 @@ impl<P: Program> ExternalHost<P> {
 
     /// Tells the test of the program's state.
     fn report(&self, run: &Run, ctx: &mut Context<'_, P>) {
+        testing::catch_up(run, ctx, self.is_stopping);
         let state = &mut *run.test.borrow_mut();
-        testing::catch_up(state, ctx, self.is_stopping);
         let host = state.host(ctx.me());
         host.startup_problem = None;
         let phase = match self.program.status() {

@@ -39,6 +39,8 @@ pub(super) struct Run {
     pub(super) started_operations: RefCell<BTreeSet<OpId>>,
     /// The number of the highest host that has booted, from 1.
     pub(super) hosts_booted: Cell<u32>,
+    /// The number of entries of `RunView::halts` that `test` reflects.
+    pub(super) halts_seen: Cell<usize>,
     /// All boots so far.
     pub(super) processes: RefCell<Vec<&'static Process>>,
     /// Where the threads and tasks of a stuck test wait.
@@ -106,6 +108,8 @@ pub(super) struct Process {
     /// Whether another process has woken this one since its last step.
     is_woken: Cell<bool>,
     pub(super) stalled_threads: Cell<u32>,
+    /// True only during [`Process::release_locks`].
+    pub(super) is_halted: Cell<bool>,
     pub(super) stalls: RefCell<Stalls>,
     /// The switch that has just suspended a thread. The node takes it for the trace.
     pub(super) new_switch: Cell<Option<Box<SwitchNote>>>,
@@ -159,6 +163,7 @@ impl Process {
             statics,
             is_woken: Cell::new(false),
             stalled_threads: Cell::new(0),
+            is_halted: Cell::new(false),
             stalls: RefCell::new(Stalls::new(ctx.rng().fork(), STALL_MAX.0)),
             new_switch: Cell::new(None),
             exit_handlers: RefCell::default(),
@@ -326,6 +331,24 @@ impl Process {
         }
         self.flush_mappings();
         true
+    }
+
+    /// Ends the stalls of a host that has just crashed or paused. A stalled thread may hold a lock
+    /// that the test shares, so each runs on to its next system call, as if just before the fault.
+    pub(super) fn release_locks(&self) {
+        self.wake_all(Wait::Stall);
+        self.is_halted.set(true);
+        let mut ending = self.take_ending();
+        while ending.is_none()
+            && let Some(thread) = self.pick_ready_thread()
+        {
+            if thread.resume() {
+                self.remove_thread(thread);
+            }
+            ending = self.take_ending();
+        }
+        self.ending.set(ending);
+        self.is_halted.set(false);
     }
 
     #[inline(always)]

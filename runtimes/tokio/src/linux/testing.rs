@@ -6,7 +6,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_sim::runtime::{RunView, Runtime};
+use seedbed_sim::runtime::{Halt, RunView, Runtime};
 use seedbed_sim::{Context, NodeId};
 
 use super::hangs;
@@ -73,8 +73,8 @@ pub(super) fn begin_step<P: Program>(
     ctx: &mut Context<'_, P>,
     is_stopping: bool,
 ) {
-    let mut state = process.run.test.borrow_mut();
-    catch_up(&mut state, ctx, is_stopping);
+    catch_up(process.run, ctx, is_stopping);
+    let state = process.run.test.borrow();
     process.wake_all(Wait::NextStep);
     if state.waiters.iter().any(|waiter| waiter.is_due && waiter.host == process.host) {
         process.wake_all(Wait::DueWaiter);
@@ -84,16 +84,24 @@ pub(super) fn begin_step<P: Program>(
 }
 
 /// Applies the time, the crashes of all hosts, and the boot of this one.
-pub(super) fn catch_up<P: Program>(
-    state: &mut TestState,
-    ctx: &mut Context<'_, P>,
-    is_stopping: bool,
-) {
-    state.now = RunView::of(ctx).simulated_time();
-    for host in &RunView::of(ctx).hosts_gone_down()[state.downs_seen..] {
-        state.on_down(*host);
-        state.downs_seen += 1;
+pub(super) fn catch_up<P: Program>(run: &Run, ctx: &mut Context<'_, P>, is_stopping: bool) {
+    let halts = RunView::of(ctx).halts();
+    for halt in &halts[run.halts_seen.replace(halts.len())..] {
+        let (Halt::Down(host) | Halt::Paused(host)) = *halt;
+        let is_stalled =
+            |process: &&Process| process.host == host && process.stalled_threads.get() > 0;
+        let stalled = run.processes.borrow().iter().copied().rfind(is_stalled);
+        if let Some(process) =
+            stalled.filter(|process| run.test.borrow().is_running(host, process.incarnation))
+        {
+            process.release_locks();
+        }
+        if let Halt::Down(_) = halt {
+            run.test.borrow_mut().on_down(host);
+        }
     }
+    let mut state = run.test.borrow_mut();
+    state.now = RunView::of(ctx).simulated_time();
     let host = state.host(ctx.me());
     let is_boot = std::mem::replace(&mut host.boots, ctx.incarnation()) != ctx.incarnation();
     host.boot.get_or_insert_with(Boot::default).is_stopping = is_stopping;
@@ -149,6 +157,7 @@ pub(super) fn apply_effects<P: Program>(
             TestEffect::Assertion(assertion) => {
                 Runtime::of(ctx).report_assertion(assertion.clone())
             }
+            TestEffect::Warning(text) => Runtime::of(ctx).footprint().gaps.extend([text.clone()]),
             TestEffect::GiveUp(obstacle) => Runtime::of(ctx).give_up(obstacle),
         }
     }

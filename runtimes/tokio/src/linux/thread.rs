@@ -84,8 +84,8 @@ pub(super) struct Thread {
     pub(super) clock_reads: Cell<u32>,
     /// The switch points since its last wait for an event.
     pub(super) points_in_a_row: Cell<u32>,
-    /// An estimate of the locks that it has taken since that wait, and still holds.
-    pub(super) held_locks: Cell<u32>,
+    /// The same within its current log line, which must not change the other count.
+    pub(super) points_in_log_line: Cell<u32>,
     /// Whether it holds the lock of the dynamic linker, which all hosts share.
     pub(super) is_loading_library: Cell<bool>,
     pub(super) blocked_signals: Cell<u64>,
@@ -121,7 +121,7 @@ impl Thread {
             handle: Cell::new(0),
             clock_reads: Cell::new(0),
             points_in_a_row: Cell::new(0),
-            held_locks: Cell::new(0),
+            points_in_log_line: Cell::new(0),
             is_loading_library: Cell::new(false),
             blocked_signals: Cell::new(
                 Thread::current().map_or(0, |creator| creator.blocked_signals.get()),
@@ -199,6 +199,9 @@ impl Thread {
         if self.process.thread_count() > 1 {
             switching::on_system_call(self, call, point);
         }
+        if point == StallPoint::Before && self.process.is_halted.get() {
+            self.wait_for(Wait::NextStep, None);
+        }
         signals::deliver(self);
     }
 
@@ -218,7 +221,6 @@ impl Thread {
         // An idle worker of tokio waits in one of these ways.
         if matches!(event, Wait::Io | Wait::Futex) {
             self.points_in_a_row.set(0);
-            self.held_locks.set(0);
         }
         self.wait.set(event);
         self.deadline.set(deadline);

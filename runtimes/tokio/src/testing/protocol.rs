@@ -175,6 +175,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     let mut running = all_hosts();
     running.retain(|host| is_up(*host));
     let _ = timeout(STARTUP_MAX, Transition::to_ready(&running)).await;
+    with_state(TestState::warn_of_unready_programs);
     // Those programs may have started further clients.
     Sim::current().run().await;
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {

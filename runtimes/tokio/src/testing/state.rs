@@ -85,8 +85,8 @@ pub(crate) struct TestState {
     pub(crate) effects: Vec<TestEffect>,
     /// The simulated time, which no fault of a clock affects.
     pub(crate) now: Duration,
-    /// The number of entries of `RunView::hosts_gone_down` that the state reflects.
-    pub(crate) downs_seen: usize,
+    /// The number of crashes and stops so far.
+    pub(super) downs_seen: usize,
 }
 
 #[derive(Default)]
@@ -140,6 +140,8 @@ pub(crate) enum TestEffect {
     /// Gives the running host another step at this instant.
     NextStep,
     Note(String),
+    /// A simulation gap.
+    Warning(String),
     Assertion(Assertion),
     Violation {
         property: &'static str,
@@ -276,6 +278,20 @@ impl TestState {
         self.note_goal(goal, is_intended);
     }
 
+    /// Call this at the end of the test. A later boot may have had no time for its recovery.
+    pub(super) fn warn_of_unready_programs(&mut self) {
+        for NamedHost { name, startup_problem, .. } in
+            self.hosts.iter().filter(|host| host.boots == 1)
+        {
+            if let Some(problem) = startup_problem {
+                self.effects.push(TestEffect::Warning(format!(
+                    "the test has ended before the program on {name} was ready: {problem}. \
+                     Await `sim.program`"
+                )));
+            }
+        }
+    }
+
     /// Lets the work begin that this host has added.
     pub(crate) fn release_work_of(&mut self, adder: NodeId) {
         for host in self.hosts.iter_mut().filter(|host| host.held_by == Some(adder)) {
@@ -286,6 +302,7 @@ impl TestState {
 
     /// Ends the clients and waiters of a host. As in a real crash, no destructor runs.
     pub(crate) fn on_down(&mut self, host: NodeId) {
+        self.downs_seen += 1;
         self.host(host).boot = None;
         std::mem::forget(std::mem::take(&mut self.host(host).queue));
         for waiter in self.waiters.extract_if(.., |waiter| waiter.host == host) {

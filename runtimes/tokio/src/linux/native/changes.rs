@@ -98,19 +98,20 @@ struct ChangedBlock<const BYTES: usize> {
 /// Blocks of one size. Their copies need no call of `memcpy`.
 struct ChangedBlocks<const BYTES: usize>(Vec<ChangedBlock<BYTES>>);
 
+/// Whether a byte is neither 0 nor its initial value.
+pub(super) fn is_set(own: MaybeUninit<u8>, initial: MaybeUninit<u8>) -> bool {
+    // SAFETY: Both bytes exist. Unlike Rust, `memcmp` may read the padding of a value.
+    let differs = |other: &MaybeUninit<u8>| unsafe {
+        libc::memcmp(own.as_ptr() as _, other.as_ptr() as _, 1) != 0
+    };
+    [initial, MaybeUninit::zeroed()].iter().all(differs)
+}
+
 impl<const BYTES: usize> ChangedBlocks<BYTES> {
-    fn has_changed(&self, address: usize) -> bool {
+    fn has_set(&self, address: usize) -> bool {
         self.0.iter().any(|block| {
             let offset = address.wrapping_sub(block.address as usize);
-            // SAFETY: Both bytes exist. Unlike Rust, `memcmp` may read the padding of a value.
-            offset < BYTES
-                && unsafe {
-                    libc::memcmp(
-                        block.own[offset].as_ptr() as _,
-                        block.initial[offset].as_ptr() as _,
-                        1,
-                    )
-                } != 0
+            offset < BYTES && is_set(block.own[offset], block.initial[offset])
         })
     }
 
@@ -177,9 +178,9 @@ impl Changes {
         }
     }
 
-    /// Whether this byte of a copy that is not in place differs from its initial value.
-    pub(super) fn has_changed(&self, address: usize) -> bool {
-        self.blocks.has_changed(address) || self.bytes.has_changed(address)
+    /// Applies [`is_set`] to a byte of a copy that is not in place.
+    pub(super) fn has_set(&self, address: usize) -> bool {
+        self.blocks.has_set(address) || self.bytes.has_set(address)
     }
 
     /// Saves this copy. The memory then equals the baselines.

@@ -20,7 +20,7 @@ use std::{ptr, slice};
 
 use seedbed_format::names::list_names;
 
-use super::changes::{Baseline, Changes};
+use super::changes::{Baseline, Changes, is_set};
 use super::coverage;
 use super::cpu::thread_pointer;
 use super::environment::Environment;
@@ -32,8 +32,7 @@ use super::memory::page_bytes;
 const RUN_WIDE: &[&str] = &[
     // A waker compares ids to learn whether it is on the thread of its task.
     "std::ThreadId::COUNTER",
-    "tokio::runtime::task::NEXT_ID",
-    "tokio::runtime::thread_id::NEXT_ID",
+    "tokio::runtime::NEXT_ID",
     "tokio::runtime::NEXT_OWNED_TASKS_ID",
     // The reference count of every empty `Arc<str>` and `Arc<[T]>`.
     "alloc::sync::STATIC_INNER_SLICE",
@@ -229,12 +228,12 @@ impl Image {
 impl LargeStatic {
     /// # Safety
     /// `copy` must be a result of [`LargeStatic::map_copy`], and have this offset.
-    unsafe fn differs_in(&self, copy: usize, offset: usize) -> bool {
+    unsafe fn is_set_in(&self, copy: usize, offset: usize) -> bool {
         let saved =
             self.content.iter().find_map(|(start, bytes)| bytes.get(offset.checked_sub(*start)?));
         let initial = saved.copied().unwrap_or(MaybeUninit::zeroed());
         // SAFETY: See above.
-        unsafe { libc::memcmp((copy + offset) as _, initial.as_ptr() as _, 1) != 0 }
+        is_set(unsafe { ptr::read((copy + offset) as _) }, initial)
     }
 
     /// The pages are shared memory, because only that can be mapped at a second address.
@@ -260,6 +259,14 @@ pub(crate) fn is_private(address: usize) -> bool {
     let ranges = &image().private;
     let next = ranges.get(ranges.partition_point(|range| range.end <= address));
     next.is_some_and(|range| range.start <= address)
+}
+
+/// Whether these bytes are statics, and 0 in the running process.
+pub(crate) fn is_zero(mut bytes: Range<usize>) -> bool {
+    // SAFETY: All statics are mapped.
+    bytes.all(|address| {
+        is_private(address) && !is_set(unsafe { ptr::read(address as _) }, MaybeUninit::zeroed())
+    })
 }
 
 /// Whether the address belongs to a static of the C library, which all hosts share.
@@ -302,16 +309,16 @@ impl Statics {
         })
     }
 
-    /// Whether any of these bytes differs from the image. The copy must not be in place.
-    pub(crate) fn has_changed(&self, mut bytes: Range<usize>) -> bool {
+    /// Whether any of these bytes has a new value but 0. The copy must not be in place.
+    pub(crate) fn has_set_any(&self, mut bytes: Range<usize>) -> bool {
         bytes.any(|address| {
             let mut large = image().mapped.iter().zip(&self.mappings);
             match large.find(|(large, _)| large.pages.contains(&address)) {
                 // SAFETY: The mapping has the length of the pages.
                 Some((large, copy)) => unsafe {
-                    large.differs_in(*copy, address - large.pages.start)
+                    large.is_set_in(*copy, address - large.pages.start)
                 },
-                None => self.changes.borrow().has_changed(address),
+                None => self.changes.borrow().has_set(address),
             }
         })
     }

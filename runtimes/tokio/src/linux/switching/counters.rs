@@ -17,17 +17,14 @@ use crate::linux::process::{Process, Run};
 use crate::linux::thread::Thread;
 use crate::testing::state::BODY_HOST;
 
-/// The body's use of each counter, by its address.
+/// The atomic statics that the body has used, by address. `None` marks one that is no counter.
 #[derive(Default)]
-pub(crate) struct Counters(BTreeMap<usize, CounterUse>);
+pub(crate) struct Counters(BTreeMap<usize, Option<Counter>>);
 
-enum CounterUse {
-    /// The body counts too, for example to generate ids. Its own copy then has a meaning.
-    Written,
-    ReadAfterChange {
-        symbol: &'static str,
-        host: String,
-    },
+struct Counter {
+    symbol: &'static str,
+    /// A host that had counted when the body read 0.
+    missed_host: Option<String>,
 }
 
 /// Call this in the body, before any code of the test.
@@ -41,8 +38,8 @@ pub(crate) fn verdict() -> Option<Obstacle> {
 }
 
 pub(in crate::linux) fn obstacle_in(run: &Run) -> Option<Obstacle> {
-    run.counters.borrow().0.values().find_map(|usage| {
-        let CounterUse::ReadAfterChange { symbol, host } = usage else { return None };
+    run.counters.borrow().0.values().flatten().find_map(|Counter { symbol, missed_host }| {
+        let host = missed_host.as_ref()?;
         let message = format!(
             "the body reads the static `{}`, but {host} has changed only its own copy\n\
              help: read it inside `sim.client(\"{host}\", ..)`, or share an `Arc`",
@@ -52,43 +49,37 @@ pub(in crate::linux) fn obstacle_in(run: &Run) -> Option<Obstacle> {
     })
 }
 
-pub(super) fn on_atomic(process: &Process, site: &Site, call: &HookedCall) {
+/// Notes a call to an atomic integer of this size.
+pub(super) fn on_atomic(process: &Process, site: &Site, call: &HookedCall, bytes: usize) {
     let (run, [address, operand]) = (process.run, call.arguments);
     if process.host != BODY_HOST || !statics::is_private(address) {
         return;
     }
-    let Some(symbol) = symbol_at(&hooks::code_map().program_statics, address) else { return };
-    let krate = Origin::of(symbol.name).and_then(|origin| str::from_utf8(origin.krate).ok());
-    let is_own = krate.is_some_and(|name| run.test.borrow().package.has_crate(name));
-    let Some(bytes) = is_own.then(|| size_of_integer(call.callee.name)).flatten() else { return };
-
+    let counters = &mut run.counters.borrow_mut().0;
+    let entry = counters.entry(address).or_insert_with(|| find_counter(run, address));
+    let Some(counter) = entry else { return };
     // A test may reset a counter before or after it reads it.
     let is_reset = operand.to_le_bytes()[..bytes].iter().all(|byte| *byte == 0);
-    let counters = &mut run.counters.borrow_mut().0;
     match site.callee.rsplit(':').next() {
         Some("store") if is_reset => return,
         Some("swap") if is_reset => {}
         Some("load") => {}
-        _ => _ = counters.insert(address, CounterUse::Written),
+        // The body counts too, for example to generate ids. Its own copy then has a meaning.
+        _ => return *entry = None,
     }
-    for other in run.processes.borrow().iter().filter(|other| other.host != BODY_HOST) {
-        if other.statics.has_changed(address..address + bytes) {
-            counters.entry(address).or_insert(CounterUse::ReadAfterChange {
-                symbol: symbol.name,
-                host: other.host_name(),
-            });
-        }
+    let integer = address..address + bytes;
+    // Any other value is a setting.
+    if counter.missed_host.is_none() && statics::is_zero(integer.clone()) {
+        let has_counted = |other: &&Process| {
+            other.host != BODY_HOST && other.statics.has_set_any(integer.clone())
+        };
+        counter.missed_host =
+            run.processes.borrow().iter().copied().find(has_counted).map(Process::host_name);
     }
 }
 
-/// The type is `AtomicU32` or `Atomic<u32>`, depending on the version of Rust.
-fn size_of_integer(method: &str) -> Option<usize> {
-    let name = format!("{:#}", rustc_demangle::demangle(method));
-    let width = name
-        .split_once("::Atomic")?
-        .1
-        .trim_start_matches('<')
-        .strip_prefix(['U', 'I', 'u', 'i'])?;
-    let sizes = [("8", 1), ("16", 2), ("32", 4), ("64", 8), ("size", 8)];
-    sizes.into_iter().find(|(bits, _)| width.starts_with(bits)).map(|(_, bytes)| bytes)
+fn find_counter(run: &Run, address: usize) -> Option<Counter> {
+    let symbol = symbol_at(&hooks::code_map().program_statics, address)?.name;
+    let krate = str::from_utf8(Origin::of(symbol)?.krate).ok()?;
+    run.test.borrow().package.has_crate(krate).then_some(Counter { symbol, missed_host: None })
 }

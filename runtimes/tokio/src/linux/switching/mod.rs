@@ -17,6 +17,7 @@ mod schedule;
 mod sites;
 
 use std::backtrace::Backtrace;
+use std::cell::Cell;
 use std::fmt;
 
 use seedbed_common::units::Nanos;
@@ -28,8 +29,8 @@ use syscalls::Sysno;
 pub(super) use self::code_map::CodeMap;
 use self::code_map::symbol_at;
 pub(super) use self::schedule::Schedule;
+use self::sites::Site;
 pub(super) use self::sites::Sites;
-use self::sites::{Site, SiteKind};
 use super::ending::frames_of;
 
 use super::native::executable::Symbol;
@@ -71,6 +72,7 @@ impl fmt::Display for SwitchNote {
 fn is_interruptible(thread: &Thread) -> bool {
     !thread.is_helper.get()
         && !thread.is_loading_library.get()
+        && !thread.process.is_halted.get()
         && !heap::is_logging()
         && thread.process.run.test.try_borrow_mut().is_ok()
 }
@@ -103,53 +105,73 @@ pub(super) fn on_system_call(thread: &Thread, number: i64, point: StallPoint) {
 
 /// Lets the seed switch before a function that synchronises.
 pub(super) fn on_call(thread: &'static Thread, call: &HookedCall) {
+    if heap::is_logging() || thread.process.is_halted.get() {
+        return watch_for_spinning(thread, &thread.points_in_log_line);
+    }
     if !is_interruptible(thread) {
         return;
     }
     let Some(site) = thread.process.run.sites.borrow_mut().find(call) else { return };
-    if site.kind == SiteKind::Atomic {
-        if symbol_at(&hooks::code_map().logging_statics, call.arguments[0]).is_some() {
-            return;
-        }
-        counters::on_atomic(thread.process, site, call);
+    if let Some(bytes) = site.integer_bytes {
+        counters::on_atomic(thread.process, site, call, bytes);
     }
-    let held = thread.held_locks.get();
+    if site.is_atomic && symbol_at(&hooks::code_map().logging_statics, call.arguments[0]).is_some()
+    {
+        return;
+    }
+    thread.points_in_log_line.set(0);
     if thread.process.thread_count() > 1 {
         pass_site(thread, site);
     }
-    thread.held_locks.set(match site.kind {
-        SiteKind::Lock => held.saturating_add(1),
-        SiteKind::AwaitLock => held.max(1),
-        SiteKind::Unlock => held.saturating_sub(1),
-        SiteKind::Atomic | SiteKind::Other => held,
-    });
+    watch_for_spinning(thread, &thread.points_in_a_row);
 }
 
 fn pass_site(thread: &'static Thread, site: &Site) {
-    let process = thread.process;
-    let has_woken_other = process.schedule.borrow_mut().pass_point();
-    let word = process.schedule.borrow_mut().visit(site);
+    let schedule = &thread.process.schedule;
+    let has_woken_other = schedule.borrow_mut().pass_point();
+    let word = schedule.borrow_mut().visit(site);
     if let Some(word) = word {
         switch_at(thread, site, word);
     }
-    thread.points_in_a_row.update(|count| count + 1);
-    if thread.points_in_a_row.get() > POINTS_IN_A_ROW {
-        thread.points_in_a_row.set(0);
-        traps::end_if_overdue(thread);
-        // Time stands still while this thread runs, so a stall would never end.
-        process.wake_all(Wait::Stall);
+    if has_woken_other {
         thread.let_others_run();
-    } else if has_woken_other {
-        thread.let_others_run();
+    }
+}
+
+/// Time stands still while a thread runs, so it could spin on a stalled one for ever.
+fn watch_for_spinning(thread: &Thread, points: &Cell<u32>) {
+    if points.replace(points.get() + 1) < POINTS_IN_A_ROW {
+        return;
+    }
+    points.set(0);
+    traps::end_if_overdue(thread);
+    let process = thread.process;
+    let mut stalled = process.run.processes.borrow().clone();
+    stalled.retain(|other| other.host != process.host && other.stalled_threads.get() > 0);
+    // Only the hosts of a test share values.
+    stalled.retain(|other| {
+        process
+            .run
+            .test
+            .try_borrow()
+            .is_ok_and(|test| test.is_running(other.host, other.incarnation))
+    });
+    for other in &stalled {
+        other.wake_all(Wait::Stall);
+        other.request_step();
+    }
+    process.wake_all(Wait::Stall);
+    process.schedule.borrow_mut().end_preemption();
+    match stalled[..] {
+        [] => thread.let_others_run(),
+        _ => thread.wait_for(Wait::Stall, Some(process.now() + 1)),
     }
 }
 
 fn switch_at(thread: &'static Thread, site: &Site, word: u64) {
     let process = thread.process;
     let is_own = process.run.test.borrow().package.has_crate(site.krate);
-    // The test may share the lock. A fault during the stall would then block other hosts.
-    let may_stall =
-        thread.held_locks.get() == 0 && process.schedule.borrow().may_stall(site, is_own);
+    let may_stall = process.schedule.borrow().may_stall(site, is_own);
     let length_ns =
         if may_stall && mix(word, 1).is_multiple_of(2) { process.grant_stall(word) } else { None };
     if !is_kept(thread, word) {

@@ -22,26 +22,15 @@ const LOCAL_METHODS: [&str; 12] = [
     "new",
     "waker",
 ];
-/// These methods, also with a prefix such as `try_`, return a guard or run a closure under a lock.
-const LOCKING_METHODS: [&str; 8] =
-    ["acquire", "borrow", "init", "lock", "modified", "modify", "read", "write"];
-
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum SiteKind {
-    /// A method of an atomic, whose address is the first argument.
-    Atomic,
-    Lock,
-    /// A poll of the future of an async lock.
-    AwaitLock,
-    Unlock,
-    Other,
-}
 
 pub(super) struct Site {
     pub(super) caller: String,
     /// The type and the method, such as `Mutex::lock`.
     pub(super) callee: String,
-    pub(super) kind: SiteKind,
+    /// Whether the callee is a method of an atomic, whose address is the first argument.
+    pub(super) is_atomic: bool,
+    /// The size of that atomic, if it is an integer.
+    pub(super) integer_bytes: Option<usize>,
     pub(super) krate: &'static str,
     /// A hash of the names. Unlike an address, it survives a new log line.
     pub(super) key: u64,
@@ -71,18 +60,28 @@ impl Site {
         if caller.ends_with("::fmt") || call.caller.name.contains("GlobalAlloc") {
             return None;
         }
-        let is_guard = ["Guard", "Permit", "Ref"].iter().any(|end| owner.ends_with(end));
-        let is_poll = call.callee.name.contains("closure") || call.callee.name.starts_with("_RNC");
-        let is_locking = method.split('_').any(|word| LOCKING_METHODS.contains(&word));
-        let kind = match method {
-            _ if path.starts_with("core::sync::atomic::Atomic") => SiteKind::Atomic,
-            "drop" if is_guard || owner == "mem" => SiteKind::Unlock,
-            _ if is_locking && is_poll => SiteKind::AwaitLock,
-            _ if is_locking => SiteKind::Lock,
-            _ => SiteKind::Other,
+        let is_atomic = path.starts_with("core::sync::atomic::Atomic");
+        let integer_bytes = is_atomic.then(|| size_of_integer(call.callee.name)).flatten();
+        // A type has a capital, and a module adds nothing to the name of a function.
+        let callee = if owner.starts_with(char::is_uppercase) {
+            format!("{owner}::{method}")
+        } else {
+            method.to_owned()
         };
         let krate = str::from_utf8(Origin::of(call.caller.name)?.krate).ok()?;
         let key = mix(hash_name(&caller), hash_name(&path));
-        Some(Site { caller, callee: format!("{owner}::{method}"), kind, krate, key })
+        Some(Site { caller, callee, is_atomic, integer_bytes, krate, key })
     }
+}
+
+/// The type is `AtomicU32` or `Atomic<u32>`, depending on the version of Rust.
+fn size_of_integer(method: &str) -> Option<usize> {
+    let name = format!("{:#}", rustc_demangle::demangle(method));
+    let width = name
+        .split_once("::Atomic")?
+        .1
+        .trim_start_matches('<')
+        .strip_prefix(['U', 'I', 'u', 'i'])?;
+    let sizes = [("8", 1), ("16", 2), ("32", 4), ("64", 8), ("size", 8)];
+    sizes.into_iter().find(|(bits, _)| width.starts_with(bits)).map(|(_, bytes)| bytes)
 }
