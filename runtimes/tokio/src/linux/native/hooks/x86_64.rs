@@ -100,10 +100,13 @@ pub(super) fn assemble_stub(function: &[u8], address: usize, handler: usize) -> 
     stub.push_relative(&JMP, handler)?;
     let mut moved = 0;
     while moved < JUMP_BYTES {
+        if moved > 0 && may_jump_to(function, moved) {
+            return None;
+        }
         moved += stub.push_moved(&function[moved..])?;
     }
     stub.push_relative(&JMP, function.as_ptr() as usize + moved)?;
-    (!may_jump_into_entry(function)).then_some(stub.bytes)
+    Some(stub.bytes)
 }
 
 /// The length of an instruction whose effect does not depend on its address.
@@ -142,10 +145,10 @@ fn length_of_operands(bytes: &[u8]) -> Option<usize> {
     }
 }
 
-/// Whether any bytes look like a jump into the middle of the hook's own jump.
-fn may_jump_into_entry(function: &[u8]) -> bool {
+/// Whether any bytes look like a jump to this offset.
+fn may_jump_to(function: &[u8], offset: usize) -> bool {
     let mut rest = function;
-    while let [opcode, operand @ ..] = rest {
+    while let [opcode, operand @ ..] = skip_addresses(rest) {
         rest = operand;
         let distance = match (opcode, operand) {
             (0x70..=0x7f | 0xeb, [short, ..]) => 1 + *short as i8 as isize,
@@ -156,11 +159,28 @@ fn may_jump_into_entry(function: &[u8]) -> bool {
             _ => continue,
         };
         let target = (function.len() - rest.len()) as isize + distance;
-        if 0 < target && target < JUMP_BYTES as isize {
+        if target == offset as isize {
             return true;
         }
     }
     false
+}
+
+/// The bytes of an address may look like a jump, and they change with each build.
+fn skip_addresses(mut code: &[u8]) -> &[u8] {
+    loop {
+        code = match code {
+            // A call, and `mov` or `lea` relative to the instruction. Their distances are short.
+            [0xe8, _, _, _, 0..=0x0f | 0xf0..=0xff, rest @ ..]
+            | [0xff, 0x15, _, _, _, 0..=0x0f, rest @ ..] => rest,
+            [0x48 | 0x4c, 0x8b | 0x8d, operands, _, _, _, _, rest @ ..] if operands & 0xc7 == 5 => {
+                rest
+            }
+            // The same relative to the stack
+            [0x88..=0x8d, operands, 0x24, _, rest @ ..] if operands & 0xc7 == 0x44 => rest,
+            _ => return code,
+        };
+    }
 }
 
 /// Looks for `cmpxchg`, `xadd`, `inc` and `dec` with the prefix `lock`.
@@ -190,4 +210,12 @@ fn a_function_whose_loop_begins_within_the_jump_gets_no_stub() {
     assert_eq!(assemble_stub(&code, near, near), None);
     code[7] = 0;
     assert_eq!(assemble_stub(&code, near, near).unwrap()[12..18], code[..6]);
+}
+
+#[test]
+fn the_distance_of_a_call_is_no_jump() {
+    // sub rsp, 8; push rax; call somewhere
+    let code = [0x48, 0x83, 0xec, 0x08, 0x50, 0xe8, 0x77, 0xfc, 0x01, 0x00];
+    let near = code.as_ptr() as usize;
+    assert!(assemble_stub(&code, near, near).is_some());
 }
