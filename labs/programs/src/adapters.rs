@@ -30,7 +30,7 @@ impl LabAdapter for RaftAdapter {
     const TOLERATES_CLOCK_FAULTS: bool = true;
 
     fn new(params: &ProgramParams) -> RaftAdapter {
-        let tester = Tester::new(params.snapshot_every);
+        let tester = Tester::new(params.snapshot_every.filter(|_| !params.takes_snapshots));
         RaftAdapter { tester, starts: BTreeMap::new(), last_id: 0 }
     }
 
@@ -51,6 +51,10 @@ impl LabAdapter for RaftAdapter {
                 let unknown = || format!("`started` with the id {id}, which no open `start` has");
                 let OpenStart { op, command } = self.starts.remove(&id).ok_or_else(unknown)?;
                 self.tester.on_started(ctx, op, command, index);
+                return Ok(None);
+            }
+            OutputLine::SnapshotTaken { index, data } => {
+                ctx.deliver(RaftEvent::SnapshotTaken(TakenSnapshot { index, data }));
                 return Ok(None);
             }
             OutputLine::Apply { index, command } => Applied::Command { index, command },

@@ -8,13 +8,16 @@ use seedbed_common::{
     default_contract, options,
 };
 use seedbed_labs::raft::Report;
-use seedbed_labs::raft::service::{DISK_FAILURES, RaftEvent, generated_servers};
+use seedbed_labs::raft::service::{
+    DISK_FAILURES, RaftEvent, describe_skipped_rules, generated_servers,
+};
 use seedbed_process::exits::CHILD_INVARIANT;
 use seedbed_process::{Process, ProcessOptions, ProcessSpec, quote_line};
-use seedbed_sim::runtime::RuntimeSpec;
+use seedbed_sim::runtime::{Runtime, RuntimeSpec};
 use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken};
 use serde::Serialize;
 
+use crate::calls::Calls;
 use crate::lines::{OutputLine, ProgramMessage, StatusLine};
 
 options! {
@@ -25,6 +28,8 @@ options! {
         /// The state machine takes a snapshot after this many entries. If omitted, it takes none.
         #[range("1..1000000", usual = "5..50")]
         pub(crate) snapshot_every: Option<u64> = None,
+        /// Whether a Raft brings its own state machine, which prints `snapshot_taken`.
+        pub(crate) takes_snapshots: bool = false,
         /// The simulated machine.
         #[nested(ProcessOptions::schema)]
         pub(crate) process: ProcessOptions = ProcessOptions::default(),
@@ -54,15 +59,27 @@ pub(crate) trait LabAdapter: Sized + 'static {
     ) -> Result<Option<Json>, String>;
 }
 
-/// The timer on which a thread of the program can run.
+/// In the course, a call to a server that cannot be reached usually returns within this time.
+const LOSS_DELAY_MAX: Duration = Duration::from_millis(100);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct WakeUp;
+pub(crate) enum HostTimer {
+    /// A thread of the program can run.
+    WakeUp,
+    /// It is set while the program has open calls.
+    LostCalls,
+}
 
 #[derive(Serialize)]
 #[serde(bound = "")]
 pub(crate) struct LabProgram<A> {
     /// The latest `status` line.
     status: Option<Report>,
+    /// Whether that line had more than the role and the term.
+    #[serde(skip)]
+    has_details: bool,
+    #[serde(skip)]
+    calls: Calls,
     #[serde(skip)]
     process: Process,
     #[serde(skip)]
@@ -72,7 +89,7 @@ pub(crate) struct LabProgram<A> {
 impl<A: LabAdapter> LabProgram<A> {
     /// Lets the program run, and handles its output.
     fn step(&mut self, ctx: &mut HostContext<'_, A>) {
-        let progress = self.process.step(ctx, None, WakeUp);
+        let progress = self.process.step(ctx, None, HostTimer::WakeUp);
         for line in progress.lines.iter().filter(|line| !line.is_empty()) {
             if let Err(problem) = self.on_line(ctx, line) {
                 return self
@@ -80,6 +97,7 @@ impl<A: LabAdapter> LabProgram<A> {
             }
         }
         if let Some(exit) = progress.exit {
+            let exit = self.process.describe_exit(&exit);
             let is_loading = self.status.is_none() && ctx.incarnation() > 1;
             let hint =
                 " during a restart. A power failure may have torn a file that was not synced";
@@ -92,26 +110,61 @@ impl<A: LabAdapter> LabProgram<A> {
             format!("an invalid line: {error}. Print your own notes to standard error")
         })?;
         match line {
-            OutputLine::Status(status) => {
-                let report = report_of(ctx.members(), status)?;
-                if self.status.as_ref() != Some(&report) {
-                    ctx.deliver(RaftEvent::State(report.clone()));
-                    self.status = Some(report);
-                }
-            }
+            OutputLine::Status(status) => self.on_status(ctx, status)?,
             _ if self.status.is_none() => return Err("a line before its first `status`".to_owned()),
             OutputLine::Send { to, body } => {
                 let to = server_named(ctx.members(), &to)?;
                 ctx.send(to, ProgramMessage::Message(Json::Object(body).to_string()));
             }
+            OutputLine::Call { id, to, method, data, shown } => {
+                if !self.calls.has_outgoing() {
+                    Self::plan_look_for_lost_calls(ctx);
+                }
+                let request = self.calls.begin(id, method, &data, shown)?;
+                ctx.send(server_named(ctx.members(), &to)?, ProgramMessage::Call(request));
+            }
+            OutputLine::Return { id, data, shown } => {
+                let (caller, reply) = self.calls.answer(id, &data, shown)?;
+                ctx.send(caller, ProgramMessage::Return(reply));
+            }
             line => {
                 if let Some(input) = self.adapter.on_line(ctx, line)? {
                     self.process.write_line(&input.to_string());
-                    ctx.set_timer(WakeUp, Duration::ZERO);
+                    ctx.set_timer(HostTimer::WakeUp, Duration::ZERO);
                 }
             }
         }
         Ok(())
+    }
+
+    fn on_status(&mut self, ctx: &mut HostContext<'_, A>, line: StatusLine) -> Result<(), String> {
+        let StatusLine { role, term, voted_for, commit_index, snapshot_index, log_terms } = line;
+        let voted_for = voted_for.map(|name| server_named(ctx.members(), &name)).transpose()?;
+        let has_details = log_terms.is_some();
+        let report = match (commit_index, log_terms) {
+            (Some(commit_index), Some(log_terms)) => {
+                Report { role, term, voted_for, commit_index, snapshot_index, log_terms }
+            }
+            (None, None) => Report { role, term, ..Report::default() },
+            _ => return Err("only one of `commit_index` and `log_terms`".to_owned()),
+        };
+        if self.status.as_ref() == Some(&report) && self.has_details == has_details {
+            return Ok(());
+        }
+        self.status = Some(report.clone());
+        self.has_details = has_details;
+        if has_details {
+            ctx.deliver(RaftEvent::State(report));
+        } else {
+            Runtime::of(ctx).footprint().gaps.insert(describe_skipped_rules());
+            ctx.deliver(RaftEvent::RoleAndTerm(report));
+        }
+        Ok(())
+    }
+
+    fn plan_look_for_lost_calls(ctx: &mut HostContext<'_, A>) {
+        let delay = ctx.rng().duration(Duration::ZERO, LOSS_DELAY_MAX);
+        ctx.set_timer(HostTimer::LostCalls, delay);
     }
 
     /// `problem` continues a sentence about the program.
@@ -126,20 +179,14 @@ fn server_named(servers: &[NodeId], name: &str) -> Result<NodeId, String> {
     found.ok_or_else(|| format!("the unknown server `{name}`: use one of {servers:?}"))
 }
 
-fn report_of(servers: &[NodeId], status: StatusLine) -> Result<Report, String> {
-    let StatusLine { role, term, voted_for, commit_index, snapshot_index, log_terms } = status;
-    let voted_for = voted_for.map(|name| server_named(servers, &name)).transpose()?;
-    Ok(Report { role, term, voted_for, commit_index, snapshot_index, log_terms })
-}
-
 impl<A: LabAdapter> Node for LabProgram<A> {
     type Service = A::Service;
     type Message = ProgramMessage;
-    type Timer = WakeUp;
+    type Timer = HostTimer;
     type Params = ProgramParams;
 
     const RUNTIME: Option<RuntimeSpec<Self>> = Some(RuntimeSpec {
-        wake_timer: Some(WakeUp),
+        wake_timer: Some(HostTimer::WakeUp),
         invariants: &[CHILD_INVARIANT],
         ..RuntimeSpec::EMPTY
     });
@@ -151,7 +198,7 @@ impl<A: LabAdapter> Node for LabProgram<A> {
             has_disk: true,
             ..ProcessSpec::default()
         };
-        let mut process = Process::start(ctx, &spec, None, WakeUp);
+        let mut process = Process::start(ctx, &spec, None, HostTimer::WakeUp);
         let init = json!({
             "type": "init",
             "me": ctx.me().to_string(),
@@ -159,16 +206,42 @@ impl<A: LabAdapter> Node for LabProgram<A> {
             "snapshot_every": params.snapshot_every,
         });
         process.write_line(&init.to_string());
-        LabProgram { status: None, process, adapter: A::new(params) }
+        LabProgram {
+            status: None,
+            has_details: false,
+            calls: Calls::default(),
+            process,
+            adapter: A::new(params),
+        }
     }
 
     fn on_message(&mut self, ctx: &mut HostContext<'_, A>, from: NodeId, message: ProgramMessage) {
-        let ProgramMessage::Message(body) = message;
-        self.process.write_line(&format!(r#"{{"type":"message","from":"{from}","body":{body}}}"#));
+        let line = match message {
+            ProgramMessage::Message(body) => {
+                format!(r#"{{"type":"message","from":"{from}","body":{body}}}"#)
+            }
+            ProgramMessage::Call(request) => self.calls.on_request(from, request).to_string(),
+            ProgramMessage::Return(reply) => {
+                let Some(line) = self.calls.on_reply(&reply) else { return };
+                if !self.calls.has_outgoing() {
+                    ctx.cancel_timer(HostTimer::LostCalls);
+                }
+                line.to_string()
+            }
+        };
+        self.process.write_line(&line);
         self.step(ctx);
     }
 
-    fn on_timer(&mut self, ctx: &mut HostContext<'_, A>, _: WakeUp) {
+    fn on_timer(&mut self, ctx: &mut HostContext<'_, A>, timer: HostTimer) {
+        if timer == HostTimer::LostCalls {
+            for line in self.calls.take_lost() {
+                self.process.write_line(&line.to_string());
+            }
+            if self.calls.has_outgoing() {
+                Self::plan_look_for_lost_calls(ctx);
+            }
+        }
         self.step(ctx);
     }
 
@@ -182,8 +255,11 @@ impl<A: LabAdapter> Node for LabProgram<A> {
         self.step(ctx);
     }
 
-    fn describe_timer(_: WakeUp) -> String {
-        "wake-up".to_owned()
+    fn describe_timer(timer: HostTimer) -> String {
+        match timer {
+            HostTimer::WakeUp => "wake-up".to_owned(),
+            HostTimer::LostCalls => "lost calls".to_owned(),
+        }
     }
 }
 
@@ -223,7 +299,7 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
     }
 
     fn view(&self, picture: &mut Picture) {
-        if let Some(report) = &self.status {
+        if let Some(report) = self.status.as_ref().filter(|_| self.has_details) {
             report.draw(picture);
         }
     }
@@ -231,6 +307,7 @@ impl<A: LabAdapter> Protocol for LabProgram<A> {
     fn generated_fields(params: &ProgramParams) -> Declaration {
         let ProcessOptions { cpu_limit, memory, .. } = params.process;
         let limits = json!({ "cpu_limit": cpu_limit, "memory": memory });
-        generated_servers().params(json!({ "process": limits }))
+        generated_servers()
+            .params(json!({ "process": limits, "takes_snapshots": params.takes_snapshots }))
     }
 }

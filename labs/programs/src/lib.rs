@@ -5,6 +5,7 @@
 //! solution in Rust.
 
 mod adapters;
+mod calls;
 mod host;
 mod lines;
 

@@ -7,18 +7,57 @@ use seedbed_sim::Message;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::calls::CallPacket;
+
 #[derive(Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum OutputLine {
     Status(StatusLine),
-    Send { to: String, body: Map<String, Value> },
+    Send {
+        to: String,
+        body: Map<String, Value>,
+    },
+    Call {
+        id: u64,
+        to: String,
+        method: String,
+        data: String,
+        #[serde(default)]
+        shown: Value,
+    },
+    Return {
+        id: u64,
+        data: String,
+        #[serde(default)]
+        shown: Value,
+    },
     // The Raft lab.
-    Started { id: u64, index: Option<u64> },
-    Apply { index: u64, command: String },
-    ApplySnapshot { index: u64, data: String },
+    Started {
+        id: u64,
+        index: Option<u64>,
+    },
+    Apply {
+        index: u64,
+        command: String,
+    },
+    ApplySnapshot {
+        index: u64,
+        data: String,
+    },
+    SnapshotTaken {
+        index: u64,
+        data: String,
+    },
     // The key/value lab.
-    Reply { client: String, number: u64, value: Option<String> },
-    NotLeader { client: String, number: u64 },
+    Reply {
+        client: String,
+        number: u64,
+        value: Option<String>,
+    },
+    NotLeader {
+        client: String,
+        number: u64,
+    },
 }
 
 #[derive(Debug, Deserialize)]
@@ -26,26 +65,46 @@ pub(crate) struct StatusLine {
     pub(crate) role: Role,
     pub(crate) term: u64,
     pub(crate) voted_for: Option<String>,
-    pub(crate) commit_index: u64,
+    pub(crate) commit_index: Option<u64>,
     #[serde(default)]
     pub(crate) snapshot_index: u64,
-    pub(crate) log_terms: Vec<u64>,
+    pub(crate) log_terms: Option<Vec<u64>>,
 }
 
-/// A message between programs: the text of a JSON object.
+/// A message between programs.
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 #[message(display)]
 pub(crate) enum ProgramMessage {
+    /// The text of a JSON object.
     Message(String),
+    Call(CallPacket),
+    Return(CallPacket),
 }
 
 /// Shows the field `type` first, if the message has one.
 impl fmt::Display for ProgramMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ProgramMessage::Message(body) = self;
-        let mut fields: Map<String, Value> = serde_json::from_str(body).unwrap_or_default();
-        let kind = fields.remove("type").map(|kind| kind.to_string().replace('"', ""));
-        let others = fields.iter().map(|(name, value)| format!("{name} {value}"));
-        f.write_str(&Vec::from_iter(kind.into_iter().chain(others)).join(", "))
+        let (kind, content) = match self {
+            ProgramMessage::Message(body) => {
+                let mut fields: Map<String, Value> = serde_json::from_str(body).unwrap_or_default();
+                (
+                    fields.remove("type").map(|kind| kind.to_string().replace('"', "")),
+                    &Value::Object(fields),
+                )
+            }
+            ProgramMessage::Call(call) => (Some(call.method.clone()), &call.shown),
+            ProgramMessage::Return(reply) => {
+                (Some(format!("{} reply", reply.method)), &reply.shown)
+            }
+        };
+        let mut parts = Vec::from_iter(kind);
+        match content {
+            Value::Object(fields) => {
+                parts.extend(fields.iter().map(|(name, value)| format!("{name} {value}")))
+            }
+            Value::Null => {}
+            other => parts.push(other.to_string()),
+        }
+        f.write_str(&parts.join(", "))
     }
 }

@@ -56,6 +56,8 @@ struct ServerHistory {
 #[derive(Default)]
 pub(super) struct RaftHistory {
     servers: BTreeMap<NodeId, ServerHistory>,
+    /// Whether a server has hidden a state. The rules of figure 2 need all votes and entries.
+    lacks_reports: bool,
     /// The end of each candidate's log, by term and candidate.
     candidates: BTreeMap<(u64, NodeId), LogEnd>,
     /// The voters, by term and candidate.
@@ -113,7 +115,10 @@ impl RaftHistory {
 
     pub(super) fn on_event(&mut self, host: NodeId, event: &RaftEvent, size: usize) -> RuleResult {
         match event {
-            RaftEvent::State(report) => self.on_report(host, report, size),
+            RaftEvent::State(report) if !self.lacks_reports => self.on_report(host, report, size),
+            RaftEvent::State(report) | RaftEvent::RoleAndTerm(report) => {
+                self.on_role_and_term(host, report)
+            }
             RaftEvent::Applied(Applied::Command { index, command }) => {
                 self.on_command(host, *index, command)
             }
@@ -152,6 +157,28 @@ impl RaftHistory {
         self.record_commit(&change)
     }
 
+    fn on_role_and_term(&mut self, host: NodeId, new: &Report) -> RuleResult {
+        self.lacks_reports = true;
+        let server = self.servers.entry(host).or_default();
+        let old = std::mem::replace(&mut server.report, Rc::new(new.clone()));
+        let is_boot = !std::mem::replace(&mut server.has_reported_since_boot, true);
+        if !is_boot {
+            check_term(host, &old, new)?;
+        } else if let Some(problem) = describe_lost_term(&server.promised, new) {
+            return PERSISTENCE.broken_by(host, format!("{host} {problem}"));
+        }
+        if new.role == Role::Leader {
+            // The cause may be a voter or the candidate, so only the invariant is certain.
+            let first =
+                self.leaders.entry(new.term).or_insert(Leadership { host, log: Vec::new() }).host;
+            if first != host {
+                let message = format!("{first} and {host} are both leaders in term {}", new.term);
+                return ELECTION_SAFETY.broken_by(host, message);
+            }
+        }
+        Ok(())
+    }
+
     fn leads(&self, host: NodeId, term: u64) -> bool {
         self.leaders.get(&term).is_some_and(|leader| leader.host == host)
     }
@@ -181,11 +208,8 @@ impl RaftHistory {
 
     fn check_recovery(&self, change: &Change<'_>, promised: &Report) -> RuleResult {
         let Change { host, new, .. } = *change;
-        let problem = if new.term < promised.term {
-            format!(
-                "had sent a message in term {}, but restarted in term {}",
-                promised.term, new.term
-            )
+        let problem = if let Some(problem) = describe_lost_term(promised, new) {
+            problem
         } else if let Some(vote) = promised.voted_for.filter(|_| !self.keeps_vote(promised, new)) {
             format!("had voted for {vote} in term {}, but restarted without that vote", new.term)
         } else if let Some(LogEnd { term, index }) = self.first_lost_entry(host, promised, new) {
@@ -200,10 +224,7 @@ impl RaftHistory {
 
     fn check_term_and_vote(&self, &Change { host, old, new, .. }: &Change<'_>) -> RuleResult {
         let term = new.term;
-        if term < old.term {
-            let message = format!("{host} went back from term {} to term {term}", old.term);
-            return TERM_INCREASES.broken_by(host, message);
-        }
+        check_term(host, old, new)?;
         if let Some(first) = old.voted_for.filter(|_| !self.keeps_vote(old, new)) {
             let message = match new.voted_for {
                 Some(second) => format!("{host} voted for {first} and for {second} in term {term}"),
@@ -416,7 +437,7 @@ impl RaftHistory {
             };
             return APPLY_IN_ORDER.broken_by(host, message);
         }
-        if index > self.committed.len() as u64 {
+        if !self.lacks_reports && index > self.committed.len() as u64 {
             let message = format!("{host} applied index {index}, which no leader has committed");
             return APPLY_COMMITTED.broken_by(host, message);
         }
@@ -446,6 +467,20 @@ impl RaftHistory {
         let message = format!("{host} applied a snapshot to index {index}, but {origin}");
         SNAPSHOT_CONTENT.broken_by(host, message)
     }
+}
+
+fn check_term(host: NodeId, old: &Report, new: &Report) -> RuleResult {
+    if new.term < old.term {
+        let message = format!("{host} went back from term {} to term {}", old.term, new.term);
+        return TERM_INCREASES.broken_by(host, message);
+    }
+    Ok(())
+}
+
+fn describe_lost_term(promised: &Report, new: &Report) -> Option<String> {
+    let (before, after) = (promised.term, new.term);
+    (after < before)
+        .then(|| format!("had sent a message in term {before}, but restarted in term {after}"))
 }
 
 fn check_form(host: NodeId, report: &Report) -> RuleResult {

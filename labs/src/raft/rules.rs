@@ -26,6 +26,8 @@ rules! {
     MAJORITY_OF_VOTES = "majority-of-votes":
         "Section 5.2: a candidate wins only with the votes of a majority of all servers, in its \
          own term.";
+    ELECTION_SAFETY = "election-safety":
+        "Figure 3, Election Safety: at most one leader is elected in a term.";
     LOG_MATCHING = "log-matching":
         "Figure 3, Log Matching, and section 5.3: two logs with the same entry are identical up to \
          that entry.";
@@ -55,3 +57,17 @@ rules! {
     SNAPSHOT_CONTENT = "snapshot-matches-index":
         "Section 7: a snapshot has the state after exactly its last included index.";
 }
+
+/// The rules that need more than the role and the term of each server.
+pub(super) const NEEDING_REPORTS: &[Rule] = &[
+    ONE_VOTE,
+    ELECTION_RESTRICTION,
+    MAJORITY_OF_VOTES,
+    LOG_MATCHING,
+    CURRENT_LEADER,
+    KEEPS_ENTRIES,
+    COMMIT_BY_MAJORITY,
+    COMMIT_OWN_TERM,
+    FOLLOWER_COMMIT,
+    APPLY_COMMITTED,
+];

@@ -50,6 +50,9 @@ pub enum Applied {
 pub enum RaftEvent {
     /// The server has booted, or its state has changed.
     State(Report),
+    /// The same, if only its role and its term are known. The other fields are empty. From then on,
+    /// the run [skips rules](describe_skipped_rules).
+    RoleAndTerm(Report),
     /// The server has applied a command or a snapshot.
     Applied(Applied),
     /// The state machine has taken a snapshot.
@@ -63,6 +66,7 @@ impl fmt::Display for RaftEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RaftEvent::State(report) => report.fmt(f),
+            RaftEvent::RoleAndTerm(report) => write!(f, "term {}", report.term),
             RaftEvent::Applied(Applied::Command { index, command }) => {
                 write!(f, "index {index} as applied (command {})", shortened(command))
             }
@@ -75,6 +79,17 @@ impl fmt::Display for RaftEvent {
             RaftEvent::BadOutput(_) => f.write_str("a problem of its program"),
         }
     }
+}
+
+/// The warning about a run with [`RaftEvent::RoleAndTerm`].
+#[must_use]
+pub fn describe_skipped_rules() -> String {
+    let names = Vec::from_iter(rules::NEEDING_REPORTS.iter().map(|rule| rule.name)).join(", ");
+    format!(
+        "a server shows only its role and its term, so these rules are skipped: {names}, \
+         log_length, and {} for the vote and the log",
+        rules::PERSISTENCE.name
+    )
 }
 
 /// A snapshot that a state machine passes to its server.
@@ -225,7 +240,9 @@ impl<N: Node<Service: Service<Item = RaftEvent>>> Measure<N> for LogLength {
     }
 
     fn observe(&mut self, seen: &Observation<'_, N>, _: &View<'_, N>) {
-        if let Observation::Delivered { host, item: RaftEvent::State(report) } = *seen {
+        if let Observation::Delivered { host, item } = *seen
+            && let RaftEvent::State(report) | RaftEvent::RoleAndTerm(report) = item
+        {
             self.0.insert(host, report.log_terms.len());
         }
     }
