@@ -6,7 +6,7 @@ use xshell::{Shell, cmd};
 use crate::clock::Stopwatch;
 use crate::example::Example;
 use crate::results::check_sweep;
-use crate::tools::{self, CHROMIUM, ETCD, GDB, PYTHON, REDIS, Tool, VALGRIND};
+use crate::tools::{self, CHROMIUM, ETCD, GDB, GO, PYTHON, REDIS, Tool, VALGRIND};
 use crate::{audit, cargo, links, speed};
 
 struct Check {
@@ -24,7 +24,7 @@ const CHECKS: &[Check] = &[
     Check { title: "building the tests", tools: &[], run: build_tests },
     Check { title: "the recorded digests", tools: &[], run: check_digests },
     Check { title: "etcd and Redis", tools: &[ETCD, REDIS], run: test_servers },
-    Check { title: "external programs", tools: &[PYTHON, GDB], run: test_programs },
+    Check { title: "external programs", tools: &[PYTHON, GDB, GO], run: test_programs },
     Check { title: "pages in a browser", tools: &[CHROMIUM], run: test_pages },
     Check { title: "the README's second command", tools: &[], run: test_workspace },
 ];

@@ -28,7 +28,7 @@ fn files() -> Vec<TemplateFile> {
     let mut files = vec![file(".", "", "clippy.toml")];
     files.extend(STARTER.map(|path| file("examples/starter", "", path)));
     files.extend(TOKIO_STARTER.map(|path| file("examples/tokio-starter", "tokio", path)));
-    for handout in ["kv.md", "mapreduce.md", "programs.md", "raft.md"] {
+    for handout in ["go.md", "kv.md", "mapreduce.md", "programs.md", "raft.md"] {
         files.push(file("docs/course/labs", "labs", handout));
     }
     files

@@ -73,7 +73,7 @@ pub struct Lab {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LabPart {
-    /// A capital letter.
+    /// Such as `A`.
     pub name: String,
     pub title: String,
     pub tests: Vec<LabTest>,
@@ -92,4 +92,13 @@ pub struct LabTest {
     /// Whether its script forces the edge case of a rule, so that one seed is enough.
     #[serde(skip)]
     pub is_edge: bool,
+    /// The reason why it cannot judge this solution. It then neither runs nor counts.
+    #[serde(skip)]
+    pub not_judged: Option<&'static str>,
+}
+
+impl LabTest {
+    pub fn has_snapshots(&self) -> bool {
+        self.scenario.get("params").is_some_and(|params| !params["snapshot_every"].is_null())
+    }
 }

@@ -1,5 +1,6 @@
 //! The command `grade`, which runs the tests of a lab on a student's solution.
 
+mod go;
 mod lab;
 mod marks;
 mod runner;
@@ -16,7 +17,9 @@ use seedbed_commands::flags::{
 };
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, signals};
 use seedbed_scenarios::format::names::suggest;
+use serde_json::{Value, json};
 
+use go::CourseFolder;
 use lab::Lab;
 use runner::{Grader, Solution};
 
@@ -77,9 +80,12 @@ pub struct GradeArgs {
     /// The parts or tests to run, such as `A` or `re-election`. Defaults to all.
     #[arg(value_name = "PART|TEST")]
     chosen: Vec<String>,
-    /// The lab. Needed only with --program.
+    /// The lab. Needed with --program. Otherwise the current folder decides.
     #[arg(long, value_enum)]
     lab: Option<LabName>,
+    /// In a folder of MIT's course, runs its own `go test` in virtual time, in place of our tests.
+    #[arg(long, conflicts_with = "program")]
+    go_test: bool,
     #[command(flatten)]
     program: ProgramFlag,
     /// The arguments of the --program.
@@ -101,18 +107,30 @@ impl GradeArgs {
         console: &Console,
         info: &ProgramInfo,
     ) -> Result<Exit, CommandError> {
-        let Some(solution) = self.find_solution(testbed)? else { return grade_with_cargo() };
-        if !solution.command.is_empty() {
-            doctor::require_ready(testbed, console, info)?;
-        }
-        let lab = self.choose_tests(solution.lab.load())?;
+        let current = env::current_dir().unwrap_or_default();
+        let (solution, lab) = match (self.find_solution(testbed)?, CourseFolder::around(&current)) {
+            (None, Some(course)) => {
+                doctor::require_ready(testbed, console, info)?;
+                go::prepare(&course, self.lab, self.go_test, testbed, console)?
+            }
+            _ if self.go_test => return Err(go::unknown_layout("found no folder `labrpc`")),
+            (None, None) => return grade_with_cargo(&current),
+            (Some(solution), _) => {
+                if solution.program.is_some() {
+                    doctor::require_ready(testbed, console, info)?;
+                }
+                let lab = solution.lab.load();
+                (solution, lab)
+            }
+        };
+        let lab = self.choose_tests(lab)?;
         if let Some(folder) = &self.output.out {
             self.output.claim_folder(folder)?;
         }
         self.output.claim_files(&self.many.junit.file)?;
         signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
         let grader = Grader {
-            testbed: &testbed.allowing_programs(solution.command.first().cloned()),
+            testbed: &testbed.allowing_programs(solution.program.clone()),
             console,
             solution: &solution,
             many: &self.many,
@@ -129,7 +147,12 @@ impl GradeArgs {
         if let Some((program, lab)) = self.program.name.as_ref().zip(self.lab) {
             let protocol = lab.program_protocol().map_err(CommandError::usage)?;
             let command = command_of(&find_program("--program", program)?, &self.arguments);
-            return Ok(Some(Solution { lab, protocol, command }));
+            return Ok(Some(Solution {
+                lab,
+                protocol,
+                program: command.first().cloned(),
+                params: json!({ "command": command }),
+            }));
         }
         let protocols = &testbed.runner.catalog.protocols;
         let mut labs = LabName::value_variants().to_vec();
@@ -144,7 +167,7 @@ impl GradeArgs {
                 lab.as_str()
             )));
         }
-        Ok(Some(Solution { lab, protocol: lab.protocol(), command: Vec::new() }))
+        Ok(Some(Solution { lab, protocol: lab.protocol(), program: None, params: Value::Null }))
     }
 
     /// Removes the tests that the command line does not ask for.
@@ -177,16 +200,18 @@ impl GradeArgs {
 
 /// An installed `seedbed` has no student's code, so it passes its arguments on to the package in
 /// the current folder.
-fn grade_with_cargo() -> Result<Exit, CommandError> {
-    let folder = env::current_dir().unwrap_or_default();
+fn grade_with_cargo(folder: &Path) -> Result<Exit, CommandError> {
     let manifest_in = |folder: &Path| fs::read_to_string(folder.join("Cargo.toml")).ok();
     let manifest = folder.ancestors().find_map(manifest_in).unwrap_or_default();
     let is_lab = manifest.contains("seedbed-labs") && manifest.contains("[package]");
+    if !is_lab && folder.ancestors().any(|folder| folder.join("go.mod").exists()) {
+        return Err(go::unknown_layout("this Go module has no folder `labrpc`"));
+    }
     if !is_lab || env::var_os(IN_PACKAGE).is_some() {
         return Err(CommandError::usage(
             "found no solution to grade\n  \
-             help: run this in a package from `seedbed new --lab`, or pass \
-             `--lab NAME --program PATH`",
+             help: run this in a package from `seedbed new --lab` or a folder of MIT's course, or \
+             pass `--lab NAME --program PATH`",
         ));
     }
     let mut cargo = Command::new("cargo");

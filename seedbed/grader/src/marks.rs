@@ -18,6 +18,10 @@ use crate::lab::{Lab, LabName, LabPart, LabTest};
 /// The width to which the text of a rule is wrapped.
 const COLUMNS: usize = 100;
 
+fn wrapping<'a>() -> textwrap::Options<'a> {
+    textwrap::Options::new(COLUMNS).break_words(false).word_splitter(WordSplitter::NoHyphenation)
+}
+
 #[derive(Clone, Debug)]
 pub struct Marks {
     pub lab: &'static str,
@@ -40,6 +44,8 @@ pub enum Grade {
     Unknown,
     /// The grading has stopped before this test.
     NotRun,
+    /// The test does not suit this solution, and counts for nothing.
+    NotJudged,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -51,6 +57,9 @@ pub struct TestMarks {
     pub seeds: u64,
     pub failed_seeds: u64,
     pub problem: Option<TestProblem>,
+    /// The rules that it has skipped, or the reason for [`Grade::NotJudged`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<String>,
 }
 
 /// The reason why a test gives no points. It describes the shortest failing run.
@@ -58,11 +67,16 @@ pub struct TestMarks {
 pub struct TestProblem {
     pub property: String,
     pub rule: String,
+    /// Whether the run has broken that rule. Otherwise it is only the subject of the test.
+    pub is_rule_certain: bool,
     pub message: String,
     /// A string, because JSON readers may round large numbers. Empty if no seed is the cause.
     pub seed: String,
     pub file: Option<PathBuf>,
     pub page: Option<PathBuf>,
+    /// The file with all prints of a program, if it has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log: Option<PathBuf>,
     pub replay: Option<String>,
     /// Whether an earlier test of the part has failed with the same property.
     #[serde(skip)]
@@ -75,6 +89,7 @@ impl TestProblem {
             property: "deterministic".to_owned(),
             rule: "The handout: a solution uses no HashMap, thread, real clock or static variable."
                 .to_owned(),
+            is_rule_certain: true,
             message: "two runs of the same seed differ".to_owned(),
             seed: seed.to_string(),
             ..TestProblem::default()
@@ -85,6 +100,7 @@ impl TestProblem {
         TestProblem {
             property: "handler-returns".to_owned(),
             rule: "The handout: each method returns at once. Look for an endless loop.".to_owned(),
+            is_rule_certain: true,
             message: format!("the run has not ended after {seconds:.0} s, so the grading stops"),
             seed: seed.to_string(),
             ..TestProblem::default()
@@ -107,12 +123,11 @@ impl TestProblem {
             let first = format!("        {name:<8}");
             let rest = " ".repeat(first.len());
             for (number, line) in content.lines().enumerate() {
-                let options = textwrap::Options::new(COLUMNS)
-                    .break_words(false)
-                    .word_splitter(WordSplitter::NoHyphenation);
                 let indent = if number == 0 { &first } else { &rest };
-                text +=
-                    &textwrap::fill(line, options.initial_indent(indent).subsequent_indent(&rest));
+                text += &textwrap::fill(
+                    line,
+                    wrapping().initial_indent(indent).subsequent_indent(&rest),
+                );
                 text.push('\n');
             }
         };
@@ -120,10 +135,13 @@ impl TestProblem {
             "" => push("seen", &self.message),
             seed => push("seen", &format!("seed {seed}: {}", self.message)),
         }
-        push("rule", &self.rule);
+        push(if self.is_rule_certain { "rule" } else { "topic" }, &self.rule);
         // A path or a command stays on one line, so that it can be copied.
         if let Some(page) = &self.page {
             text += &format!("        page    {}\n", shell_path(page));
+        }
+        if let Some(log) = &self.log {
+            text += &format!("        log     {}\n", shell_path(log));
         }
         if let Some(replay) = &self.replay {
             text += &format!("        replay  {replay}\n");
@@ -142,6 +160,16 @@ impl TestMarks {
             seeds: 0,
             failed_seeds: 0,
             problem: None,
+            skipped: None,
+        }
+    }
+
+    pub fn not_judged(test: &LabTest, reason: &str) -> TestMarks {
+        TestMarks {
+            result: Grade::NotJudged,
+            points_max: 0,
+            skipped: Some(reason.to_owned()),
+            ..TestMarks::not_run(test)
         }
     }
 
@@ -150,6 +178,13 @@ impl TestMarks {
         let seeds = count_of(self.seeds, "seed");
         let property = self.problem.as_ref().map_or("", |problem| &problem.property);
         let (word, remark) = match self.result {
+            Grade::Pass if self.skipped.is_some() => {
+                (console.green("pass"), seeds + ", with fewer rules")
+            }
+            Grade::NotJudged => (
+                console.yellow("----"),
+                format!("not judged: {}", self.skipped.as_deref().unwrap_or_default()),
+            ),
             Grade::Pass => (console.green("pass"), seeds),
             Grade::Fail if self.failed_seeds == 0 => (console.red("FAIL"), property.to_owned()),
             Grade::Fail => {
@@ -169,7 +204,7 @@ impl TestMarks {
             Grade::Pass => TestCaseStatus::success(),
             Grade::Fail => TestCaseStatus::non_success(NonSuccessKind::Failure),
             Grade::Unknown => TestCaseStatus::non_success(NonSuccessKind::Error),
-            Grade::NotRun => TestCaseStatus::skipped(),
+            Grade::NotRun | Grade::NotJudged => TestCaseStatus::skipped(),
         };
         if let Some(problem) = &self.problem {
             status.set_message(&problem.property);
@@ -224,8 +259,11 @@ impl Marks {
     }
 
     pub fn exit(&self) -> Exit {
+        if self.tests().all(|test| test.result == Grade::NotJudged) {
+            return Exit::NothingRan;
+        }
         let exit_of = |test: &TestMarks| match test.result {
-            Grade::Pass => Exit::Success,
+            Grade::Pass | Grade::NotJudged => Exit::Success,
             Grade::Fail => Exit::Violated,
             Grade::Unknown => Exit::Unproven,
             Grade::NotRun => Exit::Interrupted,
@@ -240,6 +278,15 @@ impl Marks {
         out: Option<&OutputFolder>,
         junit: Option<&Path>,
     ) -> Result<(), CommandError> {
+        let judged = self.tests().filter(|test| test.result != Grade::NotJudged);
+        let gaps = Vec::from_iter(judged.filter_map(|test| test.skipped.as_ref()));
+        if let Some(first) = gaps.first() {
+            let warning = format!("warning: in {}, {first}", count_of(gaps.len() as u64, "test"));
+            console.print_aside(&format!(
+                "\n{}\n",
+                textwrap::fill(&warning, wrapping().subsequent_indent("  "))
+            ));
+        }
         console.print_result(|| self.to_json(), || self.describe_parts());
         let Score { points, points_max } = Score::of(self.tests());
         console.conclude(format!("score {points} of {points_max}"));

@@ -1,7 +1,7 @@
 //! Runs the tests of a lab, each as a sweep.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
@@ -13,6 +13,8 @@ use seedbed_commands::signals::STOP;
 use seedbed_commands::text::replay_command;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_scenarios::OutputFolder;
+use seedbed_scenarios::load::Runner;
+use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, Warning};
 use seedbed_scenarios::sweep::{
     ActiveRun, Progress, Seeds, Shard, SweepEnd, SweepObserver, SweepOptions, SweepOutcome,
     SweepPlan, SweepSettings, WrittenFailure, header_of, run_sweep,
@@ -23,14 +25,16 @@ use crate::lab::{Lab, LabName, LabTest};
 use crate::marks::{Grade, Marks, TestMarks, TestProblem};
 
 /// A program runs much slower than Rust, and gets this many times fewer seeds.
-const SEEDS_PER_PROGRAM_SEED: u64 = 20;
+pub const SEEDS_PER_PROGRAM_SEED: u64 = 20;
 
 /// The code to grade.
 pub struct Solution {
     pub lab: LabName,
     pub protocol: String,
-    /// The program and its arguments. Empty for a solution in Rust.
-    pub command: Vec<String>,
+    /// The program that its scenarios start. `None` for a solution in Rust.
+    pub program: Option<String>,
+    /// The options that it adds to each scenario, or null.
+    pub params: Value,
 }
 
 pub struct Grader<'a> {
@@ -52,11 +56,15 @@ impl Grader<'_> {
             // One mistake often fails many tests. Each part explains it once.
             let mut explained = BTreeSet::new();
             for test in &part.tests {
-                let outcome = self.sweep(lab, test, &marks)?;
-                if outcome.ended == SweepEnd::Interrupted {
-                    return Ok(marks);
-                }
-                let result = self.mark(test, &outcome, &mut explained);
+                let result = if let Some(reason) = test.not_judged {
+                    TestMarks::not_judged(test, reason)
+                } else {
+                    let outcome = self.sweep(lab, test, &marks)?;
+                    if outcome.ended == SweepEnd::Interrupted {
+                        return Ok(marks);
+                    }
+                    self.mark(lab, test, &outcome, &mut explained)
+                };
                 self.console.print_aside(&result.describe(self.console));
                 marks.record(result);
             }
@@ -74,7 +82,7 @@ impl Grader<'_> {
             return Ok(seeds);
         }
         let mut count = test.seeds.saturating_mul(self.times);
-        if !self.solution.command.is_empty() {
+        if self.solution.program.is_some() {
             count = count.div_ceil(SEEDS_PER_PROGRAM_SEED);
         }
         Ok(Seeds::Range { from: self.many.first_seed().min(u64::MAX - count), count })
@@ -92,8 +100,8 @@ impl Grader<'_> {
             // The final operations still need answers, so an idle solution gains nothing.
             scenario["optional_workloads"] = json!("harsh faults can stop a correct solution");
         }
-        if !self.solution.command.is_empty() {
-            scenario["params"]["command"] = json!(self.solution.command);
+        for (name, value) in self.solution.params.as_object().into_iter().flatten() {
+            scenario["params"][name] = value.clone();
         }
         scenario
     }
@@ -106,7 +114,7 @@ impl Grader<'_> {
     ) -> Result<SweepOutcome, CommandError> {
         let scenario = self.scenario(lab, test);
         let units = self.testbed.units_of_value(Path::new(&test.name), &scenario, &[])?;
-        let is_program = !self.solution.command.is_empty();
+        let is_program = self.solution.program.is_some();
         let plan = SweepPlan::new(units, self.seeds_of(test)?, Shard::WHOLE);
         if plan.total == Some(0) {
             return Err(CommandError::new(Exit::NothingRan, "no seeds to run"));
@@ -137,6 +145,7 @@ impl Grader<'_> {
 
     fn mark(
         &self,
+        lab: &Lab,
         test: &LabTest,
         outcome: &SweepOutcome,
         explained: &mut BTreeSet<String>,
@@ -145,6 +154,7 @@ impl Grader<'_> {
         let mut marks = TestMarks::not_run(test);
         marks.seeds = tally.runs;
         marks.failed_seeds = tally.fail;
+        marks.skipped = tally.warnings.get(&Warning::SimulationGap).map(|gap| gap.message.clone());
         let failed = outcome.written.iter().filter(|written| !written.report.failure.is_too_slow());
         let shortest = failed.min_by_key(|written| written.report.failure.event);
         let unproven = tally.first_unknown.as_ref().or(tally.first_vacuous.as_ref());
@@ -156,9 +166,13 @@ impl Grader<'_> {
             marks.result = Grade::Fail;
             marks.problem = Some(TestProblem::nondeterministic(broken.seed));
         } else if let Some(written) = shortest {
-            let is_new = explained.insert(written.report.failure.property.clone());
+            // All tests of a student's own folder fail with the same property.
+            let is_new =
+                explained.insert(written.report.failure.property.clone()) || test.rule.is_empty();
             marks.result = Grade::Fail;
-            marks.problem = Some(self.problem_of(test, written, is_new));
+            let has_log = is_new && self.solution.program.is_some();
+            let log = has_log.then(|| self.write_log(lab, test, written)).flatten();
+            marks.problem = Some(TestProblem { log, ..self.problem_of(test, written, is_new) });
         } else if let Some(run) = unproven.filter(|_| !outcome.verdicts[0].findings.is_empty()) {
             marks.result = Grade::Unknown;
             marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
@@ -180,14 +194,34 @@ impl Grader<'_> {
         });
         TestProblem {
             property: failure.property.clone(),
-            rule: self.rule_of(&failure.property).unwrap_or(&test.rule).to_owned(),
+            rule: self
+                .rule_of(&failure.property)
+                .filter(|_| !test.rule.is_empty())
+                .unwrap_or(&test.rule)
+                .to_owned(),
+            is_rule_certain: self.rule_of(&failure.property).is_some(),
             message: without_script_path(&failure.message).to_owned(),
             seed: failure.seed.to_string(),
             file: Some(path.to_path_buf()),
             page,
+            log: None,
             replay: Some(replay_command(self.console, path)),
             is_repeated: !is_new,
         }
+    }
+
+    /// Puts the prints of all servers on one time line.
+    fn write_log(&self, lab: &Lab, test: &LabTest, written: &WrittenFailure) -> Option<PathBuf> {
+        let scenario = self.scenario(lab, test);
+        let units = self.testbed.units_of_value(Path::new(&test.name), &scenario, &[]).ok()?;
+        let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+        let output = self.testbed.run(&units[0], written.report.failure.seed, &options);
+        let mut text = String::new();
+        for line in output.recording?.lines.iter().filter(|line| line.what == TraceKind::Log) {
+            text += &format!("{:10.6}s {} {}\n", line.time_ns as f64 / 1e9, line.host?, line.text);
+        }
+        let file = written.path.with_extension("log");
+        (!text.is_empty() && file.write(text).is_ok()).then(|| file.to_path_buf())
     }
 
     /// The description of an invariant or a history check of the lab is its rule.

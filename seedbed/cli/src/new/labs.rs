@@ -9,6 +9,7 @@ pub enum Language {
     #[default]
     Rust,
     Python,
+    Go,
 }
 
 macro_rules! template {
@@ -31,6 +32,13 @@ pub fn files(lab: LabName, language: Language) -> Vec<(&'static str, &'static st
     }
     match language {
         Language::Rust => files.push(("clippy.toml", template!("clippy.toml"))),
+        Language::Go => files.extend([
+            ("GO.md", template!("labs/go.md")),
+            ("go.mod", "module lab\n\ngo 1.18\n"),
+            ("labrpc/labrpc.go", template!("labs/go/labrpc.go")),
+            ("raft/persister.go", template!("labs/go/persister.go")),
+            ("raft/raft.go", template!("labs/go/raft.go")),
+        ]),
         Language::Python => files.extend([
             ("lab.py", template!("labs/python/lab.py")),
             ("raft.py", template!("labs/python/raft.py")),
@@ -50,7 +58,7 @@ pub fn files(lab: LabName, language: Language) -> Vec<(&'static str, &'static st
             ("src/raft.rs", template!("labs/raft.rs")),
             ("src/store.rs", template!("labs/store.rs")),
         ]),
-        (LabName::Raft, Language::Python) => {}
+        (LabName::Raft, Language::Python) | (_, Language::Go) => {}
         (LabName::Kv, Language::Python) => {
             files.push(("store.py", template!("labs/python/store.py")));
         }
@@ -60,7 +68,7 @@ pub fn files(lab: LabName, language: Language) -> Vec<(&'static str, &'static st
 
 pub fn advice(lab: LabName, language: Language, program: &str) -> Advice {
     let arguments = match (lab, language) {
-        (_, Language::Rust) => "",
+        (_, Language::Rust | Language::Go) => "",
         (LabName::Kv, Language::Python) => " --lab kv --program ./store.py",
         (_, Language::Python) => " --lab raft --program ./raft.py",
     };

@@ -199,6 +199,8 @@ impl NewArgs {
     fn lab_files(&self, lab: LabName, name: &str) -> Result<Vec<PackageFile>, String> {
         let mut files = match self.language {
             Language::Rust => self.cargo_files(name)?,
+            Language::Go if lab == LabName::Raft => Vec::new(),
+            Language::Go => return Err("only `--lab raft` has a skeleton in Go".to_owned()),
             Language::Python => lab.program_protocol().map(|_| Vec::new())?,
         };
         let own = labs::files(lab, self.language).into_iter();

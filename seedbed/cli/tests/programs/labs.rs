@@ -21,7 +21,7 @@ fn grade(lab: &str, test: &str) -> String {
     format!("grade {test} --lab {lab} --program {PYTHON} -- -S my-kv/{file}")
 }
 
-fn edit(folder: &TestDir, name: &str, part: &str, replacement: &str) {
+pub(crate) fn edit(folder: &TestDir, name: &str, part: &str, replacement: &str) {
     let text = fs::read_to_string(folder.path(name)).unwrap();
     assert!(text.contains(part));
     folder.write(name, text.replace(part, replacement));

@@ -10,6 +10,7 @@ mod compose;
 mod crash_points;
 mod field_reports;
 mod first_boots;
+mod go_labs;
 mod inspection;
 mod labs;
 mod misbehaviour;

@@ -6,7 +6,7 @@ use xshell::{Cmd, cmd};
 
 use crate::audit::unit::{Turn, Unit, UnitRun};
 use crate::results::{Exit, expect_json};
-use crate::tools::PYTHON;
+use crate::tools::{GO, PYTHON};
 use crate::{cargo, find_files, root};
 
 pub fn units() -> Vec<Unit> {
@@ -19,6 +19,7 @@ pub fn units() -> Vec<Unit> {
         python("labs/python-raft", check_python_raft, 1),
         python("labs/python-kv", |run| check_python(run, "kv", "./store.py"), 6),
         python("labs/python-mistakes", grade_python_mistakes, 3),
+        Unit::new("labs/go", 2.0, check_go).on(Turn::new(4, 8)).needs(&[GO]),
     ];
     units.into_iter().map(|unit| unit.about(&["labs", "seedbed/grader"])).collect()
 }
@@ -67,6 +68,15 @@ fn check_rust(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
     shell.write_file("src/main.rs", shell.read_file("src/main.rs")? + additions)?;
     cmd!(shell, "{seedbed} grade --campaign handout").run()?;
     Ok(cmd!(shell, "{seedbed} grade --lab raft re-election --times 2").run()?)
+}
+
+fn check_go(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
+    let folder = out.join("raft");
+    cmd!(shell, "{seedbed} new --lab raft --language go {folder}").run()?;
+    shell.change_dir(folder);
+    grade_skeleton(cmd!(shell, "{seedbed} grade A"))?;
+    shell.copy_file(root().join("labs/solutions/go/raft.go"), "raft")?;
+    Ok(cmd!(shell, "{seedbed} grade").run()?)
 }
 
 /// Starts a lab in the shell's new folder, and replaces its skeleton with the solution.
