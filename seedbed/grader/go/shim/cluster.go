@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"log"
 	"sync"
 	"time"
 )
@@ -110,7 +109,7 @@ func (m *member) term() int {
 func await(goal string, isReached func() bool) {
 	for deadline := time.Now().Add(10 * time.Second); !isReached(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			log.Fatal("the probe has waited in vain for ", goal)
+			logger.Fatal("the probe has waited in vain for ", goal)
 		}
 	}
 }

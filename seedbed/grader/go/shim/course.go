@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/gob"
 	"fmt"
-	"log"
 	"reflect"
 	"runtime/debug"
 	"strings"
@@ -156,7 +155,7 @@ func (p *peer) takeSnapshot(index int, data string, applied reflect.Value) {
 			}
 		}
 		if _, hasSender := applied.TryRecv(); hasSender {
-			log.Fatal("error: Snapshot has not returned for 8 s, and Raft waits to apply the next message. " +
+			logger.Fatal("error: Snapshot has not returned for 8 s, and Raft waits to apply the next message. " +
 				"The service reads none during that call, so do not hold a lock while you send one")
 		}
 	}()
@@ -168,7 +167,7 @@ func (p *peer) handle(method string, encodedArgs []byte) interface{} {
 	defer reportPanic()
 	handler := reflect.ValueOf(p.solution).MethodByName(method)
 	if !handler.IsValid() || handler.Type().NumIn() != 2 {
-		log.Fatalf("error: a call names %s, but Raft has no exported handler with that name", method)
+		logger.Fatalf("error: a call names %s, but Raft has no exported handler with that name", method)
 	}
 	args, reply := reflect.New(handler.Type().In(0)), reflect.New(handler.Type().In(1).Elem())
 	decode(encodedArgs, args.Interface())
@@ -185,7 +184,7 @@ func reportPanic() {
 				text += "\n  at " + strings.Fields(line)[0]
 			}
 		}
-		log.Fatal(text)
+		logger.Fatal(text)
 	}
 }
 

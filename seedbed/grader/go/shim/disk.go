@@ -48,7 +48,9 @@ func (d *disk) loadIfNewer(record []byte) {
 	isWhole := end <= len(record) && head.Checksum == crc32.ChecksumIEEE(record[checksumBytes:end])
 	if isWhole && head.Save > d.saves {
 		d.saves = head.Save
-		d.content = savedState{record[headerBytes:middle], record[middle:end]}
+		// A part without bytes is nil, as in a new persister.
+		d.content.state = append([]byte(nil), record[headerBytes:middle]...)
+		d.content.snapshot = append([]byte(nil), record[middle:end]...)
 	}
 }
 

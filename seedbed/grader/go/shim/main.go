@@ -21,12 +21,13 @@ import (
 	"runtime"
 )
 
+// A solution may redirect the standard logger.
+var logger = log.New(os.Stderr, "", 0)
+
 // The only argument is `probe`, or the result of the probe.
 func main() {
 	// A goroutine then runs until it blocks, so the shim sees the state right after a handler.
 	runtime.GOMAXPROCS(1)
-	// The trace has the time of each line.
-	log.SetFlags(0)
 	// Before Go 1.20, all servers would choose the same election timeouts.
 	var seed int64
 	check(binary.Read(cryptorand.Reader, binary.BigEndian, &seed))
@@ -43,7 +44,7 @@ func main() {
 
 func check(err error) {
 	if err != nil {
-		log.Panic(err)
+		logger.Panic(err)
 	}
 }
 

@@ -145,6 +145,8 @@ func (p *probe) changeLeaders(c *cluster) {
 		paths, _ := found.([]string)
 		p.known.Votes = common(p.known.Votes, paths)
 
+		c.agree(4 * round)
+
 		// The old leader has not voted in the new term. It may note the winner in that field.
 		term := leader.term()
 		old.connect(true)

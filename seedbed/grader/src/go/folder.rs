@@ -92,7 +92,7 @@ impl CourseFolder {
             "2025"
         } else if raft_has(") CondInstallSnapshot(") {
             "2021 or 2022"
-        } else if raft_has("SnapshotValid") {
+        } else if raft_has(") Snapshot(") {
             "2023 or 2024"
         } else {
             "2020"
