@@ -70,13 +70,14 @@ fn output_of(
     testbed: &Testbed,
     folder: &Path,
     command: &[&str],
+    seed: u64,
 ) -> Result<(Vec<String>, String), CommandError> {
     let mut scenario = command_scenario(folder, MOUNT_POINT, command, "2min");
     scenario["params"]["process"] = json!({ "cpus": 1, "stall_max": "0s" });
     let testbed = testbed.allowing_programs([command[0].to_owned()]);
     let unit = testbed.units_of_value(Path::new(command[0]), &scenario, &[])?.remove(0);
     let output =
-        testbed.run(&unit, 0, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() });
+        testbed.run(&unit, seed, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() });
     let lines = output.recording.into_iter().flat_map(|recording| recording.lines);
     Ok((lines.map(|line| line.text).collect(), output.record.message.unwrap_or_default()))
 }

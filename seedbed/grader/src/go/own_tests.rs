@@ -95,7 +95,7 @@ fn test_names(
     folder: &Path,
     program: &str,
 ) -> Result<Vec<String>, CommandError> {
-    let (mut lines, problem) = output_of(testbed, folder, &[program, "-test.list=^Test"])?;
+    let (mut lines, problem) = output_of(testbed, folder, &[program, "-test.list=^Test"], 0)?;
     lines.retain(|line| line.starts_with("Test") && !line.contains(' '));
     if lines.is_empty() {
         return Err(CommandError::new(

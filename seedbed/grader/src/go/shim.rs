@@ -27,6 +27,8 @@ const SOURCES: [(&str, &str); 8] = [
 ];
 /// The probe usually takes a second or two.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// An election that the probe has not planned can spoil it.
+const PROBE_SEEDS: u64 = 3;
 const PROGRAM: &str = "raft";
 const NAMING_HELP: &str = "\n  help: add this method, which reads the state under your lock:\n    \
     func (rf *Raft) SeedbedReport() (votedFor, commitIndex, snapshotIndex int, logTerms []int)";
@@ -117,8 +119,18 @@ fn warning_if_slow<T>(console: &Console, work: impl FnOnce() -> T) -> T {
 
 /// The probe runs in the simulator, so a solution always gets the same result.
 fn probe(testbed: &Testbed, folder: &Path) -> Result<ProbeResult, CommandError> {
+    let mut found = probe_once(testbed, folder, 0)?;
+    for seed in 1..PROBE_SEEDS {
+        if found.summary.is_empty() && !found.is_named {
+            found = probe_once(testbed, folder, seed)?;
+        }
+    }
+    Ok(found)
+}
+
+fn probe_once(testbed: &Testbed, folder: &Path, seed: u64) -> Result<ProbeResult, CommandError> {
     let (lines, problem) =
-        output_of(testbed, folder, &[&format!("{MOUNT_POINT}/{PROGRAM}"), "probe"])?;
+        output_of(testbed, folder, &[&format!("{MOUNT_POINT}/{PROGRAM}"), "probe"], seed)?;
     let mut results = lines.iter().filter_map(|line| line.strip_prefix("seedbed-probe: "));
     results.next_back().and_then(|text| serde_json::from_str(text).ok()).ok_or_else(|| {
         CommandError::new(
