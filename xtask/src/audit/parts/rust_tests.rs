@@ -39,12 +39,15 @@ tracing = "*"
 tracing-subscriber = "*"
 "#;
 
-/// The first process of the emulated machine.
+/// The first process of the emulated machine. A run takes seconds there, so it has only some tests.
 const AARCH64_INIT: &str = r#"#!/bin/sh
 mount -t proc proc /proc && mount -t devtmpfs dev /dev && ip link set lo up
 cd "ROOT/runtimes/tokio"
 result=passed
-for test in /tests/*; do "$test" --quiet || result=failed; done
+/tests/races-* counters:: guide:: || result=failed
+export SEEDBED_SEEDS=1
+/tests/attribute-* hosts:: machine:: || result=failed
+/tests/turmoil-* || result=failed
 echo "all tests: $result"
 poweroff -f
 "#;
@@ -56,7 +59,7 @@ pub fn units() -> Vec<Unit> {
             .needs(&[POSTGRES])
             .about(&[PAYMENTS, "runtimes/tokio", "runtimes/process"]),
         Unit::new("rust-tests/newest", 3.0, test_newest_crates).on(Turn::new(2, 4)).about(RUNTIME),
-        Unit::new("rust-tests/aarch64", 9.0, test_on_aarch64)
+        Unit::new("rust-tests/aarch64", 7.0, test_on_aarch64)
             .on(Turn::new(8, 8))
             .needs(&[RUST_AARCH64, AARCH64_GCC, AARCH64_MACHINE])
             .about(RUNTIME),
@@ -98,7 +101,8 @@ fn test_newest_crates(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 }
 
 fn build_for_aarch64(shell: &Shell) -> Result<Vec<PathBuf>> {
-    let options = "-p seedbed-tokio -p races --test=* --message-format json-render-diagnostics";
+    let options = "-p seedbed-tokio -p races --test=races --test=attribute --test=turmoil \
+                   --message-format json-render-diagnostics";
     let messages = aarch64_cargo(shell, "build")?.args(options.split(' ')).read()?;
     let mut tests = Vec::new();
     for message in Message::parse_stream(messages.as_bytes()) {

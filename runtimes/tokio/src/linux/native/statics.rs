@@ -263,8 +263,8 @@ pub(crate) fn is_private(address: usize) -> bool {
 
 /// Whether these bytes are statics, and 0 in the running process.
 pub(crate) fn is_zero(mut bytes: Range<usize>) -> bool {
-    // SAFETY: All statics are mapped.
     bytes.all(|address| {
+        // SAFETY: All statics are mapped.
         is_private(address) && !is_set(unsafe { ptr::read(address as _) }, MaybeUninit::zeroed())
     })
 }
