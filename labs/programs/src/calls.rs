@@ -87,9 +87,8 @@ impl Calls {
     pub(crate) fn on_reply(&mut self, reply: &CallPacket) -> Option<Value> {
         self.outgoing.get(&reply.id).filter(|token| Rc::ptr_eq(token, &reply.token))?;
         self.outgoing.remove(&reply.id);
-        Some(
-            json!({ "type": "return", "id": reply.id, "data": BASE64_STANDARD.encode(&reply.data) }),
-        )
+        let data = BASE64_STANDARD.encode(&reply.data);
+        Some(json!({ "type": "return", "id": reply.id, "data": data }))
     }
 
     /// Ends the lost calls, and returns their input lines.

@@ -17,7 +17,7 @@ use crate::network::{
 };
 use crate::node::address_book::DnsFault;
 use crate::node::config::Cpu;
-use crate::runtime::Halt;
+use crate::node::shared::Halt;
 use crate::util::codec;
 use crate::util::id::{HoldId, NodeId};
 

@@ -17,7 +17,7 @@ use crate::node::effects::RawEffect;
 use crate::node::footprint::Footprint;
 use crate::node::hosted::{Activity, HostedEvent, Startup};
 use crate::node::isolation::Obstacle;
-use crate::runtime::Halt;
+use crate::node::shared::Halt;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 

@@ -9,7 +9,6 @@ use std::time::Duration;
 use crate::node::address_book::AddressBook;
 use crate::node::inspection::Inspection;
 use crate::node::logs::LogBridges;
-use crate::runtime::Halt;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
 use crate::util::rng::{Probability, Streams};
@@ -114,4 +113,13 @@ impl Shared {
             self.members.push(host);
         }
     }
+}
+
+/// An event after which a host takes no step.
+#[derive(Clone, Copy, Debug)]
+pub enum Halt {
+    /// The host has crashed or stopped.
+    Down(NodeId),
+    /// The host may go on later.
+    Paused(NodeId),
 }

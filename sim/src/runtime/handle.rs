@@ -15,6 +15,7 @@ use crate::node::footprint::Footprint;
 use crate::node::hosted::{Activity, HostedEvent, Startup};
 use crate::node::inspection::Inspection;
 use crate::node::isolation::Obstacle;
+use crate::node::shared::Halt;
 use crate::node::shared::Shared;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
@@ -209,13 +210,4 @@ impl<'a> RunView<'a> {
     pub fn address_of(self, host: NodeId) -> Ipv4Addr {
         self.shared.address_book().borrow().addresses.address_of(host)
     }
-}
-
-/// An event after which a host takes no step.
-#[derive(Clone, Copy, Debug)]
-pub enum Halt {
-    /// The host has crashed or stopped.
-    Down(NodeId),
-    /// The host may go on later.
-    Paused(NodeId),
 }

@@ -26,7 +26,7 @@
 mod handle;
 pub mod net;
 
-pub use self::handle::{Halt, RunView, Runtime};
+pub use self::handle::{RunView, Runtime};
 pub use crate::node::assertions::{
     ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
 };
@@ -35,3 +35,4 @@ pub use crate::node::footprint::Footprint;
 pub use crate::node::hosted::{Activity, PacketFormat, RECOVERS, RuntimeSpec, Startup};
 pub use crate::node::inspection::{DiskLayout, HostRequest, Inspection};
 pub use crate::node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};
+pub use crate::node::shared::Halt;

@@ -10,7 +10,7 @@ use seedbed_linux::external::{ExternalProgram, ProgramTimers, RunningProgram};
 use seedbed_linux::netstack::Sockets;
 use seedbed_sim::{Context, Node};
 
-use self::running::RunningCommand;
+use self::running::CommandBoot;
 use crate::container::{Container, Mount, MountSource};
 use crate::process::{CANNOT_START, ProcessOptions, ProcessSpec, give_up};
 use crate::wire::PROJECT_FOLDER;
@@ -153,7 +153,7 @@ impl ExternalProgram for Command {
         sockets: &Sockets,
         timers: ProgramTimers<N::Timer>,
     ) -> Box<dyn RunningProgram<N>> {
-        Box::new(RunningCommand::start(ctx, self, sockets, timers))
+        Box::new(CommandBoot::start(ctx, self, sockets, timers))
     }
 }
 

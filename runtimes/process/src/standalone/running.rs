@@ -19,7 +19,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 /// A program without a health check and a port counts as ready after this time.
 const SILENT_STARTUP: Duration = Duration::from_secs(60);
 
-pub(super) struct RunningCommand<T> {
+pub(super) struct CommandBoot<T> {
     process: Process,
     lifecycle: Lifecycle,
     timers: ProgramTimers<T>,
@@ -33,7 +33,7 @@ pub(super) struct RunningCommand<T> {
     is_stopping: bool,
 }
 
-impl<T: Copy> RunningCommand<T> {
+impl<T: Copy> CommandBoot<T> {
     pub(super) fn start<N: Node<Timer = T>>(
         ctx: &mut Context<'_, N>,
         Command { spec, lifecycle }: &Command,
@@ -45,7 +45,7 @@ impl<T: Copy> RunningCommand<T> {
         {
             inspection.borrow_mut().layouts.insert(ctx.me(), Box::new(container));
         }
-        let mut running = RunningCommand {
+        let mut running = CommandBoot {
             process: Process::start(ctx, spec, Some(sockets), timers.wake_up),
             lifecycle: lifecycle.clone(),
             timers,
@@ -134,7 +134,7 @@ impl<T: Copy> RunningCommand<T> {
     }
 }
 
-impl<N: Node<Timer: Copy>> RunningProgram<N> for RunningCommand<N::Timer> {
+impl<N: Node<Timer: Copy>> RunningProgram<N> for CommandBoot<N::Timer> {
     fn step(&mut self, ctx: &mut Context<'_, N>, sockets: &mut Sockets) -> Vec<String> {
         while let Some(socket) = sockets.take_changed() {
             self.process.on_socket_change(socket);

@@ -147,7 +147,8 @@ impl ProbeResult {
             "the checks read the state with your method `SeedbedReport`".to_owned()
         } else if summary.is_empty() {
             format!(
-                "a calm run has not confirmed the fields of figure 2, so the tests skip some rules{NAMING_HELP}"
+                "a calm run has not confirmed the fields of figure 2, so the tests skip some \
+                 rules{NAMING_HELP}"
             )
         } else if self.has_snapshots && !self.covers_snapshots {
             format!(

@@ -29,6 +29,7 @@ futures-util = "*"
 libc = "*"
 log = "*"
 parking_lot = "*"
+rand = "*"
 seedbed = { path = "ROOT/seedbed", features = ["services"] }
 seedbed-tokio = { path = "ROOT/runtimes/tokio" }
 serde = "*"

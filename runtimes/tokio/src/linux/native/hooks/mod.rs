@@ -105,7 +105,7 @@ pub(crate) fn has_inlined_atomics(function: &Symbol) -> bool {
     function.with_code(machine_code::has_atomic_instruction)
 }
 
-/// A donor may get here while its fiber runs. So no thread-local is used before the caller is known.
+/// A donor may get here while its fiber runs. So the check of the caller uses no thread-local.
 extern "C" fn on_call(first: usize, second: usize, return_address: usize, trampoline: usize) {
     let InstalledHooks { map, first_stub } = installed();
     if let Some(caller) = map.program_function_at(return_address)
