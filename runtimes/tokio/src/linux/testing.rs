@@ -88,12 +88,9 @@ pub(super) fn catch_up<P: Program>(run: &Run, ctx: &mut Context<'_, P>, is_stopp
     let halts = RunView::of(ctx).halts();
     for halt in &halts[run.halts_seen.replace(halts.len())..] {
         let (Halt::Down(host) | Halt::Paused(host)) = *halt;
-        let is_stalled =
-            |process: &&Process| process.host == host && process.stalled_threads.get() > 0;
-        let stalled = run.processes.borrow().iter().copied().rfind(is_stalled);
-        if let Some(process) =
-            stalled.filter(|process| run.test.borrow().is_running(host, process.incarnation))
-        {
+        let is_stalled = |process: &&Process| process.host == host && process.is_stalled_in_test();
+        let stalled = run.processes.borrow().iter().copied().find(is_stalled);
+        if let Some(process) = stalled {
             process.release_locks();
         }
         if let Halt::Down(_) = halt {
@@ -157,7 +154,9 @@ pub(super) fn apply_effects<P: Program>(
             TestEffect::Assertion(assertion) => {
                 Runtime::of(ctx).report_assertion(assertion.clone())
             }
-            TestEffect::Warning(text) => Runtime::of(ctx).footprint().gaps.extend([text.clone()]),
+            TestEffect::Warning(text) => {
+                Runtime::of(ctx).footprint().gaps.insert(text.clone());
+            }
             TestEffect::GiveUp(obstacle) => Runtime::of(ctx).give_up(obstacle),
         }
     }
@@ -181,6 +180,12 @@ pub(super) fn end_step<P: Program>(process: &Process, ctx: &mut Context<'_, P>) 
 }
 
 impl Process {
+    /// Whether this boot still runs, and has a stalled thread. Only a test's hosts share locks.
+    pub(super) fn is_stalled_in_test(&self) -> bool {
+        let Ok(test) = self.run.test.try_borrow() else { return false };
+        self.stalled_threads.get() > 0 && test.is_running(self.host, self.incarnation)
+    }
+
     /// The name that the test has given the host, or else one such as `n1`.
     pub(super) fn host_name(&self) -> String {
         let state = self.run.test.borrow();

@@ -108,10 +108,6 @@ fn install(package: &Path, volume: &mut Volume, folder: u64, real: PathBuf) -> O
         content,
         origin: Some(real.into_os_string().into_vec()),
     });
-    Some(
-        volume
-            .answer(DiskRequest::Install { folder, name, inode }, INSTALLED.changed)
-            .status?
-            .inode,
-    )
+    let reply = volume.answer(DiskRequest::Install { folder, name, inode }, INSTALLED.changed);
+    Some(reply.status?.inode)
 }

@@ -71,12 +71,10 @@ pub(super) fn resolver_file(process: &Process, path: &[u8]) -> Option<String> {
         b"/etc/hostname" => process.host_name() + "\n",
         b"/etc/resolv.conf" => format!("nameserver {}\n", NAME_SERVER.ip()),
         b"/etc/hosts" => {
-            let (sockets, mut text) =
-                (&process.io.borrow().sockets, "127.0.0.1 localhost\n".to_owned());
-            for address in (0..process.run.hosts_booted.get())
-                .map(NodeId::host)
-                .map(|host| sockets.address_of(host))
-            {
+            let sockets = &process.io.borrow().sockets;
+            let mut text = "127.0.0.1 localhost\n".to_owned();
+            for index in 0..process.run.hosts_booted.get() {
+                let address = sockets.address_of(NodeId::host(index));
                 text += &format!("{address} {}\n", sockets.name_of(address).unwrap_or_default());
             }
             text

@@ -309,7 +309,7 @@ impl Statics {
         })
     }
 
-    /// Whether any of these bytes has a new value but 0. The copy must not be in place.
+    /// Whether any of these bytes has changed, and is not 0. The copy must not be in place.
     pub(crate) fn has_set_any(&self, mut bytes: Range<usize>) -> bool {
         bytes.any(|address| {
             let mut large = image().mapped.iter().zip(&self.mappings);

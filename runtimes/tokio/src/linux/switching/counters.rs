@@ -17,7 +17,7 @@ use crate::linux::process::{Process, Run};
 use crate::linux::thread::Thread;
 use crate::testing::state::BODY_HOST;
 
-/// The atomic statics that the body has used, by address. `None` marks one that is no counter.
+/// The atomic statics that the body has used, by address. Only counters have a value.
 #[derive(Default)]
 pub(crate) struct Counters(BTreeMap<usize, Option<Counter>>);
 

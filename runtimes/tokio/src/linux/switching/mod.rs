@@ -147,15 +147,7 @@ fn watch_for_spinning(thread: &Thread, points: &Cell<u32>) {
     traps::end_if_overdue(thread);
     let process = thread.process;
     let mut stalled = process.run.processes.borrow().clone();
-    stalled.retain(|other| other.host != process.host && other.stalled_threads.get() > 0);
-    // Only the hosts of a test share values.
-    stalled.retain(|other| {
-        process
-            .run
-            .test
-            .try_borrow()
-            .is_ok_and(|test| test.is_running(other.host, other.incarnation))
-    });
+    stalled.retain(|other| other.host != process.host && other.is_stalled_in_test());
     for other in &stalled {
         other.wake_all(Wait::Stall);
         other.request_step();
