@@ -99,8 +99,8 @@ impl<A: LabAdapter> LabProgram<A> {
         if let Some(exit) = progress.exit {
             let exit = self.process.describe_exit(&exit);
             let is_loading = self.status.is_none() && ctx.incarnation() > 1;
-            let hint =
-                " during a restart. A power failure may have torn a file that was not synced";
+            let hint = " during a restart. If it writes files itself, a power failure may have \
+                        torn a file that was not synced";
             self.complain(ctx, &format!("{exit}{}", if is_loading { hint } else { "" }));
         }
     }
