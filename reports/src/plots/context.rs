@@ -19,6 +19,8 @@ use super::unit;
 /// A plot with more curves is unreadable.
 pub(super) const CURVES_MAX: usize = 12;
 
+pub(super) const BYTES_SENT: &str = "bytes_sent";
+
 /// The data shared by all plots of one scenario.
 pub(super) struct PlotContext<'a> {
     /// The file name prefix, if there are several scenarios.
@@ -363,10 +365,30 @@ impl<'a> PlotContext<'a> {
 
     /// The description of a measure as a sentence. Empty if the results have none.
     pub(super) fn meaning(&self, quantity: &Quantity) -> String {
+        if quantity.key() == BYTES_SENT {
+            return self.whose_bytes();
+        }
         let mut groups = self.members.iter().map(|member| member.group);
         let about =
             groups.find_map(|group| measures::about(&self.sources[group.source], group, quantity));
         about.map(|about| capitalized(&about) + ".").unwrap_or_default()
+    }
+
+    /// A sentence for each plot of bytes, which a reader might take for those of a real system.
+    pub(super) fn whose_bytes(&self) -> String {
+        let (mut protocols, mut overheads) = (VecSet::new(), VecSet::new());
+        for Member { group, .. } in &self.members {
+            protocols.insert(group.spread.protocol.as_str());
+            let description = self.sources[group.source].descriptions.get(&group.spread.scenario);
+            overheads.extend(description.iter().flat_map(|facts| &facts.overheads).copied());
+        }
+        let added = match Vec::from_iter(overheads)[..] {
+            [] | [0] => "without headers (network.overhead is 0)".to_owned(),
+            [bytes] => format!("plus {bytes} B for each message"),
+            [least, .., most] => format!("plus {least} to {most} B for each message"),
+        };
+        let protocols = Vec::from_iter(protocols).join(" and ");
+        format!("Bytes in the encoding of the simulated {protocols}, {added}.")
     }
 
     /// The field on the x axis, unless a study names another. Variants make the series.

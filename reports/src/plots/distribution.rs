@@ -7,7 +7,7 @@ use seedbed_scenarios::util::sample::Sample;
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::Quantity;
 
-use super::context::{PlotContext, count_of};
+use super::context::{BYTES_SENT, PlotContext, count_of};
 use super::measures::supports_quantile;
 use super::titles::sentences;
 use super::unit::Unit;
@@ -59,6 +59,7 @@ pub(super) fn distribution(
         Some(drawn) if drawn.log => Scale::Logarithmic,
         Some(_) | None => Scale::Auto,
     };
+    let bytes = (quantity.key() == BYTES_SENT).then(|| context.whose_bytes());
     Figure {
         name: context.name(&titles::file_name(quantity)),
         title: drawn.and_then(|drawn| drawn.title.clone()).unwrap_or(titles::title(quantity)),
@@ -68,7 +69,7 @@ pub(super) fn distribution(
         lanes: Vec::new(),
         guides: guides(),
         moments: Vec::new(),
-        note,
+        note: sentences(bytes.into_iter().chain([note])),
         source: sentences([context.source_of(&members)].into_iter().chain(sources)),
         if_empty: titles::if_empty(context, quantity),
     }

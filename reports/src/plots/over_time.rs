@@ -286,6 +286,7 @@ fn bytes<'a>(context: &PlotContext<'a>, timed: &[GroupSeries<'a, '_>]) -> Figure
     let all: Vec<&GroupSeries<'a, '_>> = timed.iter().collect();
     let title = "Bytes sent over virtual time".to_owned();
     let mut figure = figure(context, "bytes-over-time", title, "bytes per second", &all);
+    figure.note = sentences([context.whose_bytes(), figure.note]);
     for one in timed {
         let (label, style) = (one.member.label.clone(), one.member.style);
         figure.curves.push(one.rate_curve(label, style, &one.timeline.bytes));

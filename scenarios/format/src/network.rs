@@ -10,6 +10,7 @@ use serde_with::skip_serializing_none;
 
 use super::latency::Latency;
 use super::notation::is_default;
+use super::ranges::Ranges;
 use super::selector::Targets;
 use super::units::{Bandwidth, Nanos, Probability, ProbabilitySchema, Size};
 use super::wan::Wan;
@@ -90,8 +91,8 @@ macro_rules! link_struct {
             pub bandwidth: Option<Bandwidth>,
             /// The queue size of a link that has a `bandwidth` or a `cost`. Defaults to 64KiB.
             pub queue: Option<Size>,
-            /// A fixed time for which each message occupies its link. It models overhead such
-            /// as headers and system calls.
+            /// A fixed time for which each message occupies its link. It models work such as
+            /// system calls.
             pub cost: Option<Nanos>,
             $($own_fields)*
         }
@@ -137,6 +138,10 @@ link_struct! {
         /// messages.
         #[serde(default, skip_serializing_if = "is_default")]
         pub addressee: bool,
+        /// The bytes that each message adds to its content, such as 28 for the headers of UDP and
+        /// IP. They count as sent, and use bandwidth. Defaults to 0.
+        #[schemars(extend("range" = Ranges { valid: "0B..1MiB", usual: "0B..1KiB" }))]
+        pub overhead: Option<Size>,
         /// The total bandwidth of each host over all its links, per direction. Concurrent messages
         /// share it. `hosts` can override it.
         pub port: Option<Bandwidth>,

@@ -1,5 +1,7 @@
 //! Describes a scenario in a few lines, so that results say what was run.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -24,6 +26,9 @@ pub struct Description {
     pub defaults: Vec<(String, String)>,
     /// Whether each fault ends before the heal.
     pub is_calm_at_heal: bool,
+    /// The values of `network.overhead` in bytes, without repetitions.
+    #[serde(default)]
+    pub overheads: BTreeSet<u64>,
 }
 
 impl Description {
@@ -49,9 +54,11 @@ impl Description {
         };
         let points: Vec<Value> = units.iter().map(hide_varied).collect();
         let scenario = &units[0].scenario;
+        let overhead = |unit: &&Unit| unit.scenario.network.overhead.map_or(0, |size| size.0);
         let mut description = Description {
             about: scenario.about.clone(),
             is_calm_at_heal: units.iter().all(|unit| is_calm_at_heal(&unit.scenario)),
+            overheads: units.iter().map(overhead).collect(),
             ..Description::default()
         };
         for key in FIELDS {

@@ -328,7 +328,7 @@ impl Core {
     #[inline(always)]
     pub(crate) fn count_sent(&mut self, kind: u16, size: u64) {
         self.counts.sent += 1;
-        self.counts.bytes += size;
+        self.counts.bytes += size + self.network.overhead;
         match self.counts.by_kind.get_mut(usize::from(kind)) {
             Some(count) => *count += 1,
             None if kind == CLIENT_REQUEST_KIND => self.counts.client_requests += 1,

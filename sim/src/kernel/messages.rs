@@ -374,6 +374,7 @@ impl Kernel {
         let InFlight { from, to, kind, size, .. } = *self.core.messages.get(slot);
         self.crash_points.note_sent(&self.core, from, kind);
         if kind < CLIENT_REPLY_KIND {
+            let size = size + self.core.network.overhead;
             self.core.show(&ObserverEvent::Sent { from, to, kind, size });
         }
         if route.fate != Delivery::SlowPath {

@@ -22,6 +22,8 @@ pub struct NetworkConfig {
     /// Whether messages between hosts name their receiver. If so, every misdirected message is
     /// dropped and counted as undecodable.
     pub addressee: bool,
+    /// The bytes that each message adds to its content, in counters and on links.
+    pub overhead: u64,
     /// The transport of `ctx.send`, unless [`Node::TRANSPORT`](crate::Node::TRANSPORT) requires
     /// streams.
     pub transport: Transport,

@@ -214,6 +214,7 @@ pub(crate) struct Network {
     clogs: LinkIndex,
     pub(crate) contacts: Contacts,
     pub(crate) checks_addressee: bool,
+    pub(crate) overhead: u64,
     pub(crate) has_checksums: bool,
     zones: Option<Box<Zones>>,
     /// The burst state of links with correlated loss.
@@ -245,6 +246,7 @@ impl Network {
         let ports = || Box::new(SwitchPorts::new(&config.ports, &config.zones.hosts));
         let mut network = Network {
             checks_addressee: config.addressee,
+            overhead: config.overhead,
             has_checksums: config.checksum,
             switches: config.ports.is_limited().then(ports),
             classes: vec![config.everywhere],

@@ -86,6 +86,17 @@ fn a_queue_counts_bytes() {
     assert_eq!(world.sim.messages().queue_dropped, 2);
 }
 
+#[test]
+fn the_overhead_counts_as_sent_and_fills_the_link_and_its_queue() {
+    let mut world = World::new(2, |config| {
+        limit(config, Capacity { queue: Some(200), ..megabit() });
+        config.network.overhead = 100;
+    });
+    world.say(0, LINK, 0, 3, 25);
+    assert_eq!(arrivals(&mut world, 100), [(0, 2 * MILLISECOND), (1, 3 * MILLISECOND)]);
+    assert_eq!(world.sim.messages().bytes, 3 * 125);
+}
+
 /// The cost applies with and without a bandwidth limit.
 #[test]
 fn each_message_occupies_the_link_for_its_cost() {

@@ -54,7 +54,10 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
         (SERVICE_TIME_P50, "the median time from sending until an operation ends"),
         (SERVICE_TIME_P99, "the 99th percentile of the time from sending until an operation ends"),
         ("messages_sent", "all messages sent in a run, including client traffic and the idle end"),
-        ("bytes_sent", "all bytes sent in a run, including client traffic and the idle end"),
+        (
+            "bytes_sent",
+            "all bytes sent, including `network.overhead`, client traffic and the idle end",
+        ),
         ("operations_ok", "successful operations"),
         (OPERATIONS_COMMITTED, "committed operations; only with a script"),
         (SEARCH_STATES, "the states that a search has visited"),

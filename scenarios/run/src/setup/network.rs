@@ -48,7 +48,18 @@ pub(crate) fn build_network(scenario: &Scenario, topology: &Topology) -> Network
     // `Sim` switches to streams if the protocol needs them.
     let transport = if general.is_stream() { Transport::Stream } else { Transport::Datagram };
     let timeouts = timeouts(general);
-    NetworkConfig { everywhere, zones, links, transport, timeouts, checksum, addressee, ports }
+    let overhead = general.overhead.map_or(0, |size| size.0);
+    NetworkConfig {
+        everywhere,
+        zones,
+        links,
+        transport,
+        timeouts,
+        checksum,
+        addressee,
+        overhead,
+        ports,
+    }
 }
 
 /// The total bandwidth of each host and zone.

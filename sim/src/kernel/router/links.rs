@@ -96,6 +96,7 @@ impl Router<'_> {
 
     /// Transmits or queues a packet. The caller has checked that the link has room.
     pub(in crate::kernel) fn transmit_packet(&mut self, from: NodeId, to: NodeId, packet: Packet) {
+        let packet = Packet { size: packet.size + self.core.network.overhead, ..packet };
         let capacity = self.core.network.meet_throttles((from, to));
         if !capacity.is_limited() {
             return self.schedule_arrival(from, to, packet);
