@@ -31,9 +31,10 @@ pub use protocol::{NamedSelector, Protocol, default_contract, random_hosts};
 pub use seedbed_interface::{
     AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClientValue,
     ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,
-    HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, PropertySet,
-    ProtocolInfo, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, ScenarioDefaults, ScenarioOutline,
-    Shape, ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver, filter, units,
+    HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, Preset,
+    PropertySet, ProtocolInfo, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, ScenarioDefaults,
+    ScenarioOutline, Shape, ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver,
+    filter, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

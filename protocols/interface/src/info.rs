@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::{BugInfo, NameAndAbout, ScenarioDefaults, ScenarioOutline};
+use crate::{BugInfo, NameAndAbout, Preset, ScenarioDefaults, ScenarioOutline};
 
 /// The name of a protocol, and all else that does not depend on its options.
 ///
@@ -24,6 +24,8 @@ pub struct ProtocolInfo {
     /// The JSON schema of `params`, with their ranges. If `options!` declares the
     /// options, this is `Params::schema`. The default schema checks no ranges.
     pub options: fn() -> Json,
+    /// The settings with which the protocol behaves like a real system.
+    pub presets: fn() -> Vec<Preset>,
     /// Published bugs that `params.bug` plants, one at a time. `bugs!` lists them in `BUGS`.
     pub bugs: &'static [BugInfo],
     /// The roles that a scenario can assign to hosts, each with a one-line description. Empty if
@@ -67,6 +69,7 @@ impl ProtocolInfo {
             aliases: &[],
             about,
             options: Json::default,
+            presets: Vec::new,
             bugs: &[],
             roles: &[],
             auxiliary_roles: &[],

@@ -13,6 +13,7 @@ mod info;
 mod inputs;
 pub mod path;
 mod picture;
+mod preset;
 mod probe;
 mod protocol;
 mod random_kind;
@@ -35,6 +36,7 @@ pub use info::{ProtocolInfo, ShrinkPolicy};
 pub use inputs::{Content, InputFile};
 pub use path::{Path, Segment};
 pub use picture::{Picture, Shape, ShapeKind, Tile, TileState};
+pub use preset::Preset;
 pub use probe::Probe;
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,

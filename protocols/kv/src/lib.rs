@@ -79,6 +79,7 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 impl Protocol for Kv {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: KvParams::schema,
+        presets: || (Raft::INFO.presets)().into_iter().map(|one| one.inside("raft")).collect(),
         bugs: BUGS,
         aliases: &["key-value", "kv-store"],
         main_measures: Some(failover::MEASURES),

@@ -2,6 +2,7 @@
 
 use seedbed_common::generate::RandomKind;
 use seedbed_common::parts::heartbeat::check_margin;
+use seedbed_common::units::Nanos;
 use seedbed_common::{
     BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Guarantee,
     OPERATIONS_RESUME, OptionsError, PropertySet, STABLE_LEADER, STEADY_TRAFFIC, Tolerance, Waiver,
@@ -108,6 +109,12 @@ fn check_suitable_options(params: &RaftParams) -> Result<(), OptionsError> {
              make the longest timeout about twice the shortest"
         );
         return Err(OptionsError::new("election_timeout", message));
+    }
+    if params.ticks {
+        let range = Nanos(longest.0 - shortest.0);
+        check_margin("heartbeat", params.heartbeat, "the range of `election_timeout`", range)?;
+        let wait = Nanos(params.shortest_wait().as_nanos() as u64);
+        check_margin("heartbeat", params.heartbeat, "the shortest timeout in `ticks`", wait)?;
     }
     // One lost heartbeat must not start an election.
     check_margin("heartbeat", params.heartbeat, "the shortest `election_timeout`", shortest)

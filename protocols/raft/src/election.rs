@@ -33,7 +33,11 @@ impl Raft {
         if ctx.buggify("shortest-election-timeout") {
             timeout = shortest;
         }
-        ctx.set_timer(Timer::Election, Duration::from_nanos(timeout));
+        let mut delay = Duration::from_nanos(timeout);
+        if let Some(ticks) = self.ticks {
+            delay = ticks.delay(ctx.monotonic_clock(), delay);
+        }
+        ctx.set_timer(Timer::Election, delay);
     }
 
     /// Whether this host may start elections. Learners, removed hosts and spare hosts may not.
@@ -260,7 +264,9 @@ impl Raft {
             return true;
         }
         let Some(last_contact) = self.last_leader_contact else { return false };
-        ctx.monotonic_clock().saturating_sub(last_contact) < self.params.election_timeout_min()
+        let timeout = self.params.election_timeout_min();
+        let wait = self.ticks.map_or(timeout, |ticks| ticks.delay(last_contact, timeout));
+        ctx.monotonic_clock().saturating_sub(last_contact) < wait
     }
 
     /// Refuses a pre-vote because a leader is active. A vote request gets no reply.

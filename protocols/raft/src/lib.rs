@@ -25,6 +25,7 @@
 //! | `clients.rs` | client writes, reads and leases | 6 |
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
 //! | `throttle.rs` | congestion control on thin links | |
+//! | `etcd.rs` | timers and options like those of etcd | |
 //!
 //! The other modules support the algorithm: `params` (options), `storage` (file formats),
 //! [`invariants`], `metrics` (milestones, selectors and measures), `generated`, `backlog` and
@@ -166,6 +167,7 @@ mod clients;
 mod compaction;
 mod contract;
 mod election;
+mod etcd;
 mod fingerprint;
 pub mod generated;
 pub mod invariants;
@@ -217,6 +219,7 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 impl Protocol for Raft {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: RaftParams::schema,
+        presets: etcd::presets,
         bugs: BUGS,
         main_measures: Some(failover::MEASURES),
         ..ProtocolInfo::new(

@@ -32,6 +32,7 @@ use serde::{Deserialize, Serialize};
 use crate::bugs::{Bug, BugState};
 use crate::clients::{FollowerRead, LeaderRead, PendingWrite, ReadKind};
 use crate::compaction::{IncomingSnapshot, PendingSnapshot, Snapshot};
+use crate::etcd::Ticks;
 use crate::leadership::{Rounds, Transfer};
 use crate::log::{Index, Log, Term};
 use crate::members::{ConfigHistory, Members};
@@ -81,6 +82,8 @@ pub struct Raft {
     pub(crate) last_read_id: ReadId,
     /// The last contact with a leader of any term, on the monotonic clock.
     pub(crate) last_leader_contact: Option<Duration>,
+    #[serde(skip)]
+    pub(crate) ticks: Option<Ticks>,
     /// True from a restart until the commit index first advances.
     pub(crate) is_recovering: bool,
     /// A disk operation failed. The node acknowledges nothing further, and crashes after this step.
@@ -188,6 +191,8 @@ pub enum Timer {
     Election,
     /// The leader's heartbeat interval.
     Heartbeat,
+    /// The interval of the option `keep_alive`.
+    KeepAlive,
 }
 
 impl fmt::Display for Timer {
@@ -195,6 +200,7 @@ impl fmt::Display for Timer {
         f.write_str(match self {
             Timer::Election => "election",
             Timer::Heartbeat => "heartbeat",
+            Timer::KeepAlive => "keep-alive",
         })
     }
 }
@@ -228,6 +234,7 @@ impl Node for Raft {
                 self.on_election_timer(ctx);
             }
             (Timer::Heartbeat, Role::Leader(_)) => self.on_heartbeat_timer(ctx),
+            (Timer::KeepAlive, _) => self.send_keep_alives(ctx),
             // A role change cancels the old role's timer.
             (Timer::Election, Role::Leader(_))
             | (Timer::Heartbeat, Role::Follower(_) | Role::Candidate(_)) => {}

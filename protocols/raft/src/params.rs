@@ -29,6 +29,18 @@ options! {
         /// traffic.
         #[range("1ns..1000h", usual = "1ms..10s")]
         pub heartbeat: Nanos = Nanos::from_millis(50),
+        /// Whether a host counts its election timeout in ticks of one `heartbeat`, as etcd does.
+        /// Hosts tick at different instants, so a voter may still trust the old leader when the
+        /// first candidate asks. That election fails, and the failover takes a second timeout.
+        pub ticks: bool = false,
+        /// Whether a leader announces each commit at once, as etcd does. Followers then apply
+        /// entries sooner, but a single write takes twice the messages.
+        pub announce_commits: bool = false,
+        /// How often each member sends an empty message to each other one. Raft needs none, but
+        /// a transport such as etcd's checks its links that way. Idle traffic then grows with the
+        /// square of the cluster's size.
+        #[range("1ms..1000h", usual = "400ms..10s")]
+        pub keep_alive: Option<Nanos> = None,
         /// The maximum number of entries in an append-entries message. With 1, a lagging follower
         /// needs one message for each missed entry.
         #[range("1..1000000", usual = "1..10000")]
@@ -42,7 +54,7 @@ options! {
         /// 10.2.2). With 1, requests accumulate into batches, which saves messages but adds up to a
         /// round trip of latency. A larger window causes more retransmissions on a network that
         /// reorders.
-        #[range("1..1000000", usual = "1..256")]
+        #[range("1..1000000", usual = "1..512")]
         pub window: u32 = 4,
         /// Whether a leader sends entries to its followers while it writes them to its own disk
         /// (thesis, section 10.2.1). `false` adds the leader's disk latency to every commit.
@@ -138,6 +150,16 @@ impl RaftParams {
         longest.max(shortest).duration()
     }
 
+    /// The shortest time for which a follower waits for its leader. With `ticks`, the first tick
+    /// can come at once.
+    pub(crate) fn shortest_wait(&self) -> Duration {
+        if !self.ticks {
+            return self.election_timeout_min();
+        }
+        let ([Nanos(shortest), _], Nanos(tick)) = (self.election_timeout, self.heartbeat);
+        Duration::from_nanos((shortest / tick).saturating_sub(1) * tick)
+    }
+
     /// Whether a host that hears from a leader ignores candidates.
     pub fn has_leader_stickiness(&self) -> bool {
         self.check_quorum || self.reads == Reads::Lease
@@ -153,7 +175,7 @@ impl RaftParams {
     /// followers' clocks may run fast while the leader's clock runs slow.
     pub fn lease(&self) -> Duration {
         let millionths = 1_000_000 - 2 * self.clock_drift_ppm.min(DRIFT_PPM_MAX);
-        self.election_timeout_min() * millionths / 1_000_000
+        self.shortest_wait() * millionths / 1_000_000
     }
 }
 

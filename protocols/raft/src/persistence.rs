@@ -8,6 +8,7 @@ use seedbed_common::planted;
 use seedbed_sim::{DiskResult, NodeId, VecMap};
 
 use crate::bugs::{self, Bug};
+use crate::etcd::Ticks;
 use crate::log::{Entry, EntryId, Index, Log, Payload};
 use crate::members::{ConfigHistory, Members};
 use crate::message::Message;
@@ -154,10 +155,11 @@ impl Raft {
         planted!(node, RecoveredLogTrusted => bugs::remember_recovery(&mut node));
         node.deliver_up_to(ctx, node.commit);
         node.reset_election_timer(ctx);
+        node.set_keep_alive_timer(ctx);
         node
     }
 
-    fn from_disk(ctx: &Ctx<'_>, params: &RaftParams, recovered: Recovered) -> Raft {
+    fn from_disk(ctx: &mut Ctx<'_>, params: &RaftParams, recovered: Recovered) -> Raft {
         let Recovered { storage, term, voted_for, snapshot, base, entries } = recovered;
         let log = Log::new(ctx.incarnation(), base, entries);
         // Section 7: a snapshot stores the configuration, because the log may no longer have it.
@@ -188,6 +190,7 @@ impl Raft {
             role: Role::Follower(Follower::default()),
             last_read_id: u64::from(ctx.incarnation()) << 32,
             last_leader_contact: None,
+            ticks: Ticks::start(ctx, params),
             is_recovering: ctx.incarnation() > 1,
             has_disk_failed: false,
             is_disk_stalled: false,

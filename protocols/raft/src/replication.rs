@@ -9,7 +9,7 @@ use crate::log::{Entry, EntryId, Index, Term};
 use crate::message::{Append, AppendOutcome, Message};
 use crate::metrics;
 use crate::node::{Ctx, Raft, Role};
-use crate::pipelining::Batch;
+use crate::pipelining::{Batch, Flow};
 
 /// The leader: sending entries.
 impl Raft {
@@ -320,8 +320,23 @@ impl Raft {
         assert!(index > self.commit, "a commit covers a new entry");
         self.advance_commit(ctx, index);
         self.answer_committed_writes(ctx);
+        if self.params.announce_commits {
+            self.announce_commit(ctx);
+        }
         // The commit may have completed a step of a membership change.
         self.advance_change(ctx);
+    }
+
+    /// Sends the commit index now, and not only with the next entry or heartbeat. A follower that
+    /// lags or is silent gets no further message.
+    fn announce_commit(&mut self, ctx: &mut Ctx<'_>) {
+        let window = self.params.window;
+        for slot in 0..self.leader_mut().progress.len() {
+            let progress = &self.leader_mut().progress[slot];
+            if matches!(progress.flow, Flow::Pipeline { .. }) && progress.may_send(window) {
+                self.send_append(ctx, slot, 0);
+            }
+        }
     }
 
     /// The highest index up to which a majority has the leader's log on disk.

@@ -17,6 +17,7 @@ impl Raft {
             (&Message::SnapshotSaved { index, .. }, _) => {
                 return self.on_snapshot_saved(ctx, index);
             }
+            (Message::KeepAlive, _) => return,
             (Message::Persisted { .. }, _) => {
                 planted!(self, StallNeverEnds if self.is_disk_stalled => return);
                 self.is_disk_stalled = false;
@@ -107,7 +108,9 @@ impl Raft {
             | (Message::Persisted { .. }, Role::Follower(_) | Role::Candidate(_))
             | (Message::ReadIndex { .. }, Role::Follower(_) | Role::Candidate(_))
             | (Message::ReadIndexReply { .. }, Role::Candidate(_) | Role::Leader(_)) => {}
-            (Message::SnapshotSaved { .. }, _) => unreachable!("handled before the term check"),
+            (Message::SnapshotSaved { .. } | Message::KeepAlive, _) => {
+                unreachable!("handled before the term check")
+            }
         }
     }
 
@@ -154,6 +157,7 @@ impl Raft {
             | Message::UnreachableVoter { .. }
             | Message::Persisted { .. }
             | Message::SnapshotSaved { .. }
+            | Message::KeepAlive
             | Message::ReadIndex { .. }
             | Message::ReadIndexReply { .. } => {}
         }

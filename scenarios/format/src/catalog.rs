@@ -4,7 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use seedbed_interface::{OptionsError, ScenarioDefaults, ScenarioOutline, Tolerance};
+use seedbed_interface::{OptionsError, Preset, ScenarioDefaults, ScenarioOutline, Tolerance};
 use seedbed_sim::{TransportNeeds, VecMap};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -184,6 +184,8 @@ pub struct ProtocolEntry {
     pub about: String,
     /// Its other names.
     pub aliases: &'static [&'static str],
+    /// The values of `preset`.
+    pub presets: Vec<Preset>,
     /// Its host roles. Empty if all hosts are alike.
     pub roles: Vec<Entry>,
     /// Its own selectors (`leader`).

@@ -319,6 +319,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     ProtocolEntry {
         about: info.about.to_owned(),
         aliases: info.aliases,
+        presets: (info.presets)(),
         main_measures: words.main_measures,
         roles: entries(info.roles),
         selectors: entries(&words.selectors),

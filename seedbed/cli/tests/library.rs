@@ -219,3 +219,32 @@ fn the_small_program_knows_the_names_of_all_protocols() {
     let recorded = snapbox::file!["../../core/src/all-protocols.txt"];
     snapbox::assert_data_eq!(names.join("\n") + "\n", recorded.raw());
 }
+
+#[test]
+fn a_preset_fills_only_what_the_scenario_leaves_open() {
+    let folder = folder();
+    let run = |settings: &str| {
+        let output = seedbed(&folder, &format!("validate swim/like-serf --print {settings}"), 0);
+        let mut values = serde_json::Deserializer::from_str(&output).into_iter::<Value>();
+        values.next().unwrap().unwrap()["params"].take()
+    };
+    let params = run("--set params.gossip.fanout=5 --set params.suspicion.ln=2");
+    assert_eq!(params["gossip"].to_string(), r#"{"every":"200ms","fanout":5}"#);
+    assert_eq!(params["suspicion"].to_string(), r#"{"ln":2}"#);
+    assert!(run("--set params.gossip=null")["gossip"].is_null());
+
+    let error = seedbed(&folder, "run raft/calm --set preset=ectd", 2);
+    assert!(error.contains("`raft` has no preset `ectd`") && error.contains("`etcd`"), "{error}");
+}
+
+#[test]
+fn a_plot_says_whose_bytes_it_shows() {
+    let folder = folder();
+    seedbed(&folder, "sweep raft/calm --set network.overhead=28B --seeds 2 --series --out a", 0);
+    seedbed(&folder, "report a --plots plots", 0);
+    for name in ["bytes-sent", "bytes-over-time"] {
+        let plot =
+            std::fs::read_to_string(folder.path().join(format!("plots/{name}.svg"))).unwrap();
+        assert!(plot.contains("the simulated raft, plus 28 B"), "{name}");
+    }
+}

@@ -164,7 +164,7 @@ fn an_update_is_piggybacked_a_limited_number_of_times() {
 /// Lifeguard, section IV: an unhealthy member waits longer, and pings carry the suspicion.
 #[test]
 fn lifeguard_backs_off_and_notifies_suspects() {
-    let lifeguard = Lifeguard { probe: true, buddy: true, suspicion: None };
+    let lifeguard = Lifeguard { probe: true, buddy: true, ..Lifeguard::default() };
     let (mut member, booted) = boot(SwimParams { lifeguard, ..SwimParams::default() });
     let mut period = fire(&mut member, SwimTimer::Period, &booted);
     fire(&mut member, SwimTimer::PingTimeout, &period);

@@ -55,6 +55,7 @@ mod message;
 mod node;
 mod params;
 mod partners;
+mod presets;
 mod rumors;
 mod view;
 
@@ -89,6 +90,7 @@ const ASSUMED_HOSTS: usize = 12;
 impl Protocol for Epidemic {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: EpidemicParams::schema,
+        presets: presets::all,
         bugs: bugs::BUGS,
         aliases: &["gossip"],
         defaults: scenario_defaults,

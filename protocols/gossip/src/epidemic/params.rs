@@ -64,10 +64,12 @@ options! {
         pub exchange: Exchange = Exchange::Push,
         /// Whether a contact counts toward `k` only if the peer already knew the rumor.
         pub feedback: bool = true,
-        /// The rule that decides when a host stops spreading a rumor: `counter` or `coin`.
+        /// The rule that decides when a host stops spreading a rumor: `counter`, `coin` or
+        /// `copies`.
         pub lost_by: StopRule = StopRule::Counter,
         /// With `counter`, a host stops spreading a rumor after `k` contacts. With `coin`, it stops
-        /// with probability 1/k after each contact.
+        /// with probability 1/k after each contact. With `copies`, it stops when it has sent
+        /// `k * ceil(log10(n + 1))` copies among n hosts, whatever the feedback.
         #[range("1..1000", usual = "1..10")]
         pub k: NonZeroU32 = NonZeroU32::new(2).expect("2 is not 0"),
         /// The maximum number of contacts that a host accepts per cycle. Unlimited by default.
@@ -111,6 +113,8 @@ pub enum StopRule {
     Counter,
     /// With probability 1/k after each contact.
     Coin,
+    /// After a number of copies that grows with the cluster, like `retransmitLimit` in memberlist.
+    Copies,
 }
 
 options! {

@@ -18,6 +18,8 @@ pub(super) struct Rumor {
     pub(super) value: u64,
     /// The number of consecutive cycles with only unnecessary contacts.
     unnecessary_contacts: u32,
+    /// The copies that this host has sent. Only [`StopRule::Copies`] counts them.
+    copies: u32,
     /// Whether this cycle had a contact that counts.
     was_shared: bool,
     /// Whether the rumor was new to any partner in this cycle.
@@ -39,7 +41,13 @@ impl Epidemic {
         if self.params.rumors.is_none() {
             return;
         }
-        let rumor = Rumor { value, unnecessary_contacts: 0, was_shared: false, was_needed: false };
+        let rumor = Rumor {
+            value,
+            unnecessary_contacts: 0,
+            copies: 0,
+            was_shared: false,
+            was_needed: false,
+        };
         match self.hot_rumor(value) {
             Some(earlier) => *earlier = rumor,
             None => self.hot_rumors.push(rumor),
@@ -97,6 +105,8 @@ impl Epidemic {
             let stops = match lost_by {
                 StopRule::Counter => rumor.unnecessary_contacts >= k.get(),
                 StopRule::Coin => ctx.rng().chance(Probability::from_ratio(1, k.get().into())),
+                // `count_copies` stops such a rumor, even in the middle of a cycle.
+                StopRule::Copies => false,
             };
             if stops {
                 ctx.note(|| {
@@ -155,8 +165,28 @@ impl Epidemic {
         if updates.is_empty() {
             return false;
         }
+        if self.rumor_options.lost_by == StopRule::Copies {
+            self.count_copies(ctx, &updates);
+        }
         ctx.send(to, EpidemicMessage::Rumors { updates, wants_reply });
         true
+    }
+
+    /// Stops the rumors whose last copy is among those `sent`. Both lists have the same order.
+    #[cold]
+    fn count_copies(&mut self, ctx: &mut EpidemicCtx<'_>, sent: &[Update]) {
+        let digits = ctx.members().len().ilog10() + 1;
+        let limit = self.rumor_options.k.get() * digits;
+        let mut sent = sent.iter().peekable();
+        self.hot_rumors.retain_mut(|rumor| {
+            if sent.next_if(|update| update.value == rumor.value).is_some() {
+                rumor.copies += 1;
+            }
+            if rumor.copies == limit {
+                ctx.note(|| format!("sends its last copy of {}", rumor.value));
+            }
+            rumor.copies < limit
+        });
     }
 
     /// Section 1.4, *feedback*: the partner tells which rumors it needed.

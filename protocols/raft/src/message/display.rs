@@ -24,7 +24,9 @@ impl Message {
         f: &mut Formatter<'_>,
         describe_command: fn(&Command) -> String,
     ) -> fmt::Result {
-        write!(f, "term {}", self.term())?;
+        if *self != Message::KeepAlive {
+            write!(f, "term {}", self.term())?;
+        }
         match *self {
             Message::PreVote { last_index, last_term, is_cut_off_from_leader, .. } => {
                 write!(f, ", last {}", EntryId { index: last_index, term: last_term })?;
@@ -56,7 +58,7 @@ impl Message {
             Message::InstallReply { index, received, .. } => {
                 write!(f, ", up to index {index}, {received} bytes received")
             }
-            Message::TimeoutNow { .. } => Ok(()),
+            Message::TimeoutNow { .. } | Message::KeepAlive => Ok(()),
             Message::Persisted { index, .. } | Message::SnapshotSaved { index, .. } => {
                 write!(f, ", up to index {index}")
             }

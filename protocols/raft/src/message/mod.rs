@@ -135,6 +135,8 @@ pub enum Message {
         /// not yet committed an entry in its term.
         read_index: Option<Index>,
     },
+    /// Stands for the traffic of the transport; see the option `keep_alive`. It has no term.
+    KeepAlive,
 }
 
 /// The body of [`Message::AppendEntries`].
@@ -227,6 +229,7 @@ impl Message {
             | Message::SnapshotSaved { term, .. }
             | Message::ReadIndex { term, .. }
             | Message::ReadIndexReply { term, .. } => *term,
+            Message::KeepAlive => 0,
         }
     }
 

@@ -3,6 +3,7 @@
 mod defaults;
 mod inputs;
 mod pins;
+mod preset;
 mod removed;
 mod renamed_kinds;
 mod stages;

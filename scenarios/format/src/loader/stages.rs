@@ -1,7 +1,7 @@
 //! Takes a parsed document through the remaining stages.
 
 use super::valid::decode_valid;
-use super::{defaults, inputs, pins, removed, renamed_kinds, template};
+use super::{defaults, inputs, pins, preset, removed, renamed_kinds, template};
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
@@ -28,6 +28,7 @@ pub fn load_document(
     choose_point(&mut document)?;
     defaults::resolve_aliases(&mut document, catalog);
     pins::apply_pins(&mut document)?;
+    preset::expand(&mut document, catalog)?;
     let mut removed = Vec::new();
     loop {
         match load_as_written(files, document.clone(), catalog) {

@@ -85,6 +85,9 @@ pub struct Scenario {
     /// The protocol, or a list of protocols that offer the same service. Each protocol runs
     /// separately.
     pub protocol: Protocols,
+    /// Configures the protocol like a real system: `etcd` for `raft` and `kv`, or `serf` for
+    /// `gossip` and `swim`. Values in `params` and `network` win. Loading removes this field.
+    pub preset: Option<String>,
     /// The fields that each seed generates from the declarations of the protocol. Values that the
     /// file gives for them stay. Loading removes this field.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -60,7 +60,7 @@ pub struct ModelList {
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
                       invariants bugs protocol bug property source area details models fields \
-                      example needs evidence random measures params workloads levels";
+                      example needs evidence random measures presets params workloads levels";
 
 impl ListArgs {
     pub fn execute(
@@ -193,6 +193,7 @@ fn protocols(testbed: &Testbed) -> Vec<Value> {
         });
         let measures = entry.measures.iter().chain(&testbed.runner.catalog.measures);
         let measures = measures.map(|one| format!("{}: {}", measure_name(&one.name), one.about));
+        let presets = entry.presets.iter().map(|one| format!("{}: {}", one.name, one.about));
         let transport = entry.transport.iter_names().map(|(need, _)| need.to_lowercase());
         json!({
             "name": name,
@@ -206,6 +207,7 @@ fn protocols(testbed: &Testbed) -> Vec<Value> {
             "invariants": names(&entry.invariants),
             "bugs": names(&entry.bugs),
             "measures": measures.collect::<Vec<String>>(),
+            "presets": presets.collect::<Vec<String>>(),
             "params": option_lines("", &entry.schema),
             "workloads": workloads.collect::<Vec<String>>(),
         })

@@ -150,7 +150,11 @@ impl Swim {
     /// A refutation needs O(log n) periods to spread, so the timeout grows with the group.
     fn suspicion_timeout_bounds(&self) -> TimeoutBounds {
         let shortest = self.params.shortest_suspicion(self.members.live_count());
-        TimeoutBounds { shortest, longest: shortest * self.params.suspicion_factor() }
+        let confirmations = self.params.lifeguard.confirmations.get() as usize;
+        // Neither the suspect nor its first accuser can confirm.
+        let can_be_confirmed = self.members.live_count() >= confirmations + 2;
+        let factor = if can_be_confirmed { self.params.suspicion_factor() } else { 1 };
+        TimeoutBounds { shortest, longest: shortest * factor, confirmations }
     }
 
     /// One timer serves all suspicions. It is set for the earliest deadline.

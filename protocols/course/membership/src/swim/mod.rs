@@ -67,6 +67,7 @@ mod members;
 mod message;
 mod node;
 mod params;
+mod presets;
 mod probe;
 mod suspicion;
 mod tombstones;
@@ -96,6 +97,7 @@ use crate::{declared_dead, membership_agrees};
 impl Protocol for Swim {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: SwimParams::schema,
+        presets: presets::all,
         bugs: bugs::BUGS,
         ..ProtocolInfo::new("swim", "group membership with probes and gossip (SWIM with Lifeguard)")
     };

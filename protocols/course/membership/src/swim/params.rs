@@ -139,6 +139,10 @@ options! {
         /// this factor (beta, 6 in the paper).
         #[range("1..100", usual = "1..10")]
         pub suspicion: Option<NonZeroU32> = None,
+        /// The number of confirmations that reduces a suspicion to its shortest time (K in the
+        /// paper). As in memberlist, a group that is too small for them expects none.
+        #[range("1..100", usual = "1..5")]
+        pub confirmations: NonZeroU32 = THREE,
         /// Buddy system: a ping to a suspect always carries the suspicion.
         pub buddy: bool = false,
     }

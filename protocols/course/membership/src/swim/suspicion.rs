@@ -7,12 +7,6 @@ use seedbed_common::parts::logarithm::log2;
 use seedbed_sim::{NodeId, VecSet};
 use serde::Serialize;
 
-/// The number of confirmations that reduces the timeout to its minimum (K in Lifeguard).
-const CONFIRMATIONS_MAX: usize = 3;
-
-/// log(C + 1) for each number of confirmations C, in fixed point.
-const LOG_OF_SUCCESSOR: [u64; CONFIRMATIONS_MAX + 1] = [log2(1), log2(2), log2(3), log2(4)];
-
 /// The members that this node suspects. Times are on the monotonic clock.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Suspicions {
@@ -45,6 +39,8 @@ pub struct TimeoutBounds {
     pub shortest: Duration,
     /// The timeout without confirmations. Equal to `shortest` without Lifeguard.
     pub longest: Duration,
+    /// The number of confirmations that gives `shortest` (K in Lifeguard). At least 1.
+    pub confirmations: usize,
 }
 
 impl TimeoutBounds {
@@ -53,12 +49,15 @@ impl TimeoutBounds {
     /// A failed member is soon accused by others too, so its timeout shrinks. A member that is
     /// itself slow receives no confirmations, and waits longest before it declares anyone dead.
     fn timeout(self, confirmations: usize) -> Duration {
+        if self.longest == self.shortest {
+            return self.shortest;
+        }
         let range_ns = (self.longest - self.shortest).as_nanos();
-        let reduction_ns = range_ns * u128::from(LOG_OF_SUCCESSOR[confirmations])
-            / u128::from(LOG_OF_SUCCESSOR[CONFIRMATIONS_MAX]);
+        let reduction_ns = range_ns * u128::from(log2(confirmations as u64 + 1))
+            / u128::from(log2(self.confirmations as u64 + 1));
         let timeout = self.longest - Duration::from_nanos(reduction_ns as u64);
         assert!((self.shortest..=self.longest).contains(&timeout), "a timeout is within bounds");
-        let is_confirmed = confirmations == CONFIRMATIONS_MAX;
+        let is_confirmed = confirmations == self.confirmations;
         assert!(!is_confirmed || timeout == self.shortest, "K confirmations give the minimum");
         timeout
     }
@@ -80,7 +79,7 @@ impl Suspicions {
             deadline: now + bounds.longest,
         });
         let confirmations = suspicion.accusers.len();
-        if suspicion.accusers.contains(&accuser) || confirmations > CONFIRMATIONS_MAX {
+        if suspicion.accusers.contains(&accuser) || confirmations > bounds.confirmations {
             return false;
         }
         suspicion.accusers.push(accuser);
@@ -139,7 +138,8 @@ mod tests {
     #[test]
     fn confirmations_shorten_the_timeout() {
         let seconds = Duration::from_secs;
-        let bounds = TimeoutBounds { shortest: seconds(10), longest: seconds(60) };
+        let bounds =
+            TimeoutBounds { shortest: seconds(10), longest: seconds(60), confirmations: 3 };
         let [member, other, a, b, c, d, e] = [0, 1, 2, 3, 4, 5, 6].map(NodeId::host);
         let mut all = Suspicions::default();
         assert!(all.add_accuser(member, a, seconds(100), bounds));
