@@ -7,6 +7,7 @@ mod ci;
 mod clock;
 mod dist;
 mod example;
+mod fidelity;
 mod links;
 mod mutants;
 mod pgo;
@@ -43,6 +44,8 @@ enum Task {
     BeforeRelease(release::ReleaseArgs),
     /// Sweeps a real server or store of examples/real, and allows its programs.
     Example(example::ExampleArgs),
+    /// Measures etcd and Serf beside their models, and rewrites docs/reference/fidelity.md.
+    Fidelity(fidelity::FidelityArgs),
     /// Rewrites all generated files. Read the diff before you commit it.
     Bless(bless::BlessArgs),
     /// Checks that each built-in scenario still has its recorded digest.
@@ -76,6 +79,7 @@ impl Task {
             Task::AuditUnit(args) => args.run(),
             Task::BeforeRelease(args) => args.run(),
             Task::Example(args) => args.run(),
+            Task::Fidelity(args) => args.run(),
             Task::Bless(args) => args.run(),
             Task::Digests(args) => args.run("digests"),
             Task::Pictures(args) => args.run(),

@@ -43,6 +43,7 @@ pub const FLASK: Tool = python("python3-flask", "import flask");
 pub const GO: Tool = program("go");
 pub const GOSU: Tool = file("gosu", "/usr/sbin/gosu");
 pub const GUNICORN: Tool = program("gunicorn");
+pub const SERF: Tool = program("serf");
 pub const IP: Tool = program("ip");
 pub const JAVAC: Tool = program("javac");
 pub const LEVELDB: Tool = python("leveldb", "import ctypes; ctypes.CDLL('libleveldb.so.1d')");

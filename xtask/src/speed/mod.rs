@@ -16,7 +16,7 @@ use clap::Subcommand;
 use xshell::{Shell, cmd};
 
 use crate::cargo;
-use crate::tools::{self, CHROMIUM, ETCD, PYTHON, RUST_WASM, TIME, Tool};
+use crate::tools::{self, CHROMIUM, PYTHON, RUST_WASM, TIME, Tool};
 
 #[derive(Subcommand)]
 pub enum SpeedTask {
@@ -38,11 +38,6 @@ pub enum SpeedTask {
     Tokio,
     /// Compares the CPU time of each challenge of Gossip Glomers with its length in real time.
     Glomers(glomers::GlomersArgs),
-    /// Compares real etcd with simulated etcd, and with seedbed's Raft.
-    Etcd {
-        /// The number of trials.
-        trials: Option<u32>,
-    },
     /// Times the page of a long run and a click in a browser, also on WebAssembly.
     Browser,
 }
@@ -63,7 +58,6 @@ impl SpeedTask {
             SpeedTask::LargeClusters(args) => args.run(),
             SpeedTask::Tokio => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
             SpeedTask::Glomers(args) => glomers::measure(shell, args),
-            SpeedTask::Etcd { trials } => compare_etcd(shell, *trials),
             SpeedTask::Browser => time_browser(shell),
         }
     }
@@ -72,19 +66,11 @@ impl SpeedTask {
         match self {
             Self::Builds(_) | Self::Profiles | Self::LargeClusters(_) => &[TIME],
             Self::Glomers(_) => &[PYTHON, TIME],
-            Self::Etcd { .. } => &[ETCD, PYTHON],
             Self::Browser => &[CHROMIUM, PYTHON, RUST_WASM],
             // These ask for their programs themselves, or need none.
             Self::Compare(_) | Self::Check(_) | Self::Pages(_) | Self::Plots | Self::Tokio => &[],
         }
     }
-}
-
-fn compare_etcd(shell: &Shell, trials: Option<u32>) -> Result<()> {
-    let seedbed = cargo::build_release(shell)?;
-    let trials = trials.map(|count| count.to_string());
-    shell.change_dir(crate::example::SERVERS_FOLDER);
-    Ok(cmd!(shell, "etcd/compare.py {seedbed} {trials...}").run()?)
 }
 
 fn time_browser(shell: &Shell) -> Result<()> {
