@@ -14,6 +14,9 @@ use crate::Registry;
 /// This needs the feature `cli`.
 #[must_use]
 pub fn main(registry: Registry) -> ExitCode {
+    #[cfg(feature = "serve")]
+    return main_with::<crate::WithServe<Command>>(registry);
+    #[cfg(not(feature = "serve"))]
     main_with::<Command>(registry)
 }
 
@@ -25,7 +28,9 @@ pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
         commit: env!("SEEDBED_SHORT_COMMIT"),
         #[cfg(feature = "standard")]
         probe_machine: Some(seedbed_process::probe_machine),
+        #[cfg(feature = "serve")]
+        native_protocols: Some(Box::leak(Box::new(registry.native))),
         ..ProgramInfo::default()
     };
-    seedbed_commands::main::<C>(registry.0, info)
+    seedbed_commands::main::<C>(registry.inner, info)
 }

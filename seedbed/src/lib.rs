@@ -29,13 +29,14 @@
 //! | `pages` | a failed test writes its page, in place of a trace for `seedbed report` |
 //! | `cli` | also the function `main`, with the commands and the plots |
 //! | `play` | also the command `play`, which shows your protocol in the browser |
+//! | `serve` | `cli`, and the command `serve`, which runs your protocol as real processes |
 //! | `programs` | the module `programs`, with which a test starts a real server |
 //! | `compose` | also the services of a Compose file |
 //! | `search` | scenarios with a `search` over schedules |
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
 //! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
 //! | `transactions` | also the service `transactions`, with the checker of isolation levels |
-//! | `standard` | all of these but `play` and `compose`, and the built-in protocols |
+//! | `standard` | all of these but `play`, `serve` and `compose`, and the built-in protocols |
 //!
 //! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
 //! [`Registry::with_family`]. The package `seedbed-histories` reads the histories of other tools.
@@ -52,6 +53,8 @@ pub mod prelude;
 #[cfg(feature = "programs")]
 pub mod programs;
 mod registry;
+#[cfg(feature = "serve")]
+mod serve;
 pub mod services;
 mod sweep;
 
@@ -81,7 +84,7 @@ pub mod advanced {
     pub use seedbed_common::{
         Backlog, CLIENTS_FINISHED, CleanupOps, Content, Exemption, ExemptionKind, FileRange, Flow,
         HistoryMeasure, HistoryMeasureFn, HistoryRecord, HostInfo, InitialFile, InputFile,
-        OPERATIONS_RESUME, Properties, RunTotals, STABLE_LEADER, STEADY_TRAFFIC, calls,
+        OPERATIONS_RESUME, Preset, Properties, RunTotals, STABLE_LEADER, STEADY_TRAFFIC, calls,
         checker_history, client_config, parse_options, translate_history,
     };
 }
@@ -96,4 +99,7 @@ pub use seedbed_protocols_all as protocols;
 #[cfg(feature = "cli")]
 pub use crate::cli::{main, main_with};
 pub use crate::registry::Registry;
+#[cfg(feature = "serve")]
+#[doc(hidden)]
+pub use crate::serve::WithServe;
 pub use crate::sweep::{ScenarioSource, Sweep, run_test, sweep, sweep_protocol};

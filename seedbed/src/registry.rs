@@ -1,6 +1,8 @@
 //! The protocols of a binary.
 
 use seedbed_common::{AnyProtocol, Protocol, entry};
+#[cfg(feature = "serve")]
+use seedbed_native::NativeProtocol;
 use seedbed_scenarios::load::library::Library;
 
 /// The protocols that scenarios can name in this binary.
@@ -15,7 +17,12 @@ use seedbed_scenarios::load::library::Library;
 /// }
 /// ```
 #[derive(Clone, Debug)]
-pub struct Registry(pub(crate) seedbed_scenarios::Registry);
+pub struct Registry {
+    pub(crate) inner: seedbed_scenarios::Registry,
+    /// The protocols that `serve` can run.
+    #[cfg(feature = "serve")]
+    pub(crate) native: Vec<NativeProtocol>,
+}
 
 impl Default for Registry {
     fn default() -> Registry {
@@ -31,7 +38,11 @@ impl Registry {
         let registry = seedbed_scenarios::Registry::new().with_library(library);
         #[cfg(feature = "search")]
         let registry = registry.with_search(seedbed_search::plan);
-        Registry(registry)
+        Registry {
+            inner: registry,
+            #[cfg(feature = "serve")]
+            native: Vec::new(),
+        }
     }
 
     /// All protocols that seedbed comes with. This needs the feature `standard`.
@@ -39,6 +50,8 @@ impl Registry {
     #[must_use]
     pub fn standard() -> Registry {
         let families = Registry::new().with_family(seedbed_protocols_all::standard());
+        #[cfg(feature = "serve")]
+        let families = Registry { native: standard_native(), ..families };
         families
             .with_family(seedbed_maelstrom::protocols())
             .with_family(seedbed_server::protocols())
@@ -47,27 +60,46 @@ impl Registry {
 
     /// Adds a protocol. It replaces any protocol with the same name.
     #[must_use]
-    pub fn with<P: Protocol>(self) -> Registry {
-        Registry(self.0.with(entry::<P>()))
+    pub fn with<P: Protocol>(mut self) -> Registry {
+        #[cfg(feature = "serve")]
+        self.native.push(NativeProtocol::of::<P>());
+        self.inner = self.inner.with(entry::<P>());
+        self
     }
 
     /// Lets scenarios start this external program, as `--allow-run` does on the command line.
     #[must_use]
-    pub fn allowing_program(self, program: impl Into<String>) -> Registry {
-        Registry(self.0.allowing_program(program))
+    pub fn allowing_program(mut self, program: impl Into<String>) -> Registry {
+        self.inner = self.inner.allowing_program(program);
+        self
     }
 
     /// Lets scenarios have `imports`. The installed program calls this.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_imports(self, import: seedbed_scenarios::load::ImportFn) -> Registry {
-        Registry(self.0.with_imports(import))
+    pub fn with_imports(mut self, import: seedbed_scenarios::load::ImportFn) -> Registry {
+        self.inner = self.inner.with_imports(import);
+        self
     }
 
     /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`. A package
     /// that depends on `seedbed-raft` in place of the feature `standard` builds no other family.
     #[must_use]
-    pub fn with_family(self, protocols: Vec<&'static dyn AnyProtocol>) -> Registry {
-        Registry(protocols.into_iter().fold(self.0, seedbed_scenarios::Registry::with))
+    pub fn with_family(mut self, protocols: Vec<&'static dyn AnyProtocol>) -> Registry {
+        self.inner = protocols.into_iter().fold(self.inner, seedbed_scenarios::Registry::with);
+        self
     }
+}
+
+/// Each entry compiles a part of the runtime again, so the list has only the main families.
+#[cfg(all(feature = "serve", feature = "standard"))]
+fn standard_native() -> Vec<NativeProtocol> {
+    use seedbed_protocols_all::{gossip, kv, membership, raft};
+    vec![
+        NativeProtocol::of::<raft::Raft>(),
+        NativeProtocol::of::<kv::Kv>(),
+        NativeProtocol::of::<gossip::Epidemic>(),
+        NativeProtocol::of::<gossip::Plumtree>(),
+        NativeProtocol::of::<membership::Swim>(),
+    ]
 }

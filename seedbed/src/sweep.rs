@@ -37,7 +37,7 @@ const THIS_BUILD: LibraryBuild = LibraryBuild {
 /// and keeps each new kind of failure in `seedbed-regressions`. Every sweep tries those first.
 pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
     Sweep(TestSweep {
-        registry: Registry::new().with::<P>().0,
+        registry: Registry::new().with::<P>().inner,
         library: THIS_BUILD,
         protocol: P::INFO.name,
         scenario: scenario.into(),

@@ -87,6 +87,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "xtask/linked" => return Some(!is_family(to)),
         "runtimes/linux" => &["protocols/common", "sim"],
         "runtimes/conformance" | "runtimes/races" => &[],
+        "runtimes/native" => &["protocols/common", "protocols/interface", "sim"],
         "runtimes/describe" => &["sim"],
         "runtimes/images" => &["runtimes/linux", "scenarios/format", "sim"],
         "runtimes/tokio" => &[

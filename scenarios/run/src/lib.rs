@@ -79,7 +79,7 @@ pub use seedbed_sim::control::{HostNames, MessageFate, OutcomeKind};
 pub use series::over_time::{OverTime, Reach};
 pub use series::timeline::Timeline;
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
-pub use setup::build::programs_of;
+pub use setup::build::{hosts_of, programs_of};
 pub use setup::topology::NO_ROLE;
 pub use steps::actions::{ActionReport, ManualReply};
 pub use trace::milestones::ReachedMilestone;

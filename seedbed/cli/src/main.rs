@@ -27,7 +27,7 @@ enum CompleteCommand {
     /// Creates a package for your own protocol, for tokio code, or for a lab.
     New(new::NewArgs),
     #[command(flatten)]
-    Lab(Box<LabCommand>),
+    Lab(Box<seedbed::WithServe<LabCommand>>),
     /// Checks a recorded history, such as Jepsen's, for linearizability or isolation.
     CheckHistory(Box<check_history::CheckHistoryArgs>),
     /// Tests a program in any language with Maelstrom's workloads or the Gossip Glomers.

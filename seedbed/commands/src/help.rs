@@ -18,7 +18,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Debug", &["replay", "explain", "inspect", "shrink", "export"]),
     ("Results", &["report", "compare", "merge"]),
     ("Scenarios", &["list", "copy", "validate", "schema"]),
-    ("Your code", &["new", "grade", "doctor", "cache"]),
+    ("Your code", &["new", "grade", "serve", "doctor", "cache"]),
     ("Shell", &["completions"]),
 ];
 
@@ -63,6 +63,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("new --lab raft", "the skeleton and the handout of a lab"),
     ("grade A", "part A, in the package of a lab"),
     ("grade --lab raft --program ./raft.py", "a solution in any language"),
+    ("serve kv --local 3", "three processes that answer curl and redis-cli"),
+    ("serve swim --local 5 --set preset=serf -v", "with the settings of Serf, and all notes"),
     ("doctor", "before the first test of an external program"),
     ("cache --clear", "frees the space; no run changes"),
     ("completions bash", "in ~/.bashrc: source <(seedbed completions bash)"),

@@ -46,8 +46,8 @@ pub use crate::console::{Console, Format};
 use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
-pub const OPTIONAL_COMMANDS: [&str; 8] =
-    ["new", "grade", "play", "check-history", "maelstrom", "test", "cache", "completions"];
+pub const OPTIONAL_COMMANDS: [&str; 9] =
+    ["new", "grade", "play", "serve", "check-history", "maelstrom", "test", "cache", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,6 +58,8 @@ pub struct ProgramInfo {
     pub probe_machine: Option<fn() -> Vec<Probe>>,
     /// The content of `list models`. `None` without the command `check-history`.
     pub models: Option<ModelList>,
+    /// The protocols that `serve` can run. Only a build with that command has their type.
+    pub native_protocols: Option<&'static dyn std::any::Any>,
 }
 
 /// Reads the command line, executes the command, and returns the exit code.
@@ -123,6 +125,7 @@ fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
     {
         let help = registry.missing_help().unwrap_or(match name.as_str() {
             "play" => "enable the feature `play` of seedbed: `cargo run -F seedbed/play -- play`",
+            "serve" => "enable the feature `serve`: `cargo run -F seedbed/serve -- serve`",
             _ => "the installed program `seedbed` has it",
         });
         let message = format!("this build lacks the command `{name}`\n  help: {help}");

@@ -130,6 +130,11 @@ impl Names {
         rest[..count].iter().map(move |(name, _)| &name[skipped..])
     }
 
+    /// The paths of the directories, each with a trailing slash.
+    pub(super) fn directory_paths(&self) -> impl Iterator<Item = &str> {
+        self.directories.values().filter_map(|directory| directory.prefix.as_deref())
+    }
+
     /// The path of a file or directory. The path of a directory ends with a slash.
     pub(super) fn path_of(&self, inode: InodeId) -> Option<&str> {
         if inode == InodeId::ROOT {

@@ -48,6 +48,7 @@ use std::time::Duration;
 
 use crate::clock::Clocks;
 use crate::disk::{CrashLoss, CrashModel, Disk, DiskResult, SyncId, SyncRequest};
+use crate::node::config::{Config, HostConfig};
 pub use crate::node::connections::NetworkCall;
 use crate::node::context::Context;
 use crate::node::effects::{Effects, RawEffect};
@@ -78,6 +79,13 @@ pub enum Effect<M, T, R, I> {
     Network(NetworkCall<M>),
     /// Set or reset a timer.
     SetTimer {
+        /// The timer's tag.
+        timer: T,
+        /// The delay on the monotonic clock.
+        after: Duration,
+    },
+    /// Add a timer that no later effect replaces or cancels.
+    AddTimer {
         /// The timer's tag.
         timer: T,
         /// The delay on the monotonic clock.
@@ -133,6 +141,7 @@ impl<M: Debug, T: Debug, R: Debug, I: Debug> Debug for Effect<M, T, R, I> {
             Effect::Broadcast(message) => write!(f, "broadcast {message:?}"),
             Effect::Network(call) => call.fmt(f),
             Effect::SetTimer { timer, after } => write!(f, "set {timer:?} in {after:?}"),
+            Effect::AddTimer { timer, after } => write!(f, "add {timer:?} in {after:?}"),
             Effect::CancelTimer(timer) => write!(f, "cancel {timer:?}"),
             Effect::Reply { id, answer } => write!(f, "answer {id} with {answer:?}"),
             Effect::Accepted { id, position } => write!(f, "accepted {id} at {position}"),
@@ -188,17 +197,22 @@ impl<N: Node> NodeHarness<N> {
 
     /// Creates host `me` in a cluster with these roles. Panics if `me` is out of range.
     pub fn with_roles(me: NodeId, roles: &[&str], params: N::Params, seed: u64) -> Self {
-        assert!(
-            (me.number() as usize) < roles.len(),
-            "{me} is not one of the {} hosts",
-            roles.len()
-        );
-        let mut shared = Shared::new(seed, Buggify::OFF);
+        let hosts = roles.iter().map(|role| HostConfig::new(*role)).collect();
+        NodeHarness::with_config(me, &Config { hosts, ..Config::new(seed, 0) }, params)
+    }
+
+    /// Creates host `me` with the seed, members, roles and zones of `config`. Its own clocks and
+    /// disk have no faults. Panics if `me` is out of range.
+    pub fn with_config(me: NodeId, config: &Config, params: N::Params) -> Self {
+        let count = config.hosts.len();
+        assert!((me.number() as usize) < count, "{me} is not one of the {count} hosts");
+        let mut shared = Shared::new(config.seed, Buggify::OFF);
         shared.set_tracing(true);
+        shared.zones.clone_from(&config.network.zones.hosts);
         let mut machine = Machine::new(&shared.streams, me);
         machine.side_channels = Some(Box::default());
-        for (host, role) in (0..).map(NodeId::host).zip(roles) {
-            shared.add_host(host, role, Duration::ZERO, true);
+        for (id, host) in (0..).map(NodeId::host).zip(&config.hosts) {
+            shared.add_host(id, &host.role, host.clock_error, host.is_member());
         }
         NodeHarness {
             me,
@@ -214,8 +228,13 @@ impl<N: Node> NodeHarness<N> {
 
     /// Boots the node with fresh memory and the existing disk. Panics if it is already up.
     pub fn boot(&mut self) -> Vec<EffectOf<N>> {
+        self.boot_as(self.machine.incarnation + 1)
+    }
+
+    /// Like [`NodeHarness::boot`], with this value of [`Context::incarnation`].
+    pub fn boot_as(&mut self, incarnation: u32) -> Vec<EffectOf<N>> {
         assert!(self.node.is_none(), "{} is up: crash it first", self.me);
-        self.machine.incarnation += 1;
+        self.machine.incarnation = incarnation;
         let NodeHarness { me, now, shared, machine, effects, params, .. } = self;
         let (me, time) = (*me, *now);
         let ctx = Context { me, time, shared, machine, effects, directory: "", nest: 0 };
@@ -329,6 +348,9 @@ impl<N: Node> NodeHarness<N> {
             }
             RawEffect::Network(call) => {
                 Effect::Network(call.map(|message| self.effects.payloads.take(message.payload)))
+            }
+            RawEffect::SetTimer { timer, after, is_added: true, .. } => {
+                Effect::AddTimer { timer: tag(timer), after }
             }
             RawEffect::SetTimer { timer, after, .. } => {
                 Effect::SetTimer { timer: tag(timer), after }

@@ -94,6 +94,18 @@ pub(crate) fn build(
     Ok(RunSetup { config, params, contract, host_params, workloads, silences, topology, programs })
 }
 
+/// The settings of a scenario's hosts, and the options of each, for nodes outside a simulation.
+///
+/// # Errors
+/// Fails if the protocol rejects its options.
+pub fn hosts_of(
+    protocol: &dyn AnyProtocol,
+    scenario: &Scenario,
+) -> Result<(Config, Vec<Value>), OptionsError> {
+    let RunSetup { config, host_params, .. } = build(protocol, scenario, 0)?;
+    Ok((config, host_params.iter().map(|(_, json)| Value::clone(json)).collect()))
+}
+
 /// The external programs that the hosts of a scenario start.
 ///
 /// # Errors

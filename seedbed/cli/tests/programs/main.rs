@@ -19,6 +19,7 @@ mod replay;
 mod reports;
 mod safety;
 mod secrets;
+mod serve;
 mod servers;
 mod shared_volumes;
 mod socket_faults;

@@ -11,6 +11,7 @@ mod inspection;
 pub mod labs;
 mod linux;
 mod maelstrom;
+mod native;
 mod orders;
 pub mod packages;
 mod protocols;
@@ -35,6 +36,7 @@ pub fn units() -> Result<Vec<Unit>> {
         linux::units(),
         servers::units()?,
         common_servers::units(),
+        native::units(),
         orders::units(),
         inspection::units(),
         maelstrom::units(),

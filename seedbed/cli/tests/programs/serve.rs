@@ -1,0 +1,26 @@
+//! The real binary of `seedbed serve`, under seedbed. The audit sweeps more seeds.
+
+use crate::command::{CommandOutput, repository};
+use crate::{assert_says, ready_folder};
+
+fn sweep(options: &str) -> CommandOutput {
+    let (file, program) =
+        (repository("runtimes/native/cluster.json"), env!("CARGO_BIN_EXE_seedbed"));
+    let command = format!("--set 'params.command[0]={program}'");
+    ready_folder().run(&format!("sweep '{}' --trust {command} {options}", file.display()))
+}
+
+#[test]
+#[ignore = "needs a machine that passes `seedbed doctor`"]
+fn the_store_survives_power_failures_and_partitions() {
+    assert_says(&sweep("--seeds 2"), 0, &["2 pass", "linearizable"]);
+}
+
+#[test]
+#[ignore = "needs a machine that passes `seedbed doctor`"]
+fn each_mistake_in_the_runtime_is_found() {
+    for bug in ["no-sync", "no-folder-sync", "new-id-on-retry"] {
+        let output = sweep(&format!("--fail-fast --set params.vars.flag=--bug={bug}"));
+        assert_says(&output, 100, &["not linearizable"]);
+    }
+}
