@@ -59,7 +59,7 @@ impl Gateway {
     ) -> (Arc<Gateway>, UnboundedReceiver<GatewayCall>) {
         let (calls, receiver) = unbounded_channel();
         let gateway = Gateway {
-            service: (plan.protocol.entry)().service(),
+            service: plan.entry.service(),
             address: plan.addresses[plan.me.index()].clone(),
             me: plan.me,
             hosts: plan.addresses.len(),

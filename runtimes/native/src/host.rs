@@ -45,7 +45,7 @@ pub fn serve(plan: &HostPlan, stop: &AtomicBool, log: &dyn Fn(&str)) -> Result<(
         let (gateway, calls) = Gateway::new(plan, storage.incarnation);
         tokio::spawn(port::accept_all(listener, links.endpoint.clone(), gateway.clone()));
 
-        let needs = (plan.protocol.entry)().vocabulary().transport;
+        let needs = plan.entry.vocabulary().transport;
         let has_streams = needs.contains(TransportNeeds::STREAMS)
             || plan.config.network.transport == Transport::Stream;
         let host = Host {
@@ -168,7 +168,7 @@ impl Host<'_> {
             }
         }
         self.release_durable();
-        let status = (self.plan.protocol.entry)().status(self.node.state());
+        let status = self.plan.entry.status(self.node.state());
         if status != self.status {
             (self.log)(&format!("is {status}"));
             self.status = status;
@@ -241,7 +241,7 @@ impl Host<'_> {
                     "host": self.plan.me.to_string(),
                     "status": self.status.name,
                     "term": self.status.epoch,
-                    "state": (self.plan.protocol.entry)().state(self.node.state(), STATE_ITEMS),
+                    "state": self.plan.entry.state(self.node.state(), STATE_ITEMS),
                 }));
             }
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Result, bail};
-use seedbed_common::{AnyProtocol, Protocol, TestableService, entry};
+use seedbed_common::{AnyProtocol, Protocol, TestableService};
 use seedbed_sim::control::Config;
 use seedbed_sim::disk::Disk;
 use seedbed_sim::testing::{Effect, EffectOf, NetworkCall, NodeHarness};
@@ -17,7 +17,7 @@ use crate::plan::{HostPlan, random_word};
 /// A protocol whose nodes can run as real processes.
 #[derive(Clone, Copy, Debug)]
 pub struct NativeProtocol {
-    pub(crate) entry: fn() -> &'static dyn AnyProtocol,
+    name: &'static str,
     pub(crate) create: fn(&HostPlan) -> Box<dyn LiveNode>,
 }
 
@@ -25,13 +25,13 @@ impl NativeProtocol {
     /// Compiles the runtime for `P`.
     #[must_use]
     pub fn of<P: Protocol>() -> NativeProtocol {
-        NativeProtocol { entry: entry::<P>, create: |plan| Box::new(TypedNode::<P>::new(plan)) }
+        NativeProtocol { name: P::INFO.name, create: |plan| Box::new(TypedNode::<P>::new(plan)) }
     }
 
     /// The name in scenario files.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        (self.entry)().name()
+        self.name
     }
 }
 

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use seedbed_common::AnyProtocol;
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{Config, HostConfig};
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,8 @@ use crate::NativeProtocol;
 pub struct HostPlan {
     /// The protocol.
     pub protocol: NativeProtocol,
+    /// Its entry in the registry.
+    pub entry: &'static dyn AnyProtocol,
     /// This host's options, which must be valid.
     pub params: Value,
     /// The roles, the zones and the transport. The simulated hardware and the seed are ignored.

@@ -70,6 +70,7 @@ impl Node for Diary {
 fn run(data: &Path) -> (bool, Vec<String>) {
     let plan = HostPlan {
         protocol: NativeProtocol::of::<Diary>(),
+        entry: seedbed_common::entry::<Diary>(),
         params: serde_json::Value::Null,
         config: Config::new(0, 1),
         me: NodeId::host(0),

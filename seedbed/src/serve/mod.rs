@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, Subcommand};
 use seedbed_commands::flags::SetFlag;
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, signals};
+use seedbed_common::AnyProtocol;
 use seedbed_native::{HostPlan, NativeProtocol, RuntimeBug, why_refused};
 use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::load::Unit;
@@ -101,6 +102,7 @@ pub struct ServeArgs {
 /// The parts of a scenario that apply to real hosts.
 struct ClusterSpec {
     protocol: NativeProtocol,
+    entry: &'static dyn AnyProtocol,
     config: Config,
     /// The options of each host.
     params: Vec<Value>,
@@ -135,6 +137,7 @@ impl ServeArgs {
         let listen = self.socket_of(me)?;
         let plan = HostPlan {
             protocol: spec.protocol,
+            entry: spec.entry,
             params: spec.params[me.index()].clone(),
             config: spec.config,
             me,
@@ -190,7 +193,7 @@ impl ServeArgs {
                 "it has {count} hosts, and the command line has {hosts}; try `--set nodes={hosts}`"
             )
         } else {
-            return Ok(ClusterSpec { protocol, config, params });
+            return Ok(ClusterSpec { protocol, entry, config, params });
         };
         Err(CommandError::usage(format!("cannot serve `{}`: {problem}", self.subject)))
     }
