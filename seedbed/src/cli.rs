@@ -26,7 +26,7 @@ pub fn main(registry: Registry) -> ExitCode {
 pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
     let info = ProgramInfo {
         commit: env!("SEEDBED_SHORT_COMMIT"),
-        #[cfg(feature = "standard")]
+        #[cfg(feature = "programs")]
         probe_machine: Some(seedbed_process::probe_machine),
         #[cfg(feature = "serve")]
         native_protocols: Some(Box::leak(Box::new(registry.native))),

@@ -16,7 +16,7 @@
 //!
 //! ```no_run
 //! fn main() -> std::process::ExitCode {
-//!     seedbed::main(seedbed::Registry::standard())
+//!     seedbed::main(seedbed::Registry::new().with_family(seedbed_raft::protocols()))
 //! }
 //! ```
 //!
@@ -36,7 +36,6 @@
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
 //! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
 //! | `transactions` | also the service `transactions`, with the checker of isolation levels |
-//! | `standard` | all of these but `play`, `serve` and `compose`, and the built-in protocols |
 //!
 //! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
 //! [`Registry::with_family`]. The package `seedbed-histories` reads the histories of other tools.
@@ -93,8 +92,6 @@ pub mod advanced {
 pub use seedbed_common::{generate, parts, words};
 #[doc(inline)]
 pub use seedbed_derive::simulation_test as test;
-#[cfg(feature = "standard")]
-pub use seedbed_protocols_all as protocols;
 
 #[cfg(feature = "cli")]
 pub use crate::cli::{main, main_with};

@@ -45,25 +45,20 @@ impl Registry {
         }
     }
 
-    /// All protocols that seedbed comes with. This needs the feature `standard`.
-    #[cfg(feature = "standard")]
-    #[must_use]
-    pub fn standard() -> Registry {
-        let families = Registry::new().with_family(seedbed_protocols_all::standard());
-        #[cfg(feature = "serve")]
-        let families = Registry { native: standard_native(), ..families };
-        families
-            .with_family(seedbed_maelstrom::protocols())
-            .with_family(seedbed_server::protocols())
-            .with_family(seedbed_lab_programs::protocols())
-    }
-
     /// Adds a protocol. It replaces any protocol with the same name.
     #[must_use]
     pub fn with<P: Protocol>(mut self) -> Registry {
         #[cfg(feature = "serve")]
         self.native.push(NativeProtocol::of::<P>());
         self.inner = self.inner.with(entry::<P>());
+        self
+    }
+
+    /// Lets `serve` run a protocol of [`Registry::with_family`]. This needs the feature `serve`.
+    #[cfg(feature = "serve")]
+    #[must_use]
+    pub fn serving<P: Protocol>(mut self) -> Registry {
+        self.native.push(NativeProtocol::of::<P>());
         self
     }
 
@@ -82,24 +77,11 @@ impl Registry {
         self
     }
 
-    /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`. A package
-    /// that depends on `seedbed-raft` in place of the feature `standard` builds no other family.
+    /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`.
+    /// `seedbed_protocols_all::standard()` has all families.
     #[must_use]
     pub fn with_family(mut self, protocols: Vec<&'static dyn AnyProtocol>) -> Registry {
         self.inner = protocols.into_iter().fold(self.inner, seedbed_scenarios::Registry::with);
         self
     }
-}
-
-/// Each entry compiles a part of the runtime again, so the list has only the main families.
-#[cfg(all(feature = "serve", feature = "standard"))]
-fn standard_native() -> Vec<NativeProtocol> {
-    use seedbed_protocols_all::{gossip, kv, membership, raft};
-    vec![
-        NativeProtocol::of::<raft::Raft>(),
-        NativeProtocol::of::<kv::Kv>(),
-        NativeProtocol::of::<gossip::Epidemic>(),
-        NativeProtocol::of::<gossip::Plumtree>(),
-        NativeProtocol::of::<membership::Swim>(),
-    ]
 }

@@ -22,7 +22,7 @@ const THIS_BUILD: LibraryBuild = LibraryBuild {
 ///
 /// ```
 /// use seedbed::prelude::*;
-/// use seedbed::protocols::raft::Raft;
+/// use seedbed_raft::Raft;
 ///
 /// sweep::<Raft>("raft/calm").seeds(2).assert_passes();
 ///
@@ -52,8 +52,8 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
 /// like `sweep --protocol`. It runs 2,000 seeds by default.
 ///
 /// ```
-/// # use seedbed::{protocols::paxos::Paxos, sweep_protocol};
-/// sweep_protocol::<Paxos>().seeds(20).assert_passes();
+/// # use {seedbed::sweep_protocol, seedbed_raft::Raft};
+/// sweep_protocol::<Raft>().seeds(20).assert_passes();
 /// ```
 pub fn sweep_protocol<P: Protocol>() -> Sweep {
     sweep::<P>(ScenarioSource::Generated)
@@ -116,7 +116,7 @@ impl Sweep {
     /// Runs seeds until one violates `property`. Use it to test that a check finds a planted bug.
     ///
     /// ```
-    /// # use seedbed::{protocols::raft::Raft, sweep};
+    /// # use {seedbed::sweep, seedbed_raft::Raft};
     /// sweep::<Raft>("raft/calm")
     ///     .set("params.bug", "vote-not-persisted")
     ///     .assert_violates("persist-before-send");

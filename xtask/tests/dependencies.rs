@@ -193,6 +193,12 @@ fn a_family_builds_only_the_families_that_it_runs() {
     }
 }
 
+/// The registry demands even the optional dependencies of a crate.
+#[test]
+fn the_library_can_be_published_without_any_family() {
+    assert_eq!(built_for(&graph(), "seedbed").iter().find(|folder| is_family(folder)), None);
+}
+
 /// cargo compiles a library a second time for its unit tests, even if it has none.
 #[test]
 fn a_library_builds_unit_tests_exactly_if_it_has_some() {

@@ -1,7 +1,6 @@
 //! seedbed with a custom protocol: `cargo run --release -- sweep scenarios/flooding.json`.
 //!
-//! To include the standard protocols, turn on the feature `standard` in `Cargo.toml` and
-//! start from `Registry::standard()`.
+//! To include a built-in family, depend on its package, and call `Registry::with_family`.
 
 mod flooding;
 

@@ -12,13 +12,24 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, command_line};
 use seedbed_grader::LabCommand;
+use seedbed_protocols_all::{gossip, kv, membership, raft};
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let registry = seedbed::Registry::standard().with_imports(seedbed_compose::read_imports);
+    let registry = seedbed::Registry::new()
+        .with_family(seedbed_protocols_all::standard())
+        .with_family(seedbed_maelstrom::protocols())
+        .with_family(seedbed_server::protocols())
+        .with_family(seedbed_lab_programs::protocols())
+        .serving::<raft::Raft>()
+        .serving::<kv::Kv>()
+        .serving::<gossip::Epidemic>()
+        .serving::<gossip::Plumtree>()
+        .serving::<membership::Swim>()
+        .with_imports(seedbed_compose::read_imports);
     seedbed::main_with::<CompleteCommand>(registry)
 }
 

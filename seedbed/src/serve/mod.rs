@@ -234,7 +234,7 @@ fn find_native(
         (Some(reason), _) => reason,
         (None, None) => {
             "this program has it only for the simulator. A package with the feature `serve` can \
-             add a node with `Registry::with`"
+             add it with `Registry::serving`"
         }
     };
     let mut message = format!("cannot serve `{name}`: {reason}");

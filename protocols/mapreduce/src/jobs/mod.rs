@@ -41,7 +41,7 @@
 //!     }
 //! }
 //!
-//! // seedbed::main(Registry::standard().with::<MapReduce<Directory, Mine>>())
+//! // seedbed::main(Registry::new().with::<MapReduce<Directory, Mine>>())
 //! # fn is_a_protocol<P: seedbed_common::Protocol>() {}
 //! # is_a_protocol::<MapReduce<Directory, Mine>>();
 //! ```

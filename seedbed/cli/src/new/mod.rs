@@ -12,10 +12,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed::protocols::FAMILIES;
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_grader::LabName;
+use seedbed_protocols_all::FAMILIES;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde_json::json;
@@ -282,32 +282,33 @@ impl NewArgs {
     }
 
     fn check_families(&self) -> Result<(), String> {
-        let short_name = |name: &&str| name.trim_start_matches("seedbed_").replace('_', "-");
-        let mut known: Vec<String> = FAMILIES.iter().map(short_name).collect();
+        let mut known: Vec<String> = all_families().collect();
         known.push(STANDARD.to_owned());
-        let Some(unknown) = self.with.iter().find(|family| !known.contains(family)) else {
+        let Some(unknown) = self.with.iter().find(|family| !known.contains(family))
+        else {
             return Ok(());
         };
         let help = suggest(unknown, known.iter().map(String::as_str)).unwrap_or_default();
         Err(format!("unknown family `{unknown}`; {help}"))
     }
 
-    fn has_standard(&self) -> bool {
-        self.with.iter().any(|family| family == STANDARD)
-    }
-
     /// The families that the package names as dependencies.
-    fn families(&self) -> BTreeSet<&str> {
-        self.with.iter().map(String::as_str).filter(|family| *family != STANDARD).collect()
+    fn families(&self) -> BTreeSet<String> {
+        if self.with.iter().any(|family| family == STANDARD) {
+            all_families().collect()
+        } else {
+            self.with.iter().cloned().collect()
+        }
     }
 
     fn manifest(&self, name: &str, source: &Source) -> String {
-        let mut features = BTreeSet::from_iter(self.with.iter().map(|family| feature_for(family)));
+        let mut features =
+            BTreeSet::from_iter(self.families().iter().map(|family| feature_for(family)));
         // The library has searches for these families.
         if self
             .families()
             .iter()
-            .any(|family| ["commit", "flp", "multi-paxos", "paxos"].contains(family))
+            .any(|family| ["commit", "flp", "multi-paxos", "paxos"].contains(&family.as_str()))
         {
             features.insert("search");
         }
@@ -331,7 +332,7 @@ impl NewArgs {
             add("labs", "labs");
         }
         for family in self.families() {
-            add(family, &folder_of(family));
+            add(&family, &folder_of(&family));
         }
         if let Source::Checkout = source {
             dependencies
@@ -342,9 +343,6 @@ impl NewArgs {
 
     /// The Rust expression for the protocols that the package has besides its own.
     fn registry(&self) -> String {
-        if self.has_standard() {
-            return "Registry::standard()".to_owned();
-        }
         let mut expression = "Registry::new()".to_owned();
         for family in self.families() {
             expression +=
@@ -354,10 +352,13 @@ impl NewArgs {
     }
 }
 
+fn all_families() -> impl Iterator<Item = String> {
+    FAMILIES.iter().map(|name| name.trim_start_matches("seedbed_").replace('_', "-"))
+}
+
 /// The feature of `seedbed` that has the services of a value of `--with`.
 fn feature_for(family: &str) -> &'static str {
     match family {
-        STANDARD => STANDARD,
         "commit" | "crdt" | "flp" | "membership" | "paxos" => "services-extra",
         "hat" | "sharding" => "transactions",
         _ => "services",

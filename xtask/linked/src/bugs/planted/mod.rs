@@ -12,7 +12,7 @@ use std::{fs, iter};
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use seedbed::prelude::BugInfo;
+use seedbed_interface::BugInfo;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::{RunOptions, Verdict};
