@@ -28,9 +28,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The profile-guided build needs llvm-profdata.
       - run: rustup component add llvm-tools
-      - run: >-
-          cargo --locked xtask dist
-          --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --tag "$GITHUB_REF_NAME"
+      - run: cargo --locked xtask dist --tag "$GITHUB_REF_NAME"
       - run: target/pgo/*/release/seedbed sweep raft/storm
       - uses: actions/upload-artifact@v4
         with:

@@ -12,11 +12,11 @@ use xshell::cmd;
 /// All packages have the version of the workspace.
 const TAG: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
+pub const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
+pub const NO_REPOSITORY: &str = "set `repository` in the Cargo.toml of the workspace";
+
 #[derive(Args)]
 pub struct DistArgs {
-    /// The git repository from which packages of `seedbed new` take the current commit.
-    #[arg(long, value_name = "URL")]
-    repository: String,
     /// The tag of the release. It must match the version in Cargo.toml.
     #[arg(long, default_value = TAG)]
     tag: String,
@@ -25,7 +25,8 @@ pub struct DistArgs {
 impl DistArgs {
     pub fn run(&self) -> Result<()> {
         ensure!(self.tag == TAG, "the tag `{}` does not match Cargo.toml: use `{TAG}`", self.tag);
-        println!("{}", build(&self.repository)?.file.display());
+        ensure!(!REPOSITORY.is_empty(), NO_REPOSITORY);
+        println!("{}", build(REPOSITORY)?.file.display());
         Ok(())
     }
 }
@@ -38,6 +39,7 @@ pub struct Archive {
     pub commit: String,
 }
 
+/// The packages of `seedbed new` will take the current commit from `repository`.
 pub fn build(repository: &str) -> Result<Archive> {
     let shell = crate::shell()?;
     if !cmd!(shell, "git status --porcelain").read()?.is_empty() {

@@ -310,6 +310,23 @@ fn the_programs_and_the_tests_share_their_build() {
     }
 }
 
+#[test]
+fn each_published_crate_has_its_metadata_and_licences() {
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
+    for package in metadata.packages.iter().filter(|package| package.publish.is_none()) {
+        let has_lists = !package.keywords.is_empty() && !package.categories.is_empty();
+        let name = &package.name;
+        assert!(
+            has_lists && package.repository.is_some(),
+            "{name}: copy the head of sim/Cargo.toml"
+        );
+        for licence in ["LICENSE-APACHE", "LICENSE-MIT"] {
+            let link = package.manifest_path.with_file_name(licence);
+            assert!(link.exists(), "{name}: add a symbolic link to {licence}");
+        }
+    }
+}
+
 /// A student installs the binary and builds the published crates, so neither may have a solution.
 #[test]
 fn no_solution_of_a_lab_is_published() {
