@@ -12,6 +12,7 @@ mod links;
 mod mutants;
 mod pgo;
 mod pictures;
+mod publishing;
 mod release;
 mod results;
 mod site;

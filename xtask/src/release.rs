@@ -1,15 +1,13 @@
 //! The checks that only a release needs. They take about three hours, mostly for builds.
 
-use std::path::Path;
-
 use anyhow::{Context, Result, ensure};
-use cargo_metadata::{Dependency, MetadataCommand};
 use clap::{Args, ValueEnum};
 use xshell::{Cmd, Shell, cmd};
 
-use crate::audit::parts::{labs, packages};
+use crate::audit::parts::labs;
 use crate::audit::record::{CheckResult, Entry, Record};
 use crate::example::{self, STORES, STORES_FOLDER};
+use crate::publishing::{self, check_source};
 use crate::results::{Exit, expect_exit};
 use crate::tools::{self, *};
 use crate::{cargo, dist, find_files, root};
@@ -26,10 +24,9 @@ enum ReleaseCheck {
     Machines,
     /// Shows the findings in servers and stores without seedbed. Needs root.
     Reproducers,
-    /// Runs clippy on each feature of the library alone, and on each example alone.
+    /// Runs clippy on each feature of the library alone, and on each crate and example alone.
     Features,
-
-    /// Builds each packaged crate alone, and uses `seedbed new` from them.
+    /// Packages the crates, installs the program from them, and tests each template of `new`.
     Packages,
     /// Builds the release archive, and runs the README's uses from it.
     Archive,
@@ -68,7 +65,8 @@ impl ReleaseCheck {
             Self::Reproducers => [example::tools_of(&REPRODUCERS)?, vec![STRACE]].concat(),
             Self::Archive => vec![PYTHON, LLVM_PROFDATA],
             Self::Aarch64 => vec![RUST_AARCH64, AARCH64_GCC, QEMU],
-            Self::Features | Self::Packages => Vec::new(),
+            Self::Packages => vec![PYTHON, GO],
+            Self::Features => Vec::new(),
         })
     }
 
@@ -77,8 +75,7 @@ impl ReleaseCheck {
             Self::Machines => sweep_on_machines(shell),
             Self::Reproducers => run_reproducers(shell),
             Self::Features => check_features(shell),
-
-            Self::Packages => check_packages(shell),
+            Self::Packages => publishing::prepare(shell),
             Self::Archive => check_archive(shell),
             Self::Aarch64 => check_aarch64(shell),
         }
@@ -129,35 +126,11 @@ fn check_features(shell: &Shell) -> Result<()> {
         clippy("seedbed", &["--no-default-features", "--features", feature])?;
     }
     for package in &metadata.packages {
-        if package.manifest_path.starts_with(metadata.workspace_root.join("examples")) {
+        let is_example =
+            package.manifest_path.starts_with(metadata.workspace_root.join("examples"));
+        if is_example || package.publish.is_none() {
             clippy(&package.name, &[])?;
         }
-    }
-    Ok(())
-}
-
-/// Tests what a user of the published crates gets. The unpacked crates stand in for the registry.
-fn check_packages(shell: &Shell) -> Result<()> {
-    let scratch = tempfile::tempdir()?;
-    let folder = scratch.path();
-    packages::package_into(shell, folder, &[])?;
-    cmd!(shell, "{folder}/debug/seedbed new my-protocol").run()?;
-    shell.change_dir("my-protocol");
-    check_source(&shell.current_dir(), "registry+https://github.com/rust-lang/crates.io-index")?;
-    Ok(cmd!(shell, "cargo test --quiet").run()?)
-}
-
-/// Checks that the package in `folder` takes all crates of seedbed from the expected source.
-fn check_source(folder: &Path, expected: &str) -> Result<()> {
-    let packages = MetadataCommand::new().current_dir(folder).no_deps().exec()?.packages;
-    let mut dependencies =
-        Vec::from_iter(packages.iter().flat_map(|package| &package.dependencies));
-    dependencies.retain(|dependency| dependency.name.starts_with("seedbed"));
-    ensure!(!dependencies.is_empty(), "the new package does not depend on seedbed");
-    for Dependency { name, source, .. } in dependencies {
-        let source = source.as_ref().map_or("a path", |source| &source.repr);
-        let source = percent_encoding::percent_decode_str(source).decode_utf8()?;
-        ensure!(source == expected, "the new package takes {name} from {source}, not {expected}");
     }
     Ok(())
 }

@@ -36,7 +36,7 @@ pub fn units() -> Vec<Unit> {
 }
 
 /// Packages all public crates, and enters `folder`. Below it, they stand in for the registry.
-pub fn package_into(shell: &Shell, folder: &Path, options: &[&str]) -> Result<()> {
+pub fn package_into(shell: &Shell, folder: &Path) -> Result<()> {
     let mut excluded = Vec::new();
     let mut patches = String::from("[patch.crates-io]\n");
     for package in cargo::metadata()?.packages {
@@ -48,13 +48,13 @@ pub fn package_into(shell: &Shell, folder: &Path, options: &[&str]) -> Result<()
         }
     }
     cmd!(shell, "cargo package --workspace {excluded...} --allow-dirty --target-dir {folder}")
-        .args(options)
-        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+        .arg("--no-verify")
         .run()?;
     shell.change_dir(folder);
     for archive in find_files(folder, "package/*.crate")? {
         cmd!(shell, "tar -xzmf {archive}").quiet().run()?;
     }
+    check_contents(folder)?;
     Ok(shell.write_file(".cargo/config.toml", patches)?)
 }
 
@@ -62,8 +62,7 @@ pub fn package_into(shell: &Shell, folder: &Path, options: &[&str]) -> Result<()
 /// a file outside its folder.
 fn build_from_crates(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {
     let scratch = tempfile::tempdir()?;
-    package_into(shell, scratch.path(), &["--no-verify"])?;
-    check_contents(scratch.path())?;
+    package_into(shell, scratch.path())?;
     shell.set_var("CARGO_TARGET_DIR", scratch.path().join("target"));
     let program = concat!("seedbed-cli-", env!("CARGO_PKG_VERSION"));
     cmd!(shell, "cargo check --quiet --manifest-path {program}/Cargo.toml")
