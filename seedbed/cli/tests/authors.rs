@@ -196,6 +196,23 @@ fn new_writes_a_package_and_overwrites_nothing() {
 
 #[cfg(unix)]
 #[test]
+fn a_workflow_that_cannot_get_seedbed_says_why() {
+    for (option, is_local) in [("--tokio", true), ("--with=kv", true), ("--git=ssh://a/b", false)] {
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path().join("mine");
+        let mut new = Command::new(env!("CARGO_BIN_EXE_seedbed"));
+        let note = new.args(["new", option]).arg(&folder).output().unwrap().stderr;
+        assert_eq!(String::from_utf8(note).unwrap().contains("CI lacks"), is_local);
+
+        let workflow = fs::read_to_string(folder.join(".github/workflows/sweep.yml")).unwrap();
+        let step = workflow.split_once("run: |").unwrap().1.split_once("- uses").unwrap().0;
+        let output = Command::new("sh").args(["-c", step]).current_dir(folder).output().unwrap();
+        assert_eq!(output.status.success(), !is_local);
+    }
+}
+
+#[cfg(unix)]
+#[test]
 fn new_leaves_nothing_behind_if_the_disk_is_full() {
     let scratch = tempfile::tempdir().unwrap();
     // With this limit and without the signal, every write to a file fails.

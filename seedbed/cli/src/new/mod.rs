@@ -27,6 +27,9 @@ use source::Source;
 const STARTER: &str = "starter";
 /// The value of `--with` that stands for all families.
 const STANDARD: &str = "standard";
+const LOCAL_SOURCE: &str = "note: Cargo.toml names your clone of seedbed, which CI lacks. Before you \
+    push, replace each\n      `path` with `git = \"URL\"` of a repository of seedbed. `new --git URL` \
+    writes that.\n";
 /// Forbidden package names. Cargo rejects some, and the others clash with crates that the new
 /// package uses.
 const RESERVED: [&str; 9] =
@@ -164,6 +167,10 @@ impl NewArgs {
                 )
             },
         );
+        if self.lab.is_none() && matches!(Source::choose(self.git.as_deref()), Ok(Source::Checkout))
+        {
+            console.print_stderr(LOCAL_SOURCE);
+        }
         Ok(Exit::Success)
     }
 

@@ -55,7 +55,7 @@ impl Source {
 
 /// The lock file of the clone that this program was built in. A released program has no clone.
 pub fn lock_file() -> Option<String> {
-    if REPOSITORY.is_some() {
+    if !matches!(Source::choose(None), Ok(Source::Checkout)) {
         return None;
     }
     fs::read_to_string(checkout().join("Cargo.lock")).ok()

@@ -1,5 +1,4 @@
-# .github/workflows/sweep.yml, as written by `seedbed new`. It needs a committed Cargo.lock, and a `git`
-# dependency on seedbed in Cargo.toml.
+# .github/workflows/sweep.yml, as written by `seedbed new`. It needs a committed Cargo.lock.
 name: sweep
 on:
   push:
@@ -12,6 +11,12 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
+      - name: Check that seedbed does not come from a local clone
+        run: |
+          if grep -E '^seedbed.* path = "(/|[A-Z]:)' Cargo.toml; then
+            echo '::error file=Cargo.toml::CI lacks this folder. In each line above, replace the path with git = "URL", where URL is a repository of seedbed.'
+            exit 1
+          fi
       # Caches seedbed and the other dependencies, so that later builds compile only your package.
       - uses: Swatinem/rust-cache@v2
       - run: cargo test
