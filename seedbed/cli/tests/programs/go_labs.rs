@@ -66,6 +66,23 @@ fn a_fixed_seed_and_a_misleading_field_get_no_blame() {
     assert_says(&folder.run("grade re-election rejoin"), 0, &["has confirmed", "with fewer rules"]);
 }
 
+#[test]
+#[ignore = "needs Go and user namespaces"]
+fn a_late_save_and_a_misuse_of_the_interface_fail() {
+    let late =
+        "persist() { go rf.save() }\nfunc (rf *Raft) save() { rf.mu.Lock(); defer rf.mu.Unlock()";
+    let first = "applied <- ApplyMsg{CommandValid: true}; for {\n\t\trf.mu.Lock()";
+    for (right, wrong, test, reason) in [
+        ("persist() {", late, "edges --fail-fast", "FAIL"),
+        ("lastIndex(), rf.Term, rf.isL", "lastIndex(), 0, rf.isL", "basic-agree", "the term 0"),
+        ("for {\n\t\trf.mu.Lock()", first, "basic-agree", "index 0"),
+    ] {
+        let folder = folder_with_solution();
+        edit(&folder, RAFT, right, wrong);
+        assert_says(&folder.run(&format!("grade {test}")), 100, &[reason]);
+    }
+}
+
 fn replay_in(text: &str) -> &str {
     text[text.rfind("replay ").unwrap()..].lines().next().unwrap()
 }

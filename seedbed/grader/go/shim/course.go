@@ -132,12 +132,23 @@ func (p *peer) apply(applied reflect.Value, service service) {
 			}
 			_, data := decodeSnapshot(snapshot)
 			service.onSnapshot(index, data)
-		} else if index := int(field("CommandIndex").Int()); field("CommandValid").Bool() && index > covered {
+		} else if index := int(field("CommandIndex").Int()); field("CommandValid").Bool() {
+			if index <= covered && p.mayRepeatCommands() {
+				continue
+			}
 			if data := service.onCommand(index, fmt.Sprint(field("Command").Interface())); data != "" {
 				p.takeSnapshot(index, data, applied)
 			}
 		}
 	}
+}
+
+// The course's service has demanded the exact next index since 2023.
+func (p *peer) mayRepeatCommands() bool {
+	<-p.isMade
+	_, hasSnapshots := p.solution.(snapshotter)
+	_, asks := p.solution.(conditionalInstaller)
+	return asks || !hasSnapshots
 }
 
 // takeSnapshot explains a common deadlock, which would look like any other silence.

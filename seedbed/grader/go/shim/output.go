@@ -16,8 +16,9 @@ const lookTimeout = 20 * time.Millisecond
 type output struct {
 	reader *stateReader
 	names  []string
-	// Only one look runs at a time, so that the statuses keep their order.
-	looking               sync.Mutex
+	disk   *disk
+	// Only one look and one print run at a time, so that the lines keep their order.
+	looking, printing     sync.Mutex
 	needsLook, needsWrite chan struct{}
 
 	// The lock for the other fields. No code of the solution runs while it is held.
@@ -40,7 +41,7 @@ func newOutput() *output {
 }
 
 func (o *output) begin(reader *stateReader, names []string, disk *disk) {
-	o.reader, o.names = reader, names
+	o.reader, o.names, o.disk = reader, names, disk
 	o.look()
 	go func() {
 		for range o.needsLook {
@@ -51,17 +52,22 @@ func (o *output) begin(reader *stateReader, names []string, disk *disk) {
 		for range o.needsWrite {
 			// The calls to all peers then share one sync and one write.
 			yield()
-			o.print(disk)
+			o.print()
 		}
 	}()
 }
 
-func (o *output) print(disk *disk) {
+func (o *output) print() {
+	o.printing.Lock()
+	defer o.printing.Unlock()
 	o.mutex.Lock()
 	lines, end := o.ready, o.released
 	o.ready = nil
 	o.mutex.Unlock()
-	disk.save(o.reader.peer.saved())
+	if len(lines) == 0 {
+		return
+	}
+	o.disk.save(o.reader.peer.saved())
 	for len(lines) > 0 {
 		count, err := rawCall(syscall.SYS_WRITE, labrpc.SeedbedOutput, lines)
 		check(err)

@@ -78,7 +78,11 @@ func boot(line input, known fields) *server {
 
 func (s *server) start(line input) {
 	answer := object{"type": "started", "id": line.Id}
-	if index, _, isLeader := s.peer.Start(line.Command); isLeader {
+	before, _ := s.peer.GetState()
+	if index, term, isLeader := s.peer.Start(line.Command); isLeader {
+		if after, _ := s.peer.GetState(); term < before || after < term {
+			logger.Fatalf("error: Start has returned the term %d, but GetState returns %d", term, after)
+		}
 		answer["index"] = index
 	}
 	s.output.add(answer)
@@ -103,6 +107,8 @@ func (s *server) handle(line input) {
 	reply := s.peer.handle(line.Method, line.Data)
 	s.output.add(object{"type": "return", "id": line.Id, "data": encode(reply), "shown": shown(reply)})
 	s.output.look()
+	// The reply leaves before another goroutine can save what the handler has not.
+	s.output.print()
 }
 
 // shown returns the fields of a message for the page of a failure.
