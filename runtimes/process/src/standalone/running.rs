@@ -16,7 +16,7 @@ use crate::wire::{CommandEnd, CommandId};
 const CHECK_PAUSE_MIN: Duration = Duration::from_millis(200);
 /// This is Docker's default.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
-/// A program without a health check and a port counts as ready after this time.
+/// After this time, a program without a health check and a port may be a job or a worker.
 const SILENT_STARTUP: Duration = Duration::from_secs(60);
 
 pub(super) struct CommandBoot<T> {
@@ -74,11 +74,11 @@ impl<T: Copy> CommandBoot<T> {
                 self.become_ready(ctx);
             } else if now >= self.next_check_at {
                 let host = RunView::of(ctx).host_name();
-                Runtime::of(ctx).footprint().gaps.extend([format!(
+                let message = format!(
                     "the program on {host} has neither exited nor served a TCP port of 0.0.0.0 \
-                     within a minute, so it counts as ready. Give it a `health_check`"
-                )]);
-                self.become_ready(ctx);
+                     within a minute. Unless it is a job, give it a `health_check`"
+                );
+                give_up(ctx, CANNOT_START, &message);
             }
             return;
         }

@@ -154,9 +154,6 @@ pub(super) fn apply_effects<P: Program>(
             TestEffect::Assertion(assertion) => {
                 Runtime::of(ctx).report_assertion(assertion.clone())
             }
-            TestEffect::Warning(text) => {
-                Runtime::of(ctx).footprint().gaps.insert(text.clone());
-            }
             TestEffect::GiveUp(obstacle) => Runtime::of(ctx).give_up(obstacle),
         }
     }

@@ -175,13 +175,14 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     let mut running = all_hosts();
     running.retain(|host| is_up(*host));
     let _ = timeout(STARTUP_MAX, Transition::to_ready(&running)).await;
-    with_state(TestState::warn_of_unready_programs);
     // Those programs may have started further clients.
     Sim::current().run().await;
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {
         check();
     }
-    if let Some(obstacle) = counters::verdict() {
+    if let Some(obstacle) =
+        counters::verdict().or_else(|| with_state(|state| state.unready_program()))
+    {
         calls::end_run(TestEffect::GiveUp(obstacle));
     }
     if !hang::is_stuck() {

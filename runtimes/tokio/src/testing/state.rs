@@ -140,8 +140,6 @@ pub(crate) enum TestEffect {
     /// Gives the running host another step at this instant.
     NextStep,
     Note(String),
-    /// A simulation gap.
-    Warning(String),
     Assertion(Assertion),
     Violation {
         property: &'static str,
@@ -279,17 +277,15 @@ impl TestState {
     }
 
     /// Call this at the end of the test. A later boot may have had no time for its recovery.
-    pub(super) fn warn_of_unready_programs(&mut self) {
-        for NamedHost { name, startup_problem, .. } in
-            self.hosts.iter().filter(|host| host.boots == 1)
-        {
-            if let Some(problem) = startup_problem {
-                self.effects.push(TestEffect::Warning(format!(
-                    "the test has ended before the program on {name} was ready: {problem}. \
-                     Await `sim.program`"
-                )));
-            }
-        }
+    pub(super) fn unready_program(&self) -> Option<Obstacle> {
+        self.hosts.iter().filter(|host| host.boots == 1).find_map(|host| {
+            let (name, problem) = (&host.name, host.startup_problem.as_ref()?);
+            let message = format!(
+                "the test has ended before the program on {name} was ready: {problem}\n\
+                 help: await `sim.program`"
+            );
+            Some(Obstacle { property: "never-ready", message })
+        })
     }
 
     /// Lets the work begin that this host has added.

@@ -119,3 +119,17 @@ async fn a_hang_names_an_unhealthy_program(sim: Sim) {
 async fn a_missing_program_says_what_to_install(sim: Sim) {
     sim.program("db", Command::new("missing-db").install_hint("apt install missing-db")).await;
 }
+
+#[seedbed::test(seeds = 1)]
+#[ignore = "needs user namespaces"]
+#[should_panic(expected = "has ended before the program on job was ready")]
+async fn a_job_that_outlasts_its_test_does_not_pass(sim: Sim) {
+    sim.program("job", shell("sleep 5; exit 3"));
+}
+
+#[seedbed::test(seeds = 1, limit = "100s")]
+#[ignore = "needs user namespaces"]
+#[should_panic(expected = "has neither exited nor served")]
+async fn a_silent_program_does_not_count_as_ready(sim: Sim) {
+    sim.program("job", shell("sleep 70; exit 3")).await;
+}
