@@ -77,6 +77,14 @@ impl Ticks {
 }
 
 #[test]
+fn a_lease_ends_before_a_follower_has_counted_its_ticks() {
+    let heartbeat = seedbed_common::units::Nanos::from_millis(40);
+    let params = RaftParams { ticks: true, heartbeat, ..RaftParams::default() };
+    let ticks = Ticks { length_ns: heartbeat.0, phase_ns: heartbeat.0 - 1 };
+    assert!(params.lease() < ticks.delay(Duration::ZERO, params.election_timeout_min()));
+}
+
+#[test]
 fn a_timeout_ends_at_a_tick() {
     let millis = Duration::from_millis;
     let ticks = Ticks { length_ns: 100_000_000, phase_ns: 30_000_000 };

@@ -28,7 +28,6 @@ pub fn load_document(
     choose_point(&mut document)?;
     defaults::resolve_aliases(&mut document, catalog);
     pins::apply_pins(&mut document)?;
-    preset::expand(&mut document, catalog)?;
     let mut removed = Vec::new();
     loop {
         match load_as_written(files, document.clone(), catalog) {
@@ -47,6 +46,7 @@ fn load_as_written(
     if template::is_template(document.value()) {
         return template::load_template(files, document, catalog);
     }
+    preset::expand(&mut document, catalog)?;
     let mut scenario = decode_valid(&mut document, catalog)?;
     scenario.loaded_inputs = inputs::read_inputs(files, &document, &scenario)?;
     Ok(LoadedScenario::new(document, scenario))

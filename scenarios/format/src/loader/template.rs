@@ -6,8 +6,8 @@ use seedbed_interface::{OptionsError, decode};
 use serde::de;
 use serde_json::Value;
 
-use super::inputs;
 use super::valid::decode_valid;
+use super::{inputs, preset};
 use crate::catalog::{Catalog, GenerateError, GenerateRequest};
 use crate::document::Document;
 use crate::error::{Error, ErrorKind, Errors};
@@ -79,6 +79,7 @@ fn generate_valid(
     let mut document = template.clone();
     let streams = GeneratorStreams::new(seed);
     resolve_choices(&mut document.value, "scenario", streams);
+    preset::expand(&mut document, catalog)?;
     let name_seed = |errors: Errors| errors.of_seed(seed);
     // An error of the first seed is usually one of all seeds.
     complete(&mut document, catalog, streams)
