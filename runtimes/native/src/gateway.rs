@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::plan::{HostPlan, RuntimeBug};
 
-pub(crate) const NO_EFFECT: &str = "the hosts have refused the operation, so it had no effect";
+pub(crate) const NO_EFFECT: &str = "no effect: the protocol rejects this, or has no leader now";
 pub(crate) const UNKNOWN_EFFECT: &str = "no result has arrived, but the operation may take effect";
 
 /// The size limit of a request.
@@ -130,7 +130,8 @@ impl Gateway {
     async fn attempt_until_timeout(&self, json: &str) -> Outcome<String> {
         let deadline = Instant::now() + self.config.timeout;
         let may_repeat = self.service.retry() == Retry::SameOperation;
-        let patience = if may_repeat { self.config.attempt_timeout } else { self.config.timeout };
+        let mut patience =
+            if may_repeat { self.config.attempt_timeout } else { self.config.timeout };
         let (client, mut replies) = self.take_client();
         let new_id = || OpId { client, number: self.next_number.fetch_add(1, Ordering::Relaxed) };
         let (mut id, mut host) = (new_id(), self.me);
@@ -141,6 +142,10 @@ impl Gateway {
             let _ = self.calls.send(GatewayCall::Attempt { host, id, json: json.to_owned() });
             let until = deadline.min(Instant::now() + patience);
             let answer = timeout_at(until, next_answer(&mut replies, id, host)).await;
+            // A large operation may need longer, and each attempt repeats its work.
+            if answer.is_err() {
+                patience = patience.saturating_mul(2);
+            }
             let next = match answer.unwrap_or(Answer::Unknown) {
                 Answer::DoneWithoutDedup(_) if is_in_doubt => return Outcome::Info,
                 Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => return Outcome::Ok(ret),

@@ -36,12 +36,12 @@ const STATE_ITEMS: usize = 32;
 /// Fails if the data folder or the port is unusable, if a sync fails, or if the node crashes.
 pub fn serve(plan: &HostPlan, stop: &AtomicBool, log: &dyn Fn(&str)) -> Result<()> {
     let mut node = (plan.protocol.create)(plan);
-    let storage = Storage::open(plan, node.disk())
+    let storage = Storage::open(plan, node.disk(), log)
         .with_context(|| format!("cannot use the data folder `{}`", plan.data.display()))?;
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let listener = TcpListener::bind(plan.listen).await;
         let listener = listener.with_context(|| format!("cannot listen on {}", plan.listen))?;
-        let links = Links::new(plan);
+        let links = Links::new(plan, storage.folders.clone());
         let (gateway, calls) = Gateway::new(plan, storage.incarnation);
         tokio::spawn(port::accept_all(listener, links.endpoint.clone(), gateway.clone()));
 

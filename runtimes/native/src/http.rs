@@ -30,7 +30,8 @@ pub(crate) async fn serve(stream: TcpStream, gateway: &Gateway) {
 
 async fn route(request: Request<Incoming>, gateway: &Gateway) -> JsonResponse {
     // Any page in the user's browser can reach loopback, even under a name of its own.
-    if request.headers().contains_key(ORIGIN) {
+    let site = request.headers().get("sec-fetch-site");
+    if request.headers().contains_key(ORIGIN) || site.is_some_and(|site| site != "none") {
         return refuse(StatusCode::FORBIDDEN, "web pages may not use this server");
     }
     if request.headers().get(HOST).is_some_and(|host| !is_own(host.as_bytes(), &gateway.address)) {

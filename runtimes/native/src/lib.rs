@@ -21,6 +21,7 @@
 mod gateway;
 mod host;
 mod http;
+mod identity;
 mod links;
 mod node;
 mod plan;

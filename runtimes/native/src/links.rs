@@ -5,7 +5,6 @@
 //! a partition. Frames are lost only when their connection ends.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use seedbed_sim::{Answer, NodeId, OpId, codec};
@@ -16,7 +15,8 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::plan::{HostPlan, Identity};
+use crate::identity::{FolderIds, Identity, KnownFolders};
+use crate::plan::HostPlan;
 use crate::record;
 
 /// As many frames may wait as in the inbox of a simulated host.
@@ -41,6 +41,7 @@ pub(crate) enum Frame {
 struct Hello {
     build: String,
     identity: Identity,
+    folders: FolderIds,
 }
 
 /// One connection. Its number tells it from earlier ones with the same peer.
@@ -62,14 +63,16 @@ pub(crate) enum LinkEvent {
     Received(NodeId, Frame),
     /// Frames to or from this peer may have been lost.
     Broken(NodeId),
-    /// A handshake has failed, for this reason.
+    /// An attempt to connect has failed, for this reason.
     Refused(String),
 }
 
 /// The part of the links that the task of each connection needs.
 #[derive(Clone)]
 pub(crate) struct Endpoint {
-    hello: Arc<Hello>,
+    build: String,
+    identity: Identity,
+    folders: KnownFolders,
     reports: Sender<Report>,
 }
 
@@ -95,11 +98,11 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    pub(crate) fn new(plan: &HostPlan) -> Links {
+    pub(crate) fn new(plan: &HostPlan, folders: KnownFolders) -> Links {
         let (sender, reports) = mpsc::channel(QUEUE_FRAMES);
-        let hello = Arc::new(Hello { build: plan.build.clone(), identity: Identity::of(plan) });
+        let (build, identity) = (plan.build.clone(), Identity::of(plan));
         Links {
-            endpoint: Endpoint { hello, reports: sender },
+            endpoint: Endpoint { build, identity, folders, reports: sender },
             addresses: plan.addresses.clone(),
             reports,
             outgoing: BTreeMap::new(),
@@ -180,16 +183,26 @@ impl Endpoint {
 
     /// Exchanges hellos, and returns the peer. Only the host that connects can `expect` one.
     async fn greet(&self, stream: &mut TcpStream, expect: Option<NodeId>) -> Option<NodeId> {
-        stream.write_all(&record::encode(&*self.hello)).await.ok()?;
-        let Hello { build, identity } = record::read(stream, HELLO_BYTES_MAX).await?;
-        let (own, peer) = (&self.hello.identity, identity.host);
+        let hello = Hello {
+            build: self.build.clone(),
+            identity: self.identity.clone(),
+            folders: self.folders.ids(),
+        };
+        stream.write_all(&record::encode(&hello)).await.ok()?;
+        let Hello { build, identity, folders } = record::read(stream, HELLO_BYTES_MAX).await?;
+        let (own, peer) = (&self.identity, identity.host);
         let expected = Identity { host: expect.unwrap_or(peer), ..own.clone() };
         let problem = if let Some(difference) = identity.difference(&expected) {
             difference
-        } else if build != self.hello.build {
+        } else if build != self.build {
             "runs another build; copy one executable to all hosts".to_owned()
         } else if peer == own.host || peer.number() as usize >= own.roles.len() {
             format!("calls itself {peer}")
+        } else if let Err(host) = self.folders.merge(folders) {
+            format!(
+                "knows {host} with another data folder. Either {host} has lost its data, or a \
+                 folder is from an earlier cluster"
+            )
         } else {
             return Some(peer);
         };
@@ -205,16 +218,24 @@ impl Endpoint {
     }
 
     async fn connect(&self, peer: NodeId, address: &str) -> Option<TcpStream> {
-        let mut stream = TcpStream::connect(address).await.ok()?;
+        let attempt = timeout(SILENCE_MAX, TcpStream::connect(address)).await;
+        let mut stream = match attempt.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok(stream) => stream,
+            Err(error) => {
+                let problem = format!("cannot reach {peer} at {address} now: {error}");
+                self.report(Report::Refused(problem)).await;
+                return None;
+            }
+        };
         stream.set_nodelay(true).ok()?;
-        self.greet(&mut stream, Some(peer)).await?;
+        timeout(SILENCE_MAX, self.greet(&mut stream, Some(peer))).await.ok()??;
         Some(stream)
     }
 
     async fn run_outgoing(self, id: LinkId, address: String, frames: Receiver<Frame>) {
-        match timeout(SILENCE_MAX, self.connect(id.peer, &address)).await {
-            Ok(Some(stream)) => send_frames(stream, frames).await,
-            Ok(None) | Err(_) => sleep(RECONNECT_PAUSE).await,
+        match self.connect(id.peer, &address).await {
+            Some(stream) => send_frames(stream, frames).await,
+            None => sleep(RECONNECT_PAUSE).await,
         }
         self.report(Report::Ended(id)).await;
     }

@@ -1,4 +1,4 @@
-//! The settings of one host, and the identity that its peers and its data folder must match.
+//! The settings of one host.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use seedbed_common::AnyProtocol;
 use seedbed_sim::NodeId;
-use seedbed_sim::control::{Config, HostConfig};
-use serde::{Deserialize, Serialize};
+use seedbed_sim::control::Config;
 use serde_json::Value;
 
 use crate::NativeProtocol;
@@ -61,41 +60,4 @@ pub enum RuntimeBug {
 #[must_use]
 pub fn random_word() -> u64 {
     RandomState::new().hash_one(())
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Identity {
-    pub(crate) cluster: String,
-    pub(crate) protocol: String,
-    /// The role of each host. Quorums depend on this list.
-    pub(crate) roles: Vec<String>,
-    pub(crate) host: NodeId,
-}
-
-impl Identity {
-    pub(crate) fn of(plan: &HostPlan) -> Identity {
-        let role = |host: &HostConfig| host.role.clone();
-        Identity {
-            cluster: plan.cluster.clone(),
-            protocol: plan.protocol.name().to_owned(),
-            roles: plan.config.hosts.iter().map(role).collect(),
-            host: plan.me,
-        }
-    }
-
-    /// The first difference, as in "belongs to the host n2, and not to the host n1".
-    pub(crate) fn difference(&self, expected: &Identity) -> Option<String> {
-        let parts = |identity: &Identity| {
-            [
-                format!("the protocol `{}`", identity.protocol),
-                format!("a cluster of size {}", identity.roles.len()),
-                format!("a cluster with the roles {}", identity.roles.join(", ")),
-                format!("the cluster `{}`", identity.cluster),
-                format!("the host {}", identity.host),
-            ]
-        };
-        let mut pairs = parts(self).into_iter().zip(parts(expected));
-        let (found, wanted) = pairs.find(|(found, wanted)| found != wanted)?;
-        Some(format!("belongs to {found}, and not to {wanted}"))
-    }
 }

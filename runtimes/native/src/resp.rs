@@ -64,7 +64,9 @@ fn parse(buffer: &[u8]) -> Parsed {
             _ => return Parsed::Invalid,
         };
         match decoded {
-            Ok(Some((OwnedFrame::BulkString(word), size))) => {
+            Ok(Some((OwnedFrame::BulkString(word), size)))
+                if buffer[..length + size].ends_with(b"\r\n") =>
+            {
                 words.push(word);
                 length += size;
             }

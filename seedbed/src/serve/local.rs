@@ -26,6 +26,7 @@ struct LocalHost {
     process: Child,
 }
 
+#[expect(clippy::disallowed_methods, reason = "no simulation runs here")]
 pub(super) fn stop_with_parent() {
     thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -44,7 +45,7 @@ pub(super) fn run(
     let hosts = start(serve, spec.params.len(), &data)?;
 
     let mut rows = Vec::new();
-    let mut text = format!("`{protocol}` runs with its data in {}.\n", data.display());
+    let mut text = format!("`{protocol}` runs with its files in {}.\n", data.display());
     for LocalHost { name, address, process, .. } in &hosts {
         rows.push(json!({ "host": name, "address": address, "pid": process.id() }));
         text += &format!("  {name}  {address}  process {}\n", process.id());
@@ -63,13 +64,18 @@ pub(super) fn run(
 }
 
 /// The name of the cluster whose hosts have their folders in `data`. `None` if `data` is blank.
-fn existing_cluster(data: &Path) -> Result<Option<String>, CommandError> {
+fn existing_cluster(data: &Path, count: usize) -> Result<Option<String>, CommandError> {
     let entries = fs::read_dir(data).into_iter().flatten().flatten();
     let mut folders: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
     folders.sort();
+    let has_host = |number: usize| data.join(format!("n{number}")).exists();
     match folders.iter().find_map(|folder| stored_cluster(folder)) {
         None if !folders.is_empty() => Err(internal(format!(
             "`{}` is not empty, and has no host with an intact log; choose another --data",
+            data.display()
+        ))),
+        Some(_) if !has_host(count) || has_host(count + 1) => Err(internal(format!(
+            "`{}` does not have the folders of exactly {count} hosts; choose another --data",
             data.display()
         ))),
         name => Ok(name),
@@ -85,7 +91,7 @@ fn start(serve: &ServeArgs, count: usize, data: &Path) -> Result<Vec<LocalHost>,
         })?;
     }
     // With a random name, a forgotten host of an earlier cluster on these ports is refused.
-    let existing = existing_cluster(data)?;
+    let existing = existing_cluster(data, count)?;
     let cluster = existing.clone().unwrap_or_else(|| format!("{:08x}", random_word() as u32));
 
     let mut hosts = Vec::new();
@@ -100,7 +106,7 @@ fn start(serve: &ServeArgs, count: usize, data: &Path) -> Result<Vec<LocalHost>,
             format!("--addresses={}", addresses.join(",")),
             format!("--timeout={}", serve.timeout),
         ];
-        arguments.extend(serve.set.settings.iter().map(|setting| format!("--set={setting}")));
+        arguments.extend(serve.settings.iter().map(|setting| format!("--set={setting}")));
         if serve.verbose {
             arguments.push("-v".to_owned());
         }

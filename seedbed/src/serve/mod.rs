@@ -6,7 +6,6 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, Subcommand};
-use seedbed_commands::flags::SetFlag;
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, signals};
 use seedbed_common::AnyProtocol;
 use seedbed_native::{HostPlan, NativeProtocol, RuntimeBug, why_refused};
@@ -55,6 +54,9 @@ pub struct ServeArgs {
     /// `seedbed-data/PROTOCOL`.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// Sets a field of the scenario: `preset=etcd`, or `params.raft.heartbeat=20ms`.
+    #[arg(long = "set", value_name = "PATH=VALUE", value_parser = parse_setting)]
+    settings: Vec<String>,
     /// Gives up a client's operation after this time.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = Nanos::parse)]
     timeout: Nanos,
@@ -89,8 +91,6 @@ pub struct ServeArgs {
     #[arg(long, value_name = "NAME", help_heading = ONE_HOST)]
     cluster: Option<String>,
 
-    #[command(flatten)]
-    set: SetFlag,
     /// Plants a mistake in the runtime, for its tests.
     #[arg(long, hide = true, conflicts_with = "local")]
     bug: Option<RuntimeBug>,
@@ -115,6 +115,14 @@ fn port_of(address: &str) -> Option<u16> {
 
 fn parse_address(text: &str) -> Result<String, &'static str> {
     port_of(text).map(|_| text.to_owned()).ok_or("expected a host and a port: `127.0.0.1:7001`")
+}
+
+fn parse_setting(text: &str) -> Result<String, String> {
+    let fields = ["preset", "params", "protocol", "nodes", "hosts", "zones", "network.transport"];
+    if fields.iter().any(|field| text.starts_with(field)) {
+        return Ok(text.to_owned());
+    }
+    Err(format!("only these fields apply to real hosts: {}", fields.join(", ")))
 }
 
 fn internal(error: impl std::fmt::Display) -> CommandError {
@@ -164,14 +172,14 @@ impl ServeArgs {
         let named = testbed.runner.catalog.protocol_name(&self.subject);
         let is_scenario = self.subject.contains(['/', '.']) || Path::new(&self.subject).is_file();
         let units = if named.is_none() && is_scenario {
-            testbed.load_units(Path::new(&self.subject), &self.set.settings, &|_| {})?
+            testbed.load_units(Path::new(&self.subject), &self.settings, &|_| {})?
         } else {
             // A protocol that cannot run might also fail to load, for a less useful reason.
             if let Some(name) = named {
                 find_native(testbed, info, name)?;
             }
             let mut settings = vec![format!("protocol={:?}", self.subject)];
-            settings.extend(self.set.settings.iter().cloned());
+            settings.extend(self.settings.iter().cloned());
             let scenario = json!({ "protocol": self.subject, "nodes": hosts });
             testbed.units_of_value(Path::new("serve"), &scenario, &settings)?
         };

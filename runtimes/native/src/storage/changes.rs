@@ -6,6 +6,8 @@ use seedbed_sim::disk::{Changes, Disk};
 use seedbed_sim::{Cursor, DiskView, codec};
 use serde::{Deserialize, Serialize};
 
+use crate::identity::FolderIds;
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Change {
     /// A file keeps its first `keep` bytes, and `rest` follows them.
@@ -18,13 +20,16 @@ pub(super) enum Change {
     Remove(String),
     /// All directories that exist now.
     Directories(Vec<String>),
+    /// All ids that the host knows now.
+    Folders(FolderIds),
 }
 
-/// The content of a disk.
+/// The content of a disk, and the ids of the cluster's folders.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Image {
     files: BTreeMap<String, Vec<u8>>,
     directories: Vec<String>,
+    pub(super) folders: FolderIds,
 }
 
 impl Image {
@@ -38,13 +43,17 @@ impl Image {
                 }
                 Change::Remove(path) => drop(self.files.remove(&path)),
                 Change::Directories(all) => self.directories = all,
+                Change::Folders(ids) => self.folders = ids,
             }
         }
     }
 
     /// The changes that lead from a blank disk to this one.
     pub(super) fn to_changes(&self) -> Vec<Change> {
-        let mut changes = vec![Change::Directories(self.directories.clone())];
+        let mut changes = vec![
+            Change::Directories(self.directories.clone()),
+            Change::Folders(self.folders.clone()),
+        ];
         for (path, bytes) in &self.files {
             changes.push(Change::Write { path: path.clone(), keep: 0, rest: bytes.clone() });
         }

@@ -19,7 +19,8 @@ use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::changes::{Change, Image};
-use crate::plan::{Identity, RuntimeBug};
+use crate::identity::Identity;
+use crate::plan::RuntimeBug;
 use crate::record::{self, HEADER_BYTES};
 
 pub(super) const LOG: &str = "redo.log";
@@ -33,6 +34,8 @@ pub(super) struct Owner {
     pub(super) identity: Identity,
     /// The number of boots so far.
     pub(super) incarnation: u32,
+    /// The executable of the latest boot.
+    pub(super) build: String,
 }
 
 /// Reads a log. It ignores a torn tail.

@@ -20,7 +20,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use self::changes::{Change, ChangeTracker, Image};
 use self::log::{LOG, NEW_LOG, Owner, RedoLog, sync_folder};
-use crate::plan::{HostPlan, Identity};
+use crate::identity::{Identity, KnownFolders};
+use crate::plan::{HostPlan, random_word};
 
 const LOCK: &str = "lock";
 
@@ -32,6 +33,9 @@ pub(crate) struct Storage {
     /// The later syncs, each with its counterpart on the node's disk.
     in_flight: VecDeque<Option<SyncId>>,
     tracker: ChangeTracker,
+    pub(crate) folders: KnownFolders,
+    /// The number of those that the log has.
+    folders_logged: usize,
     requests: mpsc::Sender<Vec<Change>>,
     /// Each result has the number of requests that it covers.
     results: UnboundedReceiver<io::Result<usize>>,
@@ -40,22 +44,30 @@ pub(crate) struct Storage {
 
 impl Storage {
     /// Locks the folder, loads its files into `disk`, and records a new incarnation.
-    pub(crate) fn open(plan: &HostPlan, disk: &mut Disk) -> Result<Storage> {
+    pub(crate) fn open(plan: &HostPlan, disk: &mut Disk, warn: &dyn Fn(&str)) -> Result<Storage> {
         let (folder, identity) = (&plan.data, Identity::of(plan));
         if !folder.join(LOG).try_exists()? {
             prepare_blank(folder, plan.may_be_new)?;
         }
         let lock = lock(folder)?;
-        let (mut owner, image) = match fs::read(folder.join(LOG)) {
+        let (mut owner, mut image) = match fs::read(folder.join(LOG)) {
             Ok(bytes) => log::replay(&bytes).with_context(|| format!("cannot read {LOG}"))?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                (Owner { identity: identity.clone(), incarnation: 0 }, Image::default())
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => (
+                Owner { identity: identity.clone(), incarnation: 0, build: plan.build.clone() },
+                Image::default(),
+            ),
             Err(error) => return Err(error.into()),
         };
         if let Some(difference) = owner.identity.difference(&identity) {
             bail!("it {difference}");
         }
+        if std::mem::replace(&mut owner.build, plan.build.clone()) != plan.build {
+            warn(
+                "has the data of another build. If a stored type has changed, start a new cluster",
+            );
+        }
+        image.folders.entry(plan.me).or_insert_with(random_word);
+        let folders = KnownFolders::new(image.folders.clone());
         owner.incarnation += 1;
         let incarnation = owner.incarnation;
         image.restore(disk);
@@ -67,12 +79,27 @@ impl Storage {
         let (outgoing, results) = unbounded_channel();
         std::thread::spawn(move || sync_requests(log, &incoming, &outgoing));
         let in_flight = VecDeque::new();
-        Ok(Storage { incarnation, durable: 0, in_flight, tracker, requests, results, _lock: lock })
+        Ok(Storage {
+            incarnation,
+            durable: 0,
+            in_flight,
+            tracker,
+            folders,
+            folders_logged: 0,
+            requests,
+            results,
+            _lock: lock,
+        })
     }
 
     /// Returns the number of a sync that covers all of `disk`. It starts one if necessary.
     pub(crate) fn sync(&mut self, disk: &mut Disk) -> u64 {
-        let changes = self.tracker.take(disk.view());
+        let mut changes = self.tracker.take(disk.view());
+        let ids = self.folders.ids();
+        if ids.len() > self.folders_logged {
+            self.folders_logged = ids.len();
+            changes.push(Change::Folders(ids));
+        }
         let counterpart = match disk.request_sync(SyncScope::All) {
             SyncRequest::Starts(id) | SyncRequest::Joins(id) => Some(id),
             SyncRequest::Nothing => None,

@@ -8,7 +8,13 @@ use super::*;
 fn blank_log(folder: &Path) -> RedoLog {
     let (cluster, protocol) = ("test".to_owned(), "kv".to_owned());
     let identity = Identity { cluster, protocol, roles: Vec::new(), host: NodeId::host(0) };
-    RedoLog::create(folder, Owner { identity, incarnation: 1 }, Image::default(), None).unwrap()
+    RedoLog::create(
+        folder,
+        Owner { identity, incarnation: 1, build: String::new() },
+        Image::default(),
+        None,
+    )
+    .unwrap()
 }
 
 fn files_of(disk: &Disk) -> Vec<(&str, Vec<u8>)> {

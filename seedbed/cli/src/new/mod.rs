@@ -291,8 +291,7 @@ impl NewArgs {
     fn check_families(&self) -> Result<(), String> {
         let mut known: Vec<String> = all_families().collect();
         known.push(STANDARD.to_owned());
-        let Some(unknown) = self.with.iter().find(|family| !known.contains(family))
-        else {
+        let Some(unknown) = self.with.iter().find(|family| !known.contains(family)) else {
             return Ok(());
         };
         let help = suggest(unknown, known.iter().map(String::as_str)).unwrap_or_default();

@@ -9,6 +9,7 @@ mod command;
 mod kills;
 
 use std::fs;
+use std::net::TcpStream;
 
 use cluster::{Cluster, Process, SEEDBED, ask, eventually, exchange, free_ports, post};
 use command::TestDir;
@@ -83,10 +84,12 @@ fn garbage_and_web_pages_get_no_access() {
     for garbage in [&[0; 99][..], &[0, 255, 255, 255, 9, 9, 9, 9], &[255; 99], &nested, huge] {
         let _ = exchange(port, garbage);
     }
-    for header in ["Origin: http://example.com", "Host: example.com"] {
+    for header in ["Origin: http://example.com", "Host: example.com", "Sec-Fetch-Site: cross-site"]
+    {
         let request = format!("GET /state HTTP/1.0\r\n{header}\r\n\r\n");
         assert!(exchange(port, request.as_bytes()).unwrap().contains("403 Forbidden"));
     }
+    let _silent = Vec::from_iter((0..600).map(|_| TcpStream::connect(("127.0.0.1", port))));
     let deep = (0..60).fold(json!({ "delete": "x" }), |op, _| json!({ "with": ["one", op] }));
     for op in [json!({ "take": "x" }), deep] {
         assert_eq!(post(port, &op).unwrap().0, 400);
@@ -123,6 +126,15 @@ fn a_peer_of_another_cluster_or_build_is_refused() {
     cluster.await_line("n1 refuses a peer at 127.0.0.1: it belongs to the cluster `other`");
     assert_eq!(post(cluster.port(3), &json!({ "put": ["x", "1"] })).unwrap().0, 503);
     drop(stranger);
+
+    ask(cluster.port(1), json!({ "put": ["x", "1"] }));
+    cluster.start_host(3, "");
+    ask(cluster.port(3), json!({ "get": "x" }));
+    cluster.processes.remove(&3);
+    let line = cluster.command(3).replace("d3", "wiped --new");
+    let wiped = Process::start(&cluster.folder, SEEDBED, &line);
+    cluster.await_line("it knows n3 with another data folder");
+    drop(wiped);
 
     // Other systems check the signature of a program.
     if cfg!(target_os = "linux") {
