@@ -64,7 +64,7 @@ class Simulator:
         trace = self.execute(scenario, ["run", f"--seed={seed}", "--trace=trace"], "trace")
         lines = []
         for entry in trace:
-            if entry["what"] == "log":
+            if entry["what"] == "log" and "text" in entry:
                 lines.append(Line(entry["time_ns"] / 1e9, int(entry["host"][1:]), entry["text"]))
         crash = next(entry for entry in trace if entry["what"] == "process-crash")
         return lines, crash["time_ns"] / 1e9
@@ -99,7 +99,7 @@ class Simulator:
         params["client"]["http"] = "{{ address }}:2379"
         scenario = {"params": params, "network": {"overhead": TCP_HEADERS}}
         scenario = self.with_commands(scenario, self.commands(etcd))
-        result = self.write_traffic(scenario, etcd, lambda n: {"type": "write", "key": 1, "value": n})
+        result = self.write_traffic(scenario, etcd, lambda n: {"write": {"key": 1, "value": n}})
         script = kill("leader", etcd.WARM_UP_SECONDS, 4 * etcd.election_ms / 1000)
         result["failover"] = []
         for seed in range(trials):
