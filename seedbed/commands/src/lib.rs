@@ -47,7 +47,7 @@ use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
 pub const OPTIONAL_COMMANDS: [&str; 9] =
-    ["new", "grade", "play", "serve", "check-history", "maelstrom", "test", "cache", "completions"];
+    ["new", "serve", "grade", "play", "check-history", "maelstrom", "test", "cache", "completions"];
 
 /// Facts that only the program itself knows.
 #[derive(Clone, Copy, Debug, Default)]

@@ -54,13 +54,14 @@ pub struct ServeArgs {
     /// `seedbed-data/PROTOCOL`.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Sets a field of the scenario: `preset=etcd`, or `params.raft.heartbeat=20ms`.
+    /// Sets a field of the scenario. For example: `preset=etcd`.
     #[arg(long = "set", value_name = "PATH=VALUE", value_parser = parse_setting)]
     settings: Vec<String>,
     /// Gives up a client's operation after this time.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = Nanos::parse)]
     timeout: Nanos,
-    /// Also prints the notes and log lines of the nodes.
+    /// Prints all details.
+    /// Here those are the notes and log lines of the nodes.
     #[arg(short, long)]
     verbose: bool,
 
@@ -69,14 +70,14 @@ pub struct ServeArgs {
     #[arg(value_parser = clap::value_parser!(u16).range(1..=100))]
     #[arg(conflicts_with_all = ["addresses", "new", "listen", "cluster"])]
     local: Option<u16>,
-    /// The port of n1. The other hosts take the following ones.
+    /// The port on 127.0.0.1. It is that of n1, and the other hosts take the following ones.
     #[arg(long, default_value_t = 7001, conflicts_with = "host", help_heading = LOCAL)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=65_400))]
     port: u16,
 
-    /// Runs this host: `n1` has the first of --addresses.
+    /// Chooses a host by its name. `n1` has the first of --addresses.
     #[arg(long, value_name = "NAME", requires_all = ["addresses", "data"], help_heading = ONE_HOST)]
-    host: Option<NodeId>,
+    host: Option<String>,
     /// The addresses of all hosts, in their order: `a:7001,b:7001,c:7001`.
     #[arg(long, value_name = "LIST", value_delimiter = ',', help_heading = ONE_HOST)]
     #[arg(value_parser = parse_address)]
@@ -141,7 +142,8 @@ impl ServeArgs {
         }
         let spec = self.load(testbed, info)?;
         signals::catch().map_err(internal)?;
-        let Some(me) = self.host else { return local::run(self, &spec, testbed, console) };
+        let Some(name) = &self.host else { return local::run(self, &spec, testbed, console) };
+        let me: NodeId = name.parse().map_err(CommandError::usage)?;
         let listen = self.socket_of(me)?;
         let plan = HostPlan {
             protocol: spec.protocol,

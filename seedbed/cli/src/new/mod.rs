@@ -27,9 +27,10 @@ use source::Source;
 const STARTER: &str = "starter";
 /// The value of `--with` that stands for all families.
 const STANDARD: &str = "standard";
-const LOCAL_SOURCE: &str = "note: Cargo.toml names your clone of seedbed, which CI lacks. Before you \
-    push, replace each\n      `path` with `git = \"URL\"` of a repository of seedbed. `new --git URL` \
-    writes that.\n";
+const LOCAL_SOURCE: &str = "\
+note: Cargo.toml names your clone of seedbed, which CI lacks. Before you push, replace each `path`
+      with `git = \"URL\"` of a repository of seedbed. `new --git URL` writes that.
+";
 /// Forbidden package names. Cargo rejects some, and the others clash with crates that the new
 /// package uses.
 const RESERVED: [&str; 9] =

@@ -34,7 +34,7 @@ pub struct InspectArgs {
     /// (`step:4`), or `event:120`. Defaults to the failure, or else the end.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     at: Option<Moment>,
-    /// The host or service, by its name in the report.
+    /// Chooses a host by its name. The report lists the hosts and services.
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
     /// Writes the files of the host to this new folder. Without --host, each host gets a folder

@@ -40,7 +40,7 @@ pub struct ProgramFlag {
 /// The flag `--set`.
 #[derive(Debug, Default, Args)]
 pub struct SetFlag {
-    /// Sets a field of the scenario: `network.loss=2%`.
+    /// Sets a field of the scenario. For example: `network.loss=2%`.
     #[arg(id = "set", long, value_name = "PATH=VALUE", help_heading = SCENARIO)]
     pub settings: Vec<String>,
 }
