@@ -51,6 +51,7 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
         "quiet_periods",
         "names",
         "imports",
+        "preset",
     ];
     possible.retain(|key| !absent.contains(&key.as_str()));
     assert_eq!(written, possible);

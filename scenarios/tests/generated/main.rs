@@ -118,6 +118,7 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.known", "the tests of the command line cover it"),
     ("Scenario.vary", "the tests of the command line cover it"),
     ("Scenario.imports", "the tests of the command line cover it"),
+    ("Scenario.preset", "the tests of the command line cover it"),
     ("Scenario.names", "`tests/run/names.rs` covers it"),
     ("Crash.only", "the tests of programs cover it"),
     ("Crash.point", "`tests/run/crash_points.rs` covers it"),

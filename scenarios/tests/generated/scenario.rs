@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 19] = [
+const FIXED: [&str; 20] = [
     "$schema",
     "$comment",
     "actions",
@@ -47,6 +47,7 @@ const FIXED: [&str; 19] = [
     "names",
     "about",
     "protocol",
+    "preset",
     "inputs",
     "imports",
     "search",

@@ -17,7 +17,10 @@ fn assert_generated_seeds_pass(settings: &Value) {
     for seed in 0..30 {
         let output = try_run("suites/generated.base", settings.clone(), seed);
         let record = output.unwrap_or_else(|errors| panic!("{errors}")).record;
-        if record.verdict == Verdict::Vacuous {
+        // Without `noop`, Raft promises no read, so its check may have nothing to judge.
+        let has_no_read = record.verdict == Verdict::Unknown
+            && record.message.as_ref().is_some_and(|text| text.contains("no read succeeded"));
+        if record.verdict == Verdict::Vacuous || has_no_read {
             vacuous += 1;
         } else {
             assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);

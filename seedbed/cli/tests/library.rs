@@ -232,7 +232,8 @@ fn a_preset_fills_only_what_the_scenario_leaves_open() {
     assert_eq!(params["gossip"].to_string(), r#"{"every":"200ms","fanout":5}"#);
     assert_eq!(params["suspicion"].to_string(), r#"{"ln":2}"#);
     assert!(run("--set params.gossip=null")["gossip"].is_null());
-    assert_eq!(run(r#"--set params={"$one_of":[{"helpers":1}]}"#)["ping_timeout"], "500ms");
+    let choice = r#"swim/like-serf --set params={"$one_of":[{"helpers":3}]}"#;
+    assert_eq!(digest(&folder, choice), digest(&folder, "swim/like-serf"));
 
     let error = seedbed(&folder, "run raft/calm --set preset=ectd", 2);
     assert!(error.contains("`raft` has no preset `ectd`") && error.contains("`etcd`"), "{error}");

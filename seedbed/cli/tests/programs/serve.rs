@@ -21,6 +21,6 @@ fn the_store_survives_power_failures_and_partitions() {
 fn each_mistake_in_the_runtime_is_found() {
     for bug in ["no-sync", "no-folder-sync", "new-id-on-retry"] {
         let output = sweep(&format!("--fail-fast --set params.vars.flag=--bug={bug}"));
-        assert_says(&output, 100, &["not linearizable"]);
+        assert_says(&output, 100, &["cannot linearize"]);
     }
 }
