@@ -19,8 +19,10 @@ fn the_store_survives_power_failures_and_partitions() {
 #[test]
 #[ignore = "needs a machine that passes `seedbed doctor`"]
 fn each_mistake_in_the_runtime_is_found() {
+    // A cluster that has lost a folder never recovers, and a limit shortens the wait for that.
+    let options = "--seeds 200 --fail-fast --set limits.events=50000";
     for bug in ["no-sync", "no-folder-sync", "new-id-on-retry"] {
-        let output = sweep(&format!("--fail-fast --set params.vars.flag=--bug={bug}"));
+        let output = sweep(&format!("{options} --set params.vars.flag=--bug={bug}"));
         assert_says(&output, 100, &["cannot linearize"]);
     }
 }
