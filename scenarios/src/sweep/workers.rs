@@ -266,13 +266,14 @@ impl Work<'_> {
         first: &RunRecord,
         options: &RunOptions,
     ) -> Option<DigestMismatch> {
-        // The limit on a thread's CPU time can end such a run at any point.
+        // A signal, or the limit on a thread's CPU time, can end either run at any point.
         if first.verdict == Verdict::Unknown {
             return None;
         }
         self.begins(job);
         let again = self.runs.run(&self.plan.units[job.unit], job.seed, options);
-        let differs = again.record.digest != first.digest && !again.record.is_interrupted();
+        let differs =
+            again.record.digest != first.digest && again.record.verdict != Verdict::Unknown;
         differs.then(|| self.locate_mismatch(job, first.digest, again))
     }
 
