@@ -68,11 +68,13 @@ fn a_fixed_seed_and_a_misleading_field_get_no_blame() {
 
 #[test]
 #[ignore = "needs Go and user namespaces"]
-fn a_late_save_and_a_misuse_of_the_interface_fail() {
+fn a_late_or_split_save_and_a_misuse_of_the_interface_fail() {
     let late =
         "persist() { go rf.save() }\nfunc (rf *Raft) save() { rf.mu.Lock(); defer rf.mu.Unlock()";
     let first = "applied <- ApplyMsg{CommandValid: true}; for {\n\t\trf.mu.Lock()";
+    let split = "Save(state.Bytes(), rf.persister.ReadSnapshot()); rf.persister.Save(";
     for (right, wrong, test, reason) in [
+        ("Save(", split, "generated-snapshots --seeds 40 --fail-fast", "apply-in-order"),
         ("persist() {", late, "edges --fail-fast", "FAIL"),
         ("lastIndex(), rf.Term, rf.isL", "lastIndex(), 0, rf.isL", "basic-agree", "the term 0"),
         ("for {\n\t\trf.mu.Lock()", first, "basic-agree", "index 0"),

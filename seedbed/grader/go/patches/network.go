@@ -7,6 +7,9 @@ import "syscall"
 // SeedbedCall takes the place of the course's network.
 var SeedbedCall func(end *ClientEnd, method string, args, reply interface{}) bool
 
+// SeedbedSaved gets the content of a persister before and after each change of its snapshot.
+var SeedbedSaved = func(state, snapshot []byte) {}
+
 // SeedbedOutput is the original standard output. A solution prints to the log instead, even in init.
 var SeedbedOutput int
 

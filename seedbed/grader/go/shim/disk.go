@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"sync"
 	"syscall"
 	"unsafe"
 )
@@ -15,6 +16,10 @@ type disk struct {
 	files   [2]int
 	saves   uint32
 	content savedState
+
+	mutex sync.Mutex
+	// Earlier contents of the persister that the disk has not had yet.
+	steps []savedState
 }
 
 // A file has this header, the state and the snapshot. Its checksum covers all that follows it.
@@ -51,6 +56,24 @@ func (d *disk) loadIfNewer(record []byte) {
 		// A part without bytes is nil, as in a new persister.
 		d.content.state = append([]byte(nil), record[headerBytes:middle]...)
 		d.content.snapshot = append([]byte(nil), record[middle:end]...)
+	}
+}
+
+// addStep gives a crash the chance to fall between two saves that should have been one.
+func (d *disk) addStep(state, snapshot []byte) {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	d.steps = append(d.steps, savedState{append([]byte(nil), state...), append([]byte(nil), snapshot...)})
+}
+
+// catchUp writes the steps, and then the latest content of the persister.
+func (d *disk) catchUp(p *peer) {
+	d.mutex.Lock()
+	steps := append(d.steps, p.saved())
+	d.steps = nil
+	d.mutex.Unlock()
+	for _, content := range steps {
+		d.save(content)
 	}
 }
 

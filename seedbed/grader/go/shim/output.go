@@ -67,7 +67,7 @@ func (o *output) print() {
 	if len(lines) == 0 {
 		return
 	}
-	o.disk.save(o.reader.peer.saved())
+	o.disk.catchUp(o.reader.peer)
 	for len(lines) > 0 {
 		count, err := rawCall(syscall.SYS_WRITE, labrpc.SeedbedOutput, lines)
 		check(err)

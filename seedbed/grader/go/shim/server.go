@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"COURSE/labrpc"
 )
 
 type object = map[string]interface{}
@@ -72,6 +74,7 @@ func boot(line input, known fields) *server {
 	}
 	disk := openDisk()
 	s.peer = makePeer(s.me, len(s.names), disk.content, s.call, s)
+	labrpc.SeedbedSaved = disk.addStep
 	s.output.begin(newStateReader(s.peer, known, s.snapshotEvery > 0), s.names, disk)
 	return s
 }

@@ -96,10 +96,27 @@ fn overlay<'a>(course: &'a CourseFolder, package: &str) -> GoBuild<'a> {
             );
         }
     }
+    watch_saves(&mut build, course, package);
     if build.replace("tester1", "func Annotate(", "func courseAnnotate(") {
         build.add("tester1/seedbed.go", include_str!("../../go/patches/annotate.go"));
     }
     build
+}
+
+/// Lets the shim see the persister around each save of a snapshot.
+fn watch_saves(build: &mut GoBuild<'_>, course: &CourseFolder, package: &str) {
+    let module = course.module.as_deref().unwrap_or(IMPLIED_MODULE);
+    for (folder, name) in [(package, "raft"), ("tester1", "tester")] {
+        for method in ["SaveStateAndSnapshot", "Save"] {
+            if build.replace(folder, &format!("*Persister) {method}("), "*Persister) courseSave(") {
+                let patch = include_str!("../../go/patches/saves.go")
+                    .replace("PACKAGE", name)
+                    .replace("SAVE", method)
+                    .replace("COURSE", module);
+                return build.add(&format!("{folder}/seedbedsaves.go"), patch);
+            }
+        }
+    }
 }
 
 fn warning_if_slow<T>(console: &Console, work: impl FnOnce() -> T) -> T {
