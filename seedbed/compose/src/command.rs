@@ -17,8 +17,8 @@ use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use seedbed_scenarios::sweep::{SeedRange, Seeds};
-use seedbed_server::{BootMode, describe_sharing};
-use serde_json::json;
+use seedbed_server::{BootMode, NOT_SIMULATED, describe_sharing};
+use serde_json::{Value, json};
 
 use crate::listing;
 use crate::report::describe_pass;
@@ -108,7 +108,7 @@ impl TestArgs {
             return Ok(Exit::Success);
         }
         require_consent(testbed, &application, &unit)?;
-        let errors = unit.json["params"]["process"]["errors"].clone();
+        let errors = chosen_errors(&unit).clone();
         let exit = self.run(testbed, console, &mut application, unit)?;
         if !application.ignored().is_empty() {
             console.conclude(format!("tested without {}", list(application.ignored())));
@@ -132,7 +132,8 @@ impl TestArgs {
         let inputs = WatchedFiles::new(application.mounted_paths(), &folder);
         let mut many = self.many.clone();
         let (mut passed_run, mut finished_run) = (None, None);
-        if !unit.scenario.faults.is_empty() || application.plan.upgrade.is_some() {
+        let is_disturbed = !unit.scenario.faults.is_empty() || application.plan.upgrade.is_some();
+        if is_disturbed || chosen_errors(&unit).is_object() {
             match self.run_without_faults(testbed, console, application)? {
                 CalmResult::Passed(record) => {
                     unit = self.load(testbed, application)?;
@@ -192,8 +193,9 @@ impl TestArgs {
             console.print_stderr(&format!("running once {circumstances}\n"));
             let unit = self.load_calm(testbed, application, upgrades, BootMode::Fresh)?;
             let series = Some(SeriesOptions::default());
-            let output = testbed.run(&unit, 0, &RunOptions { series, ..RunOptions::default() });
+            let mut output = testbed.run(&unit, 0, &RunOptions { series, ..RunOptions::default() });
             if output.record.verdict != Verdict::Pass {
+                excuse_chosen_errors(&unit, &mut output.record);
                 return Ok(CalmResult::NotPassed(Box::new(unit), Box::new(output)));
             }
             let title = format!("services {circumstances}:");
@@ -372,4 +374,23 @@ fn mark_jobs(application: &mut Application, passed: &RunRecord) {
             host.params.is_job.get_or_insert(true);
         }
     }
+}
+
+fn chosen_errors(unit: &Unit) -> &Value {
+    &unit.json["params"]["process"]["errors"]
+}
+
+/// An application that fails even without faults may need a call that `process.errors` lets fail.
+fn excuse_chosen_errors(unit: &Unit, calm: &mut RunRecord) {
+    let has_chosen_errors = chosen_errors(unit).is_object();
+    if calm.verdict != Verdict::Fail || !has_chosen_errors || calm.refused_calls.is_empty() {
+        return;
+    }
+    calm.verdict = Verdict::Unknown;
+    calm.property = Some(NOT_SIMULATED.to_owned());
+    calm.message = Some(format!(
+        "the run without faults has failed, but the application may need a refused call: {}\n{}",
+        calm.refused_calls.join(", "),
+        calm.message.as_deref().unwrap_or_default()
+    ));
 }

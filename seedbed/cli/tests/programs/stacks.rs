@@ -70,6 +70,10 @@ socket().setsockopt(SOL_SOCKET, SO_RCVLOWAT, 9)" 2>&1 | grep 'Protocol not avail
     assert_test(&folder, 5, &["SO_RCVLOWAT", choice]);
     let output = folder.run(&format!("{TEST} --trust --set {choice}"));
     assert_says(&output, 0, &["with ENOPROTOOPT wherever `setsockopt`"]);
+
+    let needs_it = script_in("", &format!("{script}; sleep 3; false"));
+    let output = needs_it.run(&format!("{TEST} --trust --set {choice}"));
+    assert_says(&output, 5, &["may need a refused call"]);
 }
 
 #[test]
