@@ -193,10 +193,19 @@ fn a_family_builds_only_the_families_that_it_runs() {
     }
 }
 
-/// The registry demands even the optional dependencies of a crate.
+/// The registry demands even the optional dependencies of a crate, and those of its tests.
 #[test]
 fn the_library_can_be_published_without_any_family() {
     assert_eq!(built_for(&graph(), "seedbed").iter().find(|folder| is_family(folder)), None);
+
+    // cargo keeps a dev-dependency that has a version.
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
+    for package in metadata.packages.iter().filter(|package| package.publish.is_none()) {
+        for to in package.dependencies.iter().filter(|to| to.name == "seedbed-protocols-all") {
+            let is_dropped = to.req.comparators.is_empty();
+            assert!(is_dropped || package.name == "seedbed-cli", "{}: use a path", package.name);
+        }
+    }
 }
 
 /// cargo compiles a library a second time for its unit tests, even if it has none.
