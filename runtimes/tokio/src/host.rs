@@ -23,8 +23,8 @@ pub(crate) type Request<P> = (OpId, Op<P>);
 struct HostState<P: Program> {
     me: NodeId,
     role: String,
-    /// The initial members, with their roles.
-    members: Vec<(NodeId, String)>,
+    /// The initial members.
+    members: Vec<NodeId>,
     incarnation: u32,
     params: P::Params,
     requests: tokio::sync::Mutex<UnboundedReceiver<Request<P>>>,
@@ -88,12 +88,11 @@ impl<P: Program> Host<P> {
         params: P::Params,
         requests: UnboundedReceiver<Request<P>>,
     ) -> Host<P> {
-        let with_role = |host: &NodeId| (*host, ctx.role_of(*host).to_owned());
         let outputs = OutputQueue { waiting: Mutex::default(), has_any: AtomicBool::new(false) };
         Host(Arc::new(HostState {
             me: ctx.me(),
             role: ctx.role().to_owned(),
-            members: ctx.members().iter().map(with_role).collect(),
+            members: ctx.members().to_vec(),
             incarnation: ctx.incarnation(),
             params,
             requests: requests.into(),
@@ -123,12 +122,7 @@ impl<P: Program> Host<P> {
 
     /// The initial members, in order. They include this host unless it is a spare.
     pub fn members(&self) -> Vec<NodeId> {
-        self.0.members.iter().map(|(host, _)| *host).collect()
-    }
-
-    /// The initial members that have this role, in order.
-    pub fn members_with(&self, role: &str) -> Vec<NodeId> {
-        self.0.members.iter().filter(|(_, its)| its == role).map(|(host, _)| *host).collect()
+        self.0.members.clone()
     }
 
     /// The current address of a port on any host, for code that takes no names. `n1` begins with
