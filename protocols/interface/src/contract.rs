@@ -35,6 +35,9 @@ pub struct Contract {
     /// An estimate of the time that clients then need for their final operations. The runner first
     /// looks at them after both times. Neither time is a deadline.
     pub completion_time: Duration,
+    /// Whether a spare host becomes a replica as soon as it has joined. The final operations then
+    /// ask it too. Otherwise they ask only the initial members.
+    pub replicates_to_joined_hosts: bool,
     /// For a protocol that tests itself after the heal: the milestone at which it has done so. A
     /// run goes on until then, and is unknown without it. The protocol must limit that time.
     pub final_milestone: Option<&'static str>,

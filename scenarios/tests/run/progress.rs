@@ -406,11 +406,28 @@ fn gossip_need_not_converge_if_hosts_leave_gaps() {
 }
 
 #[test]
-fn a_joined_host_that_no_final_read_asks_gets_a_warning() {
+fn a_single_member_need_not_stop_its_rumors_if_a_host_joins() {
+    let fields = json!({
+        "nodes": 1, "spare": 1, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
+        "faults": [{ "join": { "at": "1s", "select": "n2" } }],
+        "checks": ["promised", { "milestone": { "name": "rumors-stopped", "after": "heal" } }],
+    });
+    let record = run_changed("epidemic", fields, &json!({})).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+}
+
+#[test]
+fn a_joined_host_gets_a_final_read_or_a_warning() {
     let fields = json!({
         "nodes": 3, "spare": 2, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
         "faults": [{ "join": { "at": "1s", "select": "n5" } }],
     });
-    let record = run_changed("epidemic", fields, &json!({})).record;
-    assert!(record.warnings[&Warning::UnreadHost].contains("and not n5;"));
+    let pushes = json!({ "params": { "anti_entropy": { "exchange": "push", "checksum": false } } });
+    let unread = run_changed("epidemic", fields.clone(), &pushes).record;
+    assert!(unread.warnings[&Warning::UnreadHost].contains("and not n5;"));
+
+    let read = run_changed("epidemic", fields, &json!({})).record;
+    assert_eq!(read.verdict, Verdict::Pass, "{:?}", read.message);
+    assert!(!read.warnings.contains_key(&Warning::UnreadHost));
+    assert!(read.operations.ok > unread.operations.ok);
 }

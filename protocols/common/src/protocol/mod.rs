@@ -197,6 +197,7 @@ pub fn default_contract<P: Protocol>(hosts: usize) -> Contract {
         suitable_options: Ok(()),
         convergence_time: Duration::ZERO,
         completion_time: Duration::from_secs(5),
+        replicates_to_joined_hosts: false,
         final_milestone: None,
     }
 }

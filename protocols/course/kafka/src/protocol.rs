@@ -81,6 +81,7 @@ impl Protocol for Kafka {
             suitable_options: check_suitable_options(params),
             convergence_time: convergence_time(params, hosts),
             completion_time: completion_time(params),
+            replicates_to_joined_hosts: false,
             final_milestone: None,
         }
     }

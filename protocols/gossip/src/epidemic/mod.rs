@@ -136,6 +136,10 @@ impl Protocol for Epidemic {
             convergence_time: convergence_time(params, hosts),
             // Hosts reply immediately, but a client needs time to query one host after another.
             completion_time: params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32,
+            // No member chooses a joined host, so its own comparisons must work in both directions.
+            replicates_to_joined_hosts: params.anti_entropy.as_ref().is_some_and(|comparison| {
+                comparison.checksum || comparison.exchange == Exchange::PushPull
+            }),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -195,7 +199,7 @@ fn milestones() -> Vec<Milestone<Epidemic>> {
             |world, _, node| {
                 let is_quiet = |node: &Epidemic| node.hot_rumors.is_empty();
                 // A host without partners has no reason to lose interest.
-                let is_alone = world.host_count() == 1;
+                let is_alone = world.members().len() == 1;
                 is_alone || (is_quiet(node) && world.nodes().all(|(_, other)| is_quiet(other)))
             },
         ),

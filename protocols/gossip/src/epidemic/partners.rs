@@ -37,12 +37,16 @@ pub(super) fn choose_different(
 /// Picks another host. With `nearness`, it prefers hosts that are close on the ring of all hosts.
 pub(super) fn choose(ctx: &mut EpidemicCtx<'_>, nearness: Option<NonZeroU32>) -> Option<NodeId> {
     let hosts = ctx.members().len();
+    // A host that joined later is not on the ring, and follows all members.
+    if ctx.members()[hosts - 1] < ctx.me() {
+        let drawn = ctx.rng().below(hosts as u64) as usize;
+        return Some(ctx.members()[drawn]);
+    }
     if hosts < 2 {
         return None;
     }
     let index = match nearness {
         Some(exponent) => {
-            // A host that joined later is not on the ring, so it uses the next member's position.
             let own_index = ctx.members().partition_point(|host| *host < ctx.me());
             (own_index + random_offset(hosts, exponent, ctx.rng())?) % hosts
         }

@@ -426,7 +426,12 @@ impl FaultInjector {
             None => {
                 world.trace_fault(FaultKind::Heal, &[], "heal everything");
                 world.heal();
-                world.finals.begin(&self.topology.members, world.simulation.kernel_mut());
+                let mut replicas = self.topology.members.to_vec();
+                if world.finals.asks_joined_hosts {
+                    replicas = self.topology.hosts.to_vec();
+                    replicas.retain(|host| world.takes_part(*host));
+                }
+                world.finals.begin(&replicas, world.simulation.kernel_mut());
             }
             Some(core) => {
                 world.trace_fault(FaultKind::Heal, &core, &format!("heal core {}", list(&core)));

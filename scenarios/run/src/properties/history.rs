@@ -58,13 +58,13 @@ impl Property for HistoryChecks {
     }
 }
 
-/// Only the protocol knows whether a spare host has become a replica, so no final read asks one.
+/// No final read asks a spare host, unless the contract says that it becomes a replica.
 fn warn_of_unread_hosts(run: &mut Driver<'_>) {
     let world = &*run.world;
     let has_joined =
         |host: &NodeId| world.is_up(*host) && world.members().binary_search(host).is_err();
     let joined: Vec<NodeId> = world.hosts.iter().copied().filter(has_joined).collect();
-    if joined.is_empty() {
+    if joined.is_empty() || world.finals.asks_joined_hosts {
         return;
     }
     let reads = world.service.final_operations(&joined);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_interface::{AnyService, ClientPlan};
+use seedbed_interface::{AnyService, ClientPlan, Contract};
 use seedbed_sim::NodeId;
 use seedbed_sim::control::Kernel;
 
@@ -11,6 +11,8 @@ pub(crate) struct FinalOperations {
     /// The time that hosts get to converge. It starts at the heal and ends with the final
     /// operations.
     pub(crate) convergence: Duration,
+    /// See [`Contract::replicates_to_joined_hosts`].
+    pub(crate) asks_joined_hosts: bool,
     workloads: Vec<ClientPlan>,
     /// The hosts that get the final operations.
     hosts: Vec<NodeId>,
@@ -22,9 +24,16 @@ impl FinalOperations {
     pub(super) fn new(
         service: &'static dyn AnyService,
         workloads: Vec<ClientPlan>,
-        convergence: Duration,
+        contract: &Contract,
     ) -> FinalOperations {
-        FinalOperations { service, convergence, workloads, hosts: Vec::new(), last_round: None }
+        FinalOperations {
+            service,
+            convergence: contract.convergence_time,
+            asks_joined_hosts: contract.replicates_to_joined_hosts,
+            workloads,
+            hosts: Vec::new(),
+            last_round: None,
+        }
     }
 
     /// Stops the workloads. Clients then retry the final operations on `hosts` until they succeed.

@@ -102,7 +102,6 @@ impl World {
         keyed: bool,
     ) -> World {
         let params = built.host_params.into_iter().map(|(_, given)| given).collect();
-        let convergence = contract.convergence_time;
         World {
             simulation,
             service: protocol.service(),
@@ -114,7 +113,7 @@ impl World {
             programs: built.programs.into_iter().collect(),
             protocol,
             vocabulary,
-            finals: FinalOperations::new(protocol.service(), built.workloads, convergence),
+            finals: FinalOperations::new(protocol.service(), built.workloads, contract),
             params: CurrentParams::new(params, keyed),
             tracing: Tracing::default(),
         }

@@ -90,6 +90,7 @@ impl Protocol for Heartbeat {
             suitable_options: check_suitable_options(params),
             convergence_time: convergence_time(params, hosts),
             completion_time: completion_time(hosts),
+            replicates_to_joined_hosts: false,
             final_milestone: None,
         }
     }
