@@ -126,7 +126,9 @@ impl<'a> RootFinder<'a> {
         }
         let message = format!(
             "seedbed reads images from files, and some are missing. Export them:\n    \
-             mkdir -p {}{}\n  help: to use the programs of this machine instead, add {host_option}",
+             mkdir -p {}{}\n  \
+             help: to use the programs of this machine instead, add {host_option}\n  \
+             help: each service then needs a `command`, and `volumes` for its code",
             shell_path(&self.folder()),
             self.export_commands(&missing)
         );
