@@ -56,7 +56,7 @@ impl FailureText {
         push_field(
             &mut text.next_steps,
             "",
-            "'--files DIR' for --gdb writes the disks; RUST_LOG=debug with --nocapture logs",
+            "or '--files DIR' to save the disks; RUST_LOG=debug with --nocapture logs",
         );
         if let Some(run) = explain_failure(testbed, report) {
             push_field(&mut text.how, "how", &run.explanation.how);
