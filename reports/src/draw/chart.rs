@@ -58,8 +58,8 @@ fn draw_mesh<B: DrawingBackend>(
         .set_all_tick_mark_size(units(TICK_LENGTH))
         .label_style(font(TICK_SIZE))
         .axis_desc_style(font(LABEL_SIZE))
-        .x_desc(&figure.x.label)
-        .y_desc(&figure.y.label);
+        .x_desc(layout.x.title(&figure.x))
+        .y_desc(layout.y.title(&figure.y));
     if !layout.has_upward_names {
         return mesh.draw();
     }

@@ -82,6 +82,15 @@ impl Coordinate {
         coordinate
     }
 
+    /// The label of `axis`. Ticks such as 1, 2 and 5 alone are easy to take for a linear scale.
+    pub(super) fn title(&self, axis: &Axis) -> String {
+        if self.is_logarithmic && !axis.label.is_empty() {
+            format!("{}, log scale", axis.label)
+        } else {
+            axis.label.clone()
+        }
+    }
+
     fn linear(range: Range<f64>, ticks: Vec<Tick>) -> Coordinate {
         Coordinate {
             range,

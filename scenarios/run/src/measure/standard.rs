@@ -36,7 +36,8 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
     &[
         (
             MESSAGES_PER_OPERATION,
-            "messages between hosts per successful operation, without clients and the idle end",
+            "messages between hosts per successful operation, with any heartbeats, but without \
+             clients and the idle end",
         ),
         (MESSAGES_UNTIL_IDLE, "messages between hosts, without client traffic and the idle end"),
         (TIME_UNTIL_IDLE, "the time until the work is done and the hosts have converged"),
@@ -49,7 +50,8 @@ pub fn measure_names() -> &'static [(&'static str, &'static str)] {
         (LATENCY_P50, "the median time from when an operation is due until it ends"),
         (
             LATENCY_P99,
-            "the 99th percentile of the latency; in a run of under 100 operations, the longest",
+            "the 99th percentile of the latency, with the start of the cluster; in a run of under \
+             100 operations, the longest",
         ),
         (SERVICE_TIME_P50, "the median time from sending until an operation ends"),
         (SERVICE_TIME_P99, "the 99th percentile of the time from sending until an operation ends"),
