@@ -93,6 +93,7 @@ impl Protocol for Kafka {
                 "only bit rot damages a controller's files",
             ),
             Exemption::unused_part(&["members-changed"], "the set of controllers is fixed"),
+            Exemption::unused_part(&["raft/keep-alive"], "the controllers lack that option"),
             Exemption::unused_part(
                 &["raft/read-index", "raft/read-index-reply"],
                 "the active controller reads its own copy of the metadata",

@@ -49,6 +49,7 @@ impl Protocol for ForgedRaft {
                 ],
                 "Raft runs with its default options, which take no snapshots",
             ),
+            Exemption::unused_part(&["keep-alive"], "Raft's default options send none"),
         ]
     }
 
