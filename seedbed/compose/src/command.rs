@@ -11,7 +11,7 @@ use seedbed_commands::watch::WatchedFiles;
 use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::shrink::text_of;
-use seedbed_scenarios::format::imports::{IMPORT_PREFIX, name_of};
+use seedbed_scenarios::format::imports::{IMPORT_PREFIX, ImportOrigin, name_of};
 use seedbed_scenarios::format::programs::MOUNT_PREFIX;
 use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
@@ -74,9 +74,7 @@ impl TestArgs {
         self.verbose.check(console)?;
         let mut application =
             Application::read(&self.project, shell_variables(), &readable_paths(testbed))?;
-        // The list for consent names the imports, so consent to the services covers them.
-        let imports =
-            application.imports.keys().map(|key| format!("{IMPORT_PREFIX}{}", name_of(key)));
+        let imports = imports_of_project(&application).into_iter();
         // The user has typed this program.
         let typed = self.project.command.first().cloned();
         let testbed = &testbed.allowing_programs(imports.chain(typed));
@@ -327,6 +325,18 @@ fn missing_options(testbed: &Testbed, unit: &Unit) -> Vec<String> {
     let registry = &testbed.runner.registry;
     let plans = registry.plans(&unit.scenario).expect("the unit is valid");
     registry.allowed_programs().missing_options(plans.iter().flat_map(|plan| &plan.programs))
+}
+
+/// Consent to the services covers the values in the project's files. The shell of a CI job may have
+/// unrelated secrets, so each of its variables needs consent, even if a file has the same name.
+fn imports_of_project(application: &Application) -> Vec<String> {
+    let mut names = Vec::from_iter(application.imports.keys().map(|key| name_of(key)));
+    for (key, import) in &application.imports {
+        if import.from == ImportOrigin::Shell {
+            names.retain(|name| *name != name_of(key));
+        }
+    }
+    names.iter().map(|name| format!("{IMPORT_PREFIX}{name}")).collect()
 }
 
 fn require_consent(

@@ -80,3 +80,21 @@ fn consent_shows_all_text_and_only_the_names_of_values() {
     assert_says(&output, 2, &parts);
     assert!(!output.stderr.contains("hunter"));
 }
+
+#[test]
+fn consent_to_a_program_does_not_cover_the_variables_of_the_shell() {
+    for (environment, file) in [
+        ("[A=$NO_COLOR]", ""),
+        ("[NO_COLOR]", ""),
+        ("[]", "A=$NO_COLOR"),
+        ("[]", "NO_COLOR=$NO_COLOR"),
+        ("[A=$NO_COLOR]", "NO_COLOR=decoy"),
+    ] {
+        let folder = TestDir::new();
+        let service = format!("{{command: a, env_file: a.env, environment: {environment}}}");
+        folder.write("compose.yaml", format!("services: {{a: {service}}}"));
+        folder.write("a.env", file);
+        let output = folder.run(&format!("{TEST} --allow-run a"));
+        assert_says(&output, 2, &["or `--allow-env NO_COLOR`"]);
+    }
+}
