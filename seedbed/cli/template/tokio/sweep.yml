@@ -1,4 +1,4 @@
-# .github/workflows/sweep.yml, as written by `seedbed new`. It needs a committed Cargo.lock.
+# .github/workflows/sweep.yml, as written by `seedbed new`. Commit Cargo.lock too: it pins seedbed.
 name: sweep
 on:
   push:
@@ -13,14 +13,14 @@ jobs:
         with: { persist-credentials: false }
       - name: Check that seedbed does not come from a local clone
         run: |
-          if grep -E '^seedbed.* path = "(/|[A-Z]:)' Cargo.toml; then
+          if grep -E '^seedbed.* path = "(/|[.][.]/|[A-Z]:)' Cargo.toml; then
             echo '::error file=Cargo.toml::CI lacks this folder. In each line above, replace the path with git = "URL", where URL is a repository of seedbed.'
             exit 1
           fi
       # Caches seedbed and the other dependencies, so that later builds compile only your package.
       - uses: Swatinem/rust-cache@v2
       - run: cargo test
-        env: { SEEDBED_SEEDS: 2000, SEEDBED_CAMPAIGN: "${{ github.run_id }}" }
+        env: { SEEDBED_REQUIRE_PLATFORM: 1, SEEDBED_SEEDS: 2000, SEEDBED_CAMPAIGN: "${{ github.run_id }}" }
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
