@@ -28,7 +28,7 @@ enum ReleaseCheck {
     Features,
     /// Packages the crates, installs the program from them, and tests each template of `new`.
     Packages,
-    /// Builds the release archive, and runs the README's uses from it.
+    /// Builds the release archive, and replays, sweeps and plots with its program.
     Archive,
     /// Checks the recorded digests on emulated aarch64.
     Aarch64,
@@ -36,11 +36,14 @@ enum ReleaseCheck {
 
 impl ReleaseArgs {
     pub fn run(&self) -> Result<()> {
+        // A missing program must not stop the task after hours.
+        for check in &self.checks {
+            tools::require(&check.tools()?)?;
+        }
         let mut failed = Vec::new();
         for check in &self.checks {
             let name = check.to_possible_value().expect("no check is hidden").get_name().to_owned();
             println!("== {name}");
-            tools::require(&check.tools()?)?;
             let entry = Entry::measure(None, || {
                 let Err(error) = check.run(&crate::shell()?) else {
                     return Ok(CheckResult::Passed);
@@ -62,7 +65,7 @@ impl ReleaseCheck {
     fn tools(self) -> Result<Vec<Tool>> {
         Ok(match self {
             Self::Machines => vec![SLURM, PARALLEL],
-            Self::Reproducers => [example::tools_of(&REPRODUCERS)?, vec![STRACE]].concat(),
+            Self::Reproducers => [example::tools_of(&REPRODUCERS)?, vec![STRACE, MKFS_EXT4]].concat(),
             Self::Archive => vec![PYTHON, LLVM_PROFDATA],
             Self::Aarch64 => vec![RUST_AARCH64, AARCH64_GCC, QEMU],
             Self::Packages => vec![PYTHON, GO],
