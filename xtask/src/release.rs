@@ -65,7 +65,9 @@ impl ReleaseCheck {
     fn tools(self) -> Result<Vec<Tool>> {
         Ok(match self {
             Self::Machines => vec![SLURM, PARALLEL],
-            Self::Reproducers => [example::tools_of(&REPRODUCERS)?, vec![STRACE, MKFS_EXT4]].concat(),
+            Self::Reproducers => {
+                [example::tools_of(&REPRODUCERS)?, vec![STRACE, MKFS_EXT4]].concat()
+            }
             Self::Archive => vec![PYTHON, LLVM_PROFDATA],
             Self::Aarch64 => vec![RUST_AARCH64, AARCH64_GCC, QEMU],
             Self::Packages => vec![PYTHON, GO],
@@ -148,7 +150,10 @@ fn check_archive(shell: &Shell) -> Result<()> {
 
     cmd!(shell, "{seedbed} sweep raft/quickstart --out first").run()?;
     let replay = cmd!(shell, "{seedbed} replay raft/bugs/stale-vote-counted --seed 409");
-    expect_exit(replay, Exit::Violated)?;
+    let report = expect_exit(replay, Exit::Violated)?;
+    let digest = report.lines().find(|line| line.contains("(digest ")).context("no digest")?;
+    let readme = shell.read_file(root().join("README.md"))?;
+    ensure!(readme.contains(digest), "the README has another digest than `{digest}`");
     cmd!(shell, "{seedbed} sweep kv/storm --seeds 2000 --junit junit.xml --out kv").run()?;
     cmd!(shell, "{seedbed} sweep studies/rumor --out rumor").run()?;
     let word_count = root().join("docs/word-count.json");
