@@ -56,7 +56,9 @@ pub fn build(repository: &str) -> Result<Archive> {
     shell.remove_path(&folder)?;
     shell.create_dir(&folder)?;
     shell.copy_file(program, &folder)?;
-    for name in ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"] {
+    for name in
+        ["seedbed/README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE-APACHE", "LICENSE-MIT"]
+    {
         shell.copy_file(crate::root().join(name), &folder)?;
     }
     cmd!(shell, "tar -czf {folder}.tgz {folder}").run()?;
