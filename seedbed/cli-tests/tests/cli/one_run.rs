@@ -76,6 +76,15 @@ fn run_keeps_a_failure_file_of_another_build() {
     assert_eq!(lab.read_json("failures/a-3.json"), failure);
 }
 
+/// docs/reference/compatibility.md promises this. Never write the sample again.
+#[test]
+fn a_failure_file_of_the_first_release_still_fails() {
+    let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/failure-0.1.0.json");
+    let lab = TestDir::new();
+    lab.write("old.json", &std::fs::read_to_string(sample).unwrap());
+    lab.expect(100, "replay old.json");
+}
+
 #[test]
 fn a_flag_without_effect_is_refused() {
     let lab = with_failure();
