@@ -13,7 +13,7 @@ const DEFECTS: &[Defect] = &[
     violates("cassandra", "params.read=one params.write=one", "no-stale-reads"),
     violates("chubby", "params.bug=shared-beside-exclusive", "mutual-exclusion"),
     violates("chubby", "params.bug=write-before-invalidation", "caches-current"),
-    violates("colossus", "params.bug=survivors-misplaced", "records-sound"),
+    violates("colossus", "params.bug=survivors-misplaced", "appends-kept"),
     violates("crdt", "params.g-counter.bug=takes-over", "merge-is-join"),
     violates("crdt", "params.pn-counter.bug=takes-over", "merge-is-join"),
     violates("dynamo", "params.bug=last-write-wins", "nothing-lost"),
