@@ -12,9 +12,11 @@ use seedbed_services::files::{FileOp, FileRet};
 use seedbed_sim::{NodeId, codec};
 use serde::Serialize;
 
+use super::requests::IncomingRequest;
 use crate::cell::{KeyChange, LogEntry};
 use crate::invariants::TabletEvent;
-use crate::key::Level;
+use crate::key::{Level, TableKey};
+use crate::message::TabletReply;
 use crate::{Bigtable, BigtableCtx, BigtableMessage};
 
 /// The server's side of its log. Mutations have sequence numbers from 1.
@@ -29,18 +31,16 @@ pub(super) struct CommitLog {
     /// Whether an append is in flight. There is at most one, so the log has no gaps.
     is_appending: bool,
     held_replies: Vec<HeldReply>,
-    /// This many replies at the start of `held_replies` are known to wait for a later commit.
-    /// Retries pile up while GFS is slow, and each request would otherwise scan them all.
-    #[serde(skip)]
-    blocked_replies: usize,
 }
 
 #[derive(Debug, Serialize)]
-struct HeldReply {
+pub(super) struct HeldReply {
     /// The reply may leave once this mutation is committed. With `None` it may leave at once.
-    waits_for: Option<u64>,
-    router: NodeId,
-    message: BigtableMessage,
+    pub waits_for: Option<u64>,
+    pub router: NodeId,
+    pub route: u64,
+    pub key: TableKey,
+    pub reply: TabletReply,
 }
 
 impl CommitLog {
@@ -61,18 +61,24 @@ impl CommitLog {
         }
     }
 
-    pub fn hold_reply(&mut self, waits_for: Option<u64>, router: NodeId, message: BigtableMessage) {
-        self.held_replies.push(HeldReply { waits_for, router, message });
+    pub fn hold_reply(&mut self, reply: HeldReply) {
+        self.held_replies.push(reply);
+    }
+
+    pub fn holds_reply_to(&self, request: &IncomingRequest) -> bool {
+        self.held_replies.iter().any(|held| {
+            held.router == request.router && held.route == request.route && held.key == request.key
+        })
     }
 
     fn send_committed_replies(&mut self, ctx: &mut BigtableCtx<'_>) {
         let committed = self.committed;
         let may_leave =
             |reply: &mut HeldReply| reply.waits_for.is_none_or(|last| last <= committed);
-        for reply in self.held_replies.extract_if(self.blocked_replies.., may_leave) {
-            ctx.send(reply.router, reply.message);
+        for held in self.held_replies.extract_if(.., may_leave) {
+            let HeldReply { router, route, key, reply, .. } = held;
+            ctx.send(router, BigtableMessage::Reply { route, key, reply });
         }
-        self.blocked_replies = self.held_replies.len();
     }
 
     /// Takes the oldest waiting entries, until they have `bytes_wanted`. The entries of one
@@ -137,7 +143,6 @@ impl Bigtable {
         assert!(last <= server.log.last_sequence, "only a logged mutation can be committed");
         server.log.is_appending = false;
         server.log.committed = last;
-        server.log.blocked_replies = 0;
         let event = TabletEvent::LogCommitted { server: server.id, sequence: last };
         self.events.push(event);
         self.flush_log(ctx);

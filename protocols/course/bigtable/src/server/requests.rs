@@ -10,6 +10,7 @@ use seedbed_services::kv::{Keys, KvOp, KvRet, VersionedValue};
 use seedbed_sim::{NodeId, OpId, codec};
 
 use super::Tablet;
+use super::commit_log::HeldReply;
 use crate::cell::{Cells, Change, ClientResult, KeyChange, StoredCell};
 use crate::invariants::TabletEvent;
 use crate::key::{KeyRange, Level, TableKey};
@@ -130,8 +131,13 @@ impl Bigtable {
 
     /// Executes a request on the current content of its keys.
     fn execute(&mut self, ctx: &mut BigtableCtx<'_>, incoming: IncomingRequest, cells: Cells) {
-        let IncomingRequest { router, route, key, request } = incoming;
         let server = self.server.as_mut().expect("the caller has found the server");
+        // Retries pile up while GFS is slow. Their replies would all leave at the next commit, and
+        // fill the links that the commit after it needs.
+        if server.log.holds_reply_to(&incoming) {
+            return;
+        }
+        let IncomingRequest { router, route, key, request } = incoming;
         let sequence = server.log.next_sequence();
         let tablet = server.serving_tablet(&key).expect("the caller has found the tablet");
         let end = tablet.row.end.clone();
@@ -158,8 +164,7 @@ impl Bigtable {
         // the tablet's last mutation is durable. No client sees a value that a crash could undo.
         let waits_for = tablet.last_mutation;
         server.log.add(sequence, mutation);
-        let reply = BigtableMessage::Reply { route, key: key.clone(), reply };
-        server.log.hold_reply(waits_for, router, reply);
+        server.log.hold_reply(HeldReply { waits_for, router, route, key: key.clone(), reply });
 
         self.events.push(TabletEvent::Executed { server: server.id, key });
         self.flush_log(ctx);

@@ -175,8 +175,8 @@ impl Chunkserver {
             GfsMessage::Revoke(lease) => self.on_revoke(ctx, from, lease),
 
             GfsMessage::Push { call, piece, chain } => self.on_push(ctx, call, piece, chain),
-            GfsMessage::WriteRequest { call, chunk, version, offset } => {
-                self.on_write_request(ctx, call, chunk, version, offset)?;
+            GfsMessage::WriteRequest { call, data, chunk, version, offset } => {
+                self.on_write_request(ctx, call, data, chunk, version, offset)?;
             }
             GfsMessage::Apply(mutation) => self.on_apply(ctx, from, *mutation)?,
             GfsMessage::ApplyReply { call, succeeded: true } => self.on_confirmed(ctx, from, call),

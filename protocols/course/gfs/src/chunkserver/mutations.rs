@@ -127,7 +127,7 @@ impl Chunkserver {
     /// Writes a mutation to the replica, without syncing. Returns false if the replica or the
     /// pushed data is missing.
     fn apply(&mut self, ctx: &mut Ctx<'_>, mutation: Mutation) -> DiskResult<bool> {
-        let Mutation { call, chunk, offset, serial, is_padding, .. } = mutation;
+        let Mutation { data, chunk, offset, serial, is_padding, .. } = mutation;
         let Some(replica) = self.replicas.get_mut(&chunk) else { return Ok(false) };
         let path = path_of(chunk);
         if is_padding {
@@ -139,7 +139,7 @@ impl Chunkserver {
             }
             return Ok(true);
         }
-        let Some(content) = self.pushed_data.get(call).and_then(PushBuffer::complete) else {
+        let Some(content) = self.pushed_data.get(data).and_then(PushBuffer::complete) else {
             return Ok(false);
         };
         // The paper's secondaries apply mutations in serial number order. Here the file keeps the
@@ -188,6 +188,7 @@ impl Chunkserver {
         &mut self,
         ctx: &mut Ctx<'_>,
         call: CallId,
+        data: CallId,
         chunk: ChunkId,
         version: Version,
         offset: Option<u64>,
@@ -209,7 +210,7 @@ impl Chunkserver {
             return Ok(());
         };
         // The buffer may have evicted the data.
-        let Some(content) = self.pushed_data.get(call).and_then(PushBuffer::complete) else {
+        let Some(content) = self.pushed_data.get(data).and_then(PushBuffer::complete) else {
             ctx.send(call.client, GfsMessage::WriteReply { call, outcome: Outcome::Failed });
             return Ok(());
         };
@@ -227,7 +228,7 @@ impl Chunkserver {
         lease.was_used = true;
         let serial = lease.last_serial;
         let secondaries = lease.secondaries.clone();
-        let mutation = Mutation { call, chunk, version, offset, serial, is_padding };
+        let mutation = Mutation { call, data, chunk, version, offset, serial, is_padding };
         self.replicate(ctx, mutation, secondaries)
     }
 

@@ -65,7 +65,7 @@ struct Operation {
     op: FileOp,
     /// The current step, for matching replies to requests.
     step: u32,
-    /// The step that first tried to read the current chunk. The later steps are its retries.
+    /// The step that first tried to transfer the current data. The later steps are its retries.
     first_step_of_chunk: u32,
     /// How many times a step has started over.
     retries: u32,
@@ -77,6 +77,8 @@ struct Operation {
     /// The data read so far, one part per chunk.
     #[serde(skip)]
     parts: Vec<Content>,
+    /// The chunkservers that have acknowledged the data of the current write.
+    pushed_to: VecSet<NodeId>,
     /// The version of the lease under which the last write failed.
     failed_version: Option<Version>,
     /// The index of the chunk to append to. `None` means the last chunk.
@@ -97,7 +99,7 @@ struct Operation {
 enum Stage {
     AskingMaster,
     Reading { location: ChunkLocation, is_cached: bool, replica: NodeId },
-    Pushing { location: ChunkLocation, awaited: VecSet<NodeId> },
+    Pushing { location: ChunkLocation },
     Writing { location: ChunkLocation },
 }
 
@@ -182,6 +184,7 @@ impl Client {
             stage: Stage::AskingMaster,
             bytes_done: 0,
             parts: Vec::new(),
+            pushed_to: VecSet::new(),
             failed_version: None,
             append_index: None,
             failed_replica: None,
@@ -302,15 +305,15 @@ impl Client {
                 operation.failed_replica = Some(replica);
                 self.evict(location.chunk);
             }
-            Stage::Pushing { location, .. } | Stage::Writing { location } => {
+            Stage::Pushing { location } | Stage::Writing { location } => {
                 operation.failed_version = Some(location.version);
             }
         }
         self.start_step(ctx, number);
     }
 
-    /// A read or a push has ended after its step. More copies of its data are probably queued, and
-    /// they delay every operation of this host.
+    /// A read or a push has ended that nobody waits for. More copies of its data are probably
+    /// queued, and they delay every operation of this host.
     fn on_late_transfer(&mut self) {
         for operation in self.operations.values_mut() {
             operation.backoff.on_late_reply();

@@ -26,8 +26,17 @@ impl Operation {
         Piece::split(&content, params.push_piece.map(|size| size.0))
     }
 
-    /// Sends the write request to the primary. It carries no data: `call` identifies the pushed
-    /// data.
+    /// The id of the data that `call` writes. It outlasts retries, so that they need no new push.
+    /// Otherwise a write whose push takes longer than a lease could never succeed.
+    fn data_id(&self, call: CallId) -> CallId {
+        CallId { step: self.first_step_of_chunk, ..call }
+    }
+
+    fn replicas_without_data(&self, location: &ChunkLocation) -> Vec<NodeId> {
+        location.replicas.iter().copied().filter(|host| !self.pushed_to.contains(host)).collect()
+    }
+
+    /// Sends the write request to the primary. It carries only the id of the pushed data.
     fn send_write_request(
         &self,
         ctx: &mut Ctx<'_>,
@@ -42,7 +51,8 @@ impl Operation {
         };
         let primary = location.replicas[0];
         let ChunkLocation { chunk, version, .. } = *location;
-        ctx.send(primary, GfsMessage::WriteRequest { call, chunk, version, offset });
+        let data = self.data_id(call);
+        ctx.send(primary, GfsMessage::WriteRequest { call, data, chunk, version, offset });
     }
 }
 
@@ -54,31 +64,41 @@ impl Client {
 
         // Section 3.2: the data flows along a chain that starts at the nearest replica, whether or
         // not that is the primary. Each host sends the data only once, at its full bandwidth.
-        if let Some(first) = nearest(ctx, &location.replicas, None) {
-            let mut chain = location.replicas.clone();
+        let mut chain = operation.replicas_without_data(&location);
+        if let Some(first) = nearest(ctx, &chain, None) {
+            let call = operation.data_id(call);
             chain.retain(|host| *host != first);
             for piece in operation.pieces(&self.params) {
                 ctx.send(first, GfsMessage::Push { call, piece, chain: chain.clone() });
             }
         }
-        let awaited = location.replicas.iter().copied().collect();
-        operation.stage = Stage::Pushing { location, awaited };
+        operation.stage = Stage::Pushing { location };
 
         let retry = self.params.retry.duration();
         let timeout = operation.backoff.timeout(retry);
         if timeout > retry {
             ctx.set_timer(GfsTimer::Operation(number), timeout);
         }
+        self.write_if_pushed(ctx, number);
+    }
+
+    pub(crate) fn on_pushed(&mut self, ctx: &mut Ctx<'_>, from: NodeId, data: CallId) {
+        if let Some(operation) = self.operations.get_mut(&data.operation)
+            && operation.first_step_of_chunk == data.step
+            && operation.pushed_to.insert(from)
+        {
+            self.write_if_pushed(ctx, data.operation);
+        } else {
+            self.on_late_transfer();
+        }
     }
 
     /// Section 3.1, step 4: once all replicas have the data, the client asks the primary to write.
-    pub(crate) fn on_pushed(&mut self, ctx: &mut Ctx<'_>, from: NodeId, call: CallId) {
-        let Some(operation) = operation_awaiting(&mut self.operations, call) else {
-            return self.on_late_transfer();
-        };
-        let Stage::Pushing { location, awaited } = &mut operation.stage else { return };
-        awaited.remove(&from);
-        if awaited.is_empty() {
+    fn write_if_pushed(&mut self, ctx: &mut Ctx<'_>, number: u64) {
+        let Some(operation) = self.operations.get_mut(&number) else { return };
+        let Stage::Pushing { location } = &operation.stage else { return };
+        if !location.replicas.is_empty() && operation.replicas_without_data(location).is_empty() {
+            let call = CallId { client: ctx.me(), operation: number, step: operation.step };
             let location = location.clone();
             operation.send_write_request(ctx, &self.params, call, &location);
             operation.stage = Stage::Writing { location };
@@ -91,11 +111,12 @@ impl Client {
         let call = CallId { client: ctx.me(), operation: number, step: operation.step };
         match &operation.stage {
             // The chain may be broken, so each remaining replica gets the data directly.
-            Stage::Pushing { awaited, .. } => {
+            Stage::Pushing { location } => {
+                let call = operation.data_id(call);
                 let pieces = operation.pieces(&self.params);
-                for host in awaited {
+                for host in operation.replicas_without_data(location) {
                     for piece in pieces.iter().cloned() {
-                        ctx.send(*host, GfsMessage::Push { call, piece, chain: Vec::new() });
+                        ctx.send(host, GfsMessage::Push { call, piece, chain: Vec::new() });
                     }
                 }
             }
@@ -120,6 +141,8 @@ impl Client {
                 if operation.bytes_done >= content.len() {
                     self.finish(ctx, number, FileRet::Done);
                 } else {
+                    operation.first_step_of_chunk = operation.step + 1;
+                    operation.pushed_to.clear();
                     self.start_step(ctx, number);
                 }
             }
@@ -136,7 +159,12 @@ impl Client {
             }
             // Section 3.3: the failed attempt is not undone, and the retry gets a new offset. Some
             // replicas may then have the record twice: a record is appended *at least* once.
-            (Outcome::Failed | Outcome::NotPrimary, _) => self.start_over(ctx, number),
+            (Outcome::Failed, _) => {
+                // A replica may have lost the data in a restart.
+                operation.pushed_to.clear();
+                self.start_over(ctx, number);
+            }
+            (Outcome::NotPrimary, _) => self.start_over(ctx, number),
         }
     }
 }

@@ -125,7 +125,16 @@ struct AppendedRecord {
 /// Follows record appends from the client's push to the primary's reply. Ignores blank records.
 #[derive(Default)]
 struct AppendTracker {
-    in_flight: BTreeMap<CallId, PushedRecord>,
+    /// A record stays after its acknowledgement, because a retry may append it again.
+    pushed: BTreeMap<CallId, PushedRecord>,
+    /// `None` after the first acknowledgement. A resent request only gets a copy of that.
+    requested: BTreeMap<CallId, Option<RequestedAppend>>,
+}
+
+struct RequestedAppend {
+    data: CallId,
+    chunk: ChunkId,
+    version: Version,
 }
 
 #[derive(Default)]
@@ -133,8 +142,6 @@ struct PushedRecord {
     pieces: Vec<Content>,
     /// Invariant: the number of bytes in `pieces`.
     len: u64,
-    /// Known once the client has sent its write request.
-    lease: Option<ChunkVersion>,
 }
 
 impl AppendTracker {
@@ -146,18 +153,21 @@ impl AppendTracker {
             {
                 self.add_piece(*call, piece);
             }
-            GfsMessage::WriteRequest { call, chunk, version, offset: None } => {
-                let lease = ChunkVersion { chunk: *chunk, version: *version };
-                self.in_flight.get_mut(call)?.lease = Some(lease);
+            &GfsMessage::WriteRequest { call, data, chunk, version, offset: None } => {
+                self.requested.entry(call).or_insert(Some(RequestedAppend {
+                    data,
+                    chunk,
+                    version,
+                }));
             }
             // A later write may overwrite this one, so only appends can be checked.
-            GfsMessage::WriteRequest { call, offset: Some(_), .. } => {
-                self.in_flight.remove(call);
+            GfsMessage::WriteRequest { data, offset: Some(_), .. } => {
+                self.pushed.remove(data);
             }
             GfsMessage::WriteReply { call, outcome: Outcome::WrittenAt(offset) } => {
-                let PushedRecord { pieces, lease, .. } = self.in_flight.remove(call)?;
-                let content = Content::joined(&pieces);
-                let ChunkVersion { chunk, version } = lease?;
+                let RequestedAppend { data, chunk, version } =
+                    self.requested.get_mut(call)?.take()?;
+                let content = Content::joined(&self.pushed.get(&data)?.pieces);
                 return Some(AppendedRecord { chunk, version, offset: *offset, content });
             }
             _ => {}
@@ -165,13 +175,9 @@ impl AppendTracker {
         None
     }
 
-    /// Reassembles pushed data. A retransmission starts again at offset 0.
+    /// Reassembles pushed data. The client first sends the pieces in order, and later only copies.
     fn add_piece(&mut self, call: CallId, piece: &Piece) {
-        let record = self.in_flight.entry(call).or_default();
-        if piece.offset == 0 {
-            record.pieces.clear();
-            record.len = 0;
-        }
+        let record = self.pushed.entry(call).or_default();
         if piece.offset == record.len {
             record.len += piece.content.len();
             record.pieces.push(piece.content.clone());

@@ -25,10 +25,10 @@ impl Display for GfsMessage {
                 write!(f, "{piece}, forward to {}, {call}", words::bracketed(chain))
             }
             Self::PushReply { call } | Self::Durable { call } => call.fmt(f),
-            Self::WriteRequest { call, chunk, version, offset: Some(offset) } => {
+            Self::WriteRequest { call, chunk, version, offset: Some(offset), .. } => {
                 write!(f, "chunk {chunk}, version {version}, write at offset {offset}, {call}")
             }
-            Self::WriteRequest { call, chunk, version, offset: None } => {
+            Self::WriteRequest { call, chunk, version, offset: None, .. } => {
                 write!(f, "chunk {chunk}, version {version}, record append, {call}")
             }
             Self::WriteReply { call, outcome } => write!(f, "{outcome}, {call}"),

@@ -50,7 +50,7 @@ pub enum GfsMessage {
     },
     /// Step 3, client to chunkserver and onwards: the data of a mutation.
     Push {
-        /// Identifies the mutation.
+        /// Identifies the data. All attempts to write it use the id of the first.
         call: CallId,
         /// The data, or a part of it.
         piece: Piece,
@@ -59,13 +59,15 @@ pub enum GfsMessage {
     },
     /// Chunkserver to client: all pushed data has arrived.
     PushReply {
-        /// Identifies the mutation.
+        /// Identifies the data.
         call: CallId,
     },
     /// Step 4, client to primary: the write request for the pushed data.
     WriteRequest {
-        /// Identifies the mutation and its pushed data.
+        /// Identifies the mutation.
         call: CallId,
+        /// Identifies the pushed data.
+        data: CallId,
         /// The chunk to mutate.
         chunk: ChunkId,
         /// The version that the master told the client.
@@ -370,6 +372,8 @@ pub enum Outcome {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Mutation {
     pub(crate) call: CallId,
+    /// Identifies the pushed data.
+    pub(crate) data: CallId,
     pub(crate) chunk: ChunkId,
     /// The version of the primary's lease.
     pub(crate) version: Version,

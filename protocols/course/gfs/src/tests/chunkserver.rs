@@ -40,13 +40,20 @@ fn append(primary: &mut NodeHarness<Gfs>, call: CallId, len: usize) -> Vec<Effec
     primary.message(CLIENT, push(call, len));
     primary.message(
         CLIENT,
-        GfsMessage::WriteRequest { call, chunk: CHUNK, version: VERSION, offset: None },
+        GfsMessage::WriteRequest { call, data: call, chunk: CHUNK, version: VERSION, offset: None },
     )
 }
 
 fn apply(call: CallId, version: Version) -> GfsMessage {
-    let mutation =
-        Mutation { call, chunk: CHUNK, version, offset: 0, serial: 1, is_padding: false };
+    let mutation = Mutation {
+        call,
+        data: call,
+        chunk: CHUNK,
+        version,
+        offset: 0,
+        serial: 1,
+        is_padding: false,
+    };
     GfsMessage::Apply(Box::new(mutation))
 }
 
