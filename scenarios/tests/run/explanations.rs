@@ -132,7 +132,7 @@ fn a_retry_shows_the_lost_reply_and_both_executions() {
 
 #[test]
 fn two_leases_show_both_holders_and_the_restart_between_them() {
-    let explanation = explain_seed("gfs/bugs/lease-not-waited-out", 4).explanation;
+    let explanation = explain_seed("gfs/bugs/lease-not-waited-out", 55).explanation;
     let holds = "holds the lease on chunk 3";
     assert_steps(&explanation, &[holds, "n6 restarts", "a lease on chunk 3 with", holds]);
 }
