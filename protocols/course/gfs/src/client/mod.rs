@@ -312,7 +312,7 @@ impl Client {
         self.start_step(ctx, number);
     }
 
-    /// A read or a push has ended that nobody waits for. More copies of its data are probably
+    /// A reply to a read or a push is late or repeated. More copies of its data are probably
     /// queued, and they delay every operation of this host.
     fn on_late_transfer(&mut self) {
         for operation in self.operations.values_mut() {
