@@ -62,9 +62,11 @@ pub fn duration(duration: Duration) -> String {
 
 /// A short, printable text in quotes. For other bytes, their number.
 pub fn bytes(bytes: &[u8]) -> String {
-    let is_printable = |text: &&str| text.chars().all(|c| !c.is_control() || c == '\n');
-    match std::str::from_utf8(bytes).ok().filter(is_printable) {
-        Some(text) if text.len() <= QUOTED_MAX => format!("{text:?}"),
-        _ => count(bytes.len(), "byte", "bytes"),
+    if bytes.len() <= QUOTED_MAX
+        && let Ok(text) = std::str::from_utf8(bytes)
+        && text.chars().all(|c| !c.is_control() || c == '\n')
+    {
+        return format!("{text:?}");
     }
+    count(bytes.len(), "byte", "bytes")
 }
