@@ -2,20 +2,25 @@
 
 use std::path::Path;
 
+use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::format::{Errors, load};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, Verdict};
 use serde_json::{Value, json};
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
-/// Runs a library scenario. `settings` maps paths to new values.
-pub fn try_run(name: &str, settings: Value, seed: u64) -> Result<RunOutput, Errors> {
+/// Loads a library scenario. `settings` maps paths to new values.
+pub fn try_plan(name: &str, settings: &Value) -> Result<RunPlan, Errors> {
     let registry = crate::standard_registry();
     let settings = settings.as_object().expect("an object").iter();
     let settings: Vec<String> = settings.map(|(path, value)| format!("{path}={value}")).collect();
     let path = Path::new(LIBRARY).join(format!("{name}.json"));
     let loaded = load(&path, &settings, &registry.catalog())?;
-    Ok(registry.plans(&loaded.scenario).expect("plans")[0].run(seed, &RunOptions::default()))
+    Ok(registry.plans(&loaded.scenario).expect("plans").remove(0))
+}
+
+pub fn try_run(name: &str, settings: Value, seed: u64) -> Result<RunOutput, Errors> {
+    Ok(try_plan(name, &settings)?.run(seed, &RunOptions::default()))
 }
 
 pub fn passing(name: &str, settings: Value, seed: u64) -> RunRecord {

@@ -1,9 +1,11 @@
 //! Cases from random scenarios: invalid ones, and those that a healthy protocol once failed.
 
-use seedbed_scenarios::run::Verdict;
+use std::collections::BTreeMap;
+
+use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, Verdict};
 use serde_json::{Value, json};
 
-use crate::consensus::{passing, try_run};
+use crate::consensus::{passing, try_plan, try_run};
 use crate::templates::{runner, unit};
 
 /// Runs the scenario that `seed` once generated. Each change of the generator would lose the case.
@@ -13,10 +15,11 @@ fn passing_saved(protocol: &str, seed: u64) {
 
 /// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may be vacuous.
 fn assert_generated_seeds_pass(settings: &Value) {
+    let plan = try_plan("suites/generated.base", settings);
+    let plan = plan.unwrap_or_else(|errors| panic!("{errors}"));
     let mut vacuous = 0;
     for seed in 0..30 {
-        let output = try_run("suites/generated.base", settings.clone(), seed);
-        let record = output.unwrap_or_else(|errors| panic!("{errors}")).record;
+        let record = plan.run(seed, &RunOptions::default()).record;
         // Without `noop`, Raft promises no read, so its check may have nothing to judge.
         let has_no_read = record.verdict == Verdict::Unknown
             && record.message.as_ref().is_some_and(|text| text.contains("no read succeeded"));
@@ -188,6 +191,24 @@ fn a_slow_clone_does_not_block_colossus() {
 #[test]
 fn retries_do_not_overload_the_disks_of_colossus() {
     passing_saved("colossus", 3626);
+}
+
+/// While GFS was slow, a tablet server once held a reply for each retry, and then sent 15 copies.
+#[test]
+fn retries_do_not_multiply_the_replies_of_bigtable() {
+    const CLIENTS: usize = 4;
+    let pause = json!({ "pause": { "at": "4s", "select": "gfs-master", "for": "3s" } });
+    let plan = try_plan("bigtable/quickstart", &json!({ "faults": [pause] })).expect("a plan");
+    let output = plan.run(0, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() });
+    let mut copies = BTreeMap::new();
+    for line in crate::lines(&output) {
+        if line.what == TraceKind::Sent && line.kind.as_deref() == Some("reply") {
+            *copies.entry((line.event, line.peer, &line.text)).or_insert(0) += 1;
+        }
+    }
+    // The replies for different clients may have the same text.
+    let most = copies.into_values().max().expect("a reply");
+    assert!(most <= CLIENTS, "one step sent {most} equal replies");
 }
 
 /// Restarted hosts once kept gossiping a dead member, until another host had forgotten its death.
