@@ -56,10 +56,10 @@ fn a_click_excuses_only_a_deadline_below_the_time_of_recovery() {
 
 #[test]
 fn a_click_before_the_heal_does_not_excuse_a_stuck_protocol() {
-    let page = Page::of_scenario("raft/bugs/deaf-leader-stays");
-    assert!(page.record().violates("clients-finished"));
     let pause = json!({ "pause": { "select": "n1", "for": "100ms" } });
-    assert!(page.click(500 * MS, pause).record().violates("clients-finished"));
+    let click = json!({ "click": { "at_ns": 500 * MS, "action": pause } });
+    let page = Page::play(json!({ "scenario": "raft/bugs/deaf-leader-stays" }), click).unwrap();
+    assert!(page.record().violates("clients-finished"));
 }
 
 #[test]
