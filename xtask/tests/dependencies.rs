@@ -53,7 +53,7 @@ fn is_for_protocols(folder: &str) -> bool {
 /// there is no rule for `from`.
 fn is_allowed(from: &str, to: &str) -> Option<bool> {
     let allowed: &[&str] = match from {
-        "checkers/outcome" | "scenarios/library" | "sim/derive" | "xtask" => &[],
+        "checkers/outcome" | "scenarios/library" | "sim/derive" | "sim/tests" | "xtask" => &[],
         "checkers" => &["checkers/outcome"],
         "checkers/extra" | "checkers/transactions" => &["checkers"],
         "checkers/histories" => &["checkers", "checkers/extra", "checkers/transactions"],
@@ -155,6 +155,20 @@ fn the_name_of_a_package_ends_with_that_of_its_folder() {
     for package in &metadata.packages {
         let folder = package.manifest_path.parent().and_then(Utf8Path::file_name).expect("a name");
         assert!(package.name.ends_with(folder), "{} is in the folder `{folder}`", package.name);
+    }
+}
+
+/// cargo does not find these programs by itself, so a new one would never run.
+#[test]
+fn every_test_of_the_kernel_is_in_its_manifest() {
+    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
+    let targets = Vec::from_iter(metadata.packages.iter().flat_map(|package| &package.targets));
+    for pattern in ["sim/tests/*.rs", "sim/tests/*/main.rs"] {
+        let files = glob::glob(metadata.workspace_root.join(pattern).as_str());
+        for file in files.expect("a pattern").flatten() {
+            let is_listed = targets.iter().any(|target| target.src_path == file);
+            assert!(is_listed, "add {} to sim/tests/Cargo.toml", file.display());
+        }
     }
 }
 

@@ -18,6 +18,9 @@ mod scripts;
 mod steps_page;
 mod units;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Compares a text with a committed file, whose path is relative to this package.
 fn assert_golden(file: &str, text: &str) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(file);

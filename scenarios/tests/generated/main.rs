@@ -29,6 +29,9 @@ use crate::mistakes::{Mistake, MistakeKind};
 use crate::names::Names;
 use crate::text::Text;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The number of scenarios to generate.
 const SCENARIOS: u64 = 300;
 /// The maximum number of extra scenarios, generated to fill gaps in coverage.

@@ -58,6 +58,9 @@ use serde_json::{Value, json};
 
 use tick::Tick;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Plans a `tick` scenario on three hosts. `overrides` replaces top-level fields.
 fn plan(overrides: Value) -> RunPlan {
     let mut scenario = json!({

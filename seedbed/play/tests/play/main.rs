@@ -20,6 +20,9 @@ use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader};
 use seedbed_scenarios::run::{Recording, RunOptions, RunRecord};
 use serde_json::{Value, json};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const MS: u64 = 1_000_000;
 
 static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
