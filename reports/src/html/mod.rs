@@ -30,7 +30,7 @@ pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
 
 /// Replaces control characters with question marks. XML 1.0 forbids them, and maud keeps them.
 pub(crate) fn printable(markup: &Markup) -> String {
-    // This scans whole pages, and `cargo run` optimises only the other package.
+    // This scans whole pages, and `cargo run` optimises `seedbed-run` but not this package.
     mask_control_characters(&markup.0)
 }
 

@@ -270,7 +270,7 @@ impl<'s> Writer<'s> {
     pub fn known_key(&mut self, schema: &'s Value, place: WalkPosition<'s>) -> Option<Value> {
         let names = self.names;
         Some(match (place.owner, place.key) {
-            // A run waits 15 minutes for a milestone that never comes, so only a few runs may.
+            // Prefer a likely milestone, because a run waits 15 virtual minutes for a missing one.
             ("MilestoneCheck", "name") if !self.draw.once_in(4) => json!("leader-elected"),
             ("Condition", "milestone") | ("MilestoneCheck", "name") => {
                 json!(self.draw.one(&names.milestones))
