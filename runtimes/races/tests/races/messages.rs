@@ -22,6 +22,7 @@ impl Account {
             if env::var("RUST_LOG").is_ok_and(|filter| filter == "debug") {
                 let _span = tracing::info_span!("deposit", old).entered();
                 println!("println has {self}");
+                eprintln!("eprintln has {self}");
                 log::info!("log has {self}");
                 tracing::info!("tracing has {self}");
                 dbg!(&self.0);

@@ -100,7 +100,9 @@ pub(super) fn assemble_stub(function: &[u8], address: usize, handler: usize) -> 
     stub.push_relative(&JMP, handler)?;
     let mut moved = 0;
     while moved < JUMP_BYTES {
-        if moved > 0 && may_jump_to(function, moved) {
+        // No loop begins with a `push` of the prologue, so such a jump would be a misreading.
+        let is_push = matches!(function[moved..], [0x50..=0x57, ..] | [0x41, 0x50..=0x57, ..]);
+        if moved > 0 && !is_push && may_jump_to(function, moved) {
             return None;
         }
         moved += stub.push_moved(&function[moved..])?;
@@ -112,7 +114,7 @@ pub(super) fn assemble_stub(function: &[u8], address: usize, handler: usize) -> 
 /// The length of an instruction whose effect does not depend on its address.
 fn length_of_plain(code: &[u8]) -> Option<usize> {
     let prefixes = match code {
-        [0x66, 0x89, ..] | [0x40..=0x4f, ..] => 1,
+        [0x66, 0x89, ..] | [0xf0, 0xff, ..] | [0x40..=0x4f, ..] => 1,
         _ => 0,
     };
     let rest = match &code[prefixes..] {
@@ -124,6 +126,8 @@ fn length_of_plain(code: &[u8]) -> Option<usize> {
         // `xor`, `test`, `mov`, `lea` and `movzx`
         [0x31 | 0x85 | 0x88..=0x8b | 0x8d, operands @ ..] => 1 + length_of_operands(operands)?,
         [0x0f, 0xb6 | 0xb7, operands @ ..] => 2 + length_of_operands(operands)?,
+        // `inc`, with which `Condvar` notifies
+        [0xff, operands @ ..] if operands.first()? & 0x38 == 0 => 1 + length_of_operands(operands)?,
         // Arithmetic and `mov`, with a constant of one or four bytes
         [0x80 | 0x83 | 0xc6, operands @ ..] => 2 + length_of_operands(operands)?,
         [0x81 | 0xc7, operands @ ..] => 5 + length_of_operands(operands)?,
@@ -218,4 +222,21 @@ fn the_distance_of_a_call_is_no_jump() {
     let code = [0x48, 0x83, 0xec, 0x08, 0x50, 0xe8, 0x77, 0xfc, 0x01, 0x00];
     let near = code.as_ptr() as usize;
     assert!(assemble_stub(&code, near, near).is_some());
+}
+
+#[test]
+fn a_push_of_the_prologue_is_no_target_of_a_jump() {
+    // push rbp; mov rbp, rsp; push r14; lea rdi, [rbp - 6]
+    let code = [0x55, 0x48, 0x89, 0xe5, 0x41, 0x56, 0x48, 0x8d, 0x7d, 0xfa];
+    let near = code.as_ptr() as usize;
+    assert!(may_jump_to(&code, 4));
+    assert!(assemble_stub(&code, near, near).is_some());
+}
+
+#[test]
+fn a_function_may_begin_with_an_atomic_increment() {
+    // mov rsi, rdi; lock inc dword [rdi]; ret
+    let code = [0x48, 0x89, 0xfe, 0xf0, 0xff, 0x07, 0xc3];
+    let near = code.as_ptr() as usize;
+    assert_eq!(assemble_stub(&code, near, near).unwrap()[12..18], code[..6]);
 }
