@@ -29,16 +29,18 @@ pub fn describe_application(params: &Value) -> Vec<String> {
             testers.push(name);
         }
     }
+    let mut unchecked_remark =
+        " Each only had to run and listen again, or to exit with 0 before any fault.".to_owned();
+    if unchecked.iter().any(|name| params.services[*name].may_be_job()) {
+        let wait = params.unmarked_job_wait();
+        unchecked_remark += &format!(" Mark a test with `driver` if it may run for over {wait}.");
+    }
     let groups = [
         ("Each driver exited with 0", drivers, ""),
         ("The test commands that each seed chose did not fail", testers, ""),
         ("Each job exited with 0", jobs, ""),
         ("Each health check passed again at the end", checked, ""),
-        (
-            "These services have no health check",
-            unchecked,
-            " Each only had to run and listen again, or to exit with 0 before any fault.",
-        ),
+        ("These services have no health check", unchecked, &unchecked_remark),
     ];
     let present = groups.into_iter().filter(|(_, names, _)| !names.is_empty());
     present.map(|(claim, names, remark)| format!("{claim}: {}.{remark}", list(names))).collect()

@@ -348,7 +348,7 @@ impl ServiceHost {
     fn report_delay(&self, ctx: &mut HostContext<'_>, orchestrator: &Orchestrator) {
         let (host, state) = (ctx.me(), &orchestrator.services[&self.name]);
         let (params, now) = (&orchestrator.params, RunView::of(ctx).simulated_time());
-        let (recovery, driver_timeout) = (params.recovery(), params.driver_timeout);
+        let (recovery, driver_timeout) = (params.recovery(), params.driver_timeout());
         let problem = self.why_down(state, now) + self.version_note(orchestrator);
         let is_restarting = state.restarts > 0 && self.recent_exit(state, now).is_some();
         if is_restarting && !orchestrator.is_disturbed && !orchestrator.deserves_attempt(&self.name)

@@ -214,7 +214,7 @@ impl Orchestrator {
                 params.setup_wait.unwrap_or(default).duration()
             }
             Phase::Preparing | Phase::Draining | Phase::Concluding => {
-                params.driver_timeout.duration()
+                params.driver_timeout().duration()
             }
             Phase::Recovering => {
                 let slowest_start = checks.map(|check| check.start_period.duration()).max();
@@ -337,8 +337,11 @@ impl Orchestrator {
             let service = &self.params.services_of(state.version)[name];
             let may_end = service.may_be_job() && service.test_commands.is_empty();
             if !state.is_server(service) && !self.is_disturbed {
-                let time =
-                    if may_end { self.params.driver_timeout.duration() } else { STABLE_UPTIME };
+                let time = if may_end {
+                    self.params.unmarked_job_wait().duration()
+                } else {
+                    STABLE_UPTIME
+                };
                 state.watch_time = state.watch_time.max(time);
             }
         }

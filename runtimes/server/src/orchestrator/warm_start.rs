@@ -13,7 +13,7 @@ impl Orchestrator {
     /// Like `docker compose stop`, it stops each service after those that depend on it.
     pub(super) fn stop_unneeded_services(&mut self, now: Duration) {
         // A job that the file has not marked would otherwise do part of its work twice.
-        let has_time = now < self.phase_start + self.params.driver_timeout.duration();
+        let has_time = now < self.phase_start + self.params.unmarked_job_wait().duration();
         if has_time && self.unfinished().any(|name| self.may_end(name)) {
             return;
         }

@@ -74,11 +74,12 @@ options! {
         /// up. The default is 30 s with test commands, and otherwise 0.
         #[range("0s..4h", usual = "0s..1h")]
         pub(crate) setup_wait: Option<Nanos> = None,
-        /// The time that drivers and test commands may need while no fault is active.
+        /// The time that drivers and test commands may need while no fault is active; 15 min by
+        /// default.
         #[range("1ms..4h", usual = "1s..1h")]
-        pub(crate) driver_timeout: Nanos = Nanos::from_secs(300),
+        driver_timeout: Option<Nanos> = None,
         /// For a server, the time from the heal until the final reads; 3 s by default. For
-        /// `services`, the time that they may need to be up again at the end; 2 min by default.
+        /// `services`, the time that they may need to be up again at the end; 15 min by default.
         #[range("0s..24h", usual = "0s..10min")]
         recovery: Option<Nanos> = None,
         /// The simulated machine of each host.
@@ -104,6 +105,13 @@ options! {
 
 /// The default time from the heal until the final reads.
 pub(crate) const FINAL_READ_DELAY: Nanos = Nanos::from_secs(3);
+
+/// Only a stated deadline may fail a slow program. Without one, a program counts as stuck after
+/// this time, as a client does in the runner.
+const STUCK_AFTER: Nanos = Nanos::from_secs(15 * 60);
+
+/// Most services that may be jobs are workers, and never exit. So this wait must be shorter.
+const UNMARKED_JOB_WAIT: Nanos = Nanos::from_secs(5 * 60);
 
 fn services_schema() -> Schema {
     json!({ "additionalProperties": ServiceParams::schema() })
@@ -180,8 +188,17 @@ impl ApplicationParams {
     }
 
     pub(crate) fn recovery(&self) -> Nanos {
-        let default = if self.has_services() { Nanos::from_secs(120) } else { FINAL_READ_DELAY };
+        let default = if self.has_services() { STUCK_AFTER } else { FINAL_READ_DELAY };
         self.recovery.unwrap_or(default)
+    }
+
+    pub(crate) fn driver_timeout(&self) -> Nanos {
+        self.driver_timeout.unwrap_or(STUCK_AFTER)
+    }
+
+    /// The wait for the exit of a service that may be a job or a test, but is not marked as one.
+    pub(crate) fn unmarked_job_wait(&self) -> Nanos {
+        self.driver_timeout.unwrap_or(UNMARKED_JOB_WAIT)
     }
 
     pub(crate) fn has_driver(&self) -> bool {

@@ -67,7 +67,7 @@ fn run_calmly(services: Value) -> CommandOutput {
 #[ignore = "needs python3 and user namespaces"]
 fn a_driver_must_exit_with_zero_in_time() {
     let drive = |script| run_calmly(json!({ "test": driver(script) }));
-    assert_says(&drive("sleep 100"), 0, &["PASS"]);
+    assert_says(&drive("sleep 400"), 0, &["PASS"]);
     assert_says(&drive("echo lost; exit 3"), 100, &["drivers-succeed", "code 3", "lost"]);
     let after_retry = drive("echo 500 Error; sleep 1; echo lost; exit 3");
     assert_says(&after_retry, 100, &["code 3: lost"]);
@@ -118,6 +118,16 @@ fn a_health_check_has_retries_a_start_period_and_a_timeout() {
     assert_says(&start("cat up", "0s"), 5, &["unhealthy", "No such file"]);
     assert_says(&start("cat up", "8s"), 0, &["PASS"]);
     assert_says(&start("sleep 3", "0s"), 5, &["timed out after 2s"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
+fn only_a_stated_limit_fails_a_slow_recovery() {
+    let slow = first_then(&listen(), &format!("sleep 180; {}", listen()));
+    let mut scenario = scenario(json!({ "web": service(&slow, json!({})) }), crash_of_web());
+    assert_says(&execute(&ready_folder(), &scenario, "run"), 100, &["recovers", "within 5s"]);
+    scenario["params"]["recovery"] = Value::Null;
+    assert_says(&execute(&ready_folder(), &scenario, "run"), 0, &["PASS"]);
 }
 
 #[test]
