@@ -66,6 +66,18 @@ fn writes_that_time_out_are_the_slowest() {
     assert_eq!(measures["write_latency_p999_ns"], 300.0 * MILLISECOND);
 }
 
+#[test]
+fn unsent_operations_leave_the_tail_unfinished() {
+    let settings = json!({
+        "workloads": [{ "kv": { "clients": 1, "rate": "200/s", "timeout": "60s" } }],
+        "faults": [{ "pause": { "at": "20s", "select": "all" } }], "end.heal_at": "23s",
+        "checks": [{ "read_latency_p999": { "at_most": "1s" } }],
+    });
+    let record = try_run("kv/quickstart", settings, 0).unwrap().record;
+    assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
+    assert_eq!(record.unfinished, ["read_latency_p999_ns"]);
+}
+
 /// A delete with a timestamp from the future hides a later put. An old put hides a later delete.
 #[test]
 fn stale_reads_are_found_on_keys_with_deletes() {

@@ -13,6 +13,8 @@ pub(crate) const AVAILABILITY: &str = "availability";
 pub(crate) const SUCCESS_SHARE: &str = "success_share";
 pub(crate) const LATENCY_P50: &str = "latency_p50_ns";
 pub(crate) const LATENCY_P99: &str = "latency_p99_ns";
+/// The end of the name of a service's own percentile, such as that of its reads.
+pub(crate) const LATENCY_P999: &str = "latency_p999_ns";
 pub(crate) const SERVICE_TIME_P50: &str = "service_time_p50_ns";
 pub(crate) const SERVICE_TIME_P99: &str = "service_time_p99_ns";
 pub(crate) const LONGEST_SILENCE: &str = "longest_silence_ns";
@@ -74,6 +76,11 @@ impl Demand {
     pub(crate) fn has_success(&self) -> bool {
         let mut of_clients = self.timings.iter().filter(|timing| !timing.client.is_operator());
         of_clients.any(|timing| timing.ending == Ending::Succeeded)
+    }
+
+    /// Whether enough operations were never sent to decide the 99.9th percentile.
+    pub(crate) fn has_unsent_tail(&self) -> bool {
+        self.unsent * 1000 > self.timings.len()
     }
 
     fn sent(&self) -> &[Timing] {

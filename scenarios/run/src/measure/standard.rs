@@ -12,8 +12,8 @@ use super::convergence::{
 };
 use super::counters::{Messages, Operations};
 use super::latency::{
-    AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LONGEST_SILENCE, SERVICE_TIME_P50,
-    SERVICE_TIME_P99, SUCCESS_SHARE,
+    AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LATENCY_P999, LONGEST_SILENCE,
+    SERVICE_TIME_P50, SERVICE_TIME_P99, SUCCESS_SHARE,
 };
 use crate::world::World;
 
@@ -105,7 +105,9 @@ pub(crate) fn measures(
         set(OPERATIONS_INFO, operations.info as f64);
     }
     for (name, number) in service.read(history, &|name| world.takes_measure(scenario, name)) {
-        set(name, number);
+        // The history lacks unsent operations, so such a percentile is unfinished.
+        let is_too_low = name.ends_with(LATENCY_P999) && demand.has_unsent_tail();
+        set(name, if is_too_low { f64::INFINITY } else { number });
     }
     measures
 }
