@@ -52,7 +52,7 @@ pub enum Warning {
     FewSuccesses,
     /// A fault took effect, but met no message, no work and no stored data.
     IdleFault,
-    /// A host has joined, but the checks of convergence read only the initial members.
+    /// The checks of convergence have not read a joined host, or have read only one host.
     UnreadHost,
     /// A runtime could not simulate or vary a part of its program, and went on without it.
     SimulationGap,

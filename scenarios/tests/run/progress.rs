@@ -417,6 +417,16 @@ fn a_single_member_need_not_stop_its_rumors_if_a_host_joins() {
 }
 
 #[test]
+fn a_last_replica_gets_a_warning() {
+    let fields = json!({
+        "nodes": 2, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
+        "faults": [{ "leave": { "at": "2s", "select": "n2" } }], "checks": ["replicas-equal"],
+    });
+    let record = run_changed("epidemic", fields, &json!({})).record;
+    assert!(record.warnings[&Warning::UnreadHost].contains("asked only n1"));
+}
+
+#[test]
 fn a_joined_host_gets_a_final_read_or_a_warning() {
     let fields = json!({
         "nodes": 3, "spare": 2, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },

@@ -15,6 +15,7 @@ use crate::history::growing::earliest_violation;
 use crate::history::{CheckResult, check_history, history_checks};
 use crate::measure::Measurements;
 use crate::outcome::{RunEnd, Warning};
+use crate::world::World;
 
 #[derive(Default)]
 pub(super) struct HistoryChecks {
@@ -27,6 +28,7 @@ impl Property for HistoryChecks {
         let results = check_until_converged(run)?;
         let has_failed = results.iter().any(CheckResult::has_failed);
         if run.injector.healed && results.iter().any(|result| result.is_eventual) {
+            warn_of_single_replica(run);
             warn_of_unread_hosts(run);
         }
         // Later actions add to the history.
@@ -58,6 +60,22 @@ impl Property for HistoryChecks {
     }
 }
 
+/// A check of convergence has nothing to compare if all other members have left.
+fn warn_of_single_replica(run: &mut Driver<'_>) {
+    let world = &*run.world;
+    let &[last] = world.finals.hosts() else { return };
+    if world.members().len() > 1 && reads_each(world, &[last]) {
+        let message = format!("the final reads asked only {last}, so they compared no replicas");
+        run.warnings.insert(Warning::UnreadHost, message);
+    }
+}
+
+/// Whether the service's final operations go to these hosts one by one.
+fn reads_each(world: &World, hosts: &[NodeId]) -> bool {
+    let reads = world.service.final_operations(hosts);
+    reads.iter().any(|(_, target)| matches!(target, Target::Host(_)))
+}
+
 /// No final read asks a spare host, unless the contract says that it becomes a replica.
 fn warn_of_unread_hosts(run: &mut Driver<'_>) {
     let world = &*run.world;
@@ -67,8 +85,7 @@ fn warn_of_unread_hosts(run: &mut Driver<'_>) {
     if joined.is_empty() || world.finals.asks_joined_hosts {
         return;
     }
-    let reads = world.service.final_operations(&joined);
-    if reads.iter().any(|(_, target)| matches!(target, Target::Host(_))) {
+    if reads_each(world, &joined) {
         let message = format!(
             "the final reads asked only the initial members, and not {}; to check a late host, \
              list it in `nodes` and crash it at 0s",

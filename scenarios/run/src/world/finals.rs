@@ -59,6 +59,10 @@ impl FinalOperations {
         kernel.clients_mut().finish(cleanup, wait, finals);
     }
 
+    pub(crate) fn hosts(&self) -> &[NodeId] {
+        &self.hosts
+    }
+
     /// Whether the final operations have begun, and each of these hosts can answer them.
     pub(crate) fn reach_all(&self, hosts: &[NodeId]) -> bool {
         hosts.iter().all(|host| self.hosts.contains(host))
