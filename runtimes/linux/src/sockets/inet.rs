@@ -33,6 +33,8 @@ pub(super) struct InetSocket {
     /// A `shutdown` of a TCP socket without a connection. It fails, but Linux remembers it.
     early_shutdown: Option<Shutdown>,
     has_listened: bool,
+    /// Whether `connect` has reported a failed handshake.
+    has_failed_to_connect: bool,
     /// The former options of a listener, for the oldest connections in its backlog.
     inherited: VecDeque<Options>,
 }
@@ -48,6 +50,7 @@ impl InetSocket {
             is_connecting: false,
             early_shutdown: None,
             has_listened: false,
+            has_failed_to_connect: false,
             inherited,
         }
     }
@@ -91,6 +94,10 @@ impl InetSocket {
             }
             Request::Connect(_) if self.has_listened && sockets.backlog_length(id).is_none() => {
                 return not_simulated("`connect` for a former listener");
+            }
+            // Linux 7.3 refuses this, and we have not compared other versions.
+            Request::Listen(_) if self.has_failed_to_connect && sockets.remote_of(id).is_none() => {
+                return not_simulated("`listen` after a failed `connect`");
             }
             Request::Bind(_) if self.has_ended(sockets) => {
                 return not_simulated("`bind` for a socket whose connection has ended");
@@ -251,6 +258,7 @@ impl InetSocket {
         // Once `connect` has reported the failure, the program may use the socket again.
         let error = sockets.take_error(self.id).unwrap_or(SocketError::ConnectionAborted);
         sockets.disconnect(self.id);
+        self.has_failed_to_connect = true;
         Err(error.into())
     }
 
