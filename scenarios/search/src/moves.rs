@@ -86,6 +86,15 @@ impl<'a> Simulator<'a> {
         Ok(last)
     }
 
+    /// Takes one more step in [`Simulator::tried`]. Returns `None` if it is not available.
+    pub(crate) fn continue_attempt(
+        &mut self,
+        step: ScheduleStep,
+    ) -> Result<Option<Taken>, EarlyEnd> {
+        self.spend(1)?;
+        Ok(step.take(self.tried.kernel_mut()))
+    }
+
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), EarlyEnd> {
         if self.interrupt.as_ref().is_some_and(|interrupt| (interrupt.0)()) {
             return Err(EarlyEnd::Interrupted);

@@ -135,7 +135,8 @@ impl Stage<'_> {
             let ending = steps.into_iter().try_fold(None, |_, step| self.settle(simulator, step));
             let end =
                 if matches!(ending, Ok(Some(StageEnd::Goal))) { "the goal" } else { "a violation" };
-            findings.add(format!("the shortest schedule to {end} has {length}; visited {states}"));
+            let which = if coverage.has_reached_walks { "a random" } else { "the shortest" };
+            findings.add(format!("{which} schedule to {end} has {length}; visited {states}"));
             return ending;
         }
         let covered = describe_coverage(coverage);
@@ -271,7 +272,7 @@ fn describe(goal: &SearchGoal) -> String {
     }
 }
 
-fn describe_coverage(Coverage { states, depth, bound, has_fixed_draws }: Coverage) -> String {
+fn describe_coverage(Coverage { states, depth, bound, has_fixed_draws, .. }: Coverage) -> String {
     let states = count_of(states.into(), "state");
     let text = match bound {
         None => format!("all {states} (the deepest after {})", count_of(depth.into(), "step")),

@@ -16,6 +16,7 @@ mod faults;
 mod files;
 mod generated;
 mod gossip;
+mod hidden_state;
 mod hosts;
 mod idle_faults;
 mod kinds;

@@ -8,6 +8,8 @@
 //! stores the result as a [`Transition`]. It finds the successors of a state in that table, and
 //! replays a schedule only to check a new state or a new transition.
 
+mod walks;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
@@ -50,6 +52,8 @@ pub(crate) struct Rules {
     pub(crate) states: u32,
     pub(crate) draws: u8,
     pub(crate) after: Duration,
+    /// The number of [`walks`] that check a search which has found nothing.
+    pub(crate) checking_walks: u32,
 }
 
 impl Rules {
@@ -94,6 +98,8 @@ pub(crate) struct Coverage {
     pub(crate) bound: Option<SearchBound>,
     /// Whether a step drew more than [`DRAWS_MAX`] random words.
     pub(crate) has_fixed_draws: bool,
+    /// Whether the [`walks`] have begun. A schedule that they find is not the shortest.
+    pub(crate) has_reached_walks: bool,
 }
 
 /// The limit that ended a search before it had seen all states.
@@ -145,12 +151,26 @@ struct Transition {
     replies: Vec<u64>,
 }
 
+impl Transition {
+    fn has_same_effect(&self, other: &Self) -> bool {
+        (self.digest, &self.sent, &self.replies) == (other.digest, &other.sent, &other.replies)
+    }
+}
+
 /// Why the expansion of a state ends the search.
 enum Interruption {
     Found(Vec<ScheduleStep>),
     ClockRead,
     TooManyStates,
     End(EarlyEnd),
+}
+
+impl Interruption {
+    fn hidden_state() -> Self {
+        let text = "two hosts with the same serialized state behaved differently: remove \
+                    `#[serde(skip)]` from each field of the node that can change";
+        Self::End(EarlyEnd::Unknown(text.to_owned()))
+    }
 }
 
 struct Explorer<'e, 's> {
@@ -191,7 +211,7 @@ pub(crate) fn explore(
             queued_bytes: 0,
             coverage: Coverage::default(),
         };
-        let found = match explorer.run() {
+        let found = match explorer.run().and_then(|()| explorer.check_by_walks()) {
             Ok(()) | Err(Interruption::TooManyStates) => Ok(None),
             Err(Interruption::Found(steps)) => Ok(Some(steps)),
             Err(Interruption::End(end)) => Err(end),
@@ -205,7 +225,7 @@ pub(crate) fn explore(
 }
 
 impl Explorer<'_, '_> {
-    fn run(&mut self) -> Result<(), Interruption> {
+    fn root(&self) -> State {
         let (kernel, rules) = (self.simulator.settled.kernel(), self.rules);
         let hosts = rules.hosts.iter().map(|&host| HostFingerprint {
             digest: kernel.schedule().state_digest(host),
@@ -219,14 +239,17 @@ impl Explorer<'_, '_> {
         for input in inputs.filter(|input| rules.allows(*input)) {
             rules.add(&mut pool, input);
         }
-        let root =
-            State { hosts: hosts.collect(), pool, replies: VecSet::new(), depth: 0, last: None };
+        State { hosts: hosts.collect(), pool, replies: VecSet::new(), depth: 0, last: None }
+    }
+
+    fn run(&mut self) -> Result<(), Interruption> {
+        let root = self.root();
         self.visited.insert(self.digest_of(&root));
         self.coverage.states = 1;
         self.enqueue(root)?;
         while let Some(state) = self.queue.pop_front() {
             self.queued_bytes -= state.bytes();
-            if state.depth == rules.depth {
+            if state.depth == self.rules.depth {
                 self.coverage.bound = Some(SearchBound::Depth);
                 break;
             }
@@ -251,10 +274,20 @@ impl Explorer<'_, '_> {
         inputs
     }
 
+    /// The index in [`State::hosts`] of the host that takes `input`.
+    fn index_of(&self, input: Input) -> usize {
+        self.rules.hosts.partition_point(|host| *host < input.host)
+    }
+
+    /// The key in [`Explorer::transitions`].
+    fn key_of(&self, state: &State, input: Input) -> (u64, Input, u32) {
+        let depth = if self.is_timed { state.depth } else { 0 };
+        (state.hosts[self.index_of(input)].digest, input, depth)
+    }
+
     /// Queues the new states that follow from one input.
     fn expand(&mut self, state: &State, input: Input) -> Result<(), Interruption> {
-        let index = self.rules.hosts.partition_point(|host| *host < input.host);
-        let key = (state.hosts[index].digest, input, if self.is_timed { state.depth } else { 0 });
+        let key = self.key_of(state, input);
         let (transitions, is_checked) = match self.transitions.get(&key) {
             Some(known) => (known.clone(), false),
             None => (self.discover(state, input)?, true),
@@ -263,7 +296,11 @@ impl Explorer<'_, '_> {
             self.transitions.insert(key, transitions.clone());
         }
         for transition in transitions.iter() {
-            let Some(mut next) = self.apply(state, index, input, transition) else { continue };
+            // Losing such an input leads to the same schedules.
+            if self.changes_nothing(state, input, transition) {
+                continue;
+            }
+            let mut next = self.apply(state, input, transition);
             if !self.visited.insert(self.digest_of(&next)) {
                 continue;
             }
@@ -275,7 +312,7 @@ impl Explorer<'_, '_> {
             let step = self.rules.step(input, Some(transition.digits));
             if !is_checked {
                 let (steps, taken) = self.replay(state, step)?;
-                self.check(steps, &taken)?;
+                self.check(&steps, &taken)?;
             }
             next.last = Some(self.tree.len());
             self.tree.push((step, state.last));
@@ -305,46 +342,46 @@ impl Explorer<'_, '_> {
         let mut choices = vec![(0, 0)];
         while let Some((digits, varied)) = choices.pop() {
             let (steps, taken) = self.replay(state, self.rules.step(input, Some(digits)))?;
-            let kernel = self.simulator.tried.kernel();
-            let sent = kernel.schedule().in_flight().rev().take(taken.sent).map(|(input, _)| input);
-            let replies =
-                kernel.schedule().replies().iter().map(|(number, ret)| ret.wrapping_add(*number));
-            let new = Transition {
-                digits,
-                digest: kernel.schedule().state_digest(input.host),
-                timers: kernel.schedule().armed_timers(input.host).collect(),
-                sent: sent.filter(|input| self.rules.allows(*input)).collect(),
-                replies: replies.collect(),
-            };
-            self.check(steps, &taken)?;
+            let new = self.latest_transition(input, digits, &taken);
+            self.check(&steps, &taken)?;
             let values = u64::from(self.rules.draws);
             for word in varied..taken.drawn.min(DRAWS_MAX) {
                 choices
                     .extend((1..values).map(|value| (digits + value * values.pow(word), word + 1)));
             }
             self.coverage.has_fixed_draws |= taken.drawn > DRAWS_MAX;
-            let is_same = |old: &Transition| {
-                (old.digest, &old.sent, &old.replies) == (new.digest, &new.sent, &new.replies)
-            };
-            if !found.iter().any(is_same) {
+            if !found.iter().any(|old| old.has_same_effect(&new)) {
                 found.push(new);
             }
         }
         Ok(found.into())
     }
 
-    /// The state after a transition of the host at `index`. Returns `None` if the transition
-    /// changes nothing, because losing the input leads to the same schedules.
-    fn apply(&self, state: &State, index: usize, input: Input, by: &Transition) -> Option<State> {
-        if by.digest == state.hosts[index].digest
+    /// The result of the input that the simulator has just taken.
+    fn latest_transition(&self, input: Input, digits: u64, taken: &Taken) -> Transition {
+        let schedule = self.simulator.tried.kernel().schedule();
+        let sent = schedule.in_flight().rev().take(taken.sent).map(|(input, _)| input);
+        let replies = schedule.replies().iter().map(|(number, ret)| ret.wrapping_add(*number));
+        Transition {
+            digits,
+            digest: schedule.state_digest(input.host),
+            timers: schedule.armed_timers(input.host).collect(),
+            sent: sent.filter(|input| self.rules.allows(*input)).collect(),
+            replies: replies.collect(),
+        }
+    }
+
+    fn changes_nothing(&self, state: &State, input: Input, by: &Transition) -> bool {
+        by.digest == state.hosts[self.index_of(input)].digest
             && by.sent.iter().all(|sent| self.rules.duplicates && state.pool.contains(sent))
             && by.replies.iter().all(|reply| state.replies.contains(reply))
             && !self.is_timed
-        {
-            return None;
-        }
+    }
+
+    /// The state after a transition.
+    fn apply(&self, state: &State, input: Input, by: &Transition) -> State {
         let mut next = State { depth: state.depth + 1, ..state.clone() };
-        let host = &mut next.hosts[index];
+        let host = &mut next.hosts[self.index_of(input)];
         (host.digest, host.timers) = (by.digest, by.timers.clone());
         match input.event {
             InputEvent::Timer(_) => host.timeouts += u32::from(self.rules.timeouts.is_some()),
@@ -361,7 +398,7 @@ impl Explorer<'_, '_> {
         for reply in by.replies.iter() {
             _ = next.replies.insert(*reply);
         }
-        Some(next)
+        next
     }
 
     fn digest_of(&self, state: &State) -> u64 {
@@ -395,20 +432,22 @@ impl Explorer<'_, '_> {
             last = self.tree[index].1;
         }
         steps.reverse();
-        let taken = self.simulator.attempt(&steps).map_err(Interruption::End)?.ok_or_else(|| {
-            let text = "two hosts with the same serialized state behaved differently: serialize \
-                        every field of the node that can change";
-            Interruption::End(EarlyEnd::Unknown(text.to_owned()))
-        })?;
+        let taken = self.simulator.attempt(&steps).map_err(Interruption::End)?;
+        Ok((steps, self.require_known_step(taken)?))
+    }
+
+    /// Requires that a step was available, and that it has not depended on an unrecorded time.
+    fn require_known_step(&self, taken: Option<Taken>) -> Result<Taken, Interruption> {
+        let taken = taken.ok_or_else(Interruption::hidden_state)?;
         match taken.has_read_clock && !self.is_timed {
             true => Err(Interruption::ClockRead),
-            false => Ok((steps, taken)),
+            false => Ok(taken),
         }
     }
 
-    fn check(&mut self, steps: Vec<ScheduleStep>, taken: &Taken) -> Result<(), Interruption> {
+    fn check(&mut self, steps: &[ScheduleStep], taken: &Taken) -> Result<(), Interruption> {
         let is_found = taken.stop != Stop::Idle
-            || (self.visit)(self.simulator, &steps, taken).map_err(Interruption::End)?;
-        if is_found { Err(Interruption::Found(steps)) } else { Ok(()) }
+            || (self.visit)(self.simulator, steps, taken).map_err(Interruption::End)?;
+        if is_found { Err(Interruption::Found(steps.to_vec())) } else { Ok(()) }
     }
 }
