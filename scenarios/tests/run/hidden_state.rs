@@ -49,7 +49,8 @@ impl Protocol for Candidate {
     const INFO: ProtocolInfo = ProtocolInfo::new("candidate", "counts votes");
 }
 
-fn search(stage: &Value) -> RunOutput {
+fn search(mut stage: Value) -> RunOutput {
+    stage["timeouts"] = json!(0);
     let scenario = json!({
         "format_version": 1, "name": "test", "protocol": "candidate", "nodes": 3, "search": [stage],
     });
@@ -63,26 +64,26 @@ fn search(stage: &Value) -> RunOutput {
 
 #[test]
 fn a_skipped_field_that_changes_the_behavior_makes_a_search_unknown() {
-    let record = search(&json!({})).record;
+    let record = search(json!({})).record;
     assert_eq!(record.verdict, Verdict::Unknown);
     assert!(record.message.expect("a reason").contains("`#[serde(skip)]`"));
 }
 
 #[test]
 fn a_violation_behind_a_skipped_field_is_found() {
-    let output = search(&json!({ "never": { "sent": "victory" } }));
+    let output = search(json!({ "never": { "sent": "victory" } }));
     assert_eq!(output.record.verdict, Verdict::Fail);
     assert!(output.searched[0].contains("a random schedule to a violation"));
 }
 
 #[test]
 fn a_goal_behind_a_skipped_field_is_reached() {
-    let record = search(&json!({ "until": { "sent": "victory" } })).record;
+    let record = search(json!({ "until": { "sent": "victory" } })).record;
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
 }
 
 #[test]
 fn a_skipped_field_without_an_effect_is_harmless() {
-    let record = search(&json!({ "never": { "sent": "victory" }, "duplicates": false })).record;
+    let record = search(json!({ "never": { "sent": "victory" }, "duplicates": false })).record;
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
 }

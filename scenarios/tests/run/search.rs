@@ -164,6 +164,22 @@ fn a_retransmission_is_not_a_duplicate() {
     assert_eq!(outcome(&output), (Verdict::Fail, Some("learned-is-chosen")));
 }
 
+/// With its timers in any order, a correct SWIM suspects a member before it has asked for help.
+#[test]
+fn timers_fire_only_if_the_protocol_tolerates_it() {
+    for (protocol, params) in [("swim", json!({})), ("kv", json!({ "raft": { "reads": "lease" } }))]
+    {
+        let search = |stage: Value| {
+            let settings =
+                json!({ "protocol": protocol, "params": params, "search": [stage], "checks": [] });
+            try_run("paxos/search", settings, 0)
+        };
+        let errors = search(json!({ "depth": 2 })).expect_err(protocol).to_string();
+        assert!(errors.contains("does not tolerate timers that fire at any time"), "{errors}");
+        search(json!({ "depth": 2, "timeouts": 0 })).unwrap_or_else(|errors| panic!("{errors}"));
+    }
+}
+
 #[test]
 fn a_search_without_any_step_is_unknown() {
     let output = run("labs/dslabs/21-minority-search", json!({ "search[0].timeouts": 0 }));

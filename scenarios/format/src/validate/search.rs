@@ -1,14 +1,16 @@
 //! Validates a search over schedules.
 
+use seedbed_interface::FaultClass;
 use seedbed_sim::TransportNeeds;
 use serde_json::Value;
 
+use crate::faults::FaultKind;
 use crate::script::with_random;
-use crate::search::{SearchGoal, SearchOrder};
+use crate::search::{SearchGoal, SearchOrder, SearchStage};
 
 use super::hosts::static_hosts;
 use super::script::check_operation;
-use super::{Cursor, NameKind};
+use super::{Cursor, NameKind, contract};
 
 /// The state of a search has one entry per host, and the number of states grows exponentially.
 const HOSTS_MAX: u64 = 16;
@@ -40,6 +42,7 @@ pub(super) fn check(root: &Cursor<'_>) {
     }
     let mut requests = 0;
     for (stage, at) in at.each(&scenario.search) {
+        check_contract(stage, &at);
         for (selectors, at) in at.selectors() {
             at.error_if(selectors.is_empty(), "the list of hosts is empty");
             for (selector, at) in at.each(selectors) {
@@ -66,6 +69,19 @@ pub(super) fn check(root: &Cursor<'_>) {
             let message = "the adversary causes no faults: remove `among` and `restarts`";
             at.key("order").error_if(stage.among.is_some() || stage.restarts > 0, message);
         }
+    }
+}
+
+/// The steps of a search are faults, so the protocol must tolerate them.
+fn check_contract(stage: &SearchStage, at: &Cursor<'_>) {
+    if stage.duplicates && stage.order != SearchOrder::Adversary {
+        contract::check_not_excluded(FaultKind::Duplicate, at);
+    }
+    if stage.timeouts != Some(0) {
+        contract::check_moved_timers(at);
+    }
+    if stage.restarts > 0 {
+        contract::check_tolerated([FaultClass::Crashes], &at.key("restarts"));
     }
 }
 
