@@ -24,9 +24,6 @@ use self::stage::Stage;
 /// The default `depth` of the orders `random` and `adversary`.
 const DEPTH: u32 = 1000;
 
-/// The number of random walks that check the result of the order `all`.
-const CHECKING_WALKS: u32 = 100;
-
 /// Plans the schedule of a scenario with a `search`. Pass this function to `Registry::with_search`.
 #[must_use]
 pub fn plan(task: &SearchTask<'_>) -> PlannedSchedule {
@@ -100,7 +97,7 @@ impl Requests<'_> {
             states: given.states,
             draws: given.draws as u8,
             after: given.step.duration(),
-            checking_walks: if is_all { CHECKING_WALKS } else { 0 },
+            ends_with_walks: is_all,
         })
     }
 

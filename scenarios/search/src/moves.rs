@@ -70,10 +70,7 @@ impl<'a> Simulator<'a> {
             && self.tried.kernel_mut().schedule_mut().copy_from(self.settled.kernel());
         if !is_copied {
             self.spend(self.schedule.len())?;
-            self.tried = boot(self.factory, self.is_checking);
-            for step in self.schedule.iter() {
-                _ = step.perform(self.tried.kernel_mut());
-            }
+            self.replay_schedule();
         }
         self.spend(steps.len())?;
         let mut last = None;
@@ -86,19 +83,29 @@ impl<'a> Simulator<'a> {
         Ok(last)
     }
 
-    /// Takes one more step in [`Simulator::tried`]. Returns `None` if it is not available.
-    pub(crate) fn continue_attempt(
-        &mut self,
-        step: ScheduleStep,
-    ) -> Result<Option<Taken>, EarlyEnd> {
-        self.spend(1)?;
-        Ok(step.take(self.tried.kernel_mut()))
+    /// Runs the schedule in [`Simulator::tried`]. Walks do not count against `limits.events`.
+    pub(crate) fn begin_walk(&mut self) -> Result<(), EarlyEnd> {
+        self.check_interrupt()?;
+        self.replay_schedule();
+        Ok(())
+    }
+
+    fn replay_schedule(&mut self) {
+        self.tried = boot(self.factory, self.is_checking);
+        for step in self.schedule.iter() {
+            _ = step.perform(self.tried.kernel_mut());
+        }
+    }
+
+    fn check_interrupt(&self) -> Result<(), EarlyEnd> {
+        match &self.interrupt {
+            Some(interrupt) if (interrupt.0)() => Err(EarlyEnd::Interrupted),
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), EarlyEnd> {
-        if self.interrupt.as_ref().is_some_and(|interrupt| (interrupt.0)()) {
-            return Err(EarlyEnd::Interrupted);
-        }
+        self.check_interrupt()?;
         self.steps_left = self.steps_left.checked_sub(steps as u64).ok_or_else(|| {
             let text = "the search took more steps than `limits.events` allows: raise that limit";
             EarlyEnd::Unknown(text.to_owned())

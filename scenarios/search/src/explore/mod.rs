@@ -52,8 +52,8 @@ pub(crate) struct Rules {
     pub(crate) states: u32,
     pub(crate) draws: u8,
     pub(crate) after: Duration,
-    /// The number of [`walks`] that check a search which has found nothing.
-    pub(crate) checking_walks: u32,
+    /// Whether [`walks`] check a search that has found nothing.
+    pub(crate) ends_with_walks: bool,
 }
 
 impl Rules {
@@ -167,8 +167,9 @@ enum Interruption {
 
 impl Interruption {
     fn hidden_state() -> Self {
-        let text = "two hosts with the same serialized state behaved differently: remove \
-                    `#[serde(skip)]` from each field of the node that can change";
+        let text = "a host behaved differently in two states that serialize equally: write \
+                    `\"order\": \"random\"`, or remove `#[serde(skip)]` from each field of the node \
+                    that can change";
         Self::End(EarlyEnd::Unknown(text.to_owned()))
     }
 }
