@@ -25,6 +25,9 @@ impl Scenario {
         for (_, step) in self.script_steps() {
             fault_classes.extend(step.fault_class());
         }
+        for stage in &self.search {
+            fault_classes.extend(stage.fault_classes());
+        }
         for clock in self.clocks() {
             fault_classes.extend(clock.fault_classes().into_iter().map(|(_, class)| class));
         }

@@ -1,6 +1,7 @@
 //! The stages of a search over schedules.
 
 use schemars::JsonSchema;
+use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
@@ -62,6 +63,18 @@ pub struct SearchStage {
     #[schemars(extend("range" = Ranges { valid: "1ns..1h", usual: "1us..1min" }))]
     #[serde(default = "default_step")]
     pub step: Nanos,
+}
+
+impl SearchStage {
+    pub(crate) fn moves_timers(&self) -> bool {
+        self.timeouts != Some(0)
+    }
+
+    /// The classes of fault that the steps of this stage amount to.
+    pub(crate) fn fault_classes(&self) -> impl Iterator<Item = FaultClass> {
+        let timers = self.moves_timers().then_some(FaultClass::FROZEN_CLOCKS);
+        timers.into_iter().chain((self.restarts > 0).then_some(FaultClass::Crashes))
+    }
 }
 
 fn default_duplicates() -> bool {

@@ -181,6 +181,33 @@ fn timers_fire_only_if_the_protocol_tolerates_it() {
 }
 
 #[test]
+fn beyond_the_contract_a_search_checks_only_what_holds_with_any_timing() {
+    let swim = |checks: Value| {
+        let search = json!([{ "timeouts": 2, "depth": 3 }]);
+        let settings =
+            json!({ "protocol": "swim", "contract": "beyond", "search": search, "checks": checks });
+        run("paxos/search", settings).record.verdict
+    };
+    assert_eq!(swim(json!([])), Verdict::Pass);
+    assert_eq!(swim(json!(["accusation-after-help"])), Verdict::Fail);
+}
+
+#[test]
+fn a_protocol_without_recovery_allows_no_restarts() {
+    let settings =
+        json!({ "protocol": "shared-memory", "search": [{ "restarts": 1 }], "checks": [] });
+    let errors = try_run("paxos/search", settings, 0).expect_err("a refusal").to_string();
+    assert!(errors.contains("does not tolerate hosts that are down"), "{errors}");
+}
+
+#[test]
+fn the_final_walks_do_not_count_as_events() {
+    let stage = one_proposal(json!({ "among": ["n1", "n2"], "timeouts": 0 }));
+    let output = run("paxos/search", json!({ "search": [stage], "limits.events": 1000 }));
+    assert_eq!(outcome(&output), (Verdict::Pass, None));
+}
+
+#[test]
 fn a_search_without_any_step_is_unknown() {
     let output = run("labs/dslabs/21-minority-search", json!({ "search[0].timeouts": 0 }));
     assert_eq!(outcome(&output), (Verdict::Unknown, Some("search")));

@@ -55,13 +55,10 @@ pub(super) fn check_tolerated(
 
 /// A step that moves timers breaks every assumption about time. Most protocols make none, but a new
 /// one has not said so yet. Beyond the contract, its invariants would go unchecked.
-pub(super) fn check_moved_timers(at: &Cursor<'_>) {
+pub(super) fn check_moved_timers(help: &str, at: &Cursor<'_>) {
     let mut all = tolerances(at).iter();
     if let Some((protocol, _)) = all.find(|(_, own)| !own.tolerates(FaultClass::FROZEN_CLOCKS)) {
         let message = format!("`{protocol}` does not tolerate timers that fire at any time");
-        let help = "if its safety does not depend on time, give its tolerance `clocks: \
-                    ClockTolerance::ANY`; otherwise write `\"contract\": \"beyond\"`, and name its \
-                    invariants in `checks`";
         at.error_with_term(message, help, "contract");
     }
 }

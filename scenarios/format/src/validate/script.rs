@@ -141,7 +141,10 @@ pub(super) fn check_instant(step: &Step, outer: &Cursor<'_>, context: FaultConte
             check_message_kind(message, at);
         }
         Step::FireTimer(_) | Step::HoldTimers(_) if context != FaultContext::Manual => {
-            contract::check_moved_timers(at);
+            let help = "if its safety does not depend on time, give its tolerance `clocks: \
+                        ClockTolerance::ANY`; otherwise write `\"contract\": \"beyond\"`, and name \
+                        its invariants in `checks`";
+            contract::check_moved_timers(help, at);
         }
         Step::Request(request) => {
             let has_placeholder = with_random(&request.op, &mut |_| Value::Null) != request.op;

@@ -75,10 +75,13 @@ pub(super) fn check(root: &Cursor<'_>) {
 /// The steps of a search are faults, so the protocol must tolerate them.
 fn check_contract(stage: &SearchStage, at: &Cursor<'_>) {
     if stage.duplicates && stage.order != SearchOrder::Adversary {
-        contract::check_not_excluded(FaultKind::Duplicate, at);
+        contract::check_not_excluded(FaultKind::Duplicate, &at.key("duplicates"));
     }
-    if stage.timeouts != Some(0) {
-        contract::check_moved_timers(at);
+    if stage.moves_timers() {
+        let help = "write `\"timeouts\": 0`, or `\"contract\": \"beyond\"` to check only what holds \
+                    with any timing. If the protocol is yours, and its safety does not depend on \
+                    time, give its tolerance `clocks: ClockTolerance::ANY`";
+        contract::check_moved_timers(help, at);
     }
     if stage.restarts > 0 {
         contract::check_tolerated([FaultClass::Crashes], &at.key("restarts"));

@@ -125,7 +125,8 @@ impl Protocol for Swim {
             guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
             waivers: crate::waivers(params.period, params.forget_after, recovery_time),
             beyond_tolerance: BeyondTolerance {
-                clocks: PropertySet::ALL,
+                // A period that ends before its ping times out leaves no time for indirect probes.
+                clocks: PropertySet::AllBut(vec!["accusation-after-help"]),
                 ..BeyondTolerance::default()
             },
             convergence_time: convergence_time(params, hosts),
