@@ -78,9 +78,9 @@ fn check_contract(stage: &SearchStage, at: &Cursor<'_>) {
         contract::check_not_excluded(FaultKind::Duplicate, &at.key("duplicates"));
     }
     if stage.moves_timers() {
-        let help = "write `\"timeouts\": 0`, or `\"contract\": \"beyond\"` to check only what holds \
-                    with any timing. If the protocol is yours, and its safety does not depend on \
-                    time, give its tolerance `clocks: ClockTolerance::ANY`";
+        let help = "write `\"timeouts\": 0`, or `\"contract\": \"beyond\"` to check only what \
+                    holds with any timing. If the protocol is yours, and its safety does not \
+                    depend on time, give its tolerance `clocks: ClockTolerance::ANY`";
         contract::check_moved_timers(help, at);
     }
     if stage.restarts > 0 {

@@ -168,8 +168,8 @@ enum Interruption {
 impl Interruption {
     fn hidden_state() -> Self {
         let text = "a host behaved differently in two states that serialize equally: write \
-                    `\"order\": \"random\"`, or remove `#[serde(skip)]` from each field of the node \
-                    that can change";
+                    `\"order\": \"random\"`, or remove `#[serde(skip)]` from each field of the \
+                    node that can change";
         Self::End(EarlyEnd::Unknown(text.to_owned()))
     }
 }
