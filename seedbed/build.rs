@@ -1,4 +1,4 @@
-//! Embeds the git commit for use in failure files. Falls back to `unknown`.
+//! Embeds facts about the build: its git commit, for failure files, and whether it is optimised.
 
 use std::process::Command;
 
@@ -7,6 +7,11 @@ fn main() {
     println!("cargo:rerun-if-env-changed=SEEDBED_COMMIT");
     let commit = std::env::var("SEEDBED_COMMIT").ok().or_else(watched_head);
     println!("cargo:rustc-env=SEEDBED_SHORT_COMMIT={:.12}", commit.as_deref().unwrap_or("unknown"));
+
+    let is_set_to = |name, value| std::env::var(name).is_ok_and(|actual| actual == value);
+    if is_set_to("PROFILE", "debug") && is_set_to("OPT_LEVEL", "0") {
+        println!("cargo:rustc-env=SEEDBED_DEVELOPMENT_BUILD=1");
+    }
 }
 
 /// The commit of the clone. Cargo builds this package again when it changes.

@@ -5,9 +5,9 @@
 //! $ cargo bench -p seedbed-checkers --bench isolation
 //! ```
 
-#[path = "../tests/all/transactions/database.rs"]
+#[path = "../tests/transactions/database.rs"]
 mod database;
-#[path = "../tests/all/transactions/rng.rs"]
+#[path = "../tests/transactions/rng.rs"]
 mod rng;
 
 use std::fmt;
@@ -15,7 +15,7 @@ use std::fmt;
 use database::{Engine, Mix, Planted, Skew, Workload};
 use divan::Bencher;
 use seedbed_checkers::Verdict;
-use seedbed_checkers_transactions::{IsolationLevel, Options, check};
+use seedbed_checkers_extra::transactions::{IsolationLevel, Options, check};
 
 const BASE: Workload = Workload {
     sessions: 20,

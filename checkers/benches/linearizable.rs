@@ -18,7 +18,7 @@ use seedbed_checkers::{Budget, History};
 mod fuzz;
 #[path = "../tests/random/support/objects.rs"]
 mod objects;
-#[path = "../tests/all/support/public.rs"]
+#[path = "../tests/support/public.rs"]
 mod public;
 #[path = "../tests/random/support/simulated.rs"]
 mod simulated;

@@ -4,14 +4,14 @@
 //! $ cargo bench -p seedbed-checkers --bench transactions
 //! ```
 
-#[path = "../tests/all/transactions/rng.rs"]
+#[path = "../tests/transactions/rng.rs"]
 mod rng;
-#[path = "../tests/all/transactions/store.rs"]
+#[path = "../tests/transactions/store.rs"]
 mod store;
 
 use divan::Bencher;
 use divan::counter::ItemsCount;
-use seedbed_checkers_transactions::{IsolationLevel, Options, check};
+use seedbed_checkers_extra::transactions::{IsolationLevel, Options, check};
 
 /// The numbers of transactions.
 const SIZES: [usize; 3] = [10_000, 100_000, 1_000_000];

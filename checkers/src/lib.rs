@@ -7,12 +7,11 @@
 //! - [`linearizable()`] and [`weak`] check objects against their [`models`].
 //! - [`log_consistent`] checks replicated logs. [`log`] lists its rules.
 //!
-//! Three more packages build on this one:
+//! Two more packages build on this one:
 //!
 //! | package | purpose |
 //! |---|---|
-//! | `seedbed-checkers-transactions` | checks transactions at 24 isolation levels |
-//! | `seedbed-checkers-extra` | checks counters, queues, message logs and unique identifiers |
+//! | `seedbed-checkers-extra` | checks 24 isolation levels, counters, queues and message logs |
 //! | `seedbed-histories` | reads the histories of other tools, and chooses a checker by name |
 //!
 //! Checkers are deterministic: a history gets the same verdict and evidence on every machine. The

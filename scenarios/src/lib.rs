@@ -5,15 +5,17 @@
 //! Each folder imports only the ones above it in this list, which `xtask/tests/layers.rs` checks.
 //!
 //! ```text
+//! output.rs  the folders and files for results
 //! generate/  the declarations of a protocol and a seed -> a scenario
 //! load/      files and protocols -> units that are ready to run
 //! failure/   a failing seed -> its file, replay, smallest scenario and explanation
-//! output.rs  the folders and files for results
 //! sweep/     many seeds -> results and a verdict
+//! harness/   what the commands and simulation tests share: files, campaigns and inspection
 //! ```
 
 pub mod failure;
 mod generate;
+pub mod harness;
 pub mod load;
 mod output;
 pub mod sweep;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use seedbed_commands::Command;
 use seedbed_commands::{Execute, ProgramInfo};
 #[cfg(feature = "play")]
-use seedbed_play_server::PlayCommand as Command;
+use seedbed_play::server::PlayCommand as Command;
 
 use crate::Registry;
 
@@ -26,6 +26,7 @@ pub fn main(registry: Registry) -> ExitCode {
 pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
     let info = ProgramInfo {
         commit: env!("SEEDBED_SHORT_COMMIT"),
+        is_development_build: option_env!("SEEDBED_DEVELOPMENT_BUILD").is_some(),
         #[cfg(feature = "programs")]
         probe_machine: Some(seedbed_process::probe_machine),
         #[cfg(feature = "serve")]

@@ -34,11 +34,11 @@
 //! | `compose` | also the services of a Compose file |
 //! | `search` | scenarios with a `search` over schedules |
 //! | `services` | the [`services`] `log`, `kv`, `broadcast`, `files` and `jobs` |
-//! | `services-extra` | also `consensus`, `atomic_commit`, `membership`, `counter` and `set` |
-//! | `transactions` | also the service `transactions`, with the checker of isolation levels |
+//! | `services-extra` | also all other services, with the checker of isolation levels |
 //!
-//! For one family of protocols, depend on its package, such as `seedbed-raft`, and call
-//! [`Registry::with_family`]. The package `seedbed-histories` reads the histories of other tools.
+//! To include built-in protocols, depend on their package, such as `seedbed-raft` or
+//! `seedbed-course`, and call [`Registry::with_family`]. The `seedbed-histories` package reads the
+//! histories of other tools.
 //! The package `seedbed-cli` has the program `seedbed`.
 //!
 //! # The allocator
@@ -48,6 +48,9 @@
 
 #[cfg(feature = "cli")]
 mod cli;
+#[cfg(feature = "compose")]
+#[doc(hidden)]
+pub mod compose;
 pub mod prelude;
 #[cfg(feature = "programs")]
 pub mod programs;
@@ -61,9 +64,7 @@ mod sweep;
 pub mod checkers {
     pub use seedbed_checkers::*;
     #[cfg(feature = "services-extra")]
-    pub use seedbed_checkers_extra as extra;
-    #[cfg(feature = "transactions")]
-    pub use seedbed_checkers_transactions as transactions;
+    pub use seedbed_checkers_extra::{self as extra, transactions};
 }
 
 /// The simulator: the package `seedbed-sim`.

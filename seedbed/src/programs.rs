@@ -13,6 +13,6 @@ pub use seedbed_process::{Command, DeferredCommand, ProcessOptions};
 pub fn compose_service(file: impl Into<std::path::PathBuf>, name: &str) -> DeferredCommand {
     let (file, name) = (file.into(), name.to_owned());
     DeferredCommand(Box::new(move || {
-        seedbed_compose::read_service(&file, &name).map_err(|error| error.to_text())
+        crate::compose::read_service(&file, &name).map_err(|error| error.to_text())
     }))
 }

@@ -78,7 +78,7 @@ impl Registry {
     }
 
     /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`.
-    /// `seedbed_protocols_all::standard()` has all families.
+    /// `seedbed_course::all_protocols()` has all families.
     #[must_use]
     pub fn with_family(mut self, protocols: Vec<&'static dyn AnyProtocol>) -> Registry {
         self.inner = protocols.into_iter().fold(self.inner, seedbed_scenarios::Registry::with);

@@ -23,8 +23,7 @@
 //! | feature | services |
 //! |---|---|
 //! | `services` | `log`, `kv`, `broadcast`, `files`, `jobs` |
-//! | `services-extra` | `consensus`, `atomic_commit`, `membership`, `counter`, `set` |
-//! | `transactions` | `transactions` |
+//! | `services-extra` | also all the others |
 //!
 //! # Offering a service
 //!
@@ -105,7 +104,6 @@
 pub use seedbed_services::{FINAL_READ_TIME, broadcast, files, jobs, kv, log, ordered};
 #[cfg(feature = "services-extra")]
 #[doc(inline)]
-pub use seedbed_services_extra::{atomic_commit, consensus, counter, membership, set};
-#[cfg(feature = "transactions")]
-#[doc(inline)]
-pub use seedbed_services_transactions as transactions;
+pub use seedbed_services_extra::{
+    atomic_commit, consensus, counter, membership, set, transactions,
+};

@@ -3,8 +3,8 @@
 use std::fmt::Display;
 
 use seedbed_common::Protocol;
-pub use seedbed_harness::testing::ScenarioSource;
-use seedbed_harness::testing::{self, LibraryBuild, TestDefinition, TestSweep};
+pub use seedbed_scenarios::harness::testing::ScenarioSource;
+use seedbed_scenarios::harness::testing::{self, LibraryBuild, TestDefinition, TestSweep};
 
 use crate::Registry;
 

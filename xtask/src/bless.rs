@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use xshell::cmd;
 
-use crate::{cargo, pictures, template, tools};
+use crate::{cargo, template, tools};
 
 #[derive(Args)]
 pub struct BlessArgs {
@@ -22,12 +22,17 @@ impl BlessArgs {
         println!("== the digests of new scenarios");
         cargo::linked_task(&shell, "digests").arg("--record-new").run()?;
         if self.measure {
-            cargo::linked_task(&shell, "planted-bugs").run()?;
-            pictures::PicturesArgs::default().run()?;
+            cmd!(shell, "cargo xtask planted-bugs").run()?;
+            cmd!(shell, "cargo xtask pictures").run()?;
         }
-        println!("== golden files, schemas, reference pages, and the outputs in the documents");
+        println!("== golden files, schemas, and the seeds that show the planted bugs");
         shell.set_var("SNAPSHOTS", "overwrite");
         cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast").run()?;
+        println!("== the reference pages, and the outputs in the documents");
+        shell.set_var("FULL_TESTS", "1");
+        cargo::test(&shell, "scenarios", &["format::protocol_pages::"], &[])?;
+        cargo::test_command(&shell, "complete").arg("docs::").run()?;
+        cargo::test(&shell, "complete", &["docs::plots"], &["--exact"])?;
         if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
             cargo::test(&shell, "conformance", &["machine::page"], &[])?;
         }
@@ -35,6 +40,6 @@ impl BlessArgs {
             println!("SKIPPED docs/guides/automation.md: run `.ci/install python3`");
             return Ok(());
         }
-        cargo::test(&shell, "docs", &["automation"], &["--exact"])
+        cargo::test(&shell, "complete", &["docs::automation"], &["--exact"])
     }
 }

@@ -5,11 +5,25 @@
 
 use std::env::consts::EXE_SUFFIX;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, ensure};
 use cargo_metadata::{Metadata, MetadataCommand};
 use clap::Args;
 use xshell::{Cmd, Shell, cmd};
+
+static USES_RELEASE: AtomicBool = AtomicBool::new(false);
+
+/// Makes the rest of this task build in the release profile. That pays for a task that simulates
+/// for minutes, while the others share the dev build of `cargo test`.
+pub fn use_release() {
+    USES_RELEASE.store(true, Ordering::Relaxed);
+}
+
+/// The option of cargo that selects the profile of this task.
+pub fn profile() -> Option<&'static str> {
+    USES_RELEASE.load(Ordering::Relaxed).then_some("--release")
+}
 
 /// The packages of the workspace.
 pub fn metadata() -> Result<Metadata> {
@@ -22,13 +36,16 @@ pub fn artifact(shell: &Shell, path: &str) -> PathBuf {
     shell.current_dir().join(target).join(format!("{path}{EXE_SUFFIX}"))
 }
 
-/// Builds the complete program in the profile of the tests, and returns its path.
+/// Builds the complete program in the profile of this task, and returns its path.
 pub fn build_seedbed(shell: &Shell) -> Result<PathBuf> {
+    if profile().is_some() {
+        return build_release(shell);
+    }
     cmd!(shell, "cargo build --quiet --bin seedbed").run()?;
     Ok(artifact(shell, "debug/seedbed"))
 }
 
-/// Builds the complete program with all optimisations, and returns its path.
+/// Builds the complete program as `cargo install` does, and returns its path.
 pub fn build_release(shell: &Shell) -> Result<PathBuf> {
     cmd!(shell, "cargo build --locked --release --quiet --bin seedbed").run()?;
     Ok(artifact(shell, "release/seedbed"))
@@ -36,7 +53,8 @@ pub fn build_release(shell: &Shell) -> Result<PathBuf> {
 
 /// The command for a task of the package `xtask/linked`.
 pub fn linked_task<'a>(shell: &'a Shell, task: &str) -> Cmd<'a> {
-    cmd!(shell, "cargo run --quiet --bin xtask-linked -- {task}")
+    let profile = profile();
+    cmd!(shell, "cargo run --quiet {profile...} --bin xtask-linked -- {task}")
 }
 
 #[derive(Args)]
@@ -59,9 +77,7 @@ impl LinkedArgs {
 /// Fails if a filter matches no test.
 pub fn test(shell: &Shell, target: &str, filters: &[&str], options: &[&str]) -> Result<()> {
     let include = (!options.contains(&"--ignored")).then_some("--include-ignored");
-    let harness = || {
-        cmd!(shell, "cargo test --workspace --quiet --test {target} -- {include...} {options...}")
-    };
+    let harness = || test_command(shell, target).args(include).args(options);
     for filter in if filters.is_empty() { &[""] } else { filters } {
         let list = harness().args(["--list", filter]).read()?;
         ensure!(
@@ -71,4 +87,10 @@ pub fn test(shell: &Shell, target: &str, filters: &[&str], options: &[&str]) -> 
         );
     }
     Ok(harness().args(filters).run()?)
+}
+
+/// The command that runs the tests of a target. Further arguments go to the test harness.
+pub fn test_command<'a>(shell: &'a Shell, target: &str) -> Cmd<'a> {
+    let profile = profile();
+    cmd!(shell, "cargo test --workspace --quiet {profile...} --test {target} --")
 }

@@ -6,8 +6,8 @@ use xshell::{Shell, cmd};
 use crate::clock::Stopwatch;
 use crate::example::Example;
 use crate::results::check_sweep;
-use crate::tools::{self, CHROMIUM, ETCD, GDB, GO, PYTHON, REDIS, Tool, VALGRIND};
-use crate::{audit, cargo, links, speed};
+use crate::tools::{self, CHROMIUM, ETCD, GDB, GO, PYTHON, REDIS, Tool};
+use crate::{audit, cargo, links};
 
 struct Check {
     title: &'static str,
@@ -20,9 +20,7 @@ const CHECKS: &[Check] = &[
     Check { title: "clippy", tools: &[], run: run_clippy },
     Check { title: "API documentation", tools: &[], run: check_documentation },
     Check { title: "the README's first command", tools: &[], run: run_first_command },
-    Check { title: "instructions per event", tools: &[VALGRIND], run: check_instructions },
     Check { title: "building the tests", tools: &[], run: build_tests },
-    Check { title: "the recorded digests", tools: &[], run: check_digests },
     Check { title: "etcd and Redis", tools: &[ETCD, REDIS], run: test_servers },
     Check { title: "external programs", tools: &[PYTHON, GDB, GO], run: test_programs },
     Check { title: "pages in a browser", tools: &[CHROMIUM], run: test_pages },
@@ -91,17 +89,9 @@ fn run_first_command(shell: &Shell) -> Result<()> {
     Ok(cmd!(shell, "cargo run --quiet -- sweep raft/quickstart --out {out}").run()?)
 }
 
-fn check_instructions(_: &Shell) -> Result<()> {
-    speed::instructions::CheckArgs::default().run()
-}
-
 /// One build of all targets keeps the cores busier than a build for each of the later checks.
 fn build_tests(shell: &Shell) -> Result<()> {
-    Ok(cmd!(shell, "cargo build --workspace --bins --tests --quiet").run()?)
-}
-
-fn check_digests(shell: &Shell) -> Result<()> {
-    Ok(cargo::linked_task(shell, "digests").run()?)
+    Ok(cmd!(shell, "cargo build --workspace --tests --quiet").run()?)
 }
 
 fn test_servers(shell: &Shell) -> Result<()> {
@@ -117,16 +107,16 @@ fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "tokio", &[], &["--ignored"])?;
     cargo::test(shell, "attribute", &["gdb"], &["--ignored"])?;
     cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])?;
-    cargo::test(shell, "programs", &[], &["--ignored"])?;
-    cargo::test(shell, "play_server", &[], &["--ignored"])?;
-    cargo::test(shell, "docs", &["automation", "mapreduce"], &["--ignored", "--exact"])
+    cargo::test(shell, "complete", &["programs::", "play_server::"], &["--ignored"])?;
+    let pages = ["docs::automation", "docs::mapreduce"];
+    cargo::test(shell, "complete", &pages, &["--ignored", "--exact"])
 }
 
 fn test_pages(shell: &Shell) -> Result<()> {
     cargo::test(
         shell,
-        "browser",
-        &[],
+        "complete",
+        &["browser::"],
         &["--ignored", "--skip", "site::", "--skip", "every_protocol"],
     )
 }

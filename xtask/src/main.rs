@@ -74,6 +74,17 @@ enum Task {
 
 impl Task {
     fn run(self) -> Result<()> {
+        let simulates_for_minutes = matches!(
+            self,
+            Task::AuditUnit(_)
+                | Task::Fidelity(_)
+                | Task::Pictures(_)
+                | Task::PlantedBugs(_)
+                | Task::Shrinking(_)
+        );
+        if simulates_for_minutes {
+            cargo::use_release();
+        }
         match self {
             Task::Ci => ci::run(),
             Task::Audit(args) => args.run(),

@@ -58,14 +58,12 @@ fn build_with(
 ) -> Result<PathBuf> {
     // With a named target, build scripts and macros are not instrumented.
     let target = cmd!(shell, "rustc --print host-tuple").read()?;
-    cmd!(shell, "cargo build --locked --release --quiet --bin {name}")
+    cmd!(shell, "cargo build --locked --profile dist --quiet --bin {name}")
         .args(["--target", &target, "--target-dir"])
         .arg(folder)
         .env("CARGO_ENCODED_RUSTFLAGS", format!("-Cprofile-{stage}={}", profile.display()))
-        // Both stages need this, because it changes the function names in the profile.
-        .env("CARGO_PROFILE_RELEASE_LTO", "thin")
         .run()?;
-    Ok(folder.join(format!("{target}/release/{name}{EXE_SUFFIX}")))
+    Ok(folder.join(format!("{target}/dist/{name}{EXE_SUFFIX}")))
 }
 
 /// Sweeps the storms and every protocol. Returns the digests.

@@ -104,7 +104,7 @@ const FINDINGS: &str = "findings";
 /// The prefix that selects the screenshots of the playground and the pages. It needs Chromium.
 const PLAYGROUND: &str = "playground";
 
-#[derive(Args, Default)]
+#[derive(Args)]
 pub struct PicturesArgs {
     /// Draws only the pictures whose name begins so, such as `fallacy`.
     prefixes: Vec<String>,
@@ -142,7 +142,7 @@ impl PicturesArgs {
 fn draw_playground() -> Result<()> {
     let shell = crate::shell()?;
     shell.set_var("BROWSER_PICTURES", shell.current_dir().join("docs/pictures"));
-    crate::cargo::test(&shell, "browser", &["a_partitioned_leader", "timeline::"], &[])
+    crate::cargo::test(&shell, "complete", &["a_partitioned_leader", "browser::timeline::"], &[])
 }
 
 impl PictureSource {
@@ -165,7 +165,8 @@ impl PictureSource {
             return ADAPTERS.command(shell).ignore_stdout();
         }
         let name = if self.sweep.starts_with("examples/") { "own-protocol" } else { "seedbed" };
-        cmd!(shell, "cargo run --quiet --bin {name} --").ignore_stdout()
+        let profile = crate::cargo::profile();
+        cmd!(shell, "cargo run --quiet {profile...} --bin {name} --").ignore_stdout()
     }
 
     pub fn draw(&self, handle: HandlePicture) -> Result<()> {

@@ -26,17 +26,10 @@ fn graph() -> Graph {
     graph
 }
 
-/// Families build on this package, but it has no protocol of its own.
-const MULTI_RAFT: &str = "protocols/course/multi-raft";
-
-fn last_part(folder: &str) -> &str {
-    folder.rsplit('/').next().unwrap_or(folder)
-}
-
-fn is_family(folder: &str) -> bool {
-    let Some(name) = folder.strip_prefix("protocols/") else { return false };
-    !is_service(folder)
-        && !["all", "common", "course/multi-raft", "interface", "testing"].contains(&name)
+/// Whether the package in this folder contains built-in protocols.
+fn has_protocols(folder: &str) -> bool {
+    let name = folder.strip_prefix("protocols/");
+    name.is_some_and(|name| ["course", "gossip", "kv", "mapreduce", "raft"].contains(&name))
 }
 
 fn is_service(folder: &str) -> bool {
@@ -45,7 +38,7 @@ fn is_service(folder: &str) -> bool {
 
 /// Whether any protocol may depend on the package in this folder.
 fn is_for_protocols(folder: &str) -> bool {
-    let is_checker = ["checkers", "checkers/extra", "checkers/transactions"].contains(&folder);
+    let is_checker = ["checkers", "checkers/extra"].contains(&folder);
     is_checker || is_service(folder) || ["protocols/common", "sim"].contains(&folder)
 }
 
@@ -53,50 +46,43 @@ fn is_for_protocols(folder: &str) -> bool {
 /// there is no rule for `from`.
 fn is_allowed(from: &str, to: &str) -> Option<bool> {
     let allowed: &[&str] = match from {
-        "checkers/outcome" | "scenarios/library" | "sim/derive" | "sim/tests" | "xtask" => &[],
+        "checkers/outcome" | "scenarios/library" | "sim/derive" | "xtask" | "xtask/extent" => &[],
+        "checkers/tests" | "runtimes/conformance" | "runtimes/races" | "sim/tests" => &[],
         "checkers" => &["checkers/outcome"],
-        "checkers/extra" | "checkers/transactions" => &["checkers"],
-        "checkers/histories" => &["checkers", "checkers/extra", "checkers/transactions"],
+        "checkers/extra" => &["checkers"],
+        "checkers/histories" => &["checkers", "checkers/extra"],
         "sim" => &["checkers/outcome", "sim/derive"],
         "protocols/interface" => &["sim"],
         "protocols/common" => &["checkers", "protocols/interface", "sim"],
         "protocols/services" => &["checkers", "protocols/common", "protocols/interface", "sim"],
-        "protocols/all" => return Some(is_family(to) || to == "protocols/interface"),
-        "protocols/testing" => &["protocols/interface", "scenarios", "scenarios/search"],
+        "protocols/testing" => {
+            &["protocols/interface", "scenarios", "scenarios/search", "xtask/extent"]
+        }
         "scenarios/format" => &["protocols/interface", "sim"],
         "scenarios/run" => &["protocols/interface", "scenarios/format", "sim"],
         "scenarios" | "scenarios/search" => {
             &["protocols/interface", "scenarios/format", "scenarios/run", "sim"]
         }
         "reports" => &["checkers", "scenarios"],
-        "seedbed/harness" => &["protocols/interface", "scenarios", "sim"],
-        "seedbed/commands" => {
-            &["protocols/interface", "reports", "scenarios", "seedbed/harness", "sim"]
-        }
-        "seedbed/compose" => {
-            &["runtimes/images", "runtimes/server", "scenarios", "seedbed/commands"]
-        }
-        "seedbed/core" if is_family(to) => return Some(true),
+        "seedbed/commands" => &["protocols/interface", "reports", "scenarios", "sim"],
+        "seedbed/core" if has_protocols(to) => return Some(to != "protocols/course"),
         "seedbed/core" => &["scenarios", "scenarios/library", "seedbed/commands"],
-        "seedbed/grader" => &["scenarios", "seedbed", "seedbed/commands", "seedbed/play/server"],
-        "seedbed/play" => &["protocols/interface", "reports", "scenarios", "sim"],
-        "seedbed/play/server" => &["scenarios", "seedbed/commands", "seedbed/play"],
-        "seedbed/play/wasm" => &["protocols/all", "scenarios", "seedbed/play"],
-        "seedbed" | "seedbed/cli" => return Some(!is_family(to) && to != "runtimes/tokio"),
+        "seedbed/grader" => &["scenarios", "seedbed", "seedbed/commands", "seedbed/play"],
+        "seedbed/play" => {
+            &["protocols/interface", "reports", "scenarios", "seedbed/commands", "sim"]
+        }
+        "seedbed/play/wasm" => &["protocols/course", "scenarios", "seedbed/play"],
+        "seedbed" => return Some(!has_protocols(to) && to != "runtimes/tokio"),
+        "seedbed/cli" | "xtask/linked" => return Some(to != "runtimes/tokio"),
         "seedbed/cli-tests" => &["seedbed"],
-        "xtask/linked" => return Some(!is_family(to)),
         "runtimes/linux" => &["protocols/common", "sim"],
-        "runtimes/conformance" | "runtimes/races" => &[],
         "runtimes/native" => &["protocols/common", "protocols/interface", "sim"],
-        "runtimes/describe" => &["sim"],
-        "runtimes/images" => &["runtimes/linux", "scenarios/format", "sim"],
         "runtimes/tokio" => &[
             "checkers",
             "protocols/interface",
             "scenarios/format",
             "runtimes/linux",
             "protocols/common",
-            "runtimes/describe",
             "sim",
         ],
         "runtimes/process" => &[
@@ -106,24 +92,14 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
             "scenarios/format",
             "sim",
         ],
-        "runtimes/maelstrom" | "runtimes/server" if is_for_protocols(to) => return Some(true),
-        "runtimes/maelstrom" => &["runtimes/process"],
-        "runtimes/server" => &[
-            "runtimes/linux",
-            "runtimes/describe",
-            "runtimes/images",
-            "runtimes/maelstrom",
-            "runtimes/process",
-            "scenarios/format",
-        ],
+        "runtimes/server" if is_for_protocols(to) => return Some(true),
+        "runtimes/server" => &["runtimes/linux", "runtimes/process", "scenarios/format"],
         "labs" => &["checkers", "protocols/common", "sim"],
-        "labs/programs" => &["labs", "protocols/common", "runtimes/process", "sim"],
         "labs/solutions" => &["labs", "seedbed", "seedbed/grader"],
         "examples/tokio-starter" => &["runtimes/tokio", "seedbed"],
         _ if from.starts_with("examples/") => &["seedbed"],
-        MULTI_RAFT => return Some(is_for_protocols(to) || to == "protocols/raft"),
-        _ if is_family(from) && (is_family(to) || to == MULTI_RAFT) => return Some(true),
-        _ if is_family(from) || is_service(from) => return Some(is_for_protocols(to)),
+        _ if has_protocols(from) && has_protocols(to) => return Some(true),
+        _ if has_protocols(from) || is_service(from) => return Some(is_for_protocols(to)),
         _ => return None,
     };
     Some(allowed.contains(&to))
@@ -158,64 +134,37 @@ fn the_name_of_a_package_ends_with_that_of_its_folder() {
     }
 }
 
-/// cargo does not find these programs by itself, so a new one would never run.
+/// Where a package has one test program, cargo does not find a new file by itself. Its tests would
+/// never run.
 #[test]
-fn every_test_of_the_kernel_is_in_its_manifest() {
+fn every_file_of_tests_belongs_to_a_program() {
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
     let targets = Vec::from_iter(metadata.packages.iter().flat_map(|package| &package.targets));
-    for pattern in ["sim/tests/*.rs", "sim/tests/*/main.rs"] {
-        let files = glob::glob(metadata.workspace_root.join(pattern).as_str());
-        for file in files.expect("a pattern").flatten() {
-            let is_listed = targets.iter().any(|target| target.src_path == file);
-            assert!(is_listed, "add {} to sim/tests/Cargo.toml", file.display());
+    for program in targets.iter().filter(|target| target.src_path.ends_with("tests/main.rs")) {
+        let main = fs::read_to_string(&program.src_path).expect("a source file");
+        let folder = program.src_path.parent().expect("a folder");
+        for entry in folder.read_dir_utf8().expect("a readable folder") {
+            let path = entry.expect("a readable entry").into_path();
+            let is_code = path.extension() == Some("rs") || path.join("mod.rs").exists();
+            let is_program = targets.iter().any(|target| target.src_path == path);
+            let declaration = format!("mod {};", path.file_stem().expect("a name"));
+            if is_code && !is_program {
+                assert!(main.contains(&declaration), "add `{declaration}` to {folder}/main.rs");
+            }
+            assert!(!path.join("main.rs").exists(), "rename {path}/main.rs to mod.rs");
         }
-    }
-}
-
-#[test]
-fn every_family_is_registered() {
-    let graph = graph();
-    for family in graph.keys().filter(|folder| is_family(folder)) {
-        let name = format!("seedbed_{}", last_part(family).replace('-', "_"));
-        assert!(
-            graph["protocols/all"].contains(family),
-            "add {family} to protocols/all/Cargo.toml"
-        );
-        let is_listed =
-            include_str!("../../protocols/all/src/lib.rs").contains(&format!("\n    {name} as "));
-        assert!(is_listed, "add {name} to protocols/all/src/lib.rs");
-    }
-}
-
-#[test]
-fn every_family_tests_itself() {
-    let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
-    for family in graph().keys().filter(|folder| is_family(folder)) {
-        let test = metadata.workspace_root.join(family).join("tests/library.rs");
-        assert!(test.exists(), "copy protocols/course/baselines/tests/library.rs to {family}");
-    }
-}
-
-#[test]
-fn a_family_builds_only_the_families_that_it_runs() {
-    let graph = graph();
-    for (from, unwanted) in
-        [("kafka", "sharding"), ("bigtable", "sharding"), ("bigtable", "mapreduce")]
-    {
-        let built = built_for(&graph, &format!("protocols/course/{from}"));
-        assert!(built.iter().all(|to| last_part(to) != unwanted), "{from} builds {unwanted}");
     }
 }
 
 /// The registry demands even the optional dependencies of a crate, and those of its tests.
 #[test]
 fn the_library_can_be_published_without_any_family() {
-    assert_eq!(built_for(&graph(), "seedbed").iter().find(|folder| is_family(folder)), None);
+    assert_eq!(built_for(&graph(), "seedbed").iter().find(|folder| has_protocols(folder)), None);
 
     // cargo keeps a dev-dependency that has a version.
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
     for package in metadata.packages.iter().filter(|package| package.publish.is_none()) {
-        for to in package.dependencies.iter().filter(|to| to.name == "seedbed-protocols-all") {
+        for to in package.dependencies.iter().filter(|to| to.name == "seedbed-course") {
             let is_dropped = to.req.comparators.is_empty();
             assert!(is_dropped || package.name == "seedbed-cli", "{}: use a path", package.name);
         }
@@ -265,12 +214,11 @@ fn name_in(line: &str) -> &str {
 }
 
 /// The packages that every user needs, without `seedbed-`.
-const ENGINE: [&str; 11] = [
+const ENGINE: [&str; 10] = [
     "checkers",
     "common",
     "derive",
     "format",
-    "harness",
     "interface",
     "library",
     "outcome",
@@ -288,31 +236,29 @@ fn built_besides_the_engine(package: &str) -> Vec<String> {
 
 #[test]
 fn the_first_command_builds_only_the_four_core_protocols() {
-    let expected = [
-        "commands",
-        "core",
-        "directory",
-        "gossip",
-        "kv",
-        "mapreduce",
-        "raft",
-        "reports",
-        "services",
-    ];
+    let expected = ["commands", "core", "gossip", "kv", "mapreduce", "raft", "reports", "services"];
     assert_eq!(built_besides_the_engine("seedbed-core"), expected);
+}
+
+/// Newer versions of `ppv-lite86` need `zerocopy`, which would be 3 % of the first build.
+#[test]
+fn the_first_command_does_not_build_zerocopy() {
+    let built = cargo_tree("--package seedbed-core --edges no-dev");
+    let builds_it = built.iter().any(|line| name_in(line) == "zerocopy");
+    assert!(!builds_it, "run `cargo update ppv-lite86 --precise 0.2.17`");
 }
 
 #[test]
 fn a_new_package_builds_only_what_it_names() {
     assert_eq!(built_besides_the_engine("starter"), ["commands", "reports"]);
-    assert_eq!(built_besides_the_engine("seedbed-tokio"), ["describe", "linux", "tokio"]);
+    assert_eq!(built_besides_the_engine("seedbed-tokio"), ["linux", "tokio"]);
     assert_eq!(built_besides_the_engine("paper-raft"), ["commands", "reports", "services"]);
 }
 
 #[test]
 fn a_simulation_test_builds_no_command_line_and_no_pages() {
     let built = cargo_tree("--package tokio-starter");
-    assert!(built.iter().any(|line| name_in(line) == "seedbed-harness"));
+    assert!(built.iter().any(|line| name_in(line) == "seedbed-scenarios"));
     for unwanted in ["seedbed-commands", "seedbed-reports", "clap", "plotters"] {
         assert!(built.iter().all(|line| name_in(line) != unwanted), "it builds {unwanted}");
     }

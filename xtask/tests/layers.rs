@@ -23,7 +23,7 @@ const PACKAGES: [Layers; 3] = [
     },
     Layers {
         source: "scenarios/src",
-        folders: &["output", "generate", "load", "failure", "sweep"],
+        folders: &["output", "generate", "load", "failure", "sweep", "harness"],
         shared: &["format", "run", "util"],
     },
 ];
@@ -137,6 +137,51 @@ fn upward_and_hidden_imports_are_detected() {
     assert!(breaks_layers("None => crate::Limit::Time.raise(),", &allowed));
     assert!(breaks_layers("use crate::{kernel, util};", &allowed));
     assert!(breaks_layers("use super::super::kernel::Kernel;", &allowed));
+}
+
+/// The families of the course that build on others, and the ones that they may import.
+const FAMILY_IMPORTS: [(&str, &[&str]); 8] = [
+    ("bigtable", &["chubby", "gfs", "multi_raft"]),
+    ("chubby", &["multi_raft"]),
+    ("commit", &["paxos"]),
+    ("dynamo", &["paxos"]),
+    ("kafka", &["multi_raft"]),
+    ("mapreduce_gfs", &["gfs"]),
+    ("multi_paxos", &["paxos"]),
+    ("sharding", &["multi_raft"]),
+];
+
+fn course_folders() -> Vec<(String, PathBuf)> {
+    let mut folders = entries(&in_repository("protocols/course/src"));
+    folders.retain(|path| path.is_dir());
+    let name_of = |path: &Path| path.file_name().expect("a name").to_string_lossy().into_owned();
+    folders.into_iter().map(|path| (name_of(&path), path)).collect()
+}
+
+/// A student should be able to read a family without reading the rest of the course.
+#[test]
+fn a_family_imports_only_the_families_that_it_runs() {
+    for (family, folder) in course_folders() {
+        let mut allowed = vec![family.as_str()];
+        if let Some((_, others)) = FAMILY_IMPORTS.iter().find(|(name, _)| *name == family) {
+            allowed.extend(*others);
+        }
+        let mut wrong = wrong_lines(folder.join("mod.rs"), |line| line.starts_with("use super::"));
+        wrong.extend(wrong_lines(folder, |line| {
+            breaks_layers(&line.replace("super::super", ""), &allowed)
+        }));
+        assert!(wrong.is_empty(), "{family} may import only {allowed:?}:\n{}", wrong.join("\n"));
+    }
+}
+
+#[test]
+fn every_family_is_registered() {
+    let root = include_str!("../../protocols/course/src/lib.rs");
+    // Other families build on `multi_raft`, but it has no protocol of its own.
+    for (family, _) in course_folders().iter().filter(|(name, _)| name != "multi_raft") {
+        let is_listed = root.contains(&format!("\n    {family},\n"));
+        assert!(is_listed, "add `{family}` to `families!` in protocols/course/src/lib.rs");
+    }
 }
 
 /// The modules at the root of a package, each with the other root items that its code names.

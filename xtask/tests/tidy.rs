@@ -115,7 +115,12 @@ fn type_names_are_unique_in_each_crate() {
     let mut seen = std::collections::BTreeMap::new();
     for path in sources() {
         let inside = path.strip_prefix(root()).expect("inside").to_string_lossy().into_owned();
-        let Some((package, _)) = inside.split_once("/src/") else { continue };
+        // Each family of the course is read on its own, so it counts as a crate here.
+        let package_and_file = match inside.strip_prefix("protocols/course/src/") {
+            Some(in_course) => in_course.split_once('/'),
+            None => inside.split_once("/src/"),
+        };
+        let Some((package, _)) = package_and_file else { continue };
         let text = fs::read_to_string(&path).expect("a source file");
         for line in text.lines().take_while(|line| *line != "#[cfg(test)]") {
             // Macros such as `options!` declare indented structs.

@@ -1,4 +1,7 @@
-//! More [scans](seedbed_checkers::scans): checks that need only one pass over a history.
+//! The checkers that the core protocols do not need.
+//!
+//! [`transactions`] checks isolation levels. The others are [scans](seedbed_checkers::scans), which
+//! need only one pass over a history:
 //!
 //! | scan | input | finds |
 //! |---|---|---|
@@ -17,6 +20,7 @@ mod counter;
 pub mod kafka;
 mod message_log;
 mod queue;
+pub mod transactions;
 mod unique_ids;
 
 pub use availability::{AvailabilityDemand, AvailabilityReport, Window, availability};

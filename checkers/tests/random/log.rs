@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use seedbed_checkers::{LogClause, LogHistory, LogOp, LogRet, Operation, Outcome, Process};
 use seedbed_checkers::{OperationId, log_consistent, log_violations};
 
+use crate::random::support::fuzz::Random;
 use crate::support::cases::cases;
-use crate::support::fuzz::Random;
 
 type Value = u32;
 type Op = Operation<LogOp<Value>, LogRet<Value>>;

@@ -11,10 +11,10 @@ use seedbed_checkers::{
 };
 use seedbed_checkers_extra::{QueueOrder, counter, queue};
 
+use crate::random::support::fuzz::Random;
+use crate::random::support::objects;
+use crate::random::support::simulated::Load;
 use crate::support::cases::cases;
-use crate::support::fuzz::Random;
-use crate::support::objects;
-use crate::support::simulated::Load;
 
 const HISTORIES: u64 = 30_000;
 

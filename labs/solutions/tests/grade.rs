@@ -1,11 +1,13 @@
 //! The grader gives a solution full marks, and names the rule that each mistake breaks.
 //!
-//! Each mistake runs one test. With `LAB_ALL_PARTS=1` (`cargo xtask audit labs/rust-mistakes`), it
-//! runs the whole lab, and must also keep the points of all earlier parts.
+//! In a short test, each mistake runs one test of its lab until the first failure, and a correct
+//! solution runs one seed of each test. In the full extent, both run the whole lab with all seeds,
+//! and a mistake must also keep the points of all earlier parts.
 
 use std::fs;
 use std::process::{Command, Output};
 
+use seedbed_extent::{extent, is_full, sample};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -125,33 +127,52 @@ fn items(list: &Value) -> &[Value] {
     list.as_array().expect("a list")
 }
 
-fn check_lab(lab: &str, expectations: &[Expectation]) {
+fn check_solution(lab: &str) {
     let folder = TempDir::new().unwrap();
-    assert_eq!(marks(&folder, "", &format!("--lab {lab}"))["points"], 100);
-    assert_eq!(marks(&folder, "skeleton", &format!("--lab {lab} A"))["points"], 0);
+    let seeds = extent("--seeds 1", "");
+    assert_eq!(marks(&folder, "", &format!("--lab {lab} {seeds}"))["points"], 100);
+    assert_eq!(marks(&folder, "skeleton", &format!("--lab {lab} A {seeds}"))["points"], 0);
+}
 
-    let runs_all = std::env::var_os("LAB_ALL_PARTS").is_some();
+/// The first part that lost points, and the property that `test` found violated there.
+fn first_loss(marks: &Value, test: &str) -> Option<(String, String)> {
+    let part = items(&marks["parts"]).iter().find(|part| part["points"] != part["points_max"])?;
+    let test = items(&part["tests"]).iter().find(|found| found["name"] == test)?;
+    let property = test["problem"]["property"].as_str()?;
+    Some((part["name"].as_str()?.to_owned(), property.to_owned()))
+}
+
+fn check_mistakes(lab: &str, expectations: &[Expectation]) {
+    let folder = TempDir::new().unwrap();
     for &[mistake, part, test, property] in expectations {
-        let chosen = if runs_all { "" } else { test };
-        let marks = marks(&folder, mistake, &format!("--lab {lab} {chosen}"));
-        let mut parts = items(&marks["parts"]).iter();
-        let failed = parts.find(|part| part["points"] != part["points_max"]).expect(mistake);
-        assert_eq!(failed["name"], part, "{mistake}");
-        let test = items(&failed["tests"]).iter().find(|found| found["name"] == test).unwrap();
-        assert_eq!(test["problem"]["property"], property, "{mistake}");
+        let expected = Some((part.to_owned(), property.to_owned()));
+        let loss_with = |arguments: &str| {
+            first_loss(&marks(&folder, mistake, &format!("--lab {lab} {arguments}")), test)
+        };
+        // The first failure is usually enough, but a mistake can break another rule in that seed.
+        if !is_full() && loss_with(&format!("{test} --fail-fast")) == expected {
+            continue;
+        }
+        assert_eq!(loss_with(extent(test, "")), expected, "{mistake}");
     }
 }
 
 #[test]
-fn raft() {
-    check_lab("raft", RAFT);
+fn raft_solution() {
+    check_solution("raft");
+}
+
+#[test]
+fn raft_mistakes() {
+    check_mistakes("raft", RAFT);
 }
 
 #[test]
 fn an_edge_test_needs_only_one_seed() {
     let folder = TempDir::new().unwrap();
     for [mistake, test] in EDGES {
-        let marks = marks(&folder, mistake, &format!("--lab raft {test}"));
+        let marks =
+            marks(&folder, mistake, &format!("--lab raft {test} {}", extent("--seeds 1", "")));
         let result = &marks["parts"][0]["tests"][0];
         assert_eq!(result["failed_seeds"], result["seeds"], "{mistake} in {test}");
     }
@@ -160,10 +181,14 @@ fn an_edge_test_needs_only_one_seed() {
 #[test]
 fn other_designs_get_full_marks() {
     let folder = TempDir::new().unwrap();
-    for design in ["pre-vote,check-quorum,short-timeouts", "pipelining,small-batches,long-timeouts"]
-    {
+    let designs =
+        ["pre-vote,check-quorum,short-timeouts", "pipelining,small-batches,long-timeouts"];
+    for design in sample(designs, 2) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_lab-solutions"));
         command.args(["grade", "--lab", "raft"]).current_dir(&folder);
+        if !is_full() {
+            command.args(["edges", "--seeds", "1"]);
+        }
         let output = command.env("DESIGN", design).output().unwrap();
         assert!(output.status.success(), "{design}: {}", String::from_utf8_lossy(&output.stdout));
     }
@@ -180,13 +205,23 @@ fn the_teaching_page_lists_each_edge_test() {
 }
 
 #[test]
-fn kv() {
-    check_lab("kv", KV);
+fn kv_solution() {
+    check_solution("kv");
 }
 
 #[test]
-fn mapreduce() {
-    check_lab("mapreduce", MAPREDUCE);
+fn kv_mistakes() {
+    check_mistakes("kv", KV);
+}
+
+#[test]
+fn mapreduce_solution() {
+    check_solution("mapreduce");
+}
+
+#[test]
+fn mapreduce_mistakes() {
+    check_mistakes("mapreduce", MAPREDUCE);
 }
 
 #[test]

@@ -69,6 +69,7 @@ mod compute;
 mod context;
 mod coordinator;
 mod defaults;
+pub mod directory;
 mod generated;
 mod invariants;
 pub mod jobs;
@@ -83,14 +84,14 @@ mod protocol;
 mod streaming;
 mod worker;
 
-use seedbed_common::{AnyProtocol, entry};
-use seedbed_directory::Directory;
-
 pub use bugs::{BUGS, Bug};
 pub use jobs::{Job, JobNames, JobSet, MapEmitter, Record, ReduceEmitter, Standard, Yields};
 pub use message::JobMessage;
 pub use node::{JobTimer, MapReduce};
 pub use params::MapReduceParams;
+use seedbed_common::{AnyProtocol, entry};
+
+use crate::directory::Directory;
 
 /// The protocols of this package, for the registry.
 #[must_use]

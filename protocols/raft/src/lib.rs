@@ -4,7 +4,7 @@
 //! 2014. Section numbers refer to that paper. "The thesis" is Ongaro's dissertation of the same
 //! year.
 //!
-//! Two packages build on [`Raft`]: `seedbed-kv` is a key/value store, and `seedbed-multi-raft` runs
+//! Two packages build on [`Raft`]: `seedbed-kv` is a key/value store, and `seedbed-course` runs
 //! many groups on the same hosts.
 //!
 //! # Reading order

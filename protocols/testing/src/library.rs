@@ -1,18 +1,23 @@
 //! Runs the built-in scenarios of a family, each as a test of its own.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::{Arc, LazyLock};
 
 use libtest_mimic::{Arguments, Failed, Trial};
+use seedbed_extent::{extent, is_full};
 use seedbed_interface::AnyProtocol;
 use seedbed_scenarios::format::{
-    DiskFiles, Document, Expect, ExpectedViolation, FaultSpec, FileKind, RandomKind, Scenario, load,
+    Catalog, DiskFiles, Document, Expect, ExpectedViolation, FaultSpec, FileKind, RandomKind,
+    Scenario, load,
 };
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
 use walkdir::WalkDir;
 
+use crate::failing_seeds::FailingSeeds;
 use crate::quickstarts::catches_defects;
 use crate::wording::debug_output;
 
@@ -21,43 +26,87 @@ const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/libr
 /// These folders take too long for every `cargo test`. The audit sweeps them.
 const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 
-/// The `main` of a test program without Rust's harness. It runs the scenarios in
-/// `scenarios/library` that need only `protocols`.
+/// Each of these takes over ten seconds in a dev build, so only the full extent runs it.
+const SLOW_SCENARIOS: [&str; 3] = ["flp/undecided", "paxos/search", "spanner/idle-groups"];
+
+/// MapReduce on GFS is the code of the core's MapReduce, whose own scenarios show its planted bugs.
+const TESTED_ELSEWHERE: &str = "mapreduce-gfs";
+
+/// The `main` of a test program without Rust's harness. For each family, it runs the scenarios in
+/// `scenarios/library` that need only that family. `seeds_file` records which seeds show the bugs.
 ///
-/// - A scenario that expects to pass must pass with seed 0. Sweeps cover the other seeds.
+/// - A scenario that expects to pass must pass with seed 0, and have its recorded digest. The audit
+///   sweeps the other seeds.
 /// - A scenario that expects a violation must show it within its `within_seeds`. If the scenario
 ///   plants a bug, the same seed must not fail without the bug.
-/// - Each planted bug of `protocols` must have a scenario.
+/// - Each planted bug must have a scenario.
 /// - The trace of each quickstart must be free of `Debug` output.
 /// - Each quickstart and storm must have a defect in `quickstarts.rs`, and must not pass with it.
-pub fn test_library(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
-    let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
-    let names = scenario_names(&registry);
-    let mut trials = scenario_trials(&registry, &names);
-    let coverage = move || every_bug_has_a_scenario(&registry, &names);
-    trials.push(Trial::test("every planted bug has a scenario", coverage));
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
-}
-
-/// Like [`test_library`], for a family whose planted bugs all belong to another one.
-pub fn test_scenarios(protocols: Vec<&'static dyn AnyProtocol>) -> ExitCode {
-    let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
-    let trials = scenario_trials(&registry, &scenario_names(&registry));
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
-}
-
-fn scenario_trials(registry: &Registry, names: &[String]) -> Vec<Trial> {
+pub fn test_library(
+    families: impl IntoIterator<Item = Vec<&'static dyn AnyProtocol>>,
+    seeds_file: &str,
+) -> ExitCode {
+    let files = scenario_files();
+    let seeds = Arc::new(FailingSeeds::read(seeds_file));
     let mut trials = Vec::new();
-    let mut add = |title: String, name: &str, test: fn(&Registry, &str) -> Result<(), Failed>| {
-        let (registry, name) = (registry.clone(), name.to_owned());
-        trials.push(Trial::test(title, move || test(&registry, &name)));
-    };
-    for name in names {
-        add(name.clone(), name, behaves_as_expected);
-        if name.ends_with("/quickstart") || name.ends_with("/storm") {
-            add(format!("{name} is shown in words"), name, is_shown_in_words);
-            add(format!("{name} catches its defects"), name, catches_defects);
+    for protocols in families {
+        let first = protocols[0].name();
+        let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
+        let own = files.iter().filter(|file| has_protocols(&registry, &file.content));
+        let own = Vec::from_iter(own);
+        assert!(!own.is_empty(), "add a scenario for `{first}` to scenarios/library");
+
+        let missing = bugs_without_scenario(&registry, &own);
+        trials.push(Trial::test(format!("{first}/bugs all have a scenario"), move || {
+            if missing.is_empty() {
+                return Ok(());
+            }
+            Err(format!("no scenario expects the violation of {}", missing.join(", ")).into())
+        }));
+        let family = Arc::new(TestedFamily::new(registry, seeds.clone()));
+        for file in own {
+            trials.extend(scenario_trials(&family, &file.name));
         }
+    }
+    let arguments = Arguments::from_args();
+    let conclusion = libtest_mimic::run(&arguments, trials);
+    if !arguments.list {
+        seeds.save(conclusion.num_filtered_out == 0 && !conclusion.has_failed());
+    }
+    conclusion.exit_code()
+}
+
+/// What the tests of one family share.
+pub(crate) struct TestedFamily {
+    registry: Registry,
+    catalog: Catalog,
+    pub(crate) seeds: Arc<FailingSeeds>,
+}
+
+impl TestedFamily {
+    fn new(registry: Registry, seeds: Arc<FailingSeeds>) -> TestedFamily {
+        TestedFamily { catalog: registry.catalog(), registry, seeds }
+    }
+
+    /// One plan for each protocol of the scenario.
+    pub(crate) fn plans(&self, name: &str, settings: &[String]) -> Vec<RunPlan> {
+        self.registry.plans(&scenario(&self.catalog, name, settings)).expect("valid options")
+    }
+}
+
+type ScenarioTest = fn(&TestedFamily, &str) -> Result<(), Failed>;
+
+fn scenario_trials(family: &Arc<TestedFamily>, name: &str) -> Vec<Trial> {
+    let trial = |title: String, test: ScenarioTest| {
+        let (family, name) = (family.clone(), name.to_owned());
+        Trial::test(title, move || test(&family, &name))
+    };
+    let is_ignored = SLOW_SCENARIOS.contains(&name) && !is_full();
+    let mut trials =
+        vec![trial(name.to_owned(), behaves_as_expected).with_ignored_flag(is_ignored)];
+    if name.ends_with("/quickstart") || name.ends_with("/storm") {
+        trials.push(trial(format!("{name} is shown in words"), is_shown_in_words));
+        trials.push(trial(format!("{name} catches its defects"), catches_defects));
     }
     trials
 }
@@ -82,7 +131,7 @@ pub fn assert_seeds_pass_with_power_failures(
 ) {
     let registry = Registry::from_iter(protocols).with_search(seedbed_search::plan);
     let mut settings = Vec::new();
-    for (index, fault) in scenario(&registry, name, &[]).faults.iter().enumerate() {
+    for (index, fault) in scenario(&registry.catalog(), name, &[]).faults.iter().enumerate() {
         if matches!(fault, FaultSpec::Random(random) if random.kinds.contains(&RandomKind::Crash)) {
             settings.push(format!(r#"faults[{index}].random.lose=["torn"]"#));
             settings.push(format!(r#"faults[{index}].random.in=["write"]"#));
@@ -93,7 +142,8 @@ pub fn assert_seeds_pass_with_power_failures(
 }
 
 fn assert_pass_with(registry: &Registry, name: &str, settings: &[String], seeds: &[u64]) {
-    for plan in plans(registry, name, settings) {
+    let scenario = scenario(&registry.catalog(), name, settings);
+    for plan in registry.plans(&scenario).expect("valid options") {
         for seed in seeds {
             let record = run(&plan, *seed);
             assert_eq!(record.verdict, Verdict::Pass, "{name} seed {seed}: {:?}", record.message);
@@ -101,63 +151,84 @@ fn assert_pass_with(registry: &Registry, name: &str, settings: &[String], seeds:
     }
 }
 
-/// The scenarios that `registry` can run, in order.
-fn scenario_names(registry: &Registry) -> Vec<String> {
-    let mut names = Vec::new();
+/// A scenario of the library, with the fields of the files that it extends.
+struct ScenarioFile {
+    name: String,
+    content: Value,
+}
+
+/// All scenarios outside the slow folders, in order.
+fn scenario_files() -> Vec<ScenarioFile> {
+    let mut files = Vec::new();
     for entry in WalkDir::new(LIBRARY).sort_by_file_name() {
         let path = entry.expect("a readable folder").into_path();
         let name = path.strip_prefix(LIBRARY).expect("a part of the library").with_extension("");
         let is_slow = SLOW_FOLDERS.iter().any(|folder| name.starts_with(folder));
         let is_json = path.extension().is_some_and(|extension| extension == "json");
-        let is_scenario = is_json && FileKind::of_file(&path) == Some(FileKind::Scenario);
-        if !is_slow && is_scenario && has_protocols(registry, &path) {
-            names.push(name.to_string_lossy().replace('\\', "/"));
+        if !is_slow && is_json && FileKind::of_file(&path) == Some(FileKind::Scenario) {
+            let document = Document::read(&DiskFiles::default(), &path, &[]);
+            let content = document.unwrap_or_else(|errors| panic!("{errors}")).value().clone();
+            files.push(ScenarioFile { name: name.to_string_lossy().replace('\\', "/"), content });
         }
     }
-    assert!(!names.is_empty(), "add a scenario for these protocols to scenarios/library");
-    names
+    files
 }
 
 /// Whether `registry` has all protocols that a scenario names.
-fn has_protocols(registry: &Registry, path: &Path) -> bool {
-    let document = Document::read(&DiskFiles::default(), path, &[]);
-    let document = document.unwrap_or_else(|errors| panic!("{errors}"));
+fn has_protocols(registry: &Registry, scenario: &Value) -> bool {
     let is_known = |name: &Value| registry.protocols().any(|(known, _)| name == known);
-    match &document.value()["protocol"] {
+    match &scenario["protocol"] {
         Value::Array(names) => names.iter().all(is_known),
         name => is_known(name),
     }
 }
 
-fn scenario(registry: &Registry, name: &str, settings: &[String]) -> Scenario {
+fn scenario(catalog: &Catalog, name: &str, settings: &[String]) -> Scenario {
     let path = PathBuf::from(format!("{LIBRARY}/{name}.json"));
-    load(&path, settings, &registry.catalog()).unwrap_or_else(|errors| panic!("{errors}")).scenario
-}
-
-/// One plan for each protocol of the scenario.
-pub(crate) fn plans(registry: &Registry, name: &str, settings: &[String]) -> Vec<RunPlan> {
-    registry.plans(&scenario(registry, name, settings)).expect("valid options")
+    load(&path, settings, catalog).unwrap_or_else(|errors| panic!("{errors}")).scenario
 }
 
 pub(crate) fn run(plan: &RunPlan, seed: u64) -> RunRecord {
     plan.run(seed, &RunOptions::default()).record
 }
 
-fn behaves_as_expected(registry: &Registry, name: &str) -> Result<(), Failed> {
-    for (index, plan) in plans(registry, name, &[]).iter().enumerate() {
+fn behaves_as_expected(family: &TestedFamily, name: &str) -> Result<(), Failed> {
+    for (index, plan) in family.plans(name, &[]).iter().enumerate() {
         let Expect::Violation(expected) = &plan.scenario.expect else {
-            passes(&run(plan, 0))?;
+            let record = run(plan, 0);
+            passes(&record)?;
+            has_recorded_digest(&record)?;
             continue;
         };
-        let seed = first_violation(plan, expected)?;
+        let ExpectedViolation { property, within_seeds, .. } = expected;
+        let protocol = plan.scenario.protocol.names().nth(index).expect("a plan's protocol");
+        let shows_violation = |seed| run(plan, seed).shows(expected);
+        let Some(seed) =
+            family.seeds.find(&format!("{name} {protocol}"), *within_seeds, shows_violation)
+        else {
+            return Err(format!("no violation of `{property}` in {within_seeds} seeds").into());
+        };
         if let Some(bug) = planted_bug(&plan.scenario.params, "params") {
-            let healthy = &plans(registry, name, &[format!("{}=null", bug.setting)])[index];
+            let healthy = &family.plans(name, &[format!("{}=null", bug.setting)])[index];
             if run(healthy, seed).verdict == Verdict::Fail {
                 return Err(format!("seed {seed} fails without the bug as well").into());
             }
         }
     }
     Ok(())
+}
+
+/// The audit compares the same file with a release build, so both profiles make the same runs.
+fn has_recorded_digest(record: &RunRecord) -> Result<(), Failed> {
+    static DIGESTS: LazyLock<String> =
+        LazyLock::new(|| fs::read_to_string(format!("{LIBRARY}.digests")).expect("the digests"));
+    let line = format!("{} {} {}", record.scenario, record.protocol, record.digest);
+    if DIGESTS.lines().any(|recorded| recorded == line) {
+        return Ok(());
+    }
+    let advice = "if the scenario is new, or you meant to change its run, record the digest with \
+                  `cargo xtask digests --record`";
+    Err(format!("seed 0 passes, but its digest is not the recorded one: {advice}").into())
 }
 
 pub(crate) fn passes(record: &RunRecord) -> Result<(), Failed> {
@@ -167,14 +238,6 @@ pub(crate) fn passes(record: &RunRecord) -> Result<(), Failed> {
     let message = record.message.as_deref().unwrap_or_default();
     Err(format!("{} with seed {}: {:?}: {message}", record.protocol, record.seed, record.verdict)
         .into())
-}
-
-/// The first seed that violates the expected property.
-fn first_violation(plan: &RunPlan, expected: &ExpectedViolation) -> Result<u64, Failed> {
-    let ExpectedViolation { property, within_seeds, .. } = expected;
-    let is_violated = |seed: &u64| run(plan, *seed).shows(expected);
-    let seed = (0..*within_seeds).find(is_violated);
-    seed.ok_or_else(|| format!("no violation of `{property}` in {within_seeds} seeds").into())
 }
 
 /// The bug that a scenario plants.
@@ -195,28 +258,24 @@ fn planted_bug(options: &Value, path: &str) -> Option<SelectedBug> {
     })
 }
 
-fn every_bug_has_a_scenario(registry: &Registry, names: &[String]) -> Result<(), Failed> {
-    let mut missing: Vec<&str> = Vec::new();
-    for (protocol, _) in registry.protocols() {
+fn bugs_without_scenario(registry: &Registry, files: &[&ScenarioFile]) -> Vec<&'static str> {
+    let mut missing = Vec::new();
+    for (protocol, _) in registry.protocols().filter(|(name, _)| *name != TESTED_ELSEWHERE) {
         missing.extend(registry.bugs(protocol).iter().map(|bug| bug.name));
     }
-    for name in names {
-        let scenario = scenario(registry, name, &[]);
-        if let (Expect::Violation(_), Some(bug)) =
-            (&scenario.expect, planted_bug(&scenario.params, "params"))
-        {
+    for ScenarioFile { content, .. } in files {
+        let expects_violation = content["expect"].get("violation").is_some();
+        if expects_violation && let Some(bug) = planted_bug(&content["params"], "params") {
             missing.retain(|name| *name != bug.name);
         }
     }
-    if missing.is_empty() {
-        return Ok(());
-    }
-    Err(format!("no scenario expects the violation of these bugs: {}", missing.join(", ")).into())
+    missing
 }
 
-fn is_shown_in_words(registry: &Registry, name: &str) -> Result<(), Failed> {
-    let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
-    for plan in plans(registry, name, &[]) {
+fn is_shown_in_words(family: &TestedFamily, name: &str) -> Result<(), Failed> {
+    let omitted = extent(3_000, u64::MAX)..u64::MAX;
+    let options = RunOptions { trace: TraceLevel::Full, omitted, ..RunOptions::default() };
+    for plan in family.plans(name, &[]) {
         let examples = debug_output(&plan.run(0, &options).recording.expect("a trace").lines);
         if !examples.is_empty() {
             return Err(format!("the trace has `Debug` output:\n{}", examples.join("\n")).into());

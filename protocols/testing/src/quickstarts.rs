@@ -1,11 +1,12 @@
 //! Shows that each quickstart tests what its `about` says: it does not pass with a defect.
 
 use libtest_mimic::Failed;
+use seedbed_extent::extent;
 use seedbed_scenarios::format::Scenario;
 use seedbed_scenarios::run::Verdict;
-use seedbed_scenarios::{Registry, RunPlan, VecSet};
+use seedbed_scenarios::{RunPlan, VecSet};
 
-use crate::library::{passes, plans, run};
+use crate::library::{TestedFamily, passes, run};
 
 /// Each row turns a main mechanism off, or plants a bug in it.
 const DEFECTS: &[Defect] = &[
@@ -82,21 +83,26 @@ const fn misses(folder: &'static str, settings: &'static str, milestone: &'stati
 }
 
 /// Tests all rows of the quickstart `name`. It must have at least one.
-pub(crate) fn catches_defects(registry: &Registry, name: &str) -> Result<(), Failed> {
+pub(crate) fn catches_defects(family: &TestedFamily, name: &str) -> Result<(), Failed> {
     let folder = name.trim_end_matches("/quickstart");
     let defects: Vec<&Defect> = DEFECTS.iter().filter(|defect| defect.folder == folder).collect();
     if defects.is_empty() {
         return Err(format!("add a row for `{folder}` to `DEFECTS` in {}", file!()).into());
     }
-    let healthy_plans = plans(registry, name, &[]);
+    let healthy_plans = family.plans(name, &[]);
     for defect in defects {
         let settings: Vec<String> = defect.settings.split(' ').map(str::to_owned).collect();
-        let broken_plans = plans(registry, name, &settings);
+        let broken_plans = family.plans(name, &settings);
         let index = changed_protocol(&healthy_plans[0].scenario, &broken_plans[0].scenario);
         let broken = &broken_plans[index];
         match defect.symptom {
             Symptom::Violation(property) => {
-                let seed = find_violation(broken, property)?;
+                let seed = find_violation(
+                    family,
+                    &format!("{name} {}", defect.settings),
+                    broken,
+                    property,
+                )?;
                 passes(&run(&healthy_plans[index], seed))?;
             }
             Symptom::MissedMilestone(milestone) => {
@@ -114,27 +120,34 @@ fn changed_protocol(healthy: &Scenario, broken: &Scenario) -> usize {
     healthy.protocol.names().position(is_changed).expect("a defect changes an option")
 }
 
-/// The first of the scenario's seeds that violates `property`.
-fn find_violation(plan: &RunPlan, property: &str) -> Result<u64, Failed> {
-    let mut others = VecSet::new();
-    for seed in 0..plan.scenario.seeds {
+/// One of the scenario's seeds that violates `property`. It is recorded under `name`.
+fn find_violation(
+    family: &TestedFamily,
+    name: &str,
+    plan: &RunPlan,
+    property: &str,
+) -> Result<u64, Failed> {
+    let mut violated = VecSet::new();
+    let seed = family.seeds.find(name, plan.scenario.seeds, |seed| {
         let record = run(plan, seed);
-        if let (Verdict::Fail, Some(violated)) = (record.verdict, record.property) {
-            if violated == property {
-                return Ok(seed);
-            }
-            others.insert(violated);
+        if record.verdict == Verdict::Fail {
+            violated.extend(record.property);
         }
-    }
-    Err(format!("no seed violates `{property}`; other violations: {others:?}").into())
+        violated.iter().any(|found| found == property)
+    });
+    seed.ok_or_else(|| {
+        format!("no seed violates `{property}`; other violations: {violated:?}").into()
+    })
 }
 
 /// Runs seeds until the remaining ones can no longer satisfy `sometimes`.
 fn misses_too_often(plan: &RunPlan, milestone: &str) -> Result<(), Failed> {
-    let seeds = plan.scenario.seeds;
     let Some(share) = plan.scenario.sometimes.get(milestone) else {
         return Err(format!("add `{milestone}` to `sometimes`").into());
     };
+    // A short test takes only enough seeds that the share asks for a whole one.
+    let few = ((1.0 / share.ratio()).ceil() as u64).max(4);
+    let seeds = extent(few.min(plan.scenario.seeds), plan.scenario.seeds);
     let needed = (share.ratio() * seeds as f64).round() as u64;
     let mut possible = seeds;
     for seed in 0..seeds {

@@ -3,9 +3,11 @@
 //! A call behaves as on Linux, or the run is unknown. Where Linux allows several results, the seed
 //! chooses. This crate says what a call means. Interception, descriptors, memory and threads stay
 //! in each runtime, and the behaviour of disks and connections stays in `seedbed-sim`.
+//! Both runtimes also use [`describe`], which names the bytes of a connection for the pages.
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod catalog;
+pub mod describe;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub mod errno;
 pub mod exits;

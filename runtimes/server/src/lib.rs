@@ -19,11 +19,16 @@
 //! packet.rs       the messages between hosts
 //! summary.rs      the sentences that say what a pass has checked
 //! ```
+//!
+//! Two more modules serve it and are useful alone: [`images`] unpacks container images, and
+//! [`maelstrom`] is the protocol for programs that exchange JSON lines.
 
 mod clients;
 mod first_boot;
 mod host;
+pub mod images;
 mod log;
+pub mod maelstrom;
 mod orchestrator;
 mod packet;
 mod params;
@@ -37,7 +42,7 @@ pub use seedbed_linux::exits::NOT_SIMULATED;
 pub use seedbed_process::Command;
 pub use summary::{describe_application, describe_sharing, spared_volumes};
 
-/// The protocols of this package, for the registry.
+/// The `application` protocol, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {
     vec![seedbed_common::entry::<host::ServiceHost>()]
 }

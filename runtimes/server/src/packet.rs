@@ -5,8 +5,8 @@ mod hidden_values;
 use std::borrow::Cow;
 use std::fmt;
 
-use seedbed_describe::{Decoders, describe_raw};
 use seedbed_format::programs::HIDDEN_VALUES;
+use seedbed_linux::describe::{Decoders, describe_raw};
 use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
 use seedbed_sim::runtime::net::{Payload, SocketKind};

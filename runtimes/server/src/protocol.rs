@@ -13,13 +13,13 @@ use seedbed_common::{
     Protocol, ProtocolInfo, RoleKind, ScenarioDefaults, ShrinkPolicy, Status, Tile, Tolerance,
     default_contract,
 };
-use seedbed_maelstrom::service::{self, EACH_TYPE_TESTED, WELL_FORMED};
 use seedbed_process::exits::{CHILD_INVARIANT, KEEPS_RUNNING};
 use seedbed_sim::runtime::{ASSERTIONS_INVARIANT, RECOVERS};
 use seedbed_sim::{Milestone, NodeId, View};
 
 use crate::host::ServiceHost;
 use crate::log::MILESTONES;
+use crate::maelstrom::service::{self, EACH_TYPE_TESTED, WELL_FORMED};
 use crate::orchestrator::service::{ServiceState, Stage};
 use crate::orchestrator::{Orchestrator, Phase};
 use crate::params::{self, ApplicationParams, ExtraFault, FINAL_READ_DELAY};

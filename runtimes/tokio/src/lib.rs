@@ -50,8 +50,8 @@ mod program;
 mod testing;
 
 pub use seedbed_checkers::models;
-pub use seedbed_describe::Decoder;
 pub use seedbed_format::{CrashLoss, CrashMoment, RandomKind};
+pub use seedbed_linux::describe::Decoder;
 
 #[cfg(not(has_runtime))]
 use crate::elsewhere as platform;

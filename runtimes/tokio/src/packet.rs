@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
-use seedbed_describe::Decoders;
+use seedbed_linux::describe::Decoders;
 use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
 use seedbed_sim::runtime::net::{Payload, SocketKind};
@@ -75,7 +75,7 @@ impl<P> fmt::Debug for Packet<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.text {
             Some(text) => f.write_str(text),
-            None => f.write_str(&seedbed_describe::describe_raw(&self.payload.bytes)),
+            None => f.write_str(&seedbed_linux::describe::describe_raw(&self.payload.bytes)),
         }
     }
 }

@@ -95,7 +95,7 @@ async fn a_full_disk_keeps_the_old_value(sim: Sim) -> Result {
     Ok(())
 }
 
-#[seedbed::test]
+#[seedbed::test(seeds = 20)]
 async fn the_store_is_linearizable(sim: Sim) -> Result {
     use seedbed_tokio::models::{Register, RegisterOp, RegisterRet};
     use seedbed_tokio::sometimes;

@@ -52,7 +52,8 @@ unsafe impl GlobalAlloc for Allocator {
     }
 }
 
-static ZEROED: [AtomicU8; 32 << 20] = [const { AtomicU8::new(0) }; 32 << 20];
+// The compiler would need ten seconds to repeat a constant this many times.
+static ZEROED: [AtomicU8; 32 << 20] = unsafe { std::mem::zeroed() };
 static FILLED: [AtomicU8; 1 << 18] = [const { AtomicU8::new(9) }; 1 << 18];
 
 async fn fill_memory(mark: u8) -> Result {

@@ -1,5 +1,5 @@
-//! The values of a scenario's `imports` exist only inside a run. The package `seedbed-compose`
-//! reads them.
+//! The values of a scenario's `imports` exist only inside a run. The `compose` module of
+//! `seedbed` reads them.
 
 use crate::format::Scenario;
 use crate::format::imports::{IMPORT_PREFIX, name_of};

@@ -105,7 +105,7 @@ impl Registry {
         self
     }
 
-    /// Lets scenarios have `imports`. The package `seedbed-compose` has the function.
+    /// Lets scenarios have `imports`. The `compose` module of `seedbed` provides the function.
     #[must_use]
     pub fn with_imports(mut self, import: ImportFn) -> Registry {
         self.launcher.import = Some(import);

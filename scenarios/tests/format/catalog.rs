@@ -124,6 +124,6 @@ pub fn catalog() -> Catalog {
 
 /// The catalog of the standard protocols. The sample scenario uses it, because the sample must work
 /// for users.
-pub fn standard() -> Catalog {
-    seedbed_scenarios::Registry::from_iter(seedbed_protocols_all::standard()).catalog()
+pub fn standard() -> &'static Catalog {
+    &crate::RUNNER.catalog
 }

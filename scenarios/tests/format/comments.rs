@@ -7,7 +7,7 @@ use seedbed_scenarios::format::{
     DiskFiles, Document, ErrorKind, Errors, FileKind, LoadedScenario, load, load_text,
 };
 
-use crate::catalog::catalog;
+use crate::format::catalog::catalog;
 
 const PLAIN: &str = r#"{
   "format_version": 1, "name": "a//b", "about": "/* kept */", "protocol": "raft", "nodes": 3,

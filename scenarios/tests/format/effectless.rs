@@ -1,4 +1,4 @@
-//! Cases for [`crate::errors`]: faults that have no effect or exceed the contract.
+//! Cases for [`crate::format::errors`]: faults that have no effect or exceed the contract.
 
 /// The fault that most of the cases replace.
 const CRASH: &str = "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }";

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use seedbed_scenarios::format::{ErrorKind, Errors, MemoryFiles, load_from};
 use seedbed_sim::VecMap;
 
-use crate::catalog::catalog;
-use crate::{assert_golden, effectless, scripts};
+use crate::format::catalog::catalog;
+use crate::format::{assert_golden, effectless, scripts};
 
 /// A valid scenario. Each case replaces one part of it.
 const GOOD: &str = r#"{

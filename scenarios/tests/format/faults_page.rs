@@ -8,7 +8,7 @@ use seedbed_scenarios::load::reference::words::{self, Field, SchemaDescriber, de
 use seedbed_scenarios::load::reference::{COMMON_KEYS, FaultEntry, fault_entries, pretty};
 use serde_json::Value;
 
-use crate::placement::PLACEMENTS;
+use crate::format::placement::PLACEMENTS;
 
 /// Heading, path in a scenario, and schema definition of each settings object.
 const SETTINGS: &[(&str, &str, &str)] = &[

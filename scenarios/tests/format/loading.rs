@@ -9,7 +9,7 @@ use seedbed_scenarios::format::{
 use seedbed_sim::{VecMap, VecSet};
 use serde_json::Value;
 
-use crate::catalog::{catalog, standard};
+use crate::format::catalog::{catalog, standard};
 
 /// The sample that uses every top-level field, fault kind and script verb.
 pub fn sample_path() -> PathBuf {
@@ -28,7 +28,7 @@ fn expect_loaded(
 
 fn load_sample(settings: &[&str]) -> LoadedScenario {
     let settings: Vec<String> = settings.iter().map(|text| (*text).to_owned()).collect();
-    expect_loaded(load(&sample_path(), &settings, &standard()))
+    expect_loaded(load(&sample_path(), &settings, standard()))
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn the_sample_parses_to_the_expected_values() {
 fn a_scenario_round_trips_through_json() {
     let scenario = load_sample(&[]).scenario;
     let text = serde_json::json!(scenario).to_string();
-    let again = expect_loaded(load_text(Path::new("again.json"), &text, &[], &standard()));
+    let again = expect_loaded(load_text(Path::new("again.json"), &text, &[], standard()));
     assert_eq!(again.scenario, scenario);
 }
 

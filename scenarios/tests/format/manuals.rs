@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use seedbed_extent::extent;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Area, FaultSpec, load_text};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict};
 
-use crate::placement::PLACEMENTS;
+use crate::format::placement::PLACEMENTS;
 
 /// Runs Raft with a workload and the example's fault.
 fn run(example: &str, needs: &str, seed: u64) -> RunRecord {
@@ -22,7 +23,7 @@ fn run_fields(fields: &str, seed: u64) -> RunRecord {
         r#"{{ "format_version": 1, "name": "example", "protocol": "raft", "nodes": 5,
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ], {fields}{end} }}"#
     );
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry: Registry = seedbed_course::all_protocols().into_iter().collect();
     let loaded = match load_text(Path::new("example.json"), &text, &[], &registry.catalog()) {
         Ok(loaded) => loaded,
         Err(errors) => panic!("{errors}\n{text}"),
@@ -39,7 +40,7 @@ fn every_kind_of_fault_has_an_example_that_takes_effect() {
         FaultSpec::MANUALS.iter().filter(|(_, manual)| manual.area != Area::Sockets)
     {
         let records: Vec<RunRecord> =
-            (0..3).map(|seed| run(manual.example, manual.needs, seed)).collect();
+            (0..extent(1, 3)).map(|seed| run(manual.example, manual.needs, seed)).collect();
         // Composite faults are counted under the kinds that they inject.
         let shown = ["sequence", "random"].contains(name)
             || manual.example.contains("\"optional\"")

@@ -1,27 +1,24 @@
 //! Generates one page for each protocol in `docs/reference/protocols`, and their index.
 
 use std::path::Path;
-use std::sync::LazyLock;
 
-use seedbed_scenarios::Registry;
+use seedbed_extent::sample;
 use seedbed_scenarios::format::{Document, Entry, ProtocolEntry, load_document, measure_name};
 use seedbed_scenarios::load::reference::words::{one_line, options_in_order};
-use seedbed_scenarios::load::{Point, RegistryRunner, Runner, plan_units};
+use seedbed_scenarios::load::{Point, Runner, plan_units};
 use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, TraceLine, Verdict};
 use seedbed_scenarios::util::text::abridge;
 use serde_json::Value;
 
-use crate::assert_golden;
-use crate::faults_page::sentence;
+use crate::RUNNER;
+use crate::format::assert_golden;
+use crate::format::faults_page::sentence;
 
 const GENERATED: &str = "<!-- Generated: `cargo xtask bless`. -->";
 const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
 const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select": "n2" } }]"#;
 /// The examples of messages come from this many events.
 const TRACED_EVENTS: u64 = 5_000;
-
-static RUNNER: LazyLock<RegistryRunner> =
-    LazyLock::new(|| RegistryRunner::new(Registry::from_iter(seedbed_protocols_all::standard())));
 
 /// Runs an example of the documents, which must pass. Returns the start of its trace.
 pub fn run_example(text: &str) -> Vec<TraceLine> {
@@ -163,7 +160,7 @@ fn assert_page(name: &str, text: &str) {
 
 #[test]
 fn the_page_of_each_protocol_is_current() {
-    for (name, protocol) in RUNNER.catalog.protocols.iter() {
+    for (name, protocol) in sample(RUNNER.catalog.protocols.iter(), 6) {
         assert_page(name, &page(name, protocol));
     }
 }

@@ -4,9 +4,9 @@ use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Area, FaultSpec, Step};
 use seedbed_scenarios::load::reference::faults;
 
-use crate::assert_golden;
-use crate::faults_page::faults_page;
-use crate::steps_page::{STEP_EXAMPLES, steps_page};
+use crate::format::assert_golden;
+use crate::format::faults_page::faults_page;
+use crate::format::steps_page::{STEP_EXAMPLES, steps_page};
 
 #[test]
 fn the_faults_page_is_current() {
@@ -102,7 +102,7 @@ fn the_page_of_planted_bugs_lists_them_all() {
     let rows = rows(&page);
     let listed: Vec<&str> =
         rows.iter().filter_map(|row| Some(code(&row[0]).split_once('/')?.1)).collect();
-    let registry: Registry = seedbed_protocols_all::standard().into_iter().collect();
+    let registry: Registry = seedbed_course::all_protocols().into_iter().collect();
     for (protocol, _) in registry.protocols() {
         for bug in registry.bugs(protocol) {
             assert!(listed.contains(&bug.name), "{protocol}/{} is missing: {again}", bug.name);

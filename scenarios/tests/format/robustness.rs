@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use proptest::prelude::*;
+use seedbed_extent::{extent, sample};
 use seedbed_scenarios::format::{
     Catalog, Errors, FileKind, LoadedScenario, Path, Segment, load, load_text,
 };
 use serde_json::Value;
 
-use crate::catalog::standard;
-use crate::loading::sample_path;
+use crate::format::catalog::standard;
+use crate::format::loading::sample_path;
 
 fn sample_text() -> String {
     std::fs::read_to_string(sample_path()).expect("the sample exists")
@@ -18,7 +19,7 @@ fn sample_text() -> String {
 
 /// Loads bytes under the sample's path, so that `extends` resolves.
 fn load_bytes(bytes: &[u8]) -> Result<LoadedScenario, Errors> {
-    load_text(&sample_path(), &String::from_utf8_lossy(bytes), &[], &standard())
+    load_text(&sample_path(), &String::from_utf8_lossy(bytes), &[], standard())
 }
 
 /// Renders every error for a terminal, and checks that the output includes the message.
@@ -36,7 +37,11 @@ fn render(result: Result<LoadedScenario, Errors>) {
 }
 
 fn config() -> ProptestConfig {
-    ProptestConfig { failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig {
+        cases: extent(24, 256),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    }
 }
 
 /// Every path of a value, lists and objects included.
@@ -106,18 +111,18 @@ proptest! {
     fn replaced_values_never_panic(
         changes in prop::collection::vec((any::<u16>(), 0..EDGE_VALUES.len()), 1..4),
     ) {
-        let mut sample: Value = serde_json::from_str(&sample_text()).expect("the sample is JSON");
+        let mut scenario: Value = serde_json::from_str(&sample_text()).expect("the sample is JSON");
         for (place, choice) in changes {
             let mut found = Vec::new();
-            paths(&sample, &Path::root(), &mut found);
+            paths(&scenario, &Path::root(), &mut found);
             let path = &found[usize::from(place) % found.len()];
-            let target = path.0.iter().fold(&mut sample, |value, segment| match segment {
+            let target = path.0.iter().fold(&mut scenario, |value, segment| match segment {
                 Segment::Key(key) => &mut value[key],
                 Segment::Index(index) => &mut value[*index],
             });
             *target = serde_json::from_str(EDGE_VALUES[choice]).expect("these are JSON");
         }
-        render(load_bytes(sample.to_string().as_bytes()));
+        render(load_bytes(scenario.to_string().as_bytes()));
     }
 
     #[test]
@@ -138,7 +143,7 @@ proptest! {
 
     #[test]
     fn random_overrides_never_panic(text in "[a-z\\[\\]\"=.0-9{}]{0,24}") {
-        render(load(&sample_path(), &[text], &standard()));
+        render(load(&sample_path(), &[text], standard()));
     }
 }
 
@@ -230,8 +235,8 @@ fn a_typo_in_any_key_of_the_sample_is_reported() {
     let mut free = BTreeSet::from(["append".to_owned()]);
     free_names(&serde_json::from_str(&text).expect("the sample is JSON"), &mut free);
     let keys: Vec<Key> = keys(&text).into_iter().filter(|key| !free.contains(&key.name)).collect();
-    for (turn, key) in keys.iter().enumerate() {
-        let trouble = misspell(&path, &text, key, turn % key.name.len(), &catalog);
+    for (turn, key) in sample(keys.iter().enumerate(), 5) {
+        let trouble = misspell(&path, &text, key, turn % key.name.len(), catalog);
         assert!(trouble.is_none(), "{}", trouble.unwrap_or_default());
     }
     assert!(keys.len() > 100, "only {} keys were tried", keys.len());
@@ -241,10 +246,7 @@ fn a_typo_in_any_key_of_the_sample_is_reported() {
 /// most twice in the whole library.
 #[test]
 fn a_typo_in_a_library_scenario_is_reported() {
-    let catalog = seedbed_protocols_all::standard()
-        .into_iter()
-        .collect::<seedbed_scenarios::Registry>()
-        .catalog();
+    let catalog = standard();
     let mut pending = vec![PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/library"))];
     let mut turn: BTreeMap<String, usize> = BTreeMap::new();
     let (mut files, mut tried, mut wrong) = (0, 0, Vec::new());
@@ -270,26 +272,29 @@ fn a_typo_in_a_library_scenario_is_reported() {
         free.extend(["$one_of", "$some_of", "$between"].map(str::to_owned));
         for key in keys(&text).into_iter().filter(|key| !free.contains(&key.name)) {
             let turn = turn.entry(key.name.clone()).or_default();
-            if *turn == 2 * key.name.len() {
+            if *turn == extent(1, 2 * key.name.len()) {
                 continue;
             }
-            wrong.extend(misspell(&path, &text, &key, *turn % key.name.len(), &catalog));
+            wrong.extend(misspell(&path, &text, &key, *turn % key.name.len(), catalog));
             *turn += 1;
             tried += 1;
         }
         files += 1;
     }
     assert!(wrong.is_empty(), "{} of {tried}: {}", wrong.len(), wrong.join("\n"));
-    assert!(files > 30 && tried > 500, "only {tried} keys of {files} files were tried");
+    assert!(
+        files > 30 && tried > extent(200, 500),
+        "only {tried} keys of {files} files were tried"
+    );
 }
 
 #[test]
 fn deep_nesting_does_not_overflow_the_stack() {
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
-    render(load_text(std::path::Path::new("deep.json"), &deep, &[], &standard()));
+    render(load_text(std::path::Path::new("deep.json"), &deep, &[], standard()));
     let steps = format!("{}{}", r#"{"repeat":{"times":1,"steps":["#.repeat(40), "]}}".repeat(40));
     let text = format!(
         r#"{{"format_version":1,"name":"x","protocol":"raft","nodes":3,"script":[{steps}]}}"#
     );
-    render(load_text(std::path::Path::new("deep.json"), &text, &[], &standard()));
+    render(load_text(std::path::Path::new("deep.json"), &text, &[], standard()));
 }

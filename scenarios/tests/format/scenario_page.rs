@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use seedbed_scenarios::format::schema;
 use seedbed_scenarios::load::reference::words::{SchemaDescriber, definition_words};
 
-use crate::assert_golden;
-use crate::faults_page::{Page, faults_page, heading_of, link_to};
-use crate::protocol_pages::run_example;
+use crate::format::assert_golden;
+use crate::format::faults_page::{Page, faults_page, heading_of, link_to};
+use crate::format::protocol_pages::run_example;
 
 const INTRODUCTION: &str = "# Scenario files
 

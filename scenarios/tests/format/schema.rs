@@ -3,10 +3,10 @@
 use seedbed_scenarios::format::{load, schema_text, study_schema_text};
 use serde_json::Value;
 
-use crate::assert_golden;
-use crate::catalog::standard;
-use crate::fits::fits;
-use crate::loading::sample_path;
+use crate::format::assert_golden;
+use crate::format::catalog::standard;
+use crate::format::fits::fits;
+use crate::format::loading::sample_path;
 
 #[test]
 fn the_committed_schema_is_current() {
@@ -44,7 +44,7 @@ fn the_schema_accepts_the_sample_and_rejects_invalid_variants() {
     let text = std::fs::read_to_string(sample_path()).expect("the sample exists");
     let sample: Value = serde_json::from_str(&text).expect("the sample is JSON");
     assert!(fits(&sample, &schema, &schema), "the schema rejects the sample");
-    let loaded = load(&sample_path(), &[], &standard()).expect("the sample loads");
+    let loaded = load(&sample_path(), &[], standard()).expect("the sample loads");
     let written = serde_json::json!(loaded.scenario);
     assert!(fits(&written, &schema, &schema), "the schema rejects the serialized sample");
     for (right, wrong) in [

@@ -1,4 +1,4 @@
-//! Cases for [`crate::errors`]: invalid script steps.
+//! Cases for [`crate::format::errors`]: invalid script steps.
 
 /// The step that all cases replace.
 const WAIT: &str = "{ \"wait\": \"1s\" }";

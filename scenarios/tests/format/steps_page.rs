@@ -9,7 +9,7 @@ use seedbed_scenarios::load::reference::words::{
 };
 use serde_json::Value;
 
-use crate::faults_page::{sentence, table};
+use crate::format::faults_page::{sentence, table};
 
 /// A JSON example for each verb. A test checks that they parse.
 pub const STEP_EXAMPLES: &[(&str, &str)] = &[

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use seedbed_scenarios::format::Selector;
 use serde_json::Value;
 
-use crate::fits::fits;
-use crate::knowledge::REGIONS;
-use crate::writer::{alternatives, definition, required, type_of};
+use crate::format::fits::fits;
+use crate::generated::knowledge::REGIONS;
+use crate::generated::writer::{alternatives, definition, required, type_of};
 
 /// A set of forms. A form is the unit of coverage: either a key (`Crash.lose`) or an alternative
 /// (`Latency: uniform`).

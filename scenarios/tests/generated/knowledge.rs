@@ -2,7 +2,9 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::writer::{Part, WalkPosition, Writer, alternatives, definition, distinct, required};
+use crate::generated::writer::{
+    Part, WalkPosition, Writer, alternatives, definition, distinct, required,
+};
 
 /// The keys that schedule a fault.
 const WHEN: [&str; 3] = ["at", "when", "every"];

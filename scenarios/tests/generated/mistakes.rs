@@ -3,9 +3,9 @@
 use seedbed_scenarios::format::{Path, Segment};
 use serde_json::{Map, Value, json};
 
-use crate::draw::Draw;
-use crate::fits::fits;
-use crate::writer::{alternatives, definition, required, type_of};
+use crate::format::fits::fits;
+use crate::generated::draw::Draw;
+use crate::generated::writer::{alternatives, definition, required, type_of};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MistakeKind {

@@ -3,10 +3,10 @@
 use seedbed_scenarios::format::FaultSpec;
 use serde_json::{Map, Value, json};
 
-use crate::coverage::Forms;
-use crate::draw::Draw;
-use crate::names::Names;
-use crate::writer::{Part, WalkPosition, Writer, alternatives, required};
+use crate::generated::coverage::Forms;
+use crate::generated::draw::Draw;
+use crate::generated::names::Names;
+use crate::generated::writer::{Part, WalkPosition, Writer, alternatives, required};
 
 /// The top-level keys in dependency order. Other keys of the schema are generated after these.
 const ORDER: [&str; 17] = [

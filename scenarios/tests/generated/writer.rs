@@ -6,9 +6,9 @@
 use seedbed_scenarios::format::Nanos;
 use serde_json::{Map, Value, json};
 
-use crate::coverage::{Forms, label};
-use crate::draw::Draw;
-use crate::names::Names;
+use crate::generated::coverage::{Forms, label};
+use crate::generated::draw::Draw;
+use crate::generated::names::Names;
 
 /// A section of a scenario. It determines the valid selectors and whether faults need a start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

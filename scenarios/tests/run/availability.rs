@@ -1,9 +1,10 @@
 //! The stores without consensus: their published figures, and measures of one side of a partition.
 
+use seedbed_extent::{extent, sample};
 use seedbed_scenarios::run::Verdict;
 use serde_json::{Value, json};
 
-use crate::consensus::{passing, try_run};
+use crate::run::consensus::{passing, try_run};
 
 fn mean(name: &str, settings: &Value, measure: &str, seeds: u64) -> f64 {
     let values = (0..seeds).map(|seed| passing(name, settings.clone(), seed).measures[measure]);
@@ -103,7 +104,7 @@ fn published_figures_reproduce() {
         ("cassandra/detection", "detection_time_ns", 15e9, 3e9, 1),
         ("hat/master", "transaction_latency_ns", 300e6, 45e6, 1),
     ];
-    for (name, measure, published, tolerance, seeds) in cases {
+    for (name, measure, published, tolerance, seeds) in sample(cases, 7) {
         let measured = mean(&format!("papers/{name}"), &json!({}), measure, seeds);
         assert!((measured - published).abs() <= tolerance, "{name}: {measured}");
     }
@@ -113,8 +114,9 @@ fn published_figures_reproduce() {
 /// standard deviation of one run is 8.4.
 #[test]
 fn apologies_follow_the_closed_form() {
-    let measured = mean("shop/partition", &json!({}), "apologies", 100);
-    assert!((measured - 29.7).abs() < 3.0 * 0.84, "{measured}");
+    let seeds = extent(16, 100);
+    let measured = mean("shop/partition", &json!({}), "apologies", seeds);
+    assert!((measured - 29.7).abs() < 3.0 * 8.4 / (seeds as f64).sqrt(), "{measured}");
 }
 
 #[test]
@@ -130,7 +132,7 @@ fn a_failed_write_is_not_acknowledged() {
     let crash = json!({ "every": every, "select": "random", "for": "10ms" });
     let settings = json!({ "faults": [{ "write_errors": errors }, { "crash": crash }] });
     for name in ["shop", "ramp", "hat", "dynamo", "cassandra"] {
-        for seed in 0..5 {
+        for seed in 0..extent(1, 5) {
             passing(&format!("{name}/quickstart"), settings.clone(), seed);
         }
     }

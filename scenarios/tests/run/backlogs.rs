@@ -3,8 +3,8 @@
 use seedbed_scenarios::run::{RunRecord, Verdict, Warning};
 use serde_json::{Value, json};
 
-use crate::consensus::{passing, try_run};
-use crate::run;
+use crate::run::consensus::{passing, try_run};
+use crate::run::run;
 
 fn seconds(record: &RunRecord) -> u64 {
     record.virtual_time_ns / 1_000_000_000

@@ -1,13 +1,13 @@
 //! Tests every option of every protocol, workload and fault at both ends of its valid range.
 //!
 //! Each scenario must either be rejected or end with a verdict. It must not panic or hang.
-//! `BOUNDARY_EVENTS` sets the length of the runs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use seedbed_extent::{extent, sample};
 use seedbed_scenarios::format::{Catalog, FaultSpec, load_text, schema};
 use seedbed_scenarios::run::RunOptions;
 use serde_json::{Value, json};
@@ -74,8 +74,7 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
     let entry = &catalog.protocols[protocol];
     let count = |role: &str| if ["worker", "chunkserver"].contains(&role) { 3 } else { 1 };
     let roles: Value = entry.roles.iter().map(|role| (&role.name, count(&role.name))).collect();
-    let events =
-        std::env::var("BOUNDARY_EVENTS").map_or(2_000, |text| text.parse().expect("a number"));
+    let events = extent(1_000, 50_000);
     let input = entry.takes_inputs.then(|| json!({ "random_text": { "size": "1KiB" } }));
     json!({
         "format_version": 1, "name": "boundary", "protocol": protocol, "params": params,
@@ -90,11 +89,15 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
 
 /// Runs every valid scenario. More than half of the scenarios must be valid.
 fn try_all(make: fn(&Catalog) -> Vec<Value>) {
-    let registry = crate::standard_registry();
-    let catalog = registry.catalog();
-    let (scenarios, mut ran, mut panics) = (make(&catalog), 0, Vec::new());
+    let registry = &crate::RUNNER.registry;
+    let catalog = &crate::RUNNER.catalog;
+    let (scenarios, mut ran, mut panics) = (make(catalog), 0, Vec::new());
+    assert!(scenarios.len() > 200, "only {} scenarios", scenarios.len());
+    // About 80 scenarios in a short test. An odd step takes both ends of the ranges in turn.
+    let step = (scenarios.len() / 80) | 1;
+    let scenarios = Vec::from_iter(sample(scenarios, step));
     for scenario in &scenarios {
-        let loaded = load_text(Path::new("boundary.json"), &scenario.to_string(), &[], &catalog);
+        let loaded = load_text(Path::new("boundary.json"), &scenario.to_string(), &[], catalog);
         let Some(plans) = loaded.ok().and_then(|loaded| registry.plans(&loaded.scenario).ok())
         else {
             continue;
@@ -113,7 +116,7 @@ fn try_all(make: fn(&Catalog) -> Vec<Value>) {
     }
     println!("{ran} of {} scenarios ran", scenarios.len());
     assert!(panics.is_empty(), "{}", panics.join("\n"));
-    assert!(ran * 2 > scenarios.len() && ran > 200);
+    assert!(ran * 2 > scenarios.len());
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use seedbed_extent::{extent, sample};
 use seedbed_scenarios::RunPlan;
 use seedbed_scenarios::format::{Errors, load};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, Verdict};
@@ -11,11 +12,11 @@ const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Loads a library scenario. `settings` maps paths to new values.
 pub fn try_plan(name: &str, settings: &Value) -> Result<RunPlan, Errors> {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let settings = settings.as_object().expect("an object").iter();
     let settings: Vec<String> = settings.map(|(path, value)| format!("{path}={value}")).collect();
     let path = Path::new(LIBRARY).join(format!("{name}.json"));
-    let loaded = load(&path, &settings, &registry.catalog())?;
+    let loaded = load(&path, &settings, &crate::RUNNER.catalog)?;
     Ok(registry.plans(&loaded.scenario).expect("plans").remove(0))
 }
 
@@ -90,7 +91,7 @@ fn a_lease_lasts_as_long_as_the_followers_grant_it() {
         "workloads[0].kv.attempt_timeout": "20ms",
     });
     let name = "multi-paxos/bugs/reads-own-state";
-    for seed in 0..10 {
+    for seed in 0..extent(2, 10) {
         _ = passing(name, settings.clone(), seed);
     }
 }
@@ -134,9 +135,11 @@ fn a_client_in_a_zone_uses_its_links_but_not_its_faults() {
 
 #[test]
 fn the_store_labs_run_on_multi_paxos() {
-    for folder in ["labs/kvraft", "labs/rsm"] {
-        for entry in std::fs::read_dir(Path::new(LIBRARY).join(folder)).expect("a folder") {
-            let path = entry.expect("an entry").path();
+    for folder in sample(["labs/rsm", "labs/kvraft"], 2) {
+        let entries = std::fs::read_dir(Path::new(LIBRARY).join(folder)).expect("a folder");
+        let mut paths = Vec::from_iter(entries.map(|entry| entry.expect("an entry").path()));
+        paths.sort();
+        for path in sample(paths, 20) {
             let text = std::fs::read_to_string(&path).expect("a file");
             let lab: Value = serde_json::from_str(&text).expect("JSON");
             let name = format!("{folder}/{}", path.file_stem().expect("a name").display());
@@ -157,7 +160,7 @@ fn an_outcome_counts_even_if_its_write_fails() {
         } }],
         "sometimes": {},
     });
-    for seed in 0..60 {
+    for seed in 0..extent(15, 60) {
         _ = passing("paxos-commit/quickstart", settings.clone(), seed);
     }
 }

@@ -100,8 +100,8 @@ fn an_insufficient_core_fails_the_run() {
 }
 
 fn raft_plan(text: &str) -> RunPlan {
-    let registry = crate::standard_registry();
-    match load_text(Path::new("raft.json"), text, &[], &registry.catalog()) {
+    let registry = &crate::RUNNER.registry;
+    match load_text(Path::new("raft.json"), text, &[], &crate::RUNNER.catalog) {
         Ok(loaded) => registry.plans(&loaded.scenario).expect("a plan").remove(0),
         Err(errors) => panic!("{errors}\n{text}"),
     }
@@ -212,7 +212,7 @@ fn the_contract_limits_permanent_crashes() {
         )
     };
     let accepted = |over: &str| {
-        let catalog = crate::standard_registry().catalog();
+        let catalog = crate::RUNNER.registry.clone().catalog();
         load_text(Path::new("x.json"), &scenario(over), &[], &catalog).is_ok()
     };
     let crash = |hosts: &str, lasts: &str| {
@@ -233,8 +233,8 @@ fn standard(protocol: &str, fields: Value) -> Result<RunPlan, String> {
     for (key, value) in fields.as_object().expect("an object") {
         scenario[key] = value.clone();
     }
-    let registry = crate::standard_registry();
-    let loaded = load_text(Path::new("x.json"), &scenario.to_string(), &[], &registry.catalog());
+    let registry = &crate::RUNNER.registry;
+    let loaded = load_text(Path::new("x.json"), &scenario.to_string(), &[], &crate::RUNNER.catalog);
     let scenario = loaded.map_err(|errors| errors.to_string())?.scenario;
     Ok(registry.plans(&scenario).expect("a plan").remove(0))
 }

@@ -6,7 +6,7 @@ use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::sweep::crash_points::{CrashPoints, RoundResult};
 use serde_json::{Value, json};
 
-use crate::templates::{runner, unit};
+use crate::run::templates::{runner, unit};
 
 /// A few transactions, without any fault.
 fn transactions(bug: Option<&str>) -> Value {
@@ -22,8 +22,7 @@ fn transactions(bug: Option<&str>) -> Value {
 /// The results of both rounds.
 fn explore(protocol: &str, fields: Value) -> [RoundResult; 2] {
     let runner = runner();
-    let points =
-        CrashPoints::new(&runner, &unit(&runner, protocol, fields), 0).expect("a fair test");
+    let points = CrashPoints::new(runner, &unit(runner, protocol, fields), 0).expect("a fair test");
     let first = points.run_round(&points.first_round().expect("a passing run"), 2, &|| true);
     let second = points.run_round(&first.recoveries, 2, &|| true);
     [first, second]
@@ -47,8 +46,8 @@ fn only_some_points_show_a_bug_of_recovery() {
 #[test]
 fn each_case_crashes_its_host_and_equal_points_are_skipped() {
     let runner = runner();
-    let unit = unit(&runner, "two-phase-commit", transactions(None));
-    let points = CrashPoints::new(&runner, &unit, 0).expect("a fair test");
+    let unit = unit(runner, "two-phase-commit", transactions(None));
+    let points = CrashPoints::new(runner, &unit, 0).expect("a fair test");
     let round = points.first_round().expect("a passing run");
     assert!(round.skipped > 0);
     let mut lost_writes = 0;
@@ -67,7 +66,6 @@ fn each_case_crashes_its_host_and_equal_points_are_skipped() {
 fn a_protocol_without_recovery_is_refused() {
     let runner = runner();
     let fields = json!({ "nodes": 3, "end": { "heal_at": "1s", "settle": "5s" } });
-    let problem =
-        CrashPoints::new(&runner, &unit(&runner, "shared-memory", fields), 0).unwrap_err();
+    let problem = CrashPoints::new(runner, &unit(runner, "shared-memory", fields), 0).unwrap_err();
     assert!(problem.contains("tolerates no crash"), "{problem}");
 }

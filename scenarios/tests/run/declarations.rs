@@ -5,14 +5,15 @@ use std::path::Path;
 
 use seedbed_common::generate::{Declaration, Json, between, json, maybe, one_of, some_of};
 use seedbed_common::{Properties, Protocol, ProtocolInfo, entry};
+use seedbed_extent::{extent, sample};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Errors, LoadedScenario, load_text};
 use seedbed_services::kv::{Kv, generated_load};
 use seedbed_sim::{Context, Milestone, Never, Node, NodeId};
 use serde::Serialize;
 
-use crate::templates::runner;
-use crate::tick::{Params, TickMessage};
+use crate::run::templates::runner;
+use crate::run::tick::{Params, TickMessage};
 
 thread_local! {
     static DECLARATION: RefCell<Declaration> = RefCell::default();
@@ -81,12 +82,12 @@ fn rarely(rare: Json, usual: Json) -> Json {
 #[test]
 fn all_built_in_declarations_are_valid() {
     let runner = runner();
-    for (protocol, _) in runner.registry.protocols() {
+    for (protocol, _) in sample(runner.registry.protocols(), 4) {
         let loaded = load_text(Path::new("test.json"), &template(protocol), &[], &runner.catalog);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
         let template = loaded.scenario.template.expect("a template");
         // A declaration depends on the options, which differ by seed.
-        for seed in 0..100 {
+        for seed in 0..extent(1, 100) {
             template.generate(seed).unwrap_or_else(|errors| panic!("{errors}"));
         }
     }

@@ -12,8 +12,8 @@ fn raft(fields: &str, seed: u64) -> (RunRecord, Vec<String>) {
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ],
             "end": {{ "heal_at": "6s", "settle": "5s" }}, {fields} }}"#
     );
-    let registry = crate::standard_registry();
-    let loaded = load_text(Path::new("disks.json"), &text, &[], &registry.catalog());
+    let registry = &crate::RUNNER.registry;
+    let loaded = load_text(Path::new("disks.json"), &text, &[], &crate::RUNNER.catalog);
     let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}\n{text}"));
     let plan = registry.plans(&loaded.scenario).expect("a plan").remove(0);
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };

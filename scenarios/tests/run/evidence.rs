@@ -18,7 +18,7 @@ fn run(protocol: &str, mut base: Value, changes: &Value, seed: u64) -> RunOutput
         base[key] = value.clone();
     }
     let runner = runner();
-    runner.run(&unit(&runner, protocol, base), seed, &RunOptions::default())
+    runner.run(&unit(runner, protocol, base), seed, &RunOptions::default())
 }
 
 /// A store that serves a stale read with this seed.

@@ -4,17 +4,17 @@ use std::path::Path;
 
 use seedbed_scenarios::failure::explain::{ExplainedRun, Explanation, Fate, explain};
 use seedbed_scenarios::format::load;
-use seedbed_scenarios::load::{RegistryRunner, ScenarioLoader};
+use seedbed_scenarios::load::ScenarioLoader;
 
 /// Explains a library scenario, and checks the structure that every explanation has.
 fn explain_seed(name: &str, seed: u64) -> ExplainedRun {
-    let runner = RegistryRunner::new(crate::standard_registry());
+    let runner = &*crate::RUNNER;
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("library/{name}.json"));
     let loaded = load(&path, &[], &runner.catalog).expect("the library is valid");
     let scenario = loaded.document.value();
     let protocol = scenario["protocol"].as_str().expect("a single protocol");
     let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
-    let explained = explain(&runner, &unit, seed).expect("a failure");
+    let explained = explain(runner, &unit, seed).expect("a failure");
     let ExplainedRun { explanation, graph, .. } = &explained;
     assert!((1..=20).contains(&explanation.steps.len()), "{name}");
     assert!(explanation.steps.is_sorted_by(|one, next| one.event < next.event), "{name}");
@@ -41,6 +41,7 @@ fn explain_seed(name: &str, seed: u64) -> ExplainedRun {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn the_likely_cause_is_the_first_mistake_and_not_a_coincidence() {
     let origin = |name, seed| {
         let ExplainedRun { graph, explanation, .. } = explain_seed(name, seed);
@@ -54,7 +55,7 @@ fn the_likely_cause_is_the_first_mistake_and_not_a_coincidence() {
 
 #[test]
 fn the_middle_of_a_long_idle_stretch_is_omitted() {
-    let runner = RegistryRunner::new(crate::standard_registry());
+    let runner = &*crate::RUNNER;
     let scenario = serde_json::json!({ "format_version": 1, "name": "stuck", "protocol": "raft",
         "nodes": 5, "contract": "beyond",
         "network": { "latency": { "uniform": ["1ms", "90ms"] }, "loss": "5%", "duplicate": "5%" },
@@ -62,7 +63,7 @@ fn the_middle_of_a_long_idle_stretch_is_omitted() {
             { "partition": { "groups": [["n1", "n2"], ["n3", "n4"], ["n5"]] } },
             { "wait": "1000s" }, { "expect_leader": {} }] });
     let unit = runner.prepare(&scenario, "raft").expect("a valid scenario");
-    let ExplainedRun { graph, output, states, .. } = explain(&runner, &unit, 0).expect("a failure");
+    let ExplainedRun { graph, output, states, .. } = explain(runner, &unit, 0).expect("a failure");
     let omission = graph.omission.as_ref().expect("an omission");
     assert!((graph.events.len() as u64) < output.record.events / 3);
     assert_eq!(states.start, 0, "the states must include the start of the partition");
@@ -173,6 +174,7 @@ fn a_liveness_failure_shows_who_waits_for_whom() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn a_missed_bound_on_a_measure_has_no_waits() {
     let explanation = explain_seed("swim/bugs/no-self-doubt", 2).explanation;
     assert!(explanation.violation.is_none() && explanation.waits.is_empty());
@@ -202,6 +204,7 @@ fn a_lost_write_shows_the_last_changes_of_its_key() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn a_write_without_effect_is_marked() {
     let explanation = explain_seed("dynamo/bugs/clocks-compared-by-sum", 0).explanation;
     assert_steps(&explanation, &["replica-write", "3000005", "state unchanged", "returns done"]);
@@ -224,6 +227,7 @@ fn an_interactive_transaction_is_followed_to_its_end() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn different_states_say_what_differs() {
     let explanation = explain_seed("multi-paxos/bugs/sessions-not-in-snapshot", 0).explanation;
     assert!(explanation.title.ends_with("is 'missing', not 'done'"), "{}", explanation.title);
@@ -261,6 +265,7 @@ fn a_liveness_failure_ends_with_the_state_of_each_host() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn a_crash_loop_shows_the_crash_that_started_it() {
     let explanation = explain_seed("raft/bugs/torn-tail-is-damage", 17).explanation;
     assert_steps(&explanation, &["bytes lost", "cannot boot"]);
@@ -275,8 +280,8 @@ fn a_stale_final_read_is_blamed_and_not_the_write_of_its_value() {
         "workloads": [{ "kv": { "clients": 2, "rate": "2/s" } }],
         "end": { "heal_at": "3s", "settle": "10s" },
     });
-    let unit = super::templates::unit(&runner, "kv", fields);
-    let ExplainedRun { explanation, output, .. } = explain(&runner, &unit, 50).expect("a failure");
+    let unit = super::templates::unit(runner, "kv", fields);
+    let ExplainedRun { explanation, output, .. } = explain(runner, &unit, 50).expect("a failure");
     assert_eq!(explanation.operations.len(), 3);
     assert!(explanation.time_ns > 3_000_000_000, "{}", explanation.title);
     let message = output.record.message.expect("a message");

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_extent::extent;
 use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, Verdict};
 use serde_json::{Value, json};
 
-use crate::consensus::{passing, try_plan, try_run};
-use crate::templates::{runner, unit};
+use crate::run::consensus::{passing, try_plan, try_run};
+use crate::run::templates::{runner, unit};
 
 /// Runs the scenario that `seed` once generated. Each change of the generator would lose the case.
 fn passing_saved(protocol: &str, seed: u64) {
@@ -18,7 +19,7 @@ fn assert_generated_seeds_pass(settings: &Value) {
     let plan = try_plan("suites/generated.base", settings);
     let plan = plan.unwrap_or_else(|errors| panic!("{errors}"));
     let mut vacuous = 0;
-    for seed in 0..30 {
+    for seed in 0..extent(2, 30) {
         let record = plan.run(seed, &RunOptions::default()).record;
         // Without `noop`, Raft promises no read, so its check may have nothing to judge.
         let has_no_read = record.verdict == Verdict::Unknown
@@ -29,7 +30,7 @@ fn assert_generated_seeds_pass(settings: &Value) {
             assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);
         }
     }
-    assert!(vacuous <= 7, "{vacuous} runs are vacuous");
+    assert!(vacuous <= extent(1, 7), "{vacuous} runs are vacuous");
 }
 
 /// On a stream, a message may leave after its host's next step, and a break is a step of its own.
@@ -107,7 +108,7 @@ fn invariants_see_all_of_a_step_that_calls_chubby_twice() {
         "faults": [{ "pause": { "at": "4s", "select": "node", "for": "4s" } }],
         "sometimes": {},
     });
-    for seed in 0..20 {
+    for seed in 0..extent(2, 20) {
         passing("bigtable/quickstart", settings.clone(), seed);
     }
 }
@@ -201,7 +202,7 @@ fn retries_do_not_multiply_the_replies_of_bigtable() {
     let plan = try_plan("bigtable/quickstart", &json!({ "faults": [pause] })).expect("a plan");
     let output = plan.run(0, &RunOptions { trace: TraceLevel::Full, ..RunOptions::default() });
     let mut copies = BTreeMap::new();
-    for line in crate::lines(&output) {
+    for line in crate::run::lines(&output) {
         if line.what == TraceKind::Sent && line.kind.as_deref() == Some("reply") {
             *copies.entry((line.event, line.peer, &line.text)).or_insert(0) += 1;
         }
@@ -231,6 +232,7 @@ fn a_forgotten_member_may_return_in_a_new_incarnation() {
 
 /// A late request once created a removed SSTable again, and the empty file caused a panic.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn an_sstable_that_was_created_again_counts_as_missing() {
     passing_saved("colossus", 5404);
 }
@@ -381,11 +383,16 @@ fn each_core_protocol_gets_every_class_of_fault_and_base_setting() {
         ("epidemic", json!({})),
         ("mapreduce", json!({})),
     ] {
-        let unit = unit(&runner, protocol, json!({ "generate": true, "params": params }));
-        let all = String::from_iter((0..100).map(|seed| unit.for_seed(seed).json.to_string()));
-        for class in classes {
-            assert!(all.contains(class), "{protocol} never gets {class}");
+        let unit = unit(runner, protocol, json!({ "generate": true, "params": params }));
+        let mut missing = classes.to_vec();
+        for seed in 0..100 {
+            let scenario = unit.for_seed(seed).json.to_string();
+            missing.retain(|class| !scenario.contains(class));
+            if missing.is_empty() {
+                break;
+            }
         }
+        assert!(missing.is_empty(), "{protocol} never gets {missing:?}");
     }
 }
 

@@ -170,13 +170,12 @@ fn a_rolling_restart_changes_params_host_by_host() {
 #[test]
 fn invalid_restart_params_are_refused() {
     use seedbed_scenarios::format::load_text;
-    let registry = crate::standard_registry();
     let text = r#"{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 3,
         "hosts": [ { "select": "n2", "params": { "election_timeout": ["1s", "2s"] } } ],
         "faults": [ { "sequence": { "at": "1s", "steps": [ { "rolling_restart": { "select": "all",
             "params": { "election_timeout": ["3s", "2s"] } } } ] } } ],
         "end": { "heal_at": "5s", "settle": "30s" } }"#;
-    let loaded = load_text(std::path::Path::new("x.json"), text, &[], &registry.catalog());
+    let loaded = load_text(std::path::Path::new("x.json"), text, &[], &crate::RUNNER.catalog);
     let errors = loaded.expect_err("the params are invalid").to_string();
     let place = "faults[0].sequence.steps[0].rolling_restart.params.election_timeout";
     assert!(errors.contains(place), "{errors}");
@@ -318,9 +317,9 @@ fn buggify_is_off_by_default_and_recorded_when_it_fires() {
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ],
             "end": {{ "heal_at": "3s", "settle": "5s" }} }}"#
         );
-        let registry = crate::standard_registry();
+        let registry = &crate::RUNNER.registry;
         let path = std::path::Path::new("x.json");
-        let loaded = seedbed_scenarios::format::load_text(path, &text, &[], &registry.catalog());
+        let loaded = seedbed_scenarios::format::load_text(path, &text, &[], &crate::RUNNER.catalog);
         let scenario = loaded.unwrap_or_else(|errors| panic!("{errors}")).scenario;
         registry.plans(&scenario).expect("a plan").remove(0)
     };

@@ -31,14 +31,14 @@ fn the_shrinker_can_make_each_random_fault_explicit() {
             "from": "1s", "until": "1500ms", "kinds": [random], "times": [4, 4],
             "for": ["100ms", "200ms"],
         } });
-        let storm = unit(&runner, "raft", scenario_with(&storm));
+        let storm = unit(runner, "raft", scenario_with(&storm));
         let decisions =
             (0..3).flat_map(|seed| runner.run(&storm, seed, &RunOptions::default()).decisions);
         let explicit: Vec<Value> = decisions.flat_map(|decision| decision.placed).collect();
         assert!(!explicit.is_empty(), "`{kind}` has no explicit form: see `target_random`");
         for fault in &explicit {
             // This panics if the fault is invalid.
-            unit(&runner, "raft", scenario_with(fault));
+            unit(runner, "raft", scenario_with(fault));
         }
     }
 }
@@ -61,7 +61,7 @@ fn each_kind_names_the_repairs_that_end_it() {
             let mut scenario = scenario_with(&storm);
             scenario["faults"] =
                 json!([storm, { repair.key(): { "at": "1500ms", "select": "all" } }]);
-            let output = runner.run(&unit(&runner, "raft", scenario), 0, &options);
+            let output = runner.run(&unit(runner, "raft", scenario), 0, &options);
             let own = super::lines(&output).iter().filter(|line| line.fault() == Some(*kind));
             if own.flat_map(|line| &line.span).any(|span| span.until_ns == Some(REPAIR_NS)) {
                 ended.push(kind);

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use seedbed_protocols_all::gossip::epidemic::Epidemic;
+use seedbed_gossip::epidemic::Epidemic;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunOutput, SeriesOptions, Verdict};

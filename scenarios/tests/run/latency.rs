@@ -3,7 +3,7 @@
 use seedbed_scenarios::run::{RunRecord, Verdict};
 use serde_json::{Value, json};
 
-use crate::consensus::{passing, try_run};
+use crate::run::consensus::{passing, try_run};
 
 const MILLISECOND: f64 = 1e6;
 const SECOND: f64 = 1e9;

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use seedbed_extent::{extent, is_full, sample};
 use seedbed_scenarios::format::{Expect, FileKind, Measure, Scenario, load, load_text};
 use seedbed_scenarios::load::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
@@ -21,24 +22,24 @@ fn json_files(folder: &str) -> Vec<PathBuf> {
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Runs seed 0 of each scenario that compares several protocols, and of every eighth scenario of
-/// the labs and papers. The audit sweeps all of them.
+/// the labs and papers. A short test takes a sample of those files. The audit sweeps all of them.
 #[test]
 fn comparisons_labs_and_papers_pass() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let slow = ["labs", "papers"].map(json_files).concat();
-    let sample: Vec<&PathBuf> = slow.iter().step_by(8).collect();
+    let chosen: Vec<&PathBuf> = slow.iter().step_by(8).collect();
     let mut plans = Vec::new();
-    for path in json_files("") {
+    for path in sample(json_files(""), 7) {
         if FileKind::of_file(&path) != Some(FileKind::Scenario) {
             continue;
         }
-        let scenario = load(&path, &[], &registry.catalog()).expect("a valid scenario").scenario;
+        let scenario = load(&path, &[], &crate::RUNNER.catalog).expect("a valid scenario").scenario;
         let is_comparison = scenario.protocol.names().count() > 1 && !slow.contains(&path);
-        if scenario.expect == Expect::Pass && (is_comparison || sample.contains(&&path)) {
+        if scenario.expect == Expect::Pass && (is_comparison || chosen.contains(&&path)) {
             plans.extend(registry.plans(&scenario).expect("plans"));
         }
     }
-    assert!(plans.len() > 25, "found only {} runs", plans.len());
+    assert!(plans.len() > extent(2, 25), "found only {} runs", plans.len());
     let problems = Mutex::new(Vec::new());
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     parallel_for(cores, plans.len(), &|index| {
@@ -57,22 +58,23 @@ fn comparisons_labs_and_papers_pass() {
 /// A run in a process of its own gets its scenario in this way.
 #[test]
 fn every_scenario_survives_encoding() {
-    let registry = crate::standard_registry();
-    let catalog = registry.catalog();
-    let mut paths = json_files("");
+    let catalog = &crate::RUNNER.catalog;
+    let mut paths = Vec::from_iter(sample(json_files(""), 10));
     paths.retain(|path| FileKind::of_file(path) == Some(FileKind::Scenario));
     paths.push(Path::new(LIBRARY).join("../tests/samples/everything.json"));
     let mut scenarios = Vec::new();
     for path in paths {
-        scenarios.push(load(&path, &[], &catalog).expect("a valid scenario").scenario);
+        scenarios.push(load(&path, &[], catalog).expect("a valid scenario").scenario);
     }
     let generated =
         r#"{ "format_version": 1, "name": "generated", "protocol": "kv", "generate": true }"#;
     let template =
-        load_text(Path::new("generated.json"), generated, &[], &catalog).expect("a template");
+        load_text(Path::new("generated.json"), generated, &[], catalog).expect("a template");
     let template = template.scenario.template.expect("a template");
-    scenarios
-        .extend((0..200).map(|seed| template.generate(seed).expect("a valid scenario").scenario));
+    scenarios.extend(
+        (0..extent(20, 200))
+            .map(|seed| template.generate(seed).expect("a valid scenario").scenario),
+    );
 
     for scenario in scenarios {
         let text = scenario.to_json().to_string();
@@ -85,13 +87,12 @@ fn every_scenario_survives_encoding() {
 /// A scenario that repeats a published measurement must fail if its result changes.
 #[test]
 fn each_paper_scenario_bounds_a_number() {
-    let registry = crate::standard_registry();
     let mut unbounded = Vec::new();
     for path in json_files("papers") {
         if FileKind::of_file(&path) != Some(FileKind::Scenario) {
             continue;
         }
-        let scenario = load(&path, &[], &registry.catalog()).expect("a valid scenario").scenario;
+        let scenario = load(&path, &[], &crate::RUNNER.catalog).expect("a valid scenario").scenario;
         let is_bounded = |measure: &Measure| {
             [measure.mean, measure.p50, measure.p99, measure.max].iter().any(Option::is_some)
         };
@@ -104,14 +105,13 @@ fn each_paper_scenario_bounds_a_number() {
 
 #[test]
 fn wrong_host_counts_are_rejected() {
-    let registry = crate::standard_registry();
     let path = Path::new(LIBRARY).join("colossus/quickstart.json");
     for (nodes, expected) in [
         (r#"{"gfs-master": 2, "node": 5}"#, "exactly one host"),
         (r#"{"gfs-master": 1, "node": 4}"#, "4 hosts can run `d-server`, but it needs 5"),
         (r#"{"gfs-master": 1, "d-server": 5}"#, "0 hosts can run `chunkserver`"),
     ] {
-        let errors = load(&path, &[format!("nodes={nodes}")], &registry.catalog()).unwrap_err();
+        let errors = load(&path, &[format!("nodes={nodes}")], &crate::RUNNER.catalog).unwrap_err();
         assert!(errors.to_string().contains(expected), "{errors}");
     }
 }
@@ -120,9 +120,9 @@ fn wrong_host_counts_are_rejected() {
 /// the same, so the invariants missed the step and read an outdated disk.
 #[test]
 fn a_new_term_changes_the_fingerprint_of_raft() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let path = Path::new(LIBRARY).join("kafka/quickstart.json");
-    let loaded = load(&path, &["swarm=true".to_owned()], &registry.catalog()).expect("valid");
+    let loaded = load(&path, &["swarm=true".to_owned()], &crate::RUNNER.catalog).expect("valid");
     let output = registry.run(&loaded.scenario, "kafka", 76, &RunOptions::default());
     assert_eq!(output.expect("a run").record.message, None);
 }
@@ -130,18 +130,21 @@ fn a_new_term_changes_the_fingerprint_of_raft() {
 /// These are too slow to run here. Sweeps of the library run the labs and papers.
 #[test]
 fn labs_papers_and_studies_load() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let found = ["labs", "papers", "studies"].map(json_files).concat();
     let (studies, found): (Vec<PathBuf>, Vec<PathBuf>) =
         found.into_iter().partition(|path| FileKind::of_file(path) == Some(FileKind::Study));
     for path in &studies {
-        load_study(&registry.files(Vec::new()), path, &registry.catalog())
+        load_study(&registry.files(Vec::new()), path, &crate::RUNNER.catalog)
             .unwrap_or_else(|errors| panic!("{errors}"));
     }
     for path in &found {
-        let loaded = load(path, &[], &registry.catalog());
+        let loaded = load(path, &[], &crate::RUNNER.catalog);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
-        registry.plans(&loaded.scenario).unwrap_or_else(|error| panic!("{error:?}"));
+        // Planning places the input files, which takes seconds for the clusters of the papers.
+        if is_full() {
+            registry.plans(&loaded.scenario).unwrap_or_else(|error| panic!("{error:?}"));
+        }
     }
     assert!(studies.len() > 3 && found.len() > 60, "{} {}", studies.len(), found.len());
 }
@@ -149,7 +152,7 @@ fn labs_papers_and_studies_load() {
 /// Figure 16 of the Raft paper is about elections in which two of four hosts cannot win.
 #[test]
 fn two_logs_are_too_short_to_win() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/library/papers/raft/figure-16.json");
     // The timeouts exceed the length of an election. Otherwise a short-lived leader could replicate
     // its log to the hosts with short logs.
@@ -159,7 +162,7 @@ fn two_logs_are_too_short_to_win() {
     ];
     let mut run = |seeds: u64| {
         let loaded =
-            load(Path::new(path), &settings, &registry.catalog()).expect("a valid scenario");
+            load(Path::new(path), &settings, &crate::RUNNER.catalog).expect("a valid scenario");
         let plans = registry.plans(&loaded.scenario).expect("plans");
         settings[1] = settings[1].replace("+3", "+1").replace("+4", "+2");
         let verdicts = (0..seeds).map(|seed| plans[0].run(seed, &RunOptions::default()).record);
@@ -174,12 +177,12 @@ fn two_logs_are_too_short_to_win() {
 /// broadcast, so the traffic grew without bound.
 #[test]
 fn many_readers_do_not_flood_the_network() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let text = r#"{ "format_version": 1, "name": "readers", "protocol": "raft", "nodes": 5,
         "workloads": [ { "log": { "clients": 14, "rate": "300/s" } } ],
         "limits": { "events": 100000 },
         "end": { "heal_at": "2889ms", "settle": "3s" } }"#;
-    let loaded = load_text(Path::new("readers.json"), text, &[], &registry.catalog());
+    let loaded = load_text(Path::new("readers.json"), text, &[], &crate::RUNNER.catalog);
     let plans = registry.plans(&loaded.expect("a valid scenario").scenario).expect("plans");
     for seed in 0..10 {
         let record = plans[0].run(seed, &RunOptions::default()).record;
@@ -192,14 +195,13 @@ fn many_readers_do_not_flood_the_network() {
 /// An operation that names an unknown host would panic during the run.
 #[test]
 fn operations_with_unknown_hosts_are_refused() {
-    let registry = crate::standard_registry();
     for (op, wrong) in [("{ \"lead\": \"n4\" }", "n4"), ("{ \"members\": [\"n1\", \"n7\"] }", "n7")]
     {
         let text = format!(
             r#"{{ "format_version": 1, "name": "named", "protocol": "raft", "nodes": 3,
             "script": [ {{ "submit": {{ "to": "leader", "op": {op} }} }} ] }}"#
         );
-        let errors = load_text(Path::new("named.json"), &text, &[], &registry.catalog());
+        let errors = load_text(Path::new("named.json"), &text, &[], &crate::RUNNER.catalog);
         let errors = errors.expect_err("the host is unknown").to_string();
         assert!(errors.contains(&format!("unknown host `{wrong}`")), "{errors}");
         assert!(errors.contains("script[0].submit.op"), "{errors}");
@@ -209,9 +211,9 @@ fn operations_with_unknown_hosts_are_refused() {
 /// Host n3 boots on a disk that is 2,048 times slower. Its reads must finish when the fault ends.
 #[test]
 fn a_slow_read_does_not_outlast_its_fault() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library/raft/faults/disk-storm.json");
-    let scenario = load(&path, &[], &registry.catalog()).expect("a valid scenario").scenario;
+    let scenario = load(&path, &[], &crate::RUNNER.catalog).expect("a valid scenario").scenario;
     let output = registry.run(&scenario, "raft", 196, &RunOptions::default()).expect("a run");
     assert_eq!(output.record.message, None);
 }
@@ -219,11 +221,11 @@ fn a_slow_read_does_not_outlast_its_fault() {
 /// A write to Dynamo carries a version vector, whose keys are structs. JSON has no such keys.
 #[test]
 fn every_quickstart_writes_its_history() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let options =
         RunOptions { history: true, until_ns: Some(2_000_000_000), ..RunOptions::default() };
     for path in json_files("").iter().filter(|path| path.ends_with("quickstart.json")) {
-        let loaded = load(path, &[], &registry.catalog()).expect("a valid scenario");
+        let loaded = load(path, &[], &crate::RUNNER.catalog).expect("a valid scenario");
         for plan in registry.plans(&loaded.scenario).expect("plans") {
             let output = plan.run(0, &options);
             assert!(output.history.is_some(), "{}: {:?}", path.display(), output.record.message);
@@ -233,13 +235,13 @@ fn every_quickstart_writes_its_history() {
 
 #[test]
 fn each_protocol_passes_with_nothing_but_a_number_of_hosts() {
-    let registry = crate::standard_registry();
-    let catalog = registry.catalog();
-    for protocol in seedbed_protocols_all::standard() {
+    let registry = &crate::RUNNER.registry;
+    let catalog = &crate::RUNNER.catalog;
+    for protocol in sample(seedbed_course::all_protocols(), 6) {
         let name = protocol.info().name;
         let with_hosts = |hosts| {
             let text = format!(r#"{{ "protocol": "{name}", "nodes": {hosts} }}"#);
-            load_text(Path::new("short.json"), &text, &[], &catalog).ok()
+            load_text(Path::new("short.json"), &text, &[], catalog).ok()
         };
         let scenario = [5, 2, 12].into_iter().find_map(with_hosts).expect(name).scenario;
         let record =

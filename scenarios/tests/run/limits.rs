@@ -13,12 +13,13 @@ use super::run;
 
 /// Plans a family's storm with space-separated settings, or returns the error.
 fn storm(family: &str, settings: &str) -> Result<RunPlan, String> {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let path =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("library").join(family).join("storm.json");
     let path = if path.exists() { path } else { path.with_file_name("quickstart.json") };
     let settings: Vec<String> = settings.split(' ').map(str::to_owned).collect();
-    let loaded = load(&path, &settings, &registry.catalog()).map_err(|error| error.to_string())?;
+    let loaded =
+        load(&path, &settings, &crate::RUNNER.catalog).map_err(|error| error.to_string())?;
     Ok(registry.plans(&loaded.scenario).map_err(|error| error.to_string())?.remove(0))
 }
 

@@ -1,10 +1,11 @@
 //! A slow system gets a warning. It fails only if it is stuck, or misses a bound of the scenario.
 
+use seedbed_extent::extent;
 use seedbed_scenarios::run::{RunRecord, Verdict, Warning};
 use serde_json::{Value, json};
 
-use crate::consensus::{passing, try_run};
-use crate::run;
+use crate::run::consensus::{passing, try_run};
+use crate::run::run;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -107,7 +108,7 @@ fn a_protocol_without_a_convergence_bound_gets_time_to_converge() {
             "workloads[0].kv": { "mix": { "append": 0, "compare_and_set": 0 } },
             "checks": ["eventual-convergence"], "end": { "heal_at": "2s", "settle": "5s" } })
     };
-    for seed in 0..20 {
+    for seed in 0..extent(5, 20) {
         passing("kv/storm", settings("last-writer-wins"), seed);
         // A final read may overlap another client's last write. That is not slow convergence.
         assert!(passing("kv/storm", settings("kv"), seed).warnings.is_empty());

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::{Registry, Tick, fault_lines, load_text, plan, traced};
+use crate::run::{Registry, Tick, fault_lines, load_text, plan, traced};
 
 #[test]
 fn a_name_selects_its_host_even_if_it_is_a_selector() {

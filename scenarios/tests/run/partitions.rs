@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use seedbed_extent::extent;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel, Verdict};
 use serde_json::{Value, json};
 
@@ -43,7 +44,7 @@ fn heard(output: &RunOutput, nodes: usize) -> Vec<BTreeSet<usize>> {
 #[test]
 fn only_the_bridge_reaches_both_sides() {
     let mut bridges = BTreeSet::new();
-    for seed in 0..12 {
+    for seed in 0..extent(5, 12) {
         let output = cut(5, seed, &json!({ "bridge": "random" }));
         let heard = heard(&output, 5);
         let bridge = heard.iter().position(|peers| peers.len() == 5).expect("a bridge");
@@ -91,7 +92,7 @@ fn halves_and_minorities_are_random() {
     let mut halves = BTreeSet::new();
     let mut minorities = BTreeSet::new();
     let mut sizes = BTreeSet::new();
-    for seed in 0..20 {
+    for seed in 0..extent(4, 20) {
         let (size, hosts) = sides(&cut(5, seed, &json!({ "halves": true })), 5);
         assert_eq!(size, 2);
         halves.insert(hosts);
@@ -100,7 +101,10 @@ fn halves_and_minorities_are_random() {
         minorities.insert(hosts);
     }
     assert_eq!(sizes, BTreeSet::from([1, 2]), "a minority of five has one or two hosts");
-    assert!(halves.len() > 4 && minorities.len() > 6, "{halves:?} {minorities:?}");
+    assert!(
+        halves.len() > extent(1, 4) && minorities.len() > extent(1, 6),
+        "{halves:?} {minorities:?}"
+    );
     assert_eq!(sides(&cut(4, 1, &json!({ "halves": true })), 4).0, 2);
     assert_eq!(sides(&cut(4, 1, &json!({ "minority": true })), 4).0, 1);
 }
@@ -222,7 +226,7 @@ fn a_partition_flaps_at_random_intervals() {
 #[test]
 fn a_heal_ends_flapping_in_either_phase() {
     let mut was_on = BTreeSet::new();
-    for seed in 0..30 {
+    for seed in 0..extent(8, 30) {
         for heal in ["n1", "all"] {
             let output = flapping(seed, json!({ "heal": heal }));
             assert_eq!(output.record.verdict, Verdict::Pass, "{:?}", output.record.message);
@@ -266,7 +270,7 @@ fn a_repeated_partition_flaps_differently_each_time() {
 #[test]
 fn a_swizzle_clogs_hosts_one_by_one_and_unclogs_in_random_order() {
     let mut differ = 0;
-    for seed in 0..10 {
+    for seed in 0..extent(2, 10) {
         let plan = plan(json!({ "nodes": 5, "faults": [
             { "swizzle_clog": { "at": "500ms", "select": ["n1", "n2", "n3"], "for": "1s" } }] }));
         let output = plan.run(seed, &RunOptions { trace: TraceLevel::Full, ..Default::default() });
@@ -294,7 +298,7 @@ fn a_swizzle_clogs_hosts_one_by_one_and_unclogs_in_random_order() {
         // All queued messages arrive after the clog ends.
         assert_eq!(ticks(&output, "n1", "n4", 0..2000), ticks(&output, "n5", "n4", 0..2000));
     }
-    assert!(differ > 4, "{differ}");
+    assert!(differ > extent(0, 4), "{differ}");
 }
 
 #[test]

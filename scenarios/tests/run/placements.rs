@@ -1,5 +1,6 @@
 //! When faults start, how they wait for their selectors, and how `random` and `swarm` choose them.
 
+use seedbed_extent::extent;
 use seedbed_scenarios::format::units::Nanos;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, Verdict};
 use serde_json::{Value, json};
@@ -140,7 +141,7 @@ fn every_seed_generates_at_least_one_fault() {
     for kind in kinds {
         let plan = plan(random(json!([kind]), json!({})));
         let mut counts = std::collections::BTreeSet::new();
-        for seed in 0..30 {
+        for seed in 0..extent(12, 30) {
             let output = plan.run(seed, &RunOptions::default());
             let count = output.record.faults.get(kind).copied().unwrap_or(0);
             assert!((1..=3).contains(&count), "seed {seed}: {count} of {kind}");

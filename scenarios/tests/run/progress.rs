@@ -12,8 +12,8 @@ use seedbed_sim::{Context, Message, Node, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::templates::{runner, unit};
-use crate::tick::Numbers;
+use crate::run::templates::{runner, unit};
+use crate::run::tick::Numbers;
 
 const MINUTE_NS: u64 = 60_000_000_000;
 
@@ -88,7 +88,7 @@ fn run_changed(protocol: &str, mut fields: Value, changes: &Value) -> RunOutput 
         fields[key] = value.clone();
     }
     let runner = runner();
-    runner.run(&unit(&runner, protocol, fields), 0, &RunOptions::default())
+    runner.run(&unit(runner, protocol, fields), 0, &RunOptions::default())
 }
 
 fn raft(changes: Value) -> RunOutput {
@@ -159,7 +159,8 @@ fn a_limit_in_the_second_stage_gives_unknown() {
     let params = json!({ "mute": true });
     let workloads = json!([{ "adds": { "clients": 2 } }]);
     let limits = json!({ "events": 100_000 });
-    let record = crate::run(json!({ "params": params, "workloads": workloads, "limits": limits }));
+    let record =
+        crate::run::run(json!({ "params": params, "workloads": workloads, "limits": limits }));
     assert_eq!((record.verdict, record.property.as_deref()), (Verdict::Unknown, Some("limits")));
 }
 
@@ -201,7 +202,8 @@ fn a_deadline_of_the_clients_holds_without_a_promise_and_despite_a_limit() {
     let unpromised = json!([deadline, { "without": ["clients-finished"] }]);
     assert!(sleeper(json!({ "seconds": 1 }), unpromised).violates("clients_finished"));
 
-    let record = crate::run(json!({ "params": { "mute": true }, "limits": { "events": 100_000 },
+    let record =
+        crate::run::run(json!({ "params": { "mute": true }, "limits": { "events": 100_000 },
         "workloads": [{ "adds": { "clients": 2 } }], "checks": [deadline] }));
     assert!(record.violates("clients_finished"), "{:?}", record.message);
 }
@@ -243,7 +245,7 @@ fn work_that_will_end_is_progress() {
 
 #[test]
 fn a_cut_that_outlasts_the_heal_stays_in_the_fast_world() {
-    let record = crate::run(json!({
+    let record = crate::run::run(json!({
         "params": { "core": [2, 3] }, "workloads": [{ "adds": { "clients": 1 } }],
         "faults": [{ "crash": { "at": "1s", "select": "n1" } }],
         "end": { "heal_at": "2s", "core_only": true },
@@ -259,15 +261,15 @@ fn hosts_that_converge_only_in_a_fast_world_are_too_slow() {
         "end": { "heal_at": "2s" },
     });
     let runner = runner();
-    let record = runner.run(&unit(&runner, "g-counter", fields), 0, &RunOptions::default()).record;
+    let record = runner.run(&unit(runner, "g-counter", fields), 0, &RunOptions::default()).record;
     assert_too_slow(&record, "`loss`");
 }
 
 #[test]
 fn a_milestone_without_a_deadline_goes_through_both_stages() {
     let check = |name: &str| json!([{ "milestone": { "name": name, "after": "heal" } }]);
-    assert_eq!(crate::run(json!({ "checks": check("heard") })).verdict, Verdict::Pass);
-    assert!(crate::run(json!({ "checks": check("never") })).violates("never"));
+    assert_eq!(crate::run::run(json!({ "checks": check("heard") })).verdict, Verdict::Pass);
+    assert!(crate::run::run(json!({ "checks": check("never") })).violates("never"));
     let checks = check("leader-elected");
     let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": checks });
     assert_too_slow(&raft(changes).record, "`loss`");
@@ -321,7 +323,7 @@ fn a_core_need_not_finish_if_an_operator_changes_the_voters() {
     });
     let runner = runner();
     for protocol in ["raft", "multi-paxos-log"] {
-        let unit = unit(&runner, protocol, fields.clone());
+        let unit = unit(runner, protocol, fields.clone());
         for seed in 0..10 {
             let record = runner.run(&unit, seed, &RunOptions::default()).record;
             assert_ne!(record.verdict, Verdict::Fail, "{protocol}: {:?}", record.message);

@@ -4,12 +4,12 @@ use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
 
-use crate::templates::{runner, unit};
+use crate::run::templates::{runner, unit};
 
 /// The first property that one of 20 seeds violates.
 fn violated(protocol: &str, fields: Value) -> Option<String> {
     let runner = runner();
-    let unit = unit(&runner, protocol, fields);
+    let unit = unit(runner, protocol, fields);
     let mut records = (0..20).map(|seed| runner.run(&unit, seed, &RunOptions::default()).record);
     records.find(|record| record.verdict == Verdict::Fail)?.property
 }
@@ -31,8 +31,9 @@ fn without_pre_vote_a_returning_follower_replaces_a_healthy_leader() {
 
 #[test]
 fn growing_traffic_is_found() {
-    let record =
-        |grows| crate::run(json!({ "params": { "grows": grows }, "checks": ["steady-traffic"] }));
+    let record = |grows| {
+        crate::run::run(json!({ "params": { "grows": grows }, "checks": ["steady-traffic"] }))
+    };
     assert_eq!(record(false).verdict, Verdict::Pass);
     assert_eq!(record(true).property.as_deref(), Some("steady-traffic"));
 }
@@ -41,7 +42,7 @@ fn growing_traffic_is_found() {
 fn a_system_that_serves_only_the_final_operations_is_found() {
     let record = |rejects: Option<u64>, checks: &[&str]| {
         let workloads = json!([{ "adds": { "clients": 2 } }]);
-        crate::run(
+        crate::run::run(
             json!({ "params": { "rejects": rejects }, "workloads": workloads, "checks": checks }),
         )
     };
@@ -52,7 +53,7 @@ fn a_system_that_serves_only_the_final_operations_is_found() {
 
 #[test]
 fn a_term_that_a_crash_undoes_is_found() {
-    let catalog = runner().catalog;
+    let catalog = &runner().catalog;
     let names = catalog.protocols["raft"].invariants.iter().map(|entry| entry.name.as_str());
     let others: Vec<&str> = names.filter(|name| *name != "durable-term").collect();
     let scenario = |bug: Option<&str>| {
@@ -106,7 +107,7 @@ fn a_leader_that_the_first_fault_crashes_is_not_stable() {
         "nodes": 3, "faults": faults, "end": { "heal_at": "5s" }, "checks": ["stable-leader"],
     });
     let runner = runner();
-    let record = runner.run(&unit(&runner, "raft", fields), 0, &RunOptions::default()).record;
+    let record = runner.run(&unit(runner, "raft", fields), 0, &RunOptions::default()).record;
     assert!(record.violates("stable-leader"), "{:?}", record.message);
     assert_eq!(record.virtual_time_ns, 2_000_000_000);
 }

@@ -13,8 +13,8 @@ use seedbed_sim::{Answer, Context, Message, Node, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::lines;
-use crate::templates::{runner, unit};
+use crate::run::lines;
+use crate::run::templates::{runner, unit};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 struct Unused;
@@ -164,7 +164,7 @@ fn raft(mut scenario: Value) -> RunOutput {
     scenario["end"] = json!({ "heal_at": "4s" });
     let runner = runner();
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
-    runner.run(&unit(&runner, "raft", scenario), 0, &options)
+    runner.run(&unit(runner, "raft", scenario), 0, &options)
 }
 
 #[test]

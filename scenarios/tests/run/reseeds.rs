@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use seedbed_extent::extent;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::failure::explain::causality::{CausalityOptions, MOMENTS_MAX, causality};
 use seedbed_scenarios::failure::{Build, FailureReport};
@@ -106,12 +107,13 @@ fn causality_finds_the_point_of_no_return() {
     let seed = (0..100).find(fails).expect("a failing seed");
     let output =
         seedbed_scenarios::failure::explain::explain(&runner, &unit, seed).expect("a failure");
-    let options = |jobs| CausalityOptions { futures: 40, jobs };
+    let futures = extent(12, 40);
+    let options = |jobs| CausalityOptions { futures, jobs };
     let decided = causality(&runner, &unit, &output, options(2)).expect("a failure");
     assert!((9..=MOMENTS_MAX).contains(&decided.failed.len()), "{decided:?}");
     let shares: Vec<u32> = decided.failed.iter().map(|(_, failed)| *failed).collect();
-    assert!(shares[0] < 40, "some early continuations must pass: {shares:?}");
-    assert_eq!(shares.last(), Some(&40), "all late continuations must fail");
+    assert!(shares[0] < futures, "some early continuations must pass: {shares:?}");
+    assert_eq!(shares.last(), Some(&futures), "all late continuations must fail");
     let jump = decided.jump.expect("a point of no return");
     assert!((495..=510).contains(&(jump.at_ns / 1_000_000)), "{jump:?}");
     assert!(!jump.events.is_empty(), "{jump:?}");

@@ -3,7 +3,7 @@
 use seedbed_scenarios::run::{RunOutput, Verdict};
 use serde_json::{Value, json};
 
-use crate::consensus::try_run;
+use crate::run::consensus::try_run;
 
 fn run(name: &str, settings: Value) -> RunOutput {
     try_run(name, settings, 0).unwrap_or_else(|errors| panic!("{errors}"))
@@ -119,7 +119,16 @@ fn the_adversary_stalls_only_the_deterministic_protocol() {
     assert_eq!(outcome(&run("flp/undecided", randomized)), (Verdict::Fail, Some("search")));
 }
 
+/// The library's scenario goes on for 10,000 deliveries, which only the audit waits for.
 #[test]
+fn the_adversary_keeps_the_hosts_from_deciding() {
+    let checks = json!(["consensus", { "search_deliveries": { "at_least": 100 } }]);
+    let record = run("flp/undecided", json!({ "search[0].depth": 100, "checks": checks })).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+}
+
+#[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn the_adversary_needs_timeouts_and_respects_limits() {
     let limited = run("flp/undecided", json!({ "search[0].timeouts": 3 }));
     assert_eq!(outcome(&limited), (Verdict::Fail, Some("search")), "the hosts must decide");

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use seedbed_extent::sample;
 use seedbed_scenarios::failure::explain::explain;
 use seedbed_scenarios::failure::shrink::{ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
@@ -39,16 +40,16 @@ fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutc
 /// Most of the hosts, faults and clients in these scenarios are irrelevant to the failure.
 #[test]
 fn a_failure_shrinks_to_a_short_scenario() {
-    let runner = RegistryRunner::new(crate::standard_registry());
+    let runner = &*crate::RUNNER;
     let cases = [
         ("raft/bugs/vote-not-persisted.json", "raft", 20),
         ("crdt/bugs/answers-before-disk.json", "g-counter", 20),
         ("gossip/bugs/no-keepers.json", "epidemic", 16),
         ("plumtree/bugs/never-grafts.json", "plumtree", 16),
     ];
-    for (file, protocol, lines_max) in cases {
-        let failure = failure(&runner, file, protocol);
-        let ShrinkOutcome { before, after, .. } = shrunk(&runner, &failure, 2);
+    for (file, protocol, lines_max) in sample(cases, 4) {
+        let failure = failure(runner, file, protocol);
+        let ShrinkOutcome { before, after, .. } = shrunk(runner, &failure, 2);
         let text = text_of(&after.scenario);
         assert!(text.lines().count() <= lines_max, "{file}: {text}");
         let extent = after.extent();
@@ -71,7 +72,7 @@ fn shrunk_briefly(runner: &RegistryRunner, failure: &Failure) -> ShrinkOutcome {
 /// scenario fails even without the bug.
 #[test]
 fn a_shrunk_scenario_passes_without_its_bug() {
-    let runner = RegistryRunner::new(crate::standard_registry());
+    let runner = &*crate::RUNNER;
     let cases = [
         // Only the first partition lets correct Raft overcome the second.
         ("raft/bugs/stale-append-resets-timer.json", "raft"),
@@ -80,9 +81,9 @@ fn a_shrunk_scenario_passes_without_its_bug() {
         // The milestone must still count from the heal.
         ("dynamo/bugs/handoff-tried-once.json", "dynamo"),
     ];
-    for (file, protocol) in cases {
+    for (file, protocol) in sample(cases, 3) {
         let ShrinkOutcome { before, after, .. } =
-            shrunk_briefly(&runner, &failure(&runner, file, protocol));
+            shrunk_briefly(runner, &failure(runner, file, protocol));
         assert!(after.record.events <= before.record.events, "{file}");
         assert_eq!(after.scenario["params"], before.scenario["params"], "{file}");
         assert_eq!(after.scenario["end"]["settle"], before.scenario["end"]["settle"], "{file}");
@@ -97,7 +98,7 @@ fn a_shrunk_scenario_passes_without_its_bug() {
 /// Without `by`, even a correct store loses updates, and violates the same property.
 #[test]
 fn an_option_that_decides_a_guarantee_stays() {
-    let runner = RegistryRunner::new(crate::standard_registry());
+    let runner = &*crate::RUNNER;
     let scenario = json!({
         "format_version": 1, "name": "cart", "protocol": "kv", "nodes": 3,
         "params": { "bug": "reads-own-state" },
@@ -106,33 +107,34 @@ fn an_option_that_decides_a_guarantee_stays() {
         "end": { "heal_at": "3s", "settle": "6s" },
         "checks": ["nothing-lost", "linearizable"],
     });
-    let after = shrunk_briefly(&runner, &first_failure(&runner, &scenario, "kv")).after;
+    let after = shrunk_briefly(runner, &first_failure(runner, &scenario, "kv")).after;
     assert_eq!(after.scenario["workloads"][0]["cart"]["by"], "compare-and-set");
     assert_eq!(after.scenario["network"], json!({ "checksum": true }));
     assert_eq!(after.scenario["default_seed"], after.seed);
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
-    let runner = RegistryRunner::new(crate::standard_registry());
-    let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
-    let [step, three] = [1, 3].map(|jobs| shrunk(&runner, &failure, jobs).after);
+    let runner = &*crate::RUNNER;
+    let failure = failure(runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let [step, three] = [1, 3].map(|jobs| shrunk(runner, &failure, jobs).after);
     assert_eq!((&step.scenario, step.seed), (&three.scenario, three.seed));
     // Resume without any time budget.
     let options = ShrinkOptions { seconds: 0.0, runs: u64::MAX, jobs: 1 };
     let from = Some((step.scenario.clone(), step.seed));
-    let again = shrink(&runner, &failure, from, options, &mut |_| ()).expect("a failure");
+    let again = shrink(runner, &failure, from, options, &mut |_| ()).expect("a failure");
     assert!(!again.is_done);
     assert_eq!((again.after.scenario, again.after.seed), (step.scenario, step.seed));
 }
 
 #[test]
 fn a_failure_that_does_not_reproduce_is_not_shrunk() {
-    let runner = RegistryRunner::new(crate::standard_registry());
-    let mut failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let runner = &*crate::RUNNER;
+    let mut failure = failure(runner, "gossip/bugs/no-keepers.json", "epidemic");
     failure.scenario["params"]["bug"] = Value::Null;
     let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
-    assert!(shrink(&runner, &failure, None, options, &mut |_| ()).is_none());
+    assert!(shrink(runner, &failure, None, options, &mut |_| ()).is_none());
 }
 
 /// A follower's own state lags behind the leader's even in a healthy cluster.
@@ -170,19 +172,19 @@ fn faults_that_replace_each_other_are_still_needed() {
 }
 
 fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {
-    let runner = RegistryRunner::new(crate::standard_registry());
-    let seed = first_failure(&runner, scenario, protocol).seed;
+    let runner = &*crate::RUNNER;
+    let seed = first_failure(runner, scenario, protocol).seed;
     let unit = runner.prepare(scenario, protocol).expect("a valid scenario");
-    explain(&runner, &unit, seed).expect("a failure").explanation.faults
+    explain(runner, &unit, seed).expect("a failure").explanation.faults
 }
 
 /// Without the partition, every host would delete the withdrawn value.
 #[test]
 fn an_explanation_identifies_the_required_fault() {
-    let runner = RegistryRunner::new(crate::standard_registry());
-    let failure = failure(&runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let runner = &*crate::RUNNER;
+    let failure = failure(runner, "gossip/bugs/no-keepers.json", "epidemic");
     let unit = runner.prepare(&failure.scenario, "epidemic").expect("a valid scenario");
-    let explained = explain(&runner, &unit, failure.seed).expect("a failure");
+    let explained = explain(runner, &unit, failure.seed).expect("a failure");
     assert!(!explained.explanation.steps.is_empty());
     let violated: Vec<_> = explained.without.iter().map(|trial| trial.violated.clone()).collect();
     assert_eq!(violated, [None], "{:?}", explained.without);
@@ -191,9 +193,9 @@ fn an_explanation_identifies_the_required_fault() {
 /// Beyond the contract, only `expect` turns the check on, so the result must keep it for any seed.
 #[test]
 fn a_failure_beyond_the_contract_with_a_high_seed_still_reproduces() {
-    let runner = RegistryRunner::new(crate::standard_registry());
+    let runner = &*crate::RUNNER;
     let file = "multi-paxos/bugs/votes-with-blank-disk.json";
-    let failure = failure(&runner, file, "multi-paxos");
+    let failure = failure(runner, file, "multi-paxos");
     let verdict = |scenario, seed| {
         let unit = runner.prepare(scenario, "multi-paxos").expect("a valid scenario");
         runner.run(&unit, seed, &RunOptions::default()).record.verdict
@@ -202,7 +204,7 @@ fn a_failure_beyond_the_contract_with_a_high_seed_still_reproduces() {
     let failure = Failure { seed: seed.expect("a seed that fails"), ..failure.clone() };
     // Without a budget, shrinking cannot look for a lower seed.
     let options = ShrinkOptions { seconds: f64::MAX, runs: 0, jobs: 1 };
-    let after = shrink(&runner, &failure, None, options, &mut |_| ()).expect("a failure").after;
+    let after = shrink(runner, &failure, None, options, &mut |_| ()).expect("a failure").after;
     let unit = runner.prepare(&after.scenario, "multi-paxos").expect("a valid scenario");
     assert_eq!(runner.run(&unit, after.seed, &RunOptions::default()).record.verdict, Verdict::Fail);
 }

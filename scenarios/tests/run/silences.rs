@@ -6,8 +6,8 @@ use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel};
 use serde_json::{Value, json};
 
-use crate::lines;
-use crate::templates::{runner, unit};
+use crate::run::lines;
+use crate::run::templates::{runner, unit};
 
 /// Raft with 100 operations per second.
 fn run_with(silences: Value) -> RunOutput {
@@ -20,7 +20,7 @@ fn run_with(silences: Value) -> RunOutput {
     });
     let runner = runner();
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
-    runner.run(&unit(&runner, "raft", scenario), 0, &options)
+    runner.run(&unit(runner, "raft", scenario), 0, &options)
 }
 
 /// Counts the operations that start in the interval `ms`.

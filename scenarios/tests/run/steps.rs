@@ -10,9 +10,9 @@ use super::{fault_lines, run, ticks, traced};
 
 #[test]
 fn a_candidate_survives_one_lost_vote_but_not_two() {
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let file = Path::new("library/raft/lost-vote.json");
-    let one = load(file, &[], &registry.catalog()).unwrap().scenario;
+    let one = load(file, &[], &crate::RUNNER.catalog).unwrap().scenario;
     let mut two = one.clone();
     two.script.insert(3, one.script[3].clone());
     for (scenario, lost, property) in [(one, 1, None), (two, 2, Some("expect-leader"))] {
@@ -100,7 +100,7 @@ fn a_step_must_have_an_effect_in_some_round() {
 
 #[test]
 fn a_script_must_respect_the_contract() {
-    let catalog = crate::standard_registry().catalog();
+    let catalog = crate::RUNNER.registry.clone().catalog();
     let error = |protocol: &str, params: Value, step: Value| {
         let file = json!({ "protocol": protocol, "params": params, "script": [step] });
         load_text(Path::new("test.json"), &file.to_string(), &[], &catalog).unwrap_err().to_string()

@@ -14,9 +14,9 @@ pub(super) fn run_with(over: Value, options: &RunOptions) -> RunRecord {
     let mut scenario = json!({ "format_version": 1, "name": "test", "nodes": 2 });
     let fields = scenario.as_object_mut().expect("an object");
     fields.extend(over.as_object().expect("an object").clone());
-    let registry = crate::standard_registry();
+    let registry = &crate::RUNNER.registry;
     let text = scenario.to_string();
-    match load_text(Path::new("test.json"), &text, &[], &registry.catalog()) {
+    match load_text(Path::new("test.json"), &text, &[], &crate::RUNNER.catalog) {
         Ok(loaded) => {
             let plan = registry.plans(&loaded.scenario).expect("a plan").remove(0);
             plan.run(7, options).record

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use seedbed_extent::{extent, sample};
 use seedbed_scenarios::failure::{Build, FailureReport};
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::{Value, json};
 
-pub fn runner() -> RegistryRunner {
-    RegistryRunner::new(crate::standard_registry())
+pub fn runner() -> &'static RegistryRunner {
+    &crate::RUNNER
 }
 
 fn scenario(protocol: &str, mut fields: Value) -> Value {
@@ -31,17 +32,24 @@ pub fn unit(runner: &RegistryRunner, protocol: &str, fields: Value) -> Unit {
 }
 
 /// The distinct values of a field in the scenarios of 200 seeds.
-fn values(unit: &Unit, pointer: &str) -> BTreeSet<String> {
-    let value_of = |seed| unit.for_seed(seed).json.pointer(pointer).map(Value::to_string);
-    (0..200).filter_map(value_of).collect()
+fn values(scenarios: &[Value], pointer: &str) -> BTreeSet<String> {
+    scenarios
+        .iter()
+        .filter_map(|scenario| scenario.pointer(pointer))
+        .map(Value::to_string)
+        .collect()
+}
+
+fn generate(unit: &Unit, seeds: u64) -> Vec<Value> {
+    (0..seeds).map(|seed| Value::clone(&unit.for_seed(seed).json)).collect()
 }
 
 #[test]
 fn every_protocol_passes_its_first_generated_scenarios() {
     let runner = runner();
-    for (protocol, _) in runner.registry.protocols() {
-        let unit = unit(&runner, protocol, json!({ "generate": true }));
-        for seed in 0..3 {
+    for (protocol, _) in sample(runner.registry.protocols(), 9) {
+        let unit = unit(runner, protocol, json!({ "generate": true }));
+        for seed in 0..extent(1, 3) {
             let record = runner.run(&unit, seed, &RunOptions::default()).record;
             assert_ne!(
                 record.verdict,
@@ -55,13 +63,13 @@ fn every_protocol_passes_its_first_generated_scenarios() {
 
 #[test]
 fn options_of_every_type_are_generated_up_to_the_ends_of_their_ranges() {
-    let unit = unit(&runner(), "raft", json!({ "generate": true }));
-    assert!(values(&unit, "/params/pre_vote").contains("false"));
-    assert!(values(&unit, "/params/reads").contains("\"lease\""));
-    assert!(values(&unit, "/params/snapshot_entries").contains("1"));
-    assert!(values(&unit, "/params/heartbeat").len() > 30);
-    assert!(values(&unit, "/nodes").is_superset(&["1", "3", "7"].map(String::from).into()));
-    assert_eq!(values(&unit, "/params/bug"), BTreeSet::new());
+    let scenarios = generate(&unit(runner(), "raft", json!({ "generate": true })), 200);
+    assert!(values(&scenarios, "/params/pre_vote").contains("false"));
+    assert!(values(&scenarios, "/params/reads").contains("\"lease\""));
+    assert!(values(&scenarios, "/params/snapshot_entries").contains("1"));
+    assert!(values(&scenarios, "/params/heartbeat").len() > 30);
+    assert!(values(&scenarios, "/nodes").is_superset(&["1", "3", "7"].map(String::from).into()));
+    assert_eq!(values(&scenarios, "/params/bug"), BTreeSet::new());
 }
 
 #[test]
@@ -69,19 +77,20 @@ fn given_values_stay() {
     let given = json!({
         "generate": true, "nodes": 4, "params": { "window": 2 }, "network": { "loss": 0 },
     });
-    let unit = unit(&runner(), "raft", given);
+    let seeds = extent(30, 200);
+    let scenarios = generate(&unit(runner(), "raft", given), seeds);
     for (pointer, value) in [("/nodes", "4"), ("/params/window", "2"), ("/network/loss", "0")] {
-        assert_eq!(values(&unit, pointer), [value.to_owned()].into());
+        assert_eq!(values(&scenarios, pointer), [value.to_owned()].into());
     }
-    assert!(values(&unit, "/network/latency").len() > 100);
+    assert!(values(&scenarios, "/network/latency").len() as u64 > seeds / 2);
 }
 
 #[test]
 fn a_planted_bug_does_not_change_the_scenario() {
     let runner = runner();
-    let healthy = unit(&runner, "raft", json!({ "generate": true }));
+    let healthy = unit(runner, "raft", json!({ "generate": true }));
     let planted =
-        unit(&runner, "raft", json!({ "generate": true, "params": { "bug": "commit-by-half" } }));
+        unit(runner, "raft", json!({ "generate": true, "params": { "bug": "commit-by-half" } }));
     for seed in 0..50 {
         let mut scenario = Value::clone(&planted.for_seed(seed).json);
         scenario["params"].as_object_mut().expect("options").remove("bug");
@@ -93,8 +102,8 @@ fn a_planted_bug_does_not_change_the_scenario() {
 fn only_tolerated_and_allowed_faults_are_generated() {
     let runner = runner();
     let kinds = |protocol, fields| -> BTreeSet<&str> {
-        let unit = unit(&runner, protocol, fields);
-        (0..200)
+        let unit = unit(runner, protocol, fields);
+        (0..extent(50, 200))
             .flat_map(|seed| unit.for_seed(seed).scenario.fault_kinds())
             .map(|kind| kind.key())
             .collect()
@@ -122,11 +131,11 @@ fn any_value_can_be_a_choice() {
         "checks": { "$some_of": ["promised", "election-safety"] },
         "end": { "heal_at": "2s", "settle": "3s" },
     });
-    let unit = unit(&runner(), "raft", fields);
-    assert_eq!(values(&unit, "/nodes").len(), 2);
-    assert_eq!(values(&unit, "/checks").len(), 3);
-    assert!(values(&unit, "/faults").contains("[]"));
-    let lengths = values(&unit, "/faults/0/pause/for");
+    let scenarios = generate(&unit(runner(), "raft", fields), 200);
+    assert_eq!(values(&scenarios, "/nodes").len(), 2);
+    assert_eq!(values(&scenarios, "/checks").len(), 3);
+    assert!(values(&scenarios, "/faults").contains("[]"));
+    let lengths = values(&scenarios, "/faults/0/pause/for");
     assert!(lengths.contains("\"1ms\"") && lengths.contains("\"1s\"") && lengths.len() > 30);
 }
 
@@ -134,7 +143,7 @@ fn any_value_can_be_a_choice() {
 fn the_failure_file_has_the_ordinary_scenario_of_its_seed() {
     let runner = runner();
     let template =
-        unit(&runner, "raft", json!({ "generate": true, "params": { "bug": "ack-before-sync" } }));
+        unit(runner, "raft", json!({ "generate": true, "params": { "bug": "ack-before-sync" } }));
     let mut outputs = (0..100).map(|seed| runner.run(&template, seed, &RunOptions::default()));
     let output = outputs.find(|output| output.record.verdict == Verdict::Fail).expect("a failure");
     let build = Build::current("0", "test").expect("an executable file");
@@ -146,7 +155,7 @@ fn the_failure_file_has_the_ordinary_scenario_of_its_seed() {
 
 #[test]
 fn mistakes_in_templates_are_located() {
-    let catalog = runner().catalog;
+    let catalog = &runner().catalog;
     for (fields, path, words) in [
         (json!({ "generate": ["faultz"] }), "generate[0]", "faultz"),
         (json!({ "generate": true, "params": { "window": "wide" } }), "params.window", "expected"),
@@ -169,8 +178,7 @@ fn mistakes_in_templates_are_located() {
         ),
     ] {
         let text = scenario("raft", fields).to_string();
-        let errors =
-            load_text(Path::new("test.json"), &text, &[], &catalog).expect_err("a mistake");
+        let errors = load_text(Path::new("test.json"), &text, &[], catalog).expect_err("a mistake");
         let report = &errors.reports()[0];
         assert!(report.path.starts_with(path) && report.line.is_some(), "{report:?}");
         assert!(errors.to_string().contains(words), "{errors}");
@@ -180,22 +188,22 @@ fn mistakes_in_templates_are_located() {
 #[test]
 fn former_keys_give_the_same_scenarios_and_are_not_written() {
     let runner = runner();
-    let former = unit(&runner, "raft", json!({ "draw": true, "draw_without": ["crash"] }));
-    let current = unit(&runner, "raft", json!({ "generate": true, "generate_without": ["crash"] }));
+    let former = unit(runner, "raft", json!({ "draw": true, "draw_without": ["crash"] }));
+    let current = unit(runner, "raft", json!({ "generate": true, "generate_without": ["crash"] }));
     assert_eq!(former.json, current.json);
     assert_eq!(former.for_seed(3).json, current.for_seed(3).json);
 }
 
 #[test]
 fn a_mistake_in_a_former_key_is_located_there() {
-    let catalog = runner().catalog;
+    let catalog = &runner().catalog;
     for (fields, column, words) in [
         (r#""draw": ["faultz"]"#, 10, "faultz"),
         (r#""draw": true, "generate": true"#, 1, "the former name of `generate`"),
     ] {
         let head = r#""format_version": 1, "name": "a", "protocol": "raft""#;
         let text = format!("{{ {head},\n{fields} }}");
-        let errors = load_text(Path::new("a.json"), &text, &[], &catalog).expect_err("a mistake");
+        let errors = load_text(Path::new("a.json"), &text, &[], catalog).expect_err("a mistake");
         let report = &errors.reports()[0];
         assert_eq!((report.line, report.column), (Some(2), Some(column)), "{errors}");
         assert!(errors.to_string().contains(words), "{errors}");

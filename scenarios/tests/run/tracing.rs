@@ -101,7 +101,7 @@ static RAFT_RUNS: LazyLock<[RunOutput; 2]> = LazyLock::new(|| {
             { "pause": { "at": "2s", "select": "leader", "for": "100ms" } },
             { "partition": { "at": "3s", "isolate": "leader", "for": "1s" } },
             { "crash": { "at": "4500ms", "select": "all" } }] });
-        let registry = crate::standard_registry();
+        let registry = &crate::RUNNER.registry;
         let loaded =
             load_text(Path::new("test.json"), &scenario.to_string(), &[], &registry.catalog());
         let scenario = loaded.unwrap_or_else(|errors| panic!("{errors}")).scenario;

@@ -1,9 +1,10 @@
 //! Random faults with a `trigger`.
 
+use seedbed_extent::extent;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel};
 use serde_json::{Value, json};
 
-use crate::{fault_lines, plan, ticks};
+use crate::run::{fault_lines, plan, ticks};
 
 /// A scenario with one fault of 100 ms, which waits from 105 ms on.
 fn scenario(kind: &str, on: &str, hits: &str) -> Value {
@@ -22,9 +23,9 @@ fn random(scenario: &mut Value) -> &mut Value {
 fn struck_runs(scenario: Value) -> Vec<RunOutput> {
     let plan = plan(scenario);
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
-    let mut runs: Vec<_> = (0..20).map(|seed| plan.run(seed, &options)).collect();
+    let mut runs: Vec<_> = (0..extent(8, 20)).map(|seed| plan.run(seed, &options)).collect();
     runs.retain(|output| !strikes(output).is_empty());
-    assert!(runs.len() >= 10, "only {} runs had a fault", runs.len());
+    assert!(runs.len() >= extent(4, 10), "only {} runs had a fault", runs.len());
     runs
 }
 
@@ -166,7 +167,7 @@ fn only_keeps_a_fault_that_follows_an_omitted_one() {
 
 #[test]
 fn an_event_that_never_occurs_leaves_the_verdict_of_an_optional_fault_alone() {
-    let record = crate::run(scenario("crash", "disk", "host"));
-    assert_eq!(record.verdict, crate::run(json!({})).verdict);
+    let record = crate::run::run(scenario("crash", "disk", "host"));
+    assert_eq!(record.verdict, crate::run::run(json!({})).verdict);
     assert_eq!(record.faults.get("crash"), None);
 }

@@ -2,6 +2,7 @@
 
 mod check_history;
 mod completions;
+mod lab_programs;
 mod maelstrom;
 mod new;
 #[cfg(test)]
@@ -12,7 +13,6 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, command_line};
 use seedbed_grader::LabCommand;
-use seedbed_protocols_all::{gossip, kv, membership, raft};
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[global_allocator]
@@ -20,16 +20,16 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let registry = seedbed::Registry::new()
-        .with_family(seedbed_protocols_all::standard())
-        .with_family(seedbed_maelstrom::protocols())
+        .with_family(seedbed_course::all_protocols())
+        .with_family(seedbed_server::maelstrom::protocols())
         .with_family(seedbed_server::protocols())
-        .with_family(seedbed_lab_programs::protocols())
-        .serving::<raft::Raft>()
-        .serving::<kv::Kv>()
-        .serving::<gossip::Epidemic>()
-        .serving::<gossip::Plumtree>()
-        .serving::<membership::Swim>()
-        .with_imports(seedbed_compose::read_imports);
+        .with_family(lab_programs::protocols())
+        .serving::<seedbed_raft::Raft>()
+        .serving::<seedbed_kv::Kv>()
+        .serving::<seedbed_gossip::Epidemic>()
+        .serving::<seedbed_gossip::Plumtree>()
+        .serving::<seedbed_course::membership::Swim>()
+        .with_imports(seedbed::compose::read_imports);
     seedbed::main_with::<CompleteCommand>(registry)
 }
 
@@ -45,9 +45,9 @@ enum CompleteCommand {
     #[command(subcommand)]
     Maelstrom(Box<maelstrom::MaelstromCommand>),
     /// Tests the application of a Compose file with faults.
-    Test(Box<seedbed_compose::TestArgs>),
+    Test(Box<seedbed::compose::TestArgs>),
     /// Shows or clears the images and the first boots that `test` keeps.
-    Cache(seedbed_compose::CacheArgs),
+    Cache(seedbed::compose::CacheArgs),
     /// Prints a script that completes commands and flags in your shell.
     Completions(completions::CompletionsArgs),
 }

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use seedbed::prelude::*;
 use seedbed::sim::control::panic_message;
-use seedbed_harness::testing::{LibraryBuild, TestSweep};
 use seedbed_scenarios::failure::TraceFile;
+use seedbed_scenarios::harness::testing::{LibraryBuild, TestSweep};
 
 /// The smallest protocol: each host greets the others, and assumes that no greeting arrives twice.
 #[derive(Serialize)]

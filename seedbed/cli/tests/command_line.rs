@@ -1,9 +1,6 @@
 //! The help, the completions, former names and the short output of the complete program.
 
-#[expect(dead_code, reason = "several tests share this module")]
-mod command;
-
-use command::TestDir;
+use crate::command::TestDir;
 
 /// Runs a command in a new folder, checks its exit code, and returns all that it printed.
 #[track_caller]
@@ -127,12 +124,12 @@ fn resuming_replaces_no_unrelated_file() {
     let folder = TestDir::new();
     for (line, code) in [
         ("copy raft/calm --out a.json", 0),
-        ("shrink raft/bugs/commit-by-half --for 1ms --out a.txt", 0),
-        ("shrink raft/bugs/commit-by-half --for 1ms --out a.txt", 0),
-        ("shrink raft/bugs/commit-by-half --for 1ms --out a.json", 2),
-        ("sweep raft/calm --seeds 2 --out b --junit b.xml", 0),
-        ("sweep raft/calm --seeds 2 --out b --resume --junit b.xml", 0),
-        ("sweep raft/calm --seeds 2 --out b --resume --junit a.json", 2),
+        ("shrink paxos/amnesia --for 1ms --out a.txt", 0),
+        ("shrink paxos/amnesia --for 1ms --out a.txt", 0),
+        ("shrink paxos/amnesia --for 1ms --out a.json", 2),
+        ("sweep paxos/quickstart --seeds 1 --out b --junit b.xml", 0),
+        ("sweep paxos/quickstart --seeds 1 --out b --resume --junit b.xml", 0),
+        ("sweep paxos/quickstart --seeds 1 --out b --resume --junit a.json", 2),
     ] {
         let output = folder.run(line);
         assert_eq!(output.code, code, "{line}: {output:?}");

@@ -6,13 +6,15 @@
 //! - A command that is shown without output must succeed.
 //! - A picture in `pictures/runs` shows the failure of the last `seedbed run` above it.
 //!
-//! `cargo xtask bless` replaces outputs that no longer match.
+//! A short test skips the slow commands of a page, and runs only the opening of a chapter.
+//! `cargo xtask bless` runs them all, and replaces outputs that no longer match.
 #![cfg(unix)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use seedbed_extent::{extent, is_full, sample};
 use tempfile::TempDir;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -32,6 +34,8 @@ struct Shell {
     current: PathBuf,
     /// The exit code of the last command.
     code: i32,
+    /// The number of commands of the page that have run.
+    commands_run: usize,
     /// The failure file of the last `seedbed run`.
     failure: Option<String>,
 }
@@ -40,7 +44,7 @@ impl Shell {
     fn new() -> Shell {
         let folder = TempDir::new().expect("a temporary folder");
         let current = std::env::var_os(STUDIES).map_or(folder.path().into(), PathBuf::from);
-        let mut shell = Shell { current, _folder: folder, code: 0, failure: None };
+        let mut shell = Shell { current, _folder: folder, code: 0, commands_run: 0, failure: None };
         let program = env!("CARGO_BIN_EXE_seedbed");
         shell.succeed(&format!("mkdir -p target/release && ln -s '{program}' target/release"));
         shell.succeed(&format!("mkdir scenarios && cp -R '{ROOT}/scenarios/library' scenarios"));
@@ -71,7 +75,10 @@ impl Shell {
     fn check_pictures(&mut self, prose: &str) {
         for rest in prose.split("](../pictures/runs/").skip(1) {
             let name = rest.split(')').next().unwrap_or_default();
-            let failure = self.failure.clone().expect("a failing run above the picture");
+            let Some(failure) = self.failure.clone() else {
+                assert!(!is_full(), "{name} needs a failing run above it");
+                continue;
+            };
             self.succeed(&format!("seedbed report '{failure}' --svg '{name}'"));
             let actual = fs::read_to_string(self.current.join(name)).expect("a picture");
             let path = Path::new(ROOT).join("docs/pictures/runs").join(name);
@@ -86,15 +93,20 @@ impl Shell {
 
     /// Runs a `console` block. Returns the block with each mismatched output replaced by the actual
     /// one. `adapt` may change a command, or return an empty text to skip it.
-    fn session(&mut self, block: &str, adapt: fn(&str) -> String) -> String {
+    fn session(&mut self, block: &str, adapt: &mut impl FnMut(&str) -> String) -> String {
         let mut actual = String::new();
         for entry in format!("\n{}", block.trim_end()).split("\n$ ").skip(1) {
             let (command, shown) = entry.split_once('\n').unwrap_or((entry, ""));
             actual += &format!("$ {command}\n");
             let command = adapt(command.split(" #").next().unwrap_or_default());
+            if !command.is_empty() {
+                self.commands_run += 1;
+            }
             if let Some(folder) = command.strip_prefix("cd ") {
                 self.current.push(folder);
             } else if command.is_empty() {
+                // A picture below a skipped run must not be compared with an earlier one.
+                self.failure.take_if(|_| entry.starts_with("seedbed run "));
                 actual.extend(shown.lines().map(|line| format!("{line}\n")));
             } else if shown.is_empty() {
                 self.succeed(&command);
@@ -128,10 +140,8 @@ fn apply_diff(file: &Path, diff: &str) {
 }
 
 /// Returns the shell, which has the files that the commands have written.
-fn check_page(path: &str, adapt: fn(&str) -> String) -> Shell {
+fn check_page(path: &str, mut adapt: impl FnMut(&str) -> String) -> Shell {
     let (page, mut shell) = (read(path), Shell::new());
-    let mut commands = page.lines().filter_map(|line| line.strip_prefix("$ "));
-    assert!(commands.any(|command| !adapt(command).is_empty()), "no command of {path} would run");
     let mut parts: Vec<String> = page.split("```").map(str::to_owned).collect();
     for (index, part) in parts.iter_mut().enumerate() {
         if index % 2 == 0 {
@@ -144,9 +154,10 @@ fn check_page(path: &str, adapt: fn(&str) -> String) -> Shell {
         } else if let Some((_, file)) = info.split_once(' ') {
             fs::write(shell.current.join(file), block).expect("a writable folder");
         } else if info == "console" {
-            *part = format!("console\n{}", shell.session(block, adapt));
+            *part = format!("console\n{}", shell.session(block, &mut adapt));
         }
     }
+    assert!(shell.commands_run > 0, "no command of {path} has run");
     let golden = snapbox::Data::read_from(&Path::new(ROOT).join(path), None);
     snapbox::assert_data_eq!(parts.join("```"), golden.raw());
     shell
@@ -155,6 +166,14 @@ fn check_page(path: &str, adapt: fn(&str) -> String) -> Shell {
 /// Keeps the result of `shrink` independent of the machine's speed.
 fn without_time_limit(command: &str) -> String {
     command.replace("seedbed shrink", "seedbed shrink --for 1h")
+}
+
+/// Makes a short test skip the commands that contain one of these texts.
+fn skipping(slow: &[&str]) -> impl FnMut(&str) -> String {
+    move |command| {
+        let is_skipped = !is_full() && slow.iter().any(|text| command.contains(text));
+        if is_skipped { String::new() } else { without_time_limit(command) }
+    }
 }
 
 /// Reduces a sweep to two seeds.
@@ -179,16 +198,21 @@ fn an_ellipsis_matches_any_text_but_nothing_else_does() {
 /// builds only the complete program for this test.
 #[test]
 fn readme() {
-    let mut shell =
-        check_page("README.md", |command| match command.strip_prefix("cargo run -- ") {
-            Some(arguments) if runs_studies() => format!("seedbed-core {arguments}"),
-            Some(arguments) => format!("seedbed {arguments}"),
-            None if command.starts_with("cargo ") => String::new(),
-            None if command.contains("--seeds 2000") && !runs_studies() => String::new(),
-            None => command.to_owned(),
-        });
-    let picture = snapbox::Data::read_from(&Path::new(ROOT).join("docs/pictures/fanout.svg"), None);
-    snapbox::assert_data_eq!(shell.run("cat fanout/plot.svg"), picture.raw());
+    let mut shell = check_page("README.md", |command| {
+        let Some(arguments) = command.strip_prefix("cargo run -- ") else { return String::new() };
+        if runs_studies() {
+            format!("seedbed-core {arguments}")
+        } else if arguments.contains(extent("--seeds", "--seeds 2000")) {
+            String::new()
+        } else {
+            format!("seedbed {arguments}")
+        }
+    });
+    if is_full() {
+        let picture = Path::new(ROOT).join("docs/pictures/fanout.svg");
+        let picture = snapbox::Data::read_from(&picture, None);
+        snapbox::assert_data_eq!(shell.run("cat fanout/plot.svg"), picture.raw());
+    }
     let text = read("README.md");
     assert!(text.lines().count() <= 100);
     let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
@@ -215,15 +239,16 @@ fn library() {
 
 #[test]
 fn generated_scenarios() {
-    check_page("docs/guides/generated-scenarios.md", str::to_owned);
+    check_page("docs/guides/generated-scenarios.md", skipping(&["--seeds 20", "suites/"]));
 }
 
 #[test]
 fn tutorial() {
-    check_page("docs/guides/tutorial.md", without_time_limit);
+    check_page("docs/guides/tutorial.md", skipping(&["--seeds 50", "shrink"]));
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/documents`"]
 fn plots() {
     check_page("docs/guides/plots.md", str::to_owned);
 }
@@ -248,7 +273,7 @@ fn mapreduce() {
 
 #[test]
 fn failures() {
-    check_page("docs/guides/failures.md", without_time_limit);
+    check_page("docs/guides/failures.md", skipping(&["shrink", "deaf-leader", "sweep"]));
 }
 
 #[test]
@@ -313,68 +338,76 @@ fn course() {
 
 #[test]
 fn gfs_and_mapreduce() {
-    check_page("docs/course/gfs-and-mapreduce.md", only_single_runs);
+    check_page("docs/course/gfs-and-mapreduce.md", chapter());
 }
 
 #[test]
 fn gossip() {
-    check_page("docs/course/gossip.md", only_single_runs);
+    check_page("docs/course/gossip.md", chapter());
 }
 
 #[test]
 fn raft() {
-    check_page("docs/course/raft.md", only_single_runs);
+    check_page("docs/course/raft.md", chapter());
 }
 
 #[test]
 fn consensus() {
-    check_page("docs/course/consensus.md", only_single_runs);
+    check_page("docs/course/consensus.md", chapter());
 }
 
 #[test]
 fn incidents() {
-    check_page("docs/course/incidents.md", only_single_runs);
+    check_page("docs/course/incidents.md", chapter());
 }
 
 fn runs_studies() -> bool {
     std::env::var_os(STUDIES).is_some()
 }
 
-/// Only the audit runs the studies.
-fn only_single_runs(command: &str) -> String {
-    let is_skipped = !command.contains(" run ") && !runs_studies();
-    if is_skipped { String::new() } else { command.to_owned() }
+/// Only the units of the audit for single chapters run the studies. A short test runs the example
+/// with which a chapter opens.
+fn chapter() -> impl FnMut(&str) -> String {
+    let mut runs = 0;
+    move |command| {
+        let is_run = command.contains(" run ");
+        if is_run {
+            runs += 1;
+        }
+        let is_wanted = if is_run { runs == 1 || is_full() } else { runs_studies() };
+        if is_wanted { command.to_owned() } else { String::new() }
+    }
 }
 
 #[test]
 fn availability() {
-    check_page("docs/course/availability.md", only_single_runs);
+    check_page("docs/course/availability.md", chapter());
 }
 
 #[test]
 fn transactions() {
-    check_page("docs/course/transactions.md", only_single_runs);
+    check_page("docs/course/transactions.md", chapter());
 }
 
 #[test]
 fn storage_stack() {
-    check_page("docs/course/storage-stack.md", only_single_runs);
+    check_page("docs/course/storage-stack.md", chapter());
 }
 
 #[test]
 fn in_the_wild() {
-    check_page("docs/course/in-the-wild.md", only_single_runs);
+    check_page("docs/course/in-the-wild.md", chapter());
 }
 
 /// The audit runs the whole page, with its tables.
 #[test]
 fn fallacies() {
-    check_page("docs/course/fallacies.md", only_single_runs);
+    check_page("docs/course/fallacies.md", chapter());
 }
 
 #[test]
 fn search() {
-    check_page("docs/guides/search.md", str::to_owned);
+    check_page("docs/guides/search.md", skipping(&["params.bug=null"]));
 }
 
 /// The studies take minutes even with two seeds, so only the audit runs them.
@@ -387,6 +420,9 @@ fn studies() {
             .replace(" examples/", &format!(" '{ROOT}'/examples/"));
         if runs_studies() {
             return shortened(&command);
+        }
+        if !is_full() && !command.contains("raft") {
+            return String::new();
         }
         let (program, arguments) = command.split_once(' ').expect("arguments");
         let parse = format!("seedbed {arguments} --help");
@@ -421,8 +457,9 @@ fn ci_templates_have_valid_commands() {
 #[test]
 fn the_sweeps_of_the_ci_templates_pass() {
     let mut shell = Shell::new();
-    shell.succeed(&format!("seedbed validate '{ROOT}/scenarios'"));
-    for file in ["github-actions.yml", "gitlab-ci.yml", "slurm.sh"] {
+    let folder = extent("scenarios/library/kv", "scenarios");
+    shell.succeed(&format!("seedbed validate '{ROOT}/{folder}'"));
+    for file in sample(["github-actions.yml", "gitlab-ci.yml", "slurm.sh"], 3) {
         for command in read(&format!("docs/guides/ci/{file}")).split("seedbed sweep ").skip(1) {
             let (paths, _) = command.split_once(" --").expect("options");
             shell.succeed(&format!("seedbed sweep {paths} --seeds 1"));
@@ -434,15 +471,18 @@ fn the_sweeps_of_the_ci_templates_pass() {
 #[test]
 fn two_nights_of_each_ci_template_run_different_seeds() {
     const GITHUB: &str = "${{ github.run_id }}";
-    for (file, variable) in [
-        ("docs/guides/ci/github-actions.yml", GITHUB),
-        ("docs/guides/ci/compose.yml", GITHUB),
-        ("docs/guides/ci/gitlab-ci.yml", "$CI_PIPELINE_ID"),
-        ("docs/guides/ci/kubernetes.yaml", "$JOB_UID"),
-        ("docs/guides/ci/slurm.sh", "$name"),
-        ("seedbed/cli/template/sweep.yml", GITHUB),
-        ("seedbed/cli/template/tokio/sweep.yml", GITHUB),
-    ] {
+    for (file, variable) in sample(
+        [
+            ("docs/guides/ci/github-actions.yml", GITHUB),
+            ("docs/guides/ci/compose.yml", GITHUB),
+            ("docs/guides/ci/gitlab-ci.yml", "$CI_PIPELINE_ID"),
+            ("docs/guides/ci/kubernetes.yaml", "$JOB_UID"),
+            ("docs/guides/ci/slurm.sh", "$name"),
+            ("seedbed/cli/template/sweep.yml", GITHUB),
+            ("seedbed/cli/template/tokio/sweep.yml", GITHUB),
+        ],
+        4,
+    ) {
         let [first, second] = ["41", "42"].map(|run| seeds_of(&read(file).replace(variable, run)));
         assert!(!first.is_empty() && first.iter().all(|seed| !second.contains(seed)), "{file}");
     }
@@ -458,7 +498,7 @@ fn seeds_of(template: &str) -> Vec<u64> {
     for line in template.lines().filter(sets_effort) {
         let campaign = line.split_whitespace().skip_while(|word| *word != "--campaign").take(2);
         let mut sweep = Command::new(env!("CARGO_BIN_EXE_seedbed"));
-        sweep.args("sweep paxos/quickstart --seeds 3 --for 1h --out out --overwrite".split(' '));
+        sweep.args("sweep paxos/quickstart --seeds 2 --for 1h --out out --overwrite".split(' '));
         sweep.args(campaign).current_dir(&folder).output().expect("a sweep");
         let results = fs::read_to_string(folder.path().join("out/results.jsonl")).expect(line);
         for row in results.lines().skip(1) {

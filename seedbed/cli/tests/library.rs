@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use seedbed_extent::{extent, is_full, sample};
 use seedbed_scenarios::load::library::Library;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -41,6 +42,7 @@ fn digest(folder: &TempDir, scenario: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn every_file_is_listed_and_its_name_leads_to_it() {
     let library = Library::new(seedbed_library::files());
     let items = [listed("scenarios"), listed("studies")].concat();
@@ -75,7 +77,8 @@ fn a_study_runs_by_its_name() {
 fn a_failure_with_built_in_inputs_replays_without_permissions() {
     let folder = folder();
     let check = r#"checks=[{"operations_ok":{"at_least":1000}}]"#;
-    let text = seedbed(&folder, &format!("run mapreduce/wc --set {check}"), 100);
+    let inputs = extent(r#"--set inputs=[{"files":"texts/as-you-like-it.txt"}]"#, "");
+    let text = seedbed(&folder, &format!("run mapreduce/wc --set {check} {inputs}"), 100);
     assert!(text.contains("replay failures/mapreduce-wc-") && !text.contains("--allow-read"));
     let replay = text.lines().find_map(|line| line.split_once("seedbed replay ")).unwrap().1;
     assert!(seedbed(&folder, &format!("replay {replay}"), 100).contains("replayed exactly"));
@@ -114,14 +117,17 @@ fn a_file_on_disk_comes_before_a_built_in_name() {
 #[test]
 fn an_unknown_name_gets_the_nearest_valid_one() {
     let folder = folder();
-    for (line, nearest) in [
-        ("run raft/quikstart", "raft/quickstart"),
-        ("run stale-vote-counted", "raft/bugs/stale-vote-counted"),
-        ("sweep scenarios/library/kv/quickstart.json", "kv/quickstart"),
-        ("sweep raft/mesages", "raft/messages"),
-        ("validate kafak", "kafka"),
-        ("copy paxos/quick", "paxos/quickstart"),
-    ] {
+    for (line, nearest) in sample(
+        [
+            ("run raft/quikstart", "raft/quickstart"),
+            ("run stale-vote-counted", "raft/bugs/stale-vote-counted"),
+            ("sweep scenarios/library/kv/quickstart.json", "kv/quickstart"),
+            ("sweep raft/mesages", "raft/messages"),
+            ("validate kafak", "kafka"),
+            ("copy paxos/quick", "paxos/quickstart"),
+        ],
+        3,
+    ) {
         let text = seedbed(&folder, line, 3);
         assert!(text.contains(&format!("did you mean `{nearest}`?")), "{text}");
     }
@@ -144,7 +150,11 @@ fn the_suggested_commands_work() {
     assert!(texts[2].contains("Try next:"), "{}", texts[2]);
     let lines = texts.iter().flat_map(|text| text.lines());
     let commands = lines.filter_map(|line| line.strip_prefix("  seedbed ")?.split(" #").next());
+    let is_slow = |command: &str| !command.starts_with("list") || command == "list scenarios";
     for command in commands.filter(|command| !command.contains("FAILURE")) {
+        if is_slow(command) && !is_full() {
+            continue;
+        }
         seedbed(&folder, command, if command.starts_with("run raft/bugs") { 100 } else { 0 });
     }
 }
@@ -175,6 +185,7 @@ fn a_client_host_in_a_zone_gets_a_warning_only_if_a_server_is_left_out() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn raft_converges_when_a_leader_exists_and_the_logs_agree() {
     let folder = folder();
     seedbed(&folder, "sweep raft/quickstart --seeds 5 --out out", 0);
@@ -240,6 +251,7 @@ fn a_preset_fills_only_what_the_scenario_leaves_open() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn a_plot_says_whose_bytes_it_shows() {
     let folder = folder();
     seedbed(&folder, "sweep raft/calm --set network.overhead=28B --seeds 2 --series --out a", 0);

@@ -10,6 +10,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use seedbed::sim::rng::{Purpose, Rng, Streams};
+use seedbed_extent::extent;
 use seedbed_scenarios::format::{DiskFiles, Document};
 use seedbed_scenarios::util::canonical::{hash_value, hex};
 use serde_json::{Value, json};
@@ -181,7 +182,7 @@ fn damaged_files_do_no_harm() {
     fs::write(root.join("base.json"), base.to_string()).unwrap();
     assert_eq!(run(&root, &SWEEP.replace("../", "")), Ok(100));
     // `cargo xtask audit checkers/damaged-files` tries thousands.
-    let range = env::var("MUTATIONS").unwrap_or("0..60".to_owned());
+    let range = env::var("MUTATIONS").unwrap_or(extent("0..10", "0..60").to_owned());
     let ends: Vec<u64> = range.split("..").map(|end| end.parse().unwrap()).collect();
     let (mut codes, mut failed) = (BTreeMap::<i32, u64>::new(), 0);
     for number in ends[0]..ends[1] {

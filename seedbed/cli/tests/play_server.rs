@@ -1,14 +1,12 @@
 //! Tests the access rules of the server of `seedbed play`.
 
-#[expect(dead_code, reason = "other tests use the rest")]
-mod command;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 
-use command::TestDir;
 use serde_json::{Value, json};
+
+use crate::command::TestDir;
 
 const JSON: &str = "Content-Type: application/json";
 
@@ -34,9 +32,11 @@ impl Server {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let (headers, length) = (headers.join("\r\n"), body.len());
         let head = format!("{start} HTTP/1.0\r\n{headers}\r\nContent-Length: {length}");
-        stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).unwrap();
+        // The server may refuse a large body, and reset the connection, before all of it is sent.
+        // Its reply can still be read.
+        let _ = stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes());
         let mut reply = String::new();
-        stream.read_to_string(&mut reply).unwrap();
+        let _ = stream.read_to_string(&mut reply);
         let (head, body) = reply.split_once("\r\n\r\n").unwrap();
         assert!(head.contains("frame-ancestors 'none'") && !head.contains("Access-Control"));
         (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
-use seedbed_harness::campaign::{CampaignRecord, CampaignWriter, EntryStatus};
 use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::harness::campaign::{CampaignRecord, CampaignWriter, EntryStatus};
 use seedbed_scenarios::sweep::UnitInfo;
 
 use crate::junit::{TestResult, TestStatus};

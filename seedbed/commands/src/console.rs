@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use clap::ValueEnum;
-use seedbed_harness::machine::entropy;
-use seedbed_harness::text::escape;
 use seedbed_reports::compare::verdict_name;
+use seedbed_scenarios::harness::machine::entropy;
+use seedbed_scenarios::harness::text::escape;
 use seedbed_scenarios::run::Verdict;
 use seedbed_scenarios::util::canonical;
 use serde_json::Value;
@@ -44,6 +44,8 @@ pub struct Console {
     pub bars: bool,
     /// Whether a sweep reports its progress.
     pub progress: bool,
+    /// Whether a long sweep mentions that a release build is faster.
+    pub suggests_release_build: bool,
     broken: AtomicBool,
     /// The facts for the last line of the output.
     conclusions: Mutex<Vec<String>>,
@@ -69,6 +71,7 @@ impl Console {
             terminal,
             bars,
             progress: true,
+            suggests_release_build: false,
             broken: AtomicBool::new(false),
             conclusions: Mutex::default(),
             marker: format!("\0{:016x}", entropy()),

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-pub use seedbed_harness::files::{
-    expect_kind, failures_folder, read_failure, save_failure, write_file,
-};
 use seedbed_reports::results::{self, ReadError, Results};
 use seedbed_scenarios::format::FileKind;
+pub use seedbed_scenarios::harness::files::{
+    expect_kind, failures_folder, read_failure, save_failure, write_file,
+};
 use seedbed_scenarios::load::library::{ROOT, is_built_in, is_listed};
 use walkdir::{DirEntry, WalkDir};
 

@@ -35,10 +35,10 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory, FromArgMatches};
-pub use seedbed_harness::{CommandError, Exit, Testbed};
 use seedbed_interface::Probe;
 use seedbed_interface::filter::set_executor;
 use seedbed_scenarios::Registry;
+pub use seedbed_scenarios::harness::{CommandError, Exit, Testbed};
 
 use crate::commands::CommandLine;
 pub use crate::commands::{Command, Execute, ModelList};
@@ -54,6 +54,8 @@ pub const OPTIONAL_COMMANDS: [&str; 9] =
 pub struct ProgramInfo {
     /// The Git commit that the program was built from.
     pub commit: &'static str,
+    /// Whether cargo built the program in an unoptimised dev profile.
+    pub is_development_build: bool,
     /// Tests whether this machine can run external programs. `None` without that runtime.
     pub probe_machine: Option<fn() -> Vec<Probe>>,
     /// The content of `list models`. `None` without the command `check-history`.
@@ -83,7 +85,8 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
         Ok(line) => line,
         Err(error) => return report_usage::<C>(&error, &registry),
     };
-    let console = Console::new(line.format, program);
+    let mut console = Console::new(line.format, program);
+    console.suggests_release_build = info.is_development_build;
     let registry = line.allow_run.into_iter().fold(registry, Registry::allowing_program);
     let registry = line.allow_env.into_iter().fold(registry, Registry::allowing_import);
     let registry = if line.trust { registry.trusting_all() } else { registry };

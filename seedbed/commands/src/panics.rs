@@ -1,6 +1,6 @@
 //! Prints the panics of the program itself. A panic in a run becomes the verdict of that run.
 
-use seedbed_harness::text::escape;
+use seedbed_scenarios::harness::text::escape;
 
 use std::backtrace::Backtrace;
 use std::panic;

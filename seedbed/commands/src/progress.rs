@@ -3,7 +3,7 @@
 #![expect(clippy::disallowed_types, reason = "rates on stderr; no run sees them")]
 
 use std::sync::atomic::Ordering;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, Once, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
@@ -16,6 +16,11 @@ use crate::{Console, Exit};
 /// The time that runs get to end after Ctrl-C or SIGTERM. Slurm and Kubernetes wait for 30 s.
 const STOP_PATIENCE: Duration = Duration::from_secs(15);
 
+const RELEASE_NOTE: &str = "\
+note: this is a development build. A release build takes a few minutes to compile, but sweeps
+      faster. To get one, add `--release` to `cargo run`.
+";
+
 /// Reports the progress of a sweep.
 #[derive(Debug)]
 pub struct Reporter<'a> {
@@ -24,6 +29,7 @@ pub struct Reporter<'a> {
     lines: Mutex<LastReport>,
     /// The time at which a signal stopped the sweep.
     stopped_at: OnceLock<Instant>,
+    release_note: Once,
 }
 
 /// The time of the last progress line, and the number of finished runs at that time. In a resumed
@@ -40,7 +46,7 @@ impl<'a> Reporter<'a> {
         };
         let lines = Mutex::new(LastReport(Instant::now(), None));
         let bar = new_bar(console, total, template);
-        Reporter { console, bar, lines, stopped_at: OnceLock::new() }
+        Reporter { console, bar, lines, stopped_at: OnceLock::new(), release_note: Once::new() }
     }
 
     /// Ends the process if a run ignores a signal, as a handler with an infinite loop does.
@@ -76,6 +82,10 @@ pub fn new_bar(console: &Console, total: Option<u64>, template: &str) -> Progres
 
 impl SweepObserver for Reporter<'_> {
     fn finished(&self, progress: Progress) {
+        if self.console.suggests_release_build && is_long(&progress, self.bar.elapsed()) {
+            let print = || self.console.print_stderr(RELEASE_NOTE);
+            self.release_note.call_once(|| self.bar.suspend(print));
+        }
         if self.console.bars {
             self.bar.set_position(progress.done);
             self.bar.set_message(format!("{} {:.0}/s", failing(&progress), self.bar.per_sec()));
@@ -105,6 +115,16 @@ impl SweepObserver for Reporter<'_> {
         self.bar.suspend(|| self.console.print_stderr(&text));
         std::process::exit(Exit::Internal as i32);
     }
+}
+
+/// Whether a sweep will take at least a minute. Its first ten seconds give the estimate.
+fn is_long(progress: &Progress, elapsed: Duration) -> bool {
+    let elapsed = elapsed.as_secs_f64();
+    let expected = match progress.total {
+        Some(total) => elapsed * total as f64 / progress.done.max(1) as f64,
+        None => elapsed,
+    };
+    elapsed >= 10.0 && expected >= 60.0
 }
 
 fn describe(plan: &SweepPlan, run: &ActiveRun) -> String {
@@ -151,6 +171,17 @@ fn failing(progress: &Progress) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sweep_is_long_if_it_will_take_a_minute() {
+        let is_long_after = |seconds, done, total| {
+            is_long(&Progress { done, total, signatures: 0 }, Duration::from_secs(seconds))
+        };
+        assert!(is_long_after(10, 100, Some(1000)));
+        assert!(!is_long_after(10, 500, Some(1000)));
+        assert!(!is_long_after(1, 1, Some(1000)), "one slow seed is no estimate");
+        assert!(is_long_after(60, 100, None) && !is_long_after(59, 100, None));
+    }
 
     #[test]
     fn a_line_shows_progress_and_speed() {

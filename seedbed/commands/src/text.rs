@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-pub use seedbed_harness::text::{panic_help, push_field, shell_path, shell_word};
 use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::GLOSSARY;
 use seedbed_scenarios::format::imports::name_of;
+pub use seedbed_scenarios::harness::text::{panic_help, push_field, shell_path, shell_word};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;

@@ -22,7 +22,7 @@ const ALL_PROTOCOLS: &str = include_str!("all-protocols.txt");
 
 fn main() -> ExitCode {
     let families = [
-        seedbed_directory::protocols(),
+        seedbed_mapreduce::directory::protocols(),
         seedbed_gossip::protocols(),
         seedbed_kv::protocols(),
         seedbed_mapreduce::protocols(),
@@ -34,7 +34,11 @@ fn main() -> ExitCode {
     let registry = Registry::from_iter(protocols)
         .with_library(Library::new(seedbed_library::files()))
         .lacking(MissingProtocols { names, help: missing_help() });
-    let info = ProgramInfo { commit: env!("SEEDBED_SHORT_COMMIT"), ..ProgramInfo::default() };
+    let info = ProgramInfo {
+        commit: env!("SEEDBED_SHORT_COMMIT"),
+        is_development_build: option_env!("SEEDBED_DEVELOPMENT_BUILD").is_some(),
+        ..ProgramInfo::default()
+    };
     seedbed_commands::main::<Command>(registry, info)
 }
 

@@ -44,7 +44,7 @@ pub enum LabCommand {
     Grade(Box<GradeArgs>),
     /// `play`, or a command that every program has.
     #[command(flatten)]
-    Common(seedbed_play_server::PlayCommand),
+    Common(seedbed_play::server::PlayCommand),
 }
 
 impl Execute for LabCommand {

@@ -1,7 +1,7 @@
 //! The playground: a click edits the scenario, and the run is repeated.
 //!
-//! The page calls one function, [`Playground::answer`]. The packages in `server/` and `wasm/` only
-//! carry its texts. It keeps no state, reads no disk, and starts no program.
+//! The page calls one function, [`Playground::answer`]. The [`server`] and the package in `wasm/`
+//! only carry its texts. It keeps no state, reads no disk, and starts no program.
 //!
 //! ```text
 //! request   what the page can ask
@@ -23,6 +23,8 @@ mod examples;
 mod request;
 mod sandbox;
 mod script;
+#[cfg(not(target_family = "wasm"))]
+pub mod server;
 mod session;
 mod starts;
 mod tours;

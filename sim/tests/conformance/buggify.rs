@@ -7,7 +7,7 @@ use std::rc::Rc;
 use seedbed_sim::Probability;
 use seedbed_sim::control::Buggify;
 
-use crate::puppet::{N1, N2, World, ms};
+use crate::kernel::puppet::{N1, N2, World, ms};
 
 const SITES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 const CALLS: u64 = 400;

@@ -1,10 +1,11 @@
 //! Correlated loss: the loss rate stays the same, but losses come in bursts.
 
+use seedbed_extent::sample;
 use seedbed_sim::Probability;
 use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 
-use crate::puppet::{N1, N2, spread};
-use crate::wire::{Report, assert_share, transmit};
+use crate::conformance::wire::{Report, assert_share, transmit};
+use crate::kernel::puppet::{N1, N2, spread};
 
 const COUNT: u64 = 100_000;
 
@@ -38,7 +39,7 @@ fn bursts(report: &Report) -> u64 {
 /// The tolerance uses the variance of a two-state Markov chain.
 #[test]
 fn correlation_does_not_change_the_loss_rate() {
-    for (loss, correlation) in [(20, 25), (5, 90), (50, 50), (30, 0)] {
+    for (loss, correlation) in sample([(20, 25), (5, 90), (50, 50), (30, 0)], 4) {
         for report in lossy(percent(loss), percent(correlation)) {
             let lost = report.count(|outcome| outcome.fate == "lost");
             assert_eq!(lost, report.counts.lost);
@@ -51,7 +52,7 @@ fn correlation_does_not_change_the_loss_rate() {
 /// The mean burst length is `1 / ((1 - loss) (1 - correlation))` messages.
 #[test]
 fn mean_burst_length_matches_the_formula() {
-    for (loss, correlation) in [(20, 25), (5, 90), (50, 50), (30, 0)] {
+    for (loss, correlation) in sample([(20, 25), (5, 90), (50, 50), (30, 0)], 4) {
         for report in lossy(percent(loss), percent(correlation)) {
             let (lost, bursts) = (report.counts.lost as f64, bursts(&report) as f64);
             let goes_on = 1.0 - (1.0 - loss as f64 / 100.0) * (1.0 - correlation as f64 / 100.0);
@@ -92,7 +93,7 @@ fn correlation_does_not_change_latencies() {
 #[test]
 fn a_cut_does_not_change_later_losses() {
     let play = |cut: bool| {
-        let mut wire = crate::wire::Wire::new(2, |config| {
+        let mut wire = crate::conformance::wire::Wire::new(2, |config| {
             let link = &mut config.network.everywhere;
             (link.loss, link.loss_correlation) = (percent(20), percent(80));
         });

@@ -7,7 +7,7 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{ClientConfig, Distribution, NodeId, Probability};
 
-use crate::talker::{Asker, Heard, MILLISECOND, N1, N2, N3, World, at, ms};
+use crate::conformance::talker::{Asker, Heard, MILLISECOND, N1, N2, N3, World, at, ms};
 
 const LINK: (NodeId, NodeId) = (N1, N2);
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use seedbed_sim::control::{ClockFault, HoldId, KernelFault};
 
-use crate::puppet::{Event, N1, N2, World, at, ms};
+use crate::kernel::puppet::{Event, N1, N2, World, at, ms};
 
 const HOUR_MS: u64 = 3_600_000;
 

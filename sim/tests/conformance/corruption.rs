@@ -6,9 +6,9 @@ use std::rc::Rc;
 use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 use seedbed_sim::{Observation, Probability, Watch, codec};
 
-use crate::puppet::{C1, Event, N1, N2, N3, Puppet, Word, World, spread};
-use crate::spy::spy;
-use crate::wire::{Report, assert_share, transmit};
+use crate::conformance::wire::{Report, assert_share, transmit};
+use crate::kernel::puppet::{C1, Event, N1, N2, N3, Puppet, Word, World, spread};
+use crate::kernel::spy::spy;
 
 const COUNT: u64 = 20_000;
 
@@ -119,8 +119,9 @@ fn an_out_of_range_kind_is_undecodable() {
 #[test]
 fn corruption_changes_the_digest() {
     let digest = |chance| {
-        let mut wire =
-            crate::wire::Wire::new(2, |config| config.network.everywhere.corrupt = chance);
+        let mut wire = crate::conformance::wire::Wire::new(2, |config| {
+            config.network.everywhere.corrupt = chance
+        });
         wire.send(10, 1).send(20, 3).send(30, 3);
         wire.world.until(100);
         (wire.world.sim.messages(), wire.world.sim.digest())

@@ -8,7 +8,7 @@ use seedbed_sim::CrashModel;
 use seedbed_sim::control::{FailureMode, KernelFault, Rate, SpaceLimit};
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
 
-use crate::puppet::{N1, N2, World, ms, obey, word};
+use crate::kernel::puppet::{N1, N2, World, ms, obey, word};
 
 /// The op that reads the file.
 const READ: u64 = 9;

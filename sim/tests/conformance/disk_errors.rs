@@ -14,7 +14,7 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::puppet::{Event, N1, N2, World, at, ms, word};
+use crate::kernel::puppet::{Event, N1, N2, World, at, ms, word};
 
 fn next_sync_fails(world: &mut World, millis: u64) {
     let fault = KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 1));

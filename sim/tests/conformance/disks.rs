@@ -6,7 +6,7 @@ use seedbed_sim::control::{FailureMode, HoldId, KernelFault, Rate, SpaceLimit};
 use seedbed_sim::disk::{DiskErrorKind, DiskFault};
 use seedbed_sim::{Distribution, NodeId, Probability};
 
-use crate::puppet::{Event, N1, N2, N3, World, ms, obey, word};
+use crate::kernel::puppet::{Event, N1, N2, N3, Puppet, World, ms, obey, word};
 
 pub fn hold(world: &mut World, millis: u64, host: NodeId, mode: FailureMode) -> HoldId {
     let fault = KernelFault::Disk(host, DiskFault::new(mode, 7));
@@ -14,7 +14,7 @@ pub fn hold(world: &mut World, millis: u64, host: NodeId, mode: FailureMode) -> 
 }
 
 /// On each request, the host appends `op` bytes, syncs and notifies n2.
-fn writer() -> impl Fn(&mut u64, &mut seedbed_sim::Context<'_, crate::puppet::Puppet>, Event) {
+fn writer() -> impl Fn(&mut u64, &mut seedbed_sim::Context<'_, Puppet>, Event) {
     obey(|ctx, _, order| {
         ctx.disk().append("log", &vec![1; order as usize]).unwrap();
         ctx.sync();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{Config, Cpu, HoldId, KernelFault, Stop};
 
-use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, puppets, word};
+use crate::kernel::puppet::{Event, N1, N2, N3, World, at, ms, obey, puppets, word};
 
 const fn slow(speed_ppm: u32, step_ms: u64) -> Cpu {
     Cpu { speed_ppm, step: ms(step_ms) }
@@ -266,12 +266,12 @@ fn a_spare_host_boots_when_it_joins() {
 #[test]
 fn params_change_at_the_next_boot() {
     let run = |other: bool, text: &str| {
-        let (config, strings) = puppets::<crate::puppet::Once>(2, |_, ctx, event| {
+        let (config, strings) = puppets::<crate::kernel::puppet::Once>(2, |_, ctx, event| {
             if event == Event::Boot {
                 ctx.broadcast(word(1));
             }
         });
-        let (_, new) = puppets::<crate::puppet::Once>(1, |_, ctx, event| {
+        let (_, new) = puppets::<crate::kernel::puppet::Once>(1, |_, ctx, event| {
             if event == Event::Boot {
                 ctx.send(N2, word(2));
             }

@@ -5,8 +5,8 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{Distribution, Probability};
 
-use crate::puppet::{C1, N1, N2, N3, World};
-use crate::wire::{Outcome, Wire, transmit};
+use crate::conformance::wire::{Outcome, Wire, transmit};
+use crate::kernel::puppet::{C1, N1, N2, N3, World};
 
 const MS: u64 = 1_000_000;
 

@@ -2,7 +2,7 @@
 
 use seedbed_sim::Distribution;
 
-use crate::wire::{assert_share, transmit};
+use crate::conformance::wire::{assert_share, transmit};
 
 const MS: u64 = 1_000_000;
 

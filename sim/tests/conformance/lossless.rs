@@ -2,10 +2,11 @@
 //! stream reports a disconnect.
 
 use proptest::prelude::*;
+use seedbed_extent::extent;
 use seedbed_sim::control::{Capacity, KernelFault, Shaping};
 use seedbed_sim::{CrashModel, Distribution, NodeId, Probability};
 
-use crate::talker::{Heard, N1, N2, World, ms};
+use crate::conformance::talker::{Heard, N1, N2, World, ms};
 
 #[derive(Clone, Copy, Debug)]
 enum Act {
@@ -99,7 +100,7 @@ fn world() -> World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(3000))]
+    #![proptest_config(ProptestConfig::with_cases(extent(500, 3000)))]
 
     #[test]
     fn streams_deliver_in_order_without_unreported_gaps(

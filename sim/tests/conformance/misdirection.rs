@@ -3,8 +3,8 @@
 use seedbed_sim::control::{Config, KernelFault, LinkConfig, Shaping};
 use seedbed_sim::{NodeId, Probability};
 
-use crate::puppet::{C1, N1, N2, N3, World, obey, spread, word};
-use crate::wire::{Report, Wire, assert_share, transmit};
+use crate::conformance::wire::{Report, Wire, assert_share, transmit};
+use crate::kernel::puppet::{C1, N1, N2, N3, World, obey, spread, word};
 
 const COUNT: u64 = 20_000;
 const N4: NodeId = NodeId::host(3);

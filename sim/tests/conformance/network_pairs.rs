@@ -5,8 +5,8 @@ use std::time::Duration;
 use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Shaping};
 use seedbed_sim::{Distribution, Message, Probability};
 
-use crate::puppet::{N1, N2, spread, word};
-use crate::wire::{Outcome, Report, Wire, assert_share};
+use crate::conformance::wire::{Outcome, Report, Wire, assert_share};
+use crate::kernel::puppet::{N1, N2, spread, word};
 
 const MS: u64 = 1_000_000;
 /// Messages per batch. The test sends one batch each before, during and after the cuts and clogs.

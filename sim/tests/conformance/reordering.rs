@@ -3,8 +3,8 @@
 use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 use seedbed_sim::{Distribution, Probability};
 
-use crate::puppet::{N1, N2, spread};
-use crate::wire::{Report, assert_share, transmit};
+use crate::conformance::wire::{Report, assert_share, transmit};
+use crate::kernel::puppet::{N1, N2, spread};
 
 const COUNT: u64 = 20_000;
 const MS: u64 = 1_000_000;

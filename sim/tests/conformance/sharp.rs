@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use seedbed_sim::control::{CrashPoint, CrashTiming, HoldId, KernelFault, Stop};
 use seedbed_sim::{CrashModel, NodeId};
 
-use crate::puppet::{N1, N2, N3, Word, World, at, ms, obey, word};
+use crate::kernel::puppet::{N1, N2, N3, Word, World, at, ms, obey, word};
 
 fn point(at: CrashTiming, salt: u64) -> CrashPoint {
     CrashPoint { at, model: Some(CrashModel::Ordered), blank: false, salt }
@@ -244,7 +244,7 @@ fn an_untriggered_crash_point_does_not_change_deliveries() {
     let run = |hosts: &[NodeId]| {
         let mut world = World::tuned(
             3,
-            |config| config.network.everywhere.latency = crate::puppet::spread(),
+            |config| config.network.everywhere.latency = crate::kernel::puppet::spread(),
             obey(|ctx, _, order| {
                 ctx.disk().append("log", b"x").unwrap();
                 ctx.sync();

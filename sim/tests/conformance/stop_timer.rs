@@ -4,7 +4,7 @@ use seedbed_sim::control::{Config, KernelFault, Simulation, Stop};
 use seedbed_sim::{Context, Never, Node, NodeId, OpId};
 use serde::Serialize;
 
-use crate::puppet::{N1, Word, at, ms};
+use crate::kernel::puppet::{N1, Word, at, ms};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 enum Timer {

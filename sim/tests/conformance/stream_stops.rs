@@ -2,8 +2,8 @@
 
 use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Transport};
 
-use crate::puppet::{self, obey, word};
-use crate::talker::{N1, N2, World};
+use crate::conformance::talker::{N1, N2, World};
+use crate::kernel::puppet::{self, obey, word};
 
 /// The peer receives all messages and then the disconnect. Messages in flight to the stopped host
 /// are lost.

@@ -8,7 +8,9 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{CrashModel, Distribution, NodeId, Probability};
 
-use crate::talker::{Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms};
+use crate::conformance::talker::{
+    Heard, MILLISECOND, N1, N2, N3, Order, TalkerParams, World, at, ms,
+};
 
 const LINK: (NodeId, NodeId) = (N1, N2);
 
@@ -413,8 +415,9 @@ fn breaks_are_in_the_digest() {
 #[test]
 fn the_node_harness_delivers_disconnects() {
     let params = Rc::new(TalkerParams { reconnect: Some(3), ..TalkerParams::default() });
-    let mut harness =
-        seedbed_sim::testing::NodeHarness::<crate::talker::Talker>::new(N1, 2, params, 0);
+    let mut harness = seedbed_sim::testing::NodeHarness::<crate::conformance::talker::Talker>::new(
+        N1, 2, params, 0,
+    );
     harness.boot();
     assert_eq!(harness.disconnect(N2).len(), 1);
     assert_eq!(at(0), harness.now());

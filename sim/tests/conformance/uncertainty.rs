@@ -7,7 +7,7 @@ use std::time::Duration;
 use seedbed_sim::clock::Uncertainty;
 use seedbed_sim::control::{ClockFault, KernelFault};
 
-use crate::puppet::{N1, World, ms};
+use crate::kernel::puppet::{N1, World, ms};
 
 /// The values from the Spanner paper: a poll every 30 s, 200 ppm drift and 1 ms error.
 const SPANNER: Uncertainty =
@@ -38,7 +38,7 @@ fn readings(drift_ppm: i64, seed: u64, injected: Option<(u64, ClockFault)>) -> V
             config.hosts[0].clock_drift_ppm = drift_ppm;
         },
         move |_, ctx, event| {
-            if let crate::puppet::Event::Asked { op, .. } = event {
+            if let crate::kernel::puppet::Event::Asked { op, .. } = event {
                 let (early, late) = ctx.wall_clock_interval();
                 let middle = ctx.wall_clock().nanos();
                 assert_eq!(late.nanos() - middle, middle - early.nanos());

@@ -9,7 +9,7 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{NodeId, SimTime};
 
-use crate::puppet::{Event, N1, N2, Word, World};
+use crate::kernel::puppet::{Event, N1, N2, Word, World};
 
 /// The outcome of one message from n1 to n2.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -3,7 +3,7 @@
 use seedbed_sim::control::{LinkConfig, ZonesConfig};
 use seedbed_sim::{Distribution, NodeId, Probability};
 
-use crate::puppet::{Event, N1, World, word};
+use crate::kernel::puppet::{Event, N1, World, word};
 
 const MS: u64 = 1_000_000;
 

@@ -3,7 +3,7 @@
 use seedbed_sim::CONNECTION_WINDOW;
 use seedbed_sim::control::{KernelFault, Transport};
 
-use crate::world::{N1, N2, PORT, SILENCE, Word, World, word};
+use crate::connections::world::{N1, N2, PORT, SILENCE, Word, World, word};
 
 #[test]
 fn messages_wait_for_the_handshake() {

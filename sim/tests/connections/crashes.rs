@@ -3,7 +3,7 @@
 use seedbed_sim::control::{CrashPoint, CrashTiming, KernelFault, Transport};
 use seedbed_sim::{CONNECTION_WINDOW, CrashModel, NodeId};
 
-use crate::world::{N1, N2, PORT, SILENCE, Word, World, word};
+use crate::connections::world::{N1, N2, PORT, SILENCE, Word, World, word};
 
 fn kill(host: NodeId) -> KernelFault {
     KernelFault::Crash(host, Some(CrashModel::Process))

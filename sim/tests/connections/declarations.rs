@@ -8,7 +8,7 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::world::{N1, N2, PORT, Word, World, config, word};
+use crate::connections::world::{N1, N2, PORT, Word, World, config, word};
 
 const NOTHING: u8 = 0;
 const STREAMS: u8 = TransportNeeds::STREAMS.bits();

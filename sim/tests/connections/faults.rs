@@ -3,7 +3,7 @@
 use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Shaping, Transport};
 use seedbed_sim::{NodeId, Probability};
 
-use crate::world::{N1, N2, PORT, SILENCE, Word, World, ms, word};
+use crate::connections::world::{N1, N2, PORT, SILENCE, Word, World, ms, word};
 
 fn cut(from: NodeId, to: NodeId) -> KernelFault {
     KernelFault::Cut(vec![(from, to)].into())

@@ -9,7 +9,7 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::world::{N1, N2, PORT, ms};
+use crate::connections::world::{N1, N2, PORT, ms};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
 enum Request {

@@ -8,7 +8,7 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{Context, CrashModel, Invariant, InvariantResult, Observation, View, Watch};
 
-use crate::world::{N1, N2, PORT, Peer, World, word};
+use crate::connections::world::{N1, N2, PORT, Peer, World, word};
 
 fn write_and_sync(ctx: &mut Context<'_, Peer>) {
     ctx.disk().append("log", b"x").unwrap();

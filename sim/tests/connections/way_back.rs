@@ -3,7 +3,7 @@
 use seedbed_sim::Probability;
 use seedbed_sim::control::{KernelFault, Links, Shaping, Transport};
 
-use crate::world::{N1, N2, SILENCE, World, word};
+use crate::connections::world::{N1, N2, SILENCE, World, word};
 
 fn back() -> Links {
     vec![(N2, N1)].into()

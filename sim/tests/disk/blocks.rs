@@ -1,6 +1,7 @@
 //! Large files, which are stored in shared blocks but behave like small files.
 
 use proptest::prelude::*;
+use seedbed_extent::extent;
 use seedbed_sim::rng::mix;
 
 use super::*;
@@ -112,7 +113,7 @@ fn step() -> impl Strategy<Value = Edit> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 60,
+        cases: extent(15, 60),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -6,7 +6,7 @@ use seedbed_sim::control::{DiskFault, FailureMode, FileSystemKind, Rate, SpaceLi
 use seedbed_sim::{File, FileSystem, OpenFlags};
 
 use super::*;
-use crate::host::{Host, host, step};
+use crate::disk::host::{Host, host, step};
 
 const READ_WRITE: OpenFlags = OpenFlags::READ.union(OpenFlags::WRITE).union(OpenFlags::CREATE);
 

@@ -2,11 +2,12 @@
 //! tables of `docs/reference/files.md`, "The classic patterns", list the same states.
 
 use proptest::prelude::*;
+use seedbed_extent::extent;
 use seedbed_sim::control::FileSystemKind;
 use seedbed_sim::{DiskResult, FileSystem, OpenFlags};
 
 use super::*;
-use crate::host::{Host, host, step};
+use crate::disk::host::{Host, host, step};
 
 use CrashModel::{Ordered, Reorder, Strict, Torn};
 use FileSystemKind::{Ext4, Posix};
@@ -264,7 +265,7 @@ fn any_move() -> impl Strategy<Value = Move> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 500,
+        cases: extent(150, 500),
         failure_persistence: None,
         ..Default::default()
     })]

@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
+use seedbed_extent::extent;
 use seedbed_sim::control::FileSystemKind;
 use seedbed_sim::{File, FileSystem, OpenFlags};
 
-use crate::host::{host, step};
+use crate::disk::host::{host, step};
 
 const HANDLES: usize = 3;
 
@@ -340,7 +341,8 @@ fn compare(calls: &[Call]) -> BTreeSet<io::ErrorKind> {
 
 #[test]
 fn the_simulated_disk_and_a_real_folder_give_the_same_results() {
-    let config = ProptestConfig { cases: 300, failure_persistence: None, ..Default::default() };
+    let config =
+        ProptestConfig { cases: extent(100, 300), failure_persistence: None, ..Default::default() };
     let errors = std::cell::RefCell::new(BTreeSet::new());
     let result = TestRunner::new(config).run(&prop::collection::vec(call(), 1..120), |calls| {
         errors.borrow_mut().extend(compare(&calls));

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use seedbed_extent::extent;
 use seedbed_sim::disk::{
     CrashModel, Cursor, Disk, DiskView, SECTOR_BYTES, SyncId, SyncRequest, SyncScope,
 };
@@ -520,7 +521,7 @@ impl Harness {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 800,
+        cases: extent(200, 800),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -2,7 +2,7 @@
 
 use seedbed_sim::{ClientView, Next, Outcome, Rng, Target, Workload};
 
-use crate::puppet::Once;
+use crate::kernel::puppet::Once;
 
 /// Sends random numbers to random hosts.
 pub struct RandomWorkload;

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use seedbed_sim::control::{CrashPoint, CrashTiming, DiskFault, FailureMode, KernelFault, Rate};
 use seedbed_sim::{Context, CrashModel, File, Watch};
 
-use crate::puppet::*;
-use crate::spy::spy;
+use crate::kernel::puppet::*;
+use crate::kernel::spy::spy;
 
 fn write(ctx: &mut Context<'_, Puppet>, path: &str) -> File {
     let file = ctx.file_system().create(path).unwrap();

@@ -13,7 +13,9 @@ use seedbed_sim::{
     NodeId, OpId, Outcome, Rng, Target, Workload,
 };
 
-use crate::puppet::{Again, C1, Event, N1, N2, N3, Numbers, Once, Puppet, World, at, ms, puppets};
+use crate::kernel::puppet::{
+    Again, C1, Event, N1, N2, N3, Numbers, Once, Puppet, World, at, ms, puppets,
+};
 
 type NextFn = dyn FnMut(&ClientView<'_>, Option<Outcome<u64>>) -> Next<u64>;
 

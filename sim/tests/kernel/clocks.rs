@@ -8,7 +8,7 @@ use seedbed_sim::LocalTime;
 use seedbed_sim::control::{KernelFault, Stop};
 use seedbed_sim::rng::{Purpose, Streams};
 
-use crate::puppet::{Event, N1, N2, N3, World, at, ms};
+use crate::kernel::puppet::{Event, N1, N2, N3, World, at, ms};
 
 /// Each host boots at a random offset in `0..boot_spread`.
 #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use seedbed_sim::CrashModel;
 use seedbed_sim::control::{KernelFault, RESTARTED, Stop, UNSYNCED_DATA_LOST};
 
-use crate::puppet::{Event, N1, N2, World, at, ms, obey, word};
+use crate::kernel::puppet::{Event, N1, N2, World, at, ms, obey, word};
 
 fn crash(world: &mut World, millis: u64, model: CrashModel) -> seedbed_sim::control::HoldId {
     let hold = world.stop_at(millis).inject(KernelFault::Crash(N1, Some(model)));

@@ -5,8 +5,8 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{ClientConfig, CrashModel, Distribution, Probability};
 
-use crate::asker::RandomWorkload;
-use crate::puppet::{C1, Event, N1, N2, N3, World, at, ms, puppets, word};
+use crate::kernel::asker::RandomWorkload;
+use crate::kernel::puppet::{C1, Event, N1, N2, N3, World, at, ms, puppets, word};
 
 /// The inputs of [`mixed`].
 #[derive(Clone, Copy)]
@@ -68,7 +68,7 @@ fn mixed(variation: Variation) -> (u64, u64) {
     config.seed = variation.seed;
     config.clients = 1;
     config.boot_spread = ms(10);
-    config.network.everywhere.latency = crate::puppet::spread();
+    config.network.everywhere.latency = crate::kernel::puppet::spread();
     config.network.everywhere.loss = Probability::from_ratio(1, 10);
     config.network.everywhere.duplicate = Probability::from_ratio(1, 10);
     config.hosts[1].clock_drift_ppm = 200;

@@ -4,7 +4,7 @@ use seedbed_sim::testing::{Effect, NodeHarness};
 use seedbed_sim::{Context, DiskResult, Embedded, Embeds, Never, Node, NodeId, SyncToken};
 use serde::Serialize;
 
-use crate::puppet::{N1, Word, word};
+use crate::kernel::puppet::{N1, Word, word};
 
 /// Writes a file between two messages, and counts its completed syncs.
 #[derive(Serialize)]

@@ -5,7 +5,7 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{CrashModel, Distribution, NodeId, Probability};
 
-use crate::puppet::{N1, N2, N3, Word, World, obey, word};
+use crate::kernel::puppet::{N1, N2, N3, Word, World, obey, word};
 
 /// Creates three hosts that forward each submitted number. n1 sends to n2, and the others send to
 /// n1.

@@ -3,7 +3,7 @@
 use seedbed_sim::CrashModel;
 use seedbed_sim::control::KernelFault;
 
-use crate::puppet::{Event, N1, World, ms};
+use crate::kernel::puppet::{Event, N1, World, ms};
 
 /// One host that would boot within 10 ms. It then sets a timer of 5 ms.
 fn world() -> World {

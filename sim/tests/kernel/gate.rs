@@ -2,7 +2,7 @@
 
 use seedbed_sim::{Answer, Milestone};
 
-use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, word};
+use crate::kernel::puppet::{Event, N1, N2, N3, World, at, ms, obey, word};
 
 /// Outputs before the sync leave immediately. This lets a leader replicate an entry while it writes
 /// the entry to its own disk.
@@ -242,7 +242,7 @@ fn gate_does_not_change_latencies() {
     let play = |gated: bool| {
         let mut world = World::tuned(
             2,
-            |config| config.network.everywhere.latency = crate::puppet::spread(),
+            |config| config.network.everywhere.latency = crate::kernel::puppet::spread(),
             obey(move |ctx, _, _| {
                 if gated {
                     ctx.disk().append("log", b"entry").unwrap();

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use seedbed_sim::control::{KernelFault, NODE_PANICKED, Stop};
 use seedbed_sim::{Answer, CrashModel, Cursor, Observation, View, Watch, violation};
 
-use crate::puppet::{Event, FINGERPRINTED, N1, N2, Puppet, World, at, ms, obey, word};
-use crate::spy::spy;
+use crate::kernel::puppet::{Event, FINGERPRINTED, N1, N2, Puppet, World, at, ms, obey, word};
+use crate::kernel::spy::spy;
 
 fn all() -> Watch {
     Watch::HANDLED

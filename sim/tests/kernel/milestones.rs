@@ -3,7 +3,7 @@
 use seedbed_sim::control::{KernelFault, Stop};
 use seedbed_sim::{HostValue, Milestone, SimTime};
 
-use crate::puppet::{Event, N1, N2, N3, Puppet, World, at, ms};
+use crate::kernel::puppet::{Event, N1, N2, N3, Puppet, World, at, ms};
 
 /// Creates hosts that store each submitted number as their state. The milestones test that state.
 fn states(count: u32) -> World {

@@ -11,8 +11,8 @@ use seedbed_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::puppet::{N1, N2, at, ms};
-use crate::spy::spy;
+use crate::kernel::puppet::{N1, N2, at, ms};
+use crate::kernel::spy::spy;
 
 /// The service of both `Store` and `Journal`, so that the kernel cannot tell them apart by type.
 struct Numbers;

@@ -3,7 +3,7 @@
 use seedbed_sim::CrashModel;
 use seedbed_sim::control::{HoldId, KernelFault};
 
-use crate::puppet::{Event, N1, N2, World, ms, obey, word};
+use crate::kernel::puppet::{Event, N1, N2, World, ms, obey, word};
 
 fn pause(world: &mut World, millis: u64) -> HoldId {
     world.stop_at(millis).inject(KernelFault::Pause(N1)).expect("n1 is up")

@@ -9,7 +9,7 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{Context, CrashModel};
 
-use crate::puppet::*;
+use crate::kernel::puppet::*;
 
 const KILL: KernelFault = KernelFault::Crash(N1, Some(CrashModel::Process));
 const POWER_FAILURE: KernelFault = KernelFault::Crash(N1, Some(CrashModel::Strict));

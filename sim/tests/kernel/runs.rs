@@ -8,8 +8,10 @@ use seedbed_sim::control::{
 };
 use seedbed_sim::{ClientConfig, Milestone, Probability, SimTime};
 
-use crate::asker::RandomWorkload;
-use crate::puppet::{Event, N1, N2, Puppet, Word, World, at, ms, obey, puppets, spread, word};
+use crate::kernel::asker::RandomWorkload;
+use crate::kernel::puppet::{
+    Event, N1, N2, Puppet, Word, World, at, ms, obey, puppets, spread, word,
+};
 
 #[test]
 fn run_returns_at_each_wake_up_in_order() {

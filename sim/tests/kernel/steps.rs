@@ -3,7 +3,7 @@
 use seedbed_sim::Distribution;
 use seedbed_sim::control::{Condition, Stop};
 
-use crate::puppet::{Event, N1, N2, N3, World, at, ms, obey, spread, word};
+use crate::kernel::puppet::{Event, N1, N2, N3, World, at, ms, obey, spread, word};
 
 #[test]
 fn effects_are_applied_in_program_order() {
@@ -179,7 +179,7 @@ fn message_to_self_bypasses_the_network() {
 
 #[test]
 fn sending_to_a_client_or_unknown_host_is_a_violation() {
-    for to in [crate::puppet::C1, seedbed_sim::NodeId::host(2)] {
+    for to in [crate::kernel::puppet::C1, seedbed_sim::NodeId::host(2)] {
         let mut world = World::obeying(2, move |ctx, _, _| ctx.send(to, word(1)));
         world.order_at(1, N1, 0);
         assert_eq!(world.sim.run(at(9)), Stop::Violation);

@@ -9,7 +9,7 @@ use seedbed_sim::{
     Target, Workload,
 };
 
-use crate::puppet::{Again, Event, Puppet, Word, World, at, ms, puppets};
+use crate::kernel::puppet::{Again, Event, Puppet, Word, World, at, ms, puppets};
 
 /// Sends increasing numbers to the presumed leader.
 struct CountingWorkload(u64);

@@ -7,7 +7,7 @@ use seedbed_sim::Probability;
 use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 use seedbed_sim::rng::{Purpose, Streams};
 
-use crate::puppet::{Event, N1, N2, N3, World, ms, spread, word};
+use crate::kernel::puppet::{Event, N1, N2, N3, World, ms, spread, word};
 
 /// A message's value and its latency in nanoseconds.
 type Arrival = (u64, u64);

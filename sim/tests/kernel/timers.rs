@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use seedbed_sim::control::{HoldId, KernelFault};
 
-use crate::puppet::{Event, N1, World, ms};
+use crate::kernel::puppet::{Event, N1, World, ms};
 
 /// Setting a timer again replaces it. Cancelling an unset or expired timer has no effect.
 #[test]

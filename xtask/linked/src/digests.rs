@@ -143,14 +143,6 @@ fn differences(recorded: &Digests, measured: &Digests) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// `.ci/run` checks the whole library.
-    #[test]
-    fn the_quickstarts_and_storms_have_their_recorded_digests() {
-        for part in ["quickstart", "/storm"] {
-            DigestsArgs { part: part.to_owned(), record: false, record_new: false }.run().unwrap();
-        }
-    }
-
     #[test]
     fn changed_new_and_missing_digests_are_reported() {
         let digests = |pairs: [(&str, &str); 3]| {

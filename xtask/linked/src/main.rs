@@ -39,7 +39,7 @@ fn root() -> &'static Path {
 /// The built-in protocols and scenarios.
 fn registry() -> Registry {
     let library = Library::new(seedbed_library::files());
-    Registry::from_iter(seedbed_protocols_all::standard())
+    Registry::from_iter(seedbed_course::all_protocols())
         .with_library(library)
         .with_search(seedbed_search::plan)
 }

@@ -6,9 +6,28 @@ use xshell::cmd;
 use super::parts::checkers::FUZZ;
 use crate::example::{STORES, STORES_FOLDER};
 
+/// The test programs that units run. Optimising all the others would only take time.
+const AUDITED_TESTS: [&str; 15] = [
+    "checkers",
+    "cli",
+    "complete",
+    "conformance",
+    "core",
+    "course_library",
+    "grade",
+    "guide",
+    "images",
+    "netstack",
+    "play",
+    "protocols_library",
+    "scenarios",
+    "sim",
+    "tokio",
+];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Build {
-    /// The programs and tests of `cargo test --workspace`.
+    /// The programs of the workspace and the tests that units run, in the release profile.
     Workspace,
     /// The adapters for published crates in `examples/real`, with and without tokio.
     Adapters,
@@ -16,8 +35,6 @@ pub enum Build {
     Stores,
     /// The documents as a site, with the playground in WebAssembly.
     Site,
-    /// The task `digests` with all optimisations.
-    Release,
     Fuzzers,
     /// The tests of axum, tonic and other libraries on tokio.
     Stacks,
@@ -28,7 +45,7 @@ impl Build {
     pub fn minutes(self) -> f64 {
         match self {
             Build::Workspace => 20.0,
-            Build::Adapters | Build::Release => 14.0,
+            Build::Adapters => 14.0,
             Build::Site => 10.0,
             Build::Fuzzers => 8.0,
             Build::Stacks => 5.0,
@@ -43,9 +60,11 @@ impl Build {
             cmd!(shell, "cargo build --locked --quiet").args(options.split(' ')).run()
         };
         match self {
-            Build::Workspace => cargo(".", "--workspace --bins --tests")?,
+            Build::Workspace => {
+                let tests = AUDITED_TESTS.map(|name| format!("--test={name}")).join(" ");
+                cargo(".", &format!("--release --workspace --bins {tests}"))?;
+            }
             Build::Adapters => cargo("examples/real", "--workspace --bins --examples --test=*")?,
-            Build::Release => cargo(".", "--release --bin=xtask-linked")?,
             Build::Stacks => cargo("examples/real/tokio/stacks", "--tests")?,
             Build::Stores => {
                 shell.change_dir(STORES_FOLDER);

@@ -239,7 +239,7 @@ impl UnitArgs {
         let units = parts::units()?;
         let unit = units.iter().find(|unit| unit.name == self.name).context("unknown unit")?;
         let shell = crate::shell()?;
-        let seedbed = cargo::artifact(&shell, "debug/seedbed");
+        let seedbed = cargo::artifact(&shell, "release/seedbed");
         let out = shell.create_dir(unit.folder().join("results"))?;
         (unit.check)(&UnitRun { shell, seedbed, first_seed: self.first_seed, turn: unit.turn, out })
     }

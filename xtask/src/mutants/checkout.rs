@@ -100,9 +100,9 @@ impl Checkout {
         for family in scope::families()? {
             add_program(&shell, &family)?;
         }
-        // With this profile, a mutant compiles only its own module again.
-        let mut profile = String::new();
-        for package in scope::packages()? {
+        // With this profile, the sweeps are fast, and a mutant compiles only its own module again.
+        let mut profile = String::from("[profile.dev]\nopt-level = 's'\n");
+        for package in scope::packages() {
             profile += &format!("[profile.dev.package.{package}]\n");
             profile += "incremental = true\ncodegen-units = 256\n";
         }
@@ -121,7 +121,7 @@ impl Checkout {
     pub fn list_mutants(&self) -> Result<Vec<Mutant>> {
         let shell = self.shell()?;
         let mut command = cmd!(shell, "cargo mutants --list --json");
-        for package in scope::packages()? {
+        for package in scope::packages() {
             command = command.args(["--package", &package]);
         }
         let mut mutants: Vec<Mutant> = serde_json::from_str(&command.read()?)?;
@@ -164,9 +164,9 @@ impl Checkout {
     }
 }
 
-/// Adds the package `sweep-FAMILY`. It lacks the families that embed this one, so it builds fast.
+/// Adds the package `sweep-FAMILY`. It contains only the family's own package, so it builds fast.
 fn add_program(shell: &Shell, family: &str) -> Result<()> {
-    let folder = super::scope::folder(family);
+    let (package, module) = scope::locate(family);
     let manifest = format!(
         r#"
         [package]
@@ -174,8 +174,8 @@ fn add_program(shell: &Shell, family: &str) -> Result<()> {
         edition.workspace = true
 
         [dependencies]
-        family = {{ package = "seedbed-{family}", path = "../../{folder}" }}
         mimalloc.workspace = true
+        seedbed-{package}.workspace = true
         seedbed-commands.workspace = true
         seedbed-library.workspace = true
         seedbed-scenarios.workspace = true
@@ -190,13 +190,16 @@ fn add_program(shell: &Shell, family: &str) -> Result<()> {
 
         fn main() -> std::process::ExitCode {
             let library = Library::new(seedbed_library::files());
-            let registry = Registry::from_iter(family::protocols())
+            let registry = Registry::from_iter(FAMILY::protocols())
                 .with_library(library)
                 .with_search(seedbed_search::plan);
             seedbed_commands::main::<seedbed_commands::Command>(registry, Default::default())
         }";
     shell.write_file(format!("examples/sweep-{family}/Cargo.toml"), manifest)?;
-    Ok(shell.write_file(format!("examples/sweep-{family}/src/main.rs"), main)?)
+    Ok(shell.write_file(
+        format!("examples/sweep-{family}/src/main.rs"),
+        main.replace("FAMILY", &module),
+    )?)
 }
 
 #[test]

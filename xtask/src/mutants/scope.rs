@@ -4,9 +4,10 @@ use anyhow::Result;
 use regex_lite::Regex;
 
 const CORE_GROUPS: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
-/// The folders of `protocols` that are not families.
-const SHARED_PACKAGES: [&str; 6] =
-    ["all", "common", "interface", "multi-raft", "services", "testing"];
+/// Code that belongs to no family of its own.
+const SHARED: [&str; 2] = ["multi_raft", "services"];
+/// The packages with mutants, without `seedbed-`.
+const PACKAGES: [&str; 6] = ["course", "gossip", "kv", "mapreduce", "raft", "services"];
 /// The key/value store: its node, its reads and leases, and its state machine.
 const KV_PATHS: [&str; 4] =
     ["kv/src/", "raft/src/clients.rs", "services/src/kv/keys.rs", "services/src/kv/sessions.rs"];
@@ -19,65 +20,70 @@ pub struct Owner<'a> {
     pub protocols: &'static [&'static str],
 }
 
-/// The owners of the paths below `protocols` or `protocols/course`. The first match applies.
+/// The owners of the paths below `protocols`. The first match applies.
 const OWNERS: &[(&str, Owner<'_>)] = &[
-    ("baselines/src/last_writer", only("baselines", &["last-writer-wins"])),
-    ("baselines/src/primary_backup", only("baselines", &["primary-backup"])),
-    ("bigtable/src/colossus", only("bigtable", &["colossus"])),
-    ("bigtable/src", only("bigtable", &["bigtable"])),
-    ("commit/src/paxos_commit", only("commit", &["paxos-commit"])),
-    ("commit/src/three_phase", only("commit", &["three-phase-commit"])),
-    ("commit/src/two_phase", only("commit", &["two-phase-commit"])),
-    ("directory/src/extents", only("gfs", &["gfs"])),
-    ("dynamo/src/cassandra", only("dynamo", &["cassandra"])),
+    ("course/src/baselines/last_writer", only("baselines", &["last-writer-wins"])),
+    ("course/src/baselines/primary_backup", only("baselines", &["primary-backup"])),
+    ("course/src/bigtable/colossus", only("bigtable", &["colossus"])),
+    ("course/src/bigtable", only("bigtable", &["bigtable"])),
+    ("course/src/commit/paxos_commit", only("commit", &["paxos-commit"])),
+    ("course/src/commit/three_phase", only("commit", &["three-phase-commit"])),
+    ("course/src/commit/two_phase", only("commit", &["two-phase-commit"])),
+    ("mapreduce/src/directory/extents", only("gfs", &["gfs"])),
+    ("course/src/dynamo/cassandra", only("dynamo", &["cassandra"])),
     ("gossip/src/epidemic", only("gossip", &["epidemic"])),
     ("gossip/src/plumtree", only("gossip", &["plumtree"])),
-    ("hat/src/ramp", only("hat", &["ramp"])),
-    ("membership/src/heartbeat", only("membership", &["heartbeat"])),
-    ("membership/src/swim", only("membership", &["swim"])),
-    ("multi-raft/src", only("sharding", &["sharded-kv", "spanner"])),
+    ("course/src/hat/ramp", only("hat", &["ramp"])),
+    ("course/src/membership/heartbeat", only("membership", &["heartbeat"])),
+    ("course/src/membership/swim", only("membership", &["swim"])),
+    ("course/src/multi_raft", only("sharding", &["sharded-kv", "spanner"])),
     ("services/src/kv/keys", only("kv", &["kv"])),
     ("services/src/kv/sessions", only("kv", &["kv"])),
-    ("sharding/src/outbox", only("sharding", &["outbox"])),
-    ("sharding/src/sharded", only("sharding", &["sharded-kv"])),
-    ("sharding/src/spanner", only("sharding", &["spanner"])),
+    ("course/src/sharding/outbox", only("sharding", &["outbox"])),
+    ("course/src/sharding/sharded", only("sharding", &["sharded-kv"])),
+    ("course/src/sharding/spanner", only("sharding", &["spanner"])),
 ];
 
 const fn only(family: &'static str, protocols: &'static [&'static str]) -> Owner<'static> {
     Owner { family, protocols }
 }
 
-/// The folder of a package below `protocols`, from the root of the repository.
-pub fn folder(package: &str) -> String {
-    let of_course = format!("protocols/course/{package}");
-    if crate::root().join(&of_course).exists() { of_course } else { format!("protocols/{package}") }
+/// The package that contains a family, and the Rust path of its module.
+pub fn locate(family: &str) -> (&str, String) {
+    match family {
+        "directory" => ("mapreduce", "seedbed_mapreduce::directory".to_owned()),
+        _ if CORE_GROUPS.contains(&family) => (family, format!("seedbed_{family}")),
+        _ => ("course", format!("seedbed_course::{family}")),
+    }
 }
 
 pub fn owner(file: &str) -> Owner<'_> {
-    let path = file.trim_start_matches("protocols/").trim_start_matches("course/");
-    match OWNERS.iter().find(|(prefix, _)| path.starts_with(prefix)) {
-        Some((_, owner)) => *owner,
-        None => Owner { family: path.split('/').next().unwrap_or(path), protocols: &[] },
+    let path = file.trim_start_matches("protocols/");
+    if let Some((_, owner)) = OWNERS.iter().find(|(prefix, _)| path.starts_with(prefix)) {
+        return *owner;
     }
+    let family = if path.starts_with("mapreduce/src/directory/") {
+        "directory"
+    } else {
+        path.trim_start_matches("course/src/").split('/').next().unwrap_or(path)
+    };
+    Owner { family, protocols: &[] }
 }
 
 pub fn families() -> Result<Vec<String>> {
-    let mut families = Vec::new();
-    let mut manifests = crate::find_files(crate::root(), "protocols/*/Cargo.toml")?;
-    manifests.extend(crate::find_files(crate::root(), "protocols/course/*/Cargo.toml")?);
-    for manifest in manifests {
-        let folder = manifest.iter().nth_back(1).expect("the folder of the manifest");
+    let mut families = CORE_GROUPS.map(String::from).to_vec();
+    families.push("directory".to_owned());
+    for module in crate::find_files(crate::root(), "protocols/course/src/*/mod.rs")? {
+        let folder = module.iter().nth_back(1).expect("the folder of the module");
         families.push(folder.display().to_string());
     }
-    families.retain(|name| !SHARED_PACKAGES.contains(&name.as_str()));
+    families.retain(|name| !SHARED.contains(&name.as_str()));
     Ok(families)
 }
 
 /// The packages that have mutants.
-pub fn packages() -> Result<Vec<String>> {
-    let mut folders = families()?;
-    folders.extend(["multi-raft", "services"].map(String::from));
-    Ok(folders.iter().map(|folder| format!("seedbed-{folder}")).collect())
+pub fn packages() -> [String; 6] {
+    PACKAGES.map(|name| format!("seedbed-{name}"))
 }
 
 pub fn groups() -> Result<Vec<String>> {
@@ -91,7 +97,7 @@ pub fn is_in_group(file: &str, group: &str) -> bool {
     let is_kv = KV_PATHS.iter().any(|prefix| path.starts_with(prefix));
     let own_group = if is_kv { "kv" } else { owner(file).family };
     if group == "others" {
-        return !CORE_GROUPS.contains(&own_group) && !SHARED_PACKAGES.contains(&own_group);
+        return !CORE_GROUPS.contains(&own_group) && !SHARED.contains(&own_group);
     }
     own_group == group
 }
@@ -115,7 +121,7 @@ impl Exclusions {
 #[test]
 fn each_listed_path_exists() {
     for prefix in OWNERS.iter().map(|(prefix, _)| prefix).chain(&KV_PATHS) {
-        crate::find_files(crate::root(), &format!("protocols/**/{prefix}*")).unwrap();
+        crate::find_files(crate::root(), &format!("protocols/{prefix}*")).unwrap();
     }
 }
 

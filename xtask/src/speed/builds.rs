@@ -31,8 +31,8 @@ enum MeasuredBuild {
     TokioPackage,
     /// The same with cargo's default profile, as in an existing package.
     ExistingPackage,
-    /// The complete program with all optimisations.
-    Release,
+    /// `cargo install` of the complete program.
+    Install,
 }
 
 /// A kind of package from `seedbed new`.
@@ -90,8 +90,9 @@ impl MeasuredBuild {
             MeasuredBuild::NewPackage => PLAIN.measure(shell, &scratch.join("mine")),
             MeasuredBuild::TokioPackage => TOKIO.measure(shell, &scratch.join("mine")),
             MeasuredBuild::ExistingPackage => EXISTING.measure(shell, &scratch.join("mine")),
-            MeasuredBuild::Release => {
-                report(shell, "release", &["build", "--release", "--bin", "seedbed"])
+            MeasuredBuild::Install => {
+                let root = format!("--root={}", scratch.display());
+                report(shell, "install", &["install", "--path=seedbed/cli", "--locked", &root])
             }
         }
     }

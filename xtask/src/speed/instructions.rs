@@ -1,7 +1,8 @@
 //! The gate against slow changes: the instructions per event of the four core storms.
 //!
-//! It measures the program of `cargo run`, which CI builds anyway. The counts are recorded, and not
-//! taken from the parent commit, so that many small losses cannot add up.
+//! It measures a release build of the core protocols, which is too expensive for `.ci/run`, so the
+//! audit runs it. The counts are recorded, and not taken from the parent commit, so that many small
+//! losses cannot add up.
 
 use std::collections::BTreeMap;
 
@@ -69,8 +70,8 @@ fn describe_toolchain(shell: &Shell) -> Result<String> {
 
 /// Measures the tree that `shell` is in.
 fn count(shell: &Shell) -> Result<CountByFamily> {
-    cmd!(shell, "cargo build --locked --quiet --bin seedbed-core").run()?;
-    let program = crate::cargo::artifact(shell, "debug/seedbed-core");
+    cmd!(shell, "cargo build --locked --release --quiet --bin seedbed-core").run()?;
+    let program = crate::cargo::artifact(shell, "release/seedbed-core");
     let tree = SourceTree { folder: shell.current_dir() };
     let mut counts = CountByFamily::new();
     for (family, seeds) in STORMS {

@@ -74,7 +74,8 @@ impl SpeedTask {
 }
 
 fn time_browser(shell: &Shell) -> Result<()> {
-    let time = || cargo::test(shell, "browser", &["quickly"], &["--nocapture", "--test-threads=1"]);
+    let time =
+        || cargo::test(shell, "complete", &["quickly"], &["--nocapture", "--test-threads=1"]);
     shell.set_var("BROWSER_TIMING", "1");
     time()?;
     shell.set_var("PLAYGROUND_SITE", crate::wasm::build()?);

@@ -1,7 +1,7 @@
 //! One type for all consistency and isolation levels.
 
 use seedbed_checkers::weak::{ABOUT_CONVERGENCE, ConsistencyLevel as Weak, EVENTUAL_CONVERGENCE};
-use seedbed_checkers_transactions::IsolationLevel as Isolation;
+use seedbed_checkers_extra::transactions::IsolationLevel as Isolation;
 
 /// The guarantee that a history is checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,7 +9,7 @@ use seedbed_checkers::scans::BankOp;
 use seedbed_checkers::value::Value;
 use seedbed_checkers::weak::ConsistencyLevel as Weak;
 use seedbed_checkers_extra::MessageOp;
-use seedbed_checkers_transactions::{IsolationLevel as Isolation, TransactionOp};
+use seedbed_checkers_extra::transactions::{IsolationLevel as Isolation, TransactionOp};
 
 use super::levels::Level;
 use super::{CheckConfig, CheckResult, etcd, objects, scanned, transactional};

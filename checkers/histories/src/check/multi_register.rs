@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use seedbed_checkers::models::{Model, Transition};
 use seedbed_checkers::value::Value;
 use seedbed_checkers::verdict::Verdict;
-use seedbed_checkers_transactions::{
+use seedbed_checkers_extra::transactions::{
     Completed, IsolationLevel as Isolation, MicroOp, Seen, TransactionOp,
 };
 

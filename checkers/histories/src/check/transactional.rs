@@ -4,7 +4,7 @@ use seedbed_checkers::budget::Budget;
 use seedbed_checkers::history::{History, HistoryError, Record};
 use seedbed_checkers::value::Value;
 use seedbed_checkers::verdict::Verdict;
-use seedbed_checkers_transactions::{
+use seedbed_checkers_extra::transactions::{
     self as transactions, Completed, MicroOp, Options, Seen, TransactionOp, check, report,
 };
 

@@ -4,9 +4,9 @@ use seedbed_checkers::Budget;
 use seedbed_checkers::linearizable::is_linearizable;
 use seedbed_checkers::models::Model;
 
+use crate::random::support::families;
+use crate::random::support::fuzz::{Family, Random, brute_force, combinations, draw};
 use crate::support::cases::cases;
-use crate::support::families;
-use crate::support::fuzz::{Family, Random, brute_force, combinations, draw};
 
 /// Checks each random history twice: with all rules, and with one other combination of rules.
 fn fuzz<M: Model>(family: &Family<M>, seed: u64, cases: u64) -> (u64, u64)

@@ -7,9 +7,9 @@ use seedbed_checkers::linearizable::{Prefix, Remaining, Violation, check_lineari
 use seedbed_checkers::models::{Model, Transition};
 use seedbed_checkers::{Budget, History, Operation, OperationId, Outcome, Verdict};
 
+use crate::random::support::families;
+use crate::random::support::fuzz::{Family, Random, brute_force, draw};
 use crate::support::cases::cases;
-use crate::support::families;
-use crate::support::fuzz::{Family, Random, brute_force, draw};
 
 /// The part of an operation that a sub-history keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

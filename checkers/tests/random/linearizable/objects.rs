@@ -7,10 +7,10 @@ use seedbed_checkers::models::{
 };
 use seedbed_checkers::{Budget, History, Kind, Record};
 
+use crate::random::support::fuzz::Random;
+use crate::random::support::objects;
+use crate::random::support::simulated::Load;
 use crate::support::cases::cases;
-use crate::support::fuzz::Random;
-use crate::support::objects;
-use crate::support::simulated::Load;
 
 /// Copies the result of one random operation to another.
 fn with_answer_of_another<O, R>(history: &History<O, R>, random: &mut Random) -> History<O, R>

@@ -1,7 +1,5 @@
 //! History generators and reference checkers.
 
-#[path = "../../all/support/cases.rs"]
-pub mod cases;
 #[macro_use]
 pub mod families;
 pub mod fuzz;

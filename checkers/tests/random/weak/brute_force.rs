@@ -6,9 +6,9 @@ use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::weak::{ConsistencyLevel, consistent, sequential};
 use seedbed_checkers::{Budget, Keyed, Register, Verdict};
 
+use crate::random::support::fuzz::Random;
+use crate::random::support::weak_oracle::{INITIAL, holds, random_history};
 use crate::support::cases::{at_least, cases};
-use crate::support::fuzz::Random;
-use crate::support::weak_oracle::{INITIAL, holds, random_history};
 
 const HISTORIES: u64 = 25_000;
 

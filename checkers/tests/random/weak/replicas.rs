@@ -3,10 +3,10 @@
 use seedbed_checkers::weak::{ConsistencyLevel, consistent};
 use seedbed_checkers::{Budget, Keyed, Register, Verdict};
 
-use crate::support::fuzz::Random;
-use crate::support::objects;
-use crate::support::replicas::{DeliveryPolicy, Registers, replicated};
-use crate::support::simulated::Load;
+use crate::random::support::fuzz::Random;
+use crate::random::support::objects;
+use crate::random::support::replicas::{DeliveryPolicy, Registers, replicated};
+use crate::random::support::simulated::Load;
 
 fn judge(level: ConsistencyLevel, history: &Registers) -> Verdict {
     let model: Keyed<u64, Register<u64>> = Keyed::new(Register::new(0));

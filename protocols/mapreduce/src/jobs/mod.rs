@@ -3,7 +3,7 @@
 //! To add one, implement [`Job`], put it into a [`JobSet`] and register the protocol with it:
 //!
 //! ```
-//! use seedbed_directory::Directory;
+//! use seedbed_mapreduce::directory::Directory;
 //! use seedbed_mapreduce::{
 //!     Job, JobSet, MapEmitter, MapReduce, Record, ReduceEmitter, Standard,
 //! };

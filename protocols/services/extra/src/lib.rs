@@ -1,4 +1,4 @@
-//! The services for agreement, group membership and replicated data types.
+//! The services for agreement, group membership, replicated data types and transactions.
 //!
 //! The module `seedbed::services` lists all standard services, and states their common rules.
 
@@ -7,3 +7,4 @@ pub mod consensus;
 pub mod counter;
 pub mod membership;
 pub mod set;
+pub mod transactions;

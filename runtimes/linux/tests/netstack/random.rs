@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{Shutdown, SocketAddrV4};
 
+use seedbed_extent::extent;
 use seedbed_linux::netstack::{SocketError, SocketId, Sockets};
 use seedbed_sim::control::{Capacity, DiskFault, FailureMode, HoldId, KernelFault, Rate, Shaping};
 use seedbed_sim::rng::{Purpose, Streams};
@@ -215,7 +216,7 @@ impl Run<'_> {
 #[test]
 fn bytes_arrive_as_a_prefix_and_nothing_leaks() {
     let mut totals = Totals::default();
-    for seed in 0..150 {
+    for seed in 0..extent(15, 150) {
         // The harness shows this line only if the test fails.
         println!("seed {seed}");
         let mut config = config();
@@ -242,5 +243,8 @@ fn bytes_arrive_as_a_prefix_and_nothing_leaks() {
     println!("{totals:?}");
     let Totals { bytes, orderly_ends, resets, timeouts, blocked_writes } = totals;
     let rarest = orderly_ends.min(resets).min(timeouts).min(blocked_writes);
-    assert!(bytes > 10_000_000 && rarest > 50, "the runs must reach every case: {totals:?}");
+    assert!(
+        bytes > extent(1_000_000, 10_000_000) && rarest > extent(2, 50),
+        "the runs must reach every case: {totals:?}"
+    );
 }

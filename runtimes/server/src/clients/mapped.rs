@@ -8,9 +8,6 @@ use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use seedbed_linux::netstack::{SocketError, SocketId, SocketResult, Sockets};
-use seedbed_maelstrom::service::{
-    KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, TEMPORARILY_UNAVAILABLE, WorkloadName, answer_of,
-};
 use seedbed_process::quote_line;
 use seedbed_sim::runtime::net::{Payload, SocketKind};
 use seedbed_sim::{Answer, Op, OpId, Ret};
@@ -18,6 +15,9 @@ use serde_json::{Value, json};
 
 use super::{Parsed, http, resp};
 use crate::host::{HostContext, HostTimer, ServiceHost, host_variables, reject_options, render};
+use crate::maelstrom::service::{
+    KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, TEMPORARILY_UNAVAILABLE, WorkloadName, answer_of,
+};
 use crate::params::{ApplicationParams, ClientParams, DefiniteError, RequestMapping};
 use crate::templates::{Templates, Variables};
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use seedbed_linux::netstack::Sockets;
-use seedbed_maelstrom::service::{KEEPS_RUNNING, WELL_FORMED, WorkloadName, answer_of, read_body};
 use seedbed_process::{Process, quote_line};
 use seedbed_sim::runtime::Runtime;
 use seedbed_sim::{Answer, Op, OpId};
 use serde_json::{Value, json};
 
 use crate::host::{HostContext, HostTimer, ServiceHost, reject_options};
+use crate::maelstrom::service::{KEEPS_RUNNING, WELL_FORMED, WorkloadName, answer_of, read_body};
 
 pub(crate) struct ProgramClient {
     pub(crate) process: Process,

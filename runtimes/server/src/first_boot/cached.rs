@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use seedbed_format::programs::is_env_file;
-use seedbed_images::{Cache, CacheEntry};
 use seedbed_process::{MountSource, Root, describe_machine, host_paths_behind};
 use seedbed_sim::codec;
 use seedbed_sim::runtime::Footprint;
 use walkdir::WalkDir;
 
 use super::{BootPlan, FirstBoot};
+use crate::images::{Cache, CacheEntry};
 
 const FILE: &str = "boot";
 /// With more mounted files, the check for changes could cost more than the boot.

@@ -20,9 +20,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_describe::Decoders;
+use seedbed_linux::describe::Decoders;
 use seedbed_linux::netstack::Sockets;
-use seedbed_maelstrom::service::Maelstrom;
 use seedbed_process::{Process, ProcessSpec, quote_line};
 use seedbed_sim::runtime::net::SocketKind;
 use seedbed_sim::runtime::{Obstacle, RunView, Runtime, RuntimeSpec};
@@ -39,6 +38,7 @@ use self::server::process_spec;
 pub(crate) use self::server::{host_variables, render};
 use crate::clients::{Client, MappedClient, ProgramClient};
 use crate::log::{LogEvent, LogWatcher};
+use crate::maelstrom::service::Maelstrom;
 use crate::orchestrator::Orchestrator;
 use crate::packet::Packet;
 use crate::params::{ApplicationParams, ServiceParams};

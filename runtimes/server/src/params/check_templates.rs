@@ -3,10 +3,10 @@
 use std::path::{Component, Path};
 
 use seedbed_common::OptionsError;
-use seedbed_maelstrom::service::WorkloadName;
 use serde_json::Value;
 
 use crate::log::LogWatcher;
+use crate::maelstrom::service::WorkloadName;
 use crate::params::{ApplicationParams, ClientParams, RequestMapping, ServiceParams};
 use crate::templates::Templates;
 

@@ -7,11 +7,11 @@ use seedbed_common::OptionsError;
 use seedbed_common::units::Size;
 use seedbed_format::imports::REFERENCE_START;
 use seedbed_format::programs::MOUNT_PREFIX;
-use seedbed_images::{ImageError, ImageSource, UnpackedImage};
 use seedbed_process::{Container, Mount, MountSource, Root};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::images::{ImageError, ImageSource, UnpackedImage};
 use crate::orchestrator::test_commands::is_test_command;
 use crate::params::ServiceParams;
 
@@ -122,7 +122,7 @@ impl ServiceParams {
     /// Unpacks the image, if the root is one.
     pub(crate) fn load_image(&self) -> Result<Option<Arc<UnpackedImage>>, ImageError> {
         match &self.root {
-            RootName::Image(source) => seedbed_images::load(source).map(Some),
+            RootName::Image(source) => crate::images::load(source).map(Some),
             RootName::Host | RootName::Folder(_) => Ok(None),
         }
     }

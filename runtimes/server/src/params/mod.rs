@@ -9,10 +9,9 @@ mod sharing;
 
 use std::collections::BTreeMap;
 
-use seedbed_checkers_transactions::IsolationLevel;
+use seedbed_checkers_extra::transactions::IsolationLevel;
 use seedbed_common::units::Nanos;
 use seedbed_common::{Schema, options};
-use seedbed_maelstrom::service::WorkloadName;
 use seedbed_process::ProcessOptions;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -25,6 +24,7 @@ pub(crate) use self::service::{
     Dependency, HealthCheck, RestartPolicy, ServiceParams, Services, is_awaited, is_job,
 };
 pub(crate) use self::sharing::Sharing;
+use crate::maelstrom::service::WorkloadName;
 
 options! {
     /// The options of `application`. Set either `services`, or `command` and its like.

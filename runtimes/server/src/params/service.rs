@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use seedbed_common::options;
 use seedbed_common::units::Nanos;
-use seedbed_images::ImageError;
 use seedbed_process::exits::STOP_GRACE;
 use seedbed_process::{
     Command, Container, ExitReason, HEAL_FILE, Lifecycle, ProcessOptions, ProcessSpec,
@@ -14,6 +13,7 @@ use serde_json::Value;
 
 use super::client::{ClientParams, LogPatterns};
 use super::files::{MountParams, RootName};
+use crate::images::ImageError;
 
 pub(crate) type Services = BTreeMap<String, ServiceParams>;
 

@@ -55,8 +55,15 @@ fn a_large_response_is_within_the_limits() {
     assert_eq!(Templates::new().fill(&template, &variables), Ok(json!(vec![12; 20_000])));
 }
 
+/// Runs, and the main thread on Linux, have stacks of 8 MiB. Even an unoptimised build must leave
+/// half of that to the callers.
 #[test]
 fn the_deepest_valid_templates_fit_on_the_stack() {
+    let thread = std::thread::Builder::new().stack_size(4 << 20).spawn(render_deepest_templates);
+    thread.unwrap().join().unwrap();
+}
+
+fn render_deepest_templates() {
     for template in [
         format!("{{{{ 1{} }}}}", "+1".repeat(495)),
         format!("{{{{ key{} }}}}", "|e".repeat(495)),

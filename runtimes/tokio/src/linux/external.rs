@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::cell::RefCell;
 
-use seedbed_describe::Decoders;
+use seedbed_linux::describe::Decoders;
 use seedbed_linux::external::{ProgramStatus, RunningProgram};
 use seedbed_linux::netstack::Sockets;
 use seedbed_sim::runtime::{RunView, Runtime};

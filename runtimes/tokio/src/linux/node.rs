@@ -11,7 +11,7 @@ use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_describe::Decoders;
+use seedbed_linux::describe::Decoders;
 use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
 use seedbed_sim::runtime::{Obstacle, Runtime};
 use seedbed_sim::{Answer, ConnectionEvent, Context, NodeId, Op, OpId, VecMap};

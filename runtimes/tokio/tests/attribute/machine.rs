@@ -57,15 +57,15 @@ async fn each_host_has_its_own_copy_of_the_fixtures(sim: Sim) -> Result {
         assert_eq!(fs::read_to_string("Cargo.toml")?, manifest);
         assert!(fs::read_dir("tests")?.flatten().any(|entry| entry.file_name() == "guide.rs"));
         fs::write("Cargo.toml", "changed")?;
-        fs::remove_dir_all("tests/turmoil")?;
-        Ok(fs::create_dir("tests/turmoil")?)
+        fs::remove_dir_all("tests/tokio")?;
+        Ok(fs::create_dir("tests/tokio")?)
     };
     sim.try_client("a", change()).await?;
     sim.try_client("b", change()).await?;
     sim.restart("a");
     sim.bounce("b");
     assert!(sim.client("b", async { fs::exists("tests/guide.rs") }).await?);
-    assert!(!sim.client("a", async { fs::exists("tests/turmoil/tcp.rs") }).await?);
+    assert!(!sim.client("a", async { fs::exists("tests/tokio/tcp.rs") }).await?);
     assert_eq!(sim.client("a", async { fs::read("Cargo.toml") }).await?, b"changed");
     Ok(())
 }

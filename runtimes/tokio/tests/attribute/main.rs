@@ -17,4 +17,5 @@ mod processes;
 mod programs;
 mod socket_faults;
 mod support;
+mod turmoil;
 mod verdicts;

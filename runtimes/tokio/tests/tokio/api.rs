@@ -5,6 +5,7 @@ use std::sync::Arc;
 use seedbed::generate::Declaration;
 use seedbed::prelude::*;
 use seedbed::services::kv::{Keys, Kv};
+use seedbed_extent::extent;
 use seedbed_tokio::{Host, Program, Result, hosted};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -110,7 +111,7 @@ fn the_checker_of_a_service_finds_a_missing_sync() {
 /// Clients repeat operations after crashes, and the store would apply an append twice.
 #[test]
 fn a_store_without_sessions_passes_generated_scenarios() {
-    sweep_protocol::<FileStore>().seeds(100).assert_passes();
+    sweep_protocol::<FileStore>().seeds(extent(10, 100)).assert_passes();
 }
 
 async fn talk(host: Host<Probe>) -> Result<String> {

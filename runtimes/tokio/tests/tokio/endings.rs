@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use seedbed::prelude::*;
+use seedbed_extent::is_full;
 use seedbed_scenarios::run::{Interrupt, RunOptions, Verdict};
 use seedbed_tokio::{Host, Result};
 
@@ -132,6 +133,12 @@ async fn null_pointer(_: Host<Probe>) -> Result<String> {
 
 #[test]
 fn an_endless_loop_is_unknown() {
+    // The default limit would make this test spin for ten seconds.
+    if !is_full() && std::env::var_os("SEEDBED_STEP_SECONDS").is_none() {
+        let name = "endings::an_endless_loop_is_unknown";
+        crate::probe::output_of_test(name, "SEEDBED_STEP_SECONDS", "1");
+        return;
+    }
     assert_ends(Trial::of("endless_loop"), Verdict::Unknown, "endless-loop", &["spin_for_ever"]);
 }
 

@@ -254,8 +254,8 @@ fn page(lab: &Lab) -> String {
 
 /// Tries up to 20 seeds, and returns the violated property of the first failure.
 fn violated(path: &Path, settings: &[String]) -> Option<String> {
-    let registry = crate::standard_registry();
-    let loaded = load(path, settings, &registry.catalog()).expect("a valid scenario");
+    let registry = &crate::RUNNER.registry;
+    let loaded = load(path, settings, &crate::RUNNER.catalog).expect("a valid scenario");
     let plans = registry.plans(&loaded.scenario).expect("plans");
     let run = |seed| plans[0].run(seed, &RunOptions::default()).record;
     (0..20).map(run).find(|record| record.verdict == Verdict::Fail)?.property
@@ -289,8 +289,7 @@ fn every_lab_scenario_is_on_a_page() {
 
 #[test]
 fn lab_pages_use_only_known_names() {
-    let registry = crate::standard_registry();
-    let catalog = registry.catalog();
+    let catalog = &crate::RUNNER.catalog;
     let invariants = catalog.protocols.values().flat_map(|protocol| &protocol.invariants);
     let checkers = catalog.services.values().flat_map(|service| &service.checks);
     let properties = invariants.chain(checkers).chain(&catalog.properties);

@@ -150,7 +150,7 @@ const BROKEN: &[(&str, &str, bool, &str)] = &[
 
 #[test]
 fn the_labs_detect_a_broken_raft() {
-    let catalog = crate::standard_registry().catalog();
+    let catalog = crate::RUNNER.registry.clone().catalog();
     let invariants = catalog.protocols["raft"].invariants.iter();
     let names: Vec<&str> = invariants.map(|entry| entry.name.as_str()).collect();
     let no_invariants = format!("checks={}", json!([{ "without": names }]));

@@ -121,6 +121,7 @@ fn sigusr1_shows_what_is_running() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn sigterm_ends_a_sweep_whose_handler_never_returns() {
     let lab = TestDir::new();
     lab.scenario("hangs.json", "tiny", json!({ "params": { "hang_in": 1 } }));

@@ -3,6 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use seedbed_extent::extent;
 use serde_json::json;
 
 use crate::sweeps::contents;
@@ -26,7 +27,7 @@ fn shards_make_the_same_bytes_however_many_there_are() {
     let code = lab.run(&format!("{SWEEP} --out whole")).code;
     let whole = contents(&lab, "whole");
     assert!(whole.len() > 3, "some seeds failed: {:?}", whole.keys());
-    for parts in [1, 2, 3, 7] {
+    for parts in extent(vec![3], vec![1, 2, 3, 7]) {
         let mut merge = "merge".to_owned();
         for part in 1..=parts {
             let out = format!("{part}-of-{parts}");
@@ -44,7 +45,7 @@ fn shards_make_the_same_bytes_however_many_there_are() {
 fn a_killed_shard_is_reported_and_can_resume() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
-    let line = "sweep fine.json --seeds 8000";
+    let line = extent("sweep fine.json --seeds 1200", "sweep fine.json --seeds 8000");
     lab.expect(0, &format!("{line} --out whole"));
     lab.expect(0, &format!("{line} --shard 1/2 --out one"));
     let second = format!("{line} --shard 2/2 --out two");

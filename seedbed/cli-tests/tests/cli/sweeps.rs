@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use seedbed_extent::extent;
 use serde_json::{Value, json};
 
 use crate::{TestDir, said};
@@ -206,12 +207,13 @@ fn interrupt(lab: &TestDir, line: &str, out: &str) -> crate::CommandOutput {
 fn ctrl_c_finishes_what_runs_and_resume_completes_it() {
     let lab = TestDir::new();
     lab.failing("fails.json");
-    let line = "sweep fails.json --seeds 6000 --jobs 2";
+    let seeds = extent(1500, 6000);
+    let line = format!("sweep fails.json --seeds {seeds} --jobs 2");
     let said = interrupt(&lab, &format!("{line} --out out"), "out");
     assert_eq!(said.code, 130, "{}", said.stderr);
     assert!(said.stderr.contains("--resume"), "{}", said.stderr);
     let rows = lab.read("out/results.jsonl").lines().count();
-    assert!(rows > 20 && rows < 6001, "{rows} rows");
+    assert!(rows > 20 && rows <= seeds, "{rows} rows");
     assert!(!lab.path("out/results.part.jsonl").exists());
     lab.expect(100, &format!("{line} --out out --resume"));
     lab.expect(100, &format!("{line} --out whole"));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::num::{NonZeroU32, NonZeroU64};
 
 use clap::{Args, ValueEnum};
-use seedbed_checkers_transactions::IsolationLevel;
+use seedbed_checkers_extra::transactions::IsolationLevel;
 use seedbed_commands::CommandError;
 use seedbed_scenarios::format::{FaultKind, Nanos, RandomKind};
 use serde_json::{Value, json};

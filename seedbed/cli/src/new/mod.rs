@@ -4,6 +4,7 @@
 //! `examples/tokio-starter`, which the workspace's tests cover. `cargo xtask bless` makes that
 //! copy, because a published package cannot include files from outside its folder.
 
+mod families;
 mod labs;
 mod source;
 
@@ -15,11 +16,11 @@ use clap::Args;
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_grader::LabName;
-use seedbed_protocols_all::FAMILIES;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde_json::json;
 
+use families::Family;
 use labs::Language;
 use source::Source;
 
@@ -290,7 +291,7 @@ impl NewArgs {
     }
 
     fn check_families(&self) -> Result<(), String> {
-        let mut known: Vec<String> = all_families().collect();
+        let mut known: Vec<String> = Family::all().into_iter().map(|family| family.name).collect();
         known.push(STANDARD.to_owned());
         let Some(unknown) = self.with.iter().find(|family| !known.contains(family)) else {
             return Ok(());
@@ -299,26 +300,18 @@ impl NewArgs {
         Err(format!("unknown family `{unknown}`; {help}"))
     }
 
-    /// The families that the package names as dependencies.
-    fn families(&self) -> BTreeSet<String> {
-        if self.with.iter().any(|family| family == STANDARD) {
-            all_families().collect()
-        } else {
-            self.with.iter().cloned().collect()
+    /// The built-in families that the package includes.
+    fn families(&self) -> Vec<Family> {
+        let mut families = Family::all();
+        if !self.with.iter().any(|name| name == STANDARD) {
+            families.retain(|family| self.with.contains(&family.name));
         }
+        families
     }
 
     fn manifest(&self, name: &str, source: &Source) -> String {
-        let mut features =
-            BTreeSet::from_iter(self.families().iter().map(|family| feature_for(family)));
-        // The library has searches for these families.
-        if self
-            .families()
-            .iter()
-            .any(|family| ["commit", "flp", "multi-paxos", "paxos"].contains(&family.as_str()))
-        {
-            features.insert("search");
-        }
+        let families = self.families();
+        let mut features = BTreeSet::from_iter(families.iter().flat_map(Family::features));
         if !self.tokio {
             features.insert("cli");
         }
@@ -338,8 +331,8 @@ impl NewArgs {
             add("grader", "seedbed/grader");
             add("labs", "labs");
         }
-        for family in self.families() {
-            add(&family, &folder_of(&family));
+        for package in BTreeSet::from_iter(families.iter().map(|family| family.package)) {
+            add(package, &format!("protocols/{package}"));
         }
         if let Source::Checkout = source {
             dependencies
@@ -352,31 +345,9 @@ impl NewArgs {
     fn registry(&self) -> String {
         let mut expression = "Registry::new()".to_owned();
         for family in self.families() {
-            expression +=
-                &format!(".with_family(seedbed_{}::protocols())", family.replace('-', "_"));
+            expression += &format!(".with_family({}::protocols())", family.module);
         }
         expression
-    }
-}
-
-fn all_families() -> impl Iterator<Item = String> {
-    FAMILIES.iter().map(|name| name.trim_start_matches("seedbed_").replace('_', "-"))
-}
-
-/// The feature of `seedbed` that has the services of a value of `--with`.
-fn feature_for(family: &str) -> &'static str {
-    match family {
-        "commit" | "crdt" | "flp" | "membership" | "paxos" => "services-extra",
-        "hat" | "sharding" => "transactions",
-        _ => "services",
-    }
-}
-
-/// The folder of a family's package in a checkout.
-fn folder_of(family: &str) -> String {
-    match family {
-        "directory" | "gossip" | "kv" | "mapreduce" | "raft" => format!("protocols/{family}"),
-        _ => format!("protocols/course/{family}"),
     }
 }
 

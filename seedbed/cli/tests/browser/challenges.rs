@@ -4,13 +4,13 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::failure::assert_shows;
-use crate::player::Player;
+use crate::browser::failure::assert_shows;
+use crate::browser::player::Player;
 
 #[test]
 #[ignore = "needs chromium"]
 fn each_challenge_is_solved_with_the_mouse() {
-    let files = fs::read_dir(format!("{}/seedbed/play/challenges", crate::ROOT)).unwrap();
+    let files = fs::read_dir(format!("{}/seedbed/play/challenges", crate::browser::ROOT)).unwrap();
     let mut paths: Vec<_> = files.map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     let mut player = Player::start("challenges");

@@ -269,7 +269,7 @@ impl Drop for Browser {
 #[test]
 #[ignore = "needs chromium"]
 fn overlaps_and_requests_are_detected() {
-    let folder = crate::scratch("detectors");
+    let folder = crate::browser::scratch("detectors");
     let mut browser = Browser::start(&folder);
     let html = "<!doctype html><p>a<p style='margin-top: -30px'>b</p><img src='missing.png'>\
                 <svg width=50><text y=20>c</text><text y=24>d</text><text x=45 y=60>far</text>";

@@ -8,8 +8,8 @@ use seedbed_scenarios::failure::explain::{
 use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::run::{Change, RunOutput, Status};
 
-use crate::chromium::Browser;
-use crate::failure::{assert_shows, open, unfold};
+use crate::browser::chromium::Browser;
+use crate::browser::failure::{assert_shows, open, unfold};
 
 const HOSTILE: &str = "<q>\"'</script>]]><img src=x>&lt;<!--";
 
@@ -89,7 +89,7 @@ fn crowded() -> ExplainedRun {
 #[test]
 #[ignore = "needs chromium"]
 fn extreme_runs_stay_readable_and_their_texts_stay_text() {
-    let folder = crate::scratch("extremes");
+    let folder = crate::browser::scratch("extremes");
     let mut browser = Browser::start(&folder);
     for (name, explained) in [("empty", empty()), ("crowded", crowded())] {
         let (svg, html) = (folder.join(format!("{name}.svg")), folder.join(format!("{name}.html")));

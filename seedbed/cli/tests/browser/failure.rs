@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::chromium::Browser;
-use crate::{ROOT, scratch, seedbed};
+use crate::browser::chromium::Browser;
+use crate::browser::{ROOT, scratch, seedbed};
 
 /// Runs a scenario of the library, and returns the page that `run` wrote.
 pub fn fail(folder: &Path, name: &str, seed: &str, options: &[&str]) -> PathBuf {

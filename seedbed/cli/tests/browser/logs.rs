@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use crate::chromium::Browser;
-use crate::failure::assert_shows;
-use crate::{scratch, seedbed};
+use crate::browser::chromium::Browser;
+use crate::browser::failure::assert_shows;
+use crate::browser::{scratch, seedbed};
 
 fn filter(browser: &mut Browser, name: &str, value: &str) {
     let field = format!("$('#log-{name}')");

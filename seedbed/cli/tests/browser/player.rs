@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::json;
 
-use crate::chromium::Browser;
+use crate::browser::chromium::Browser;
 
 /// A browser, and the server of `seedbed play`.
 pub struct Player {
@@ -33,7 +33,7 @@ fn server_command() -> Command {
 impl Player {
     /// Starts both in the scratch folder of this name.
     pub fn start(name: &str) -> Player {
-        let folder = crate::scratch(name);
+        let folder = crate::browser::scratch(name);
         let mut browser = Browser::start(&folder);
         browser.emulate("screen", "light");
         let mut server =

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::failure::assert_shows;
-use crate::player::Player;
+use crate::browser::failure::assert_shows;
+use crate::browser::player::Player;
 
 const VOTE_TO_N2: &str = "[aria-label='request-vote from n1 to n2']";
 const NO_MESSAGES: &str = "#cluster:not(:has(.message))";

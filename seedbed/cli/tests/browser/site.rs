@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use walkdir::WalkDir;
 
-use crate::chromium::Browser;
-use crate::scratch;
+use crate::browser::chromium::Browser;
+use crate::browser::scratch;
 
 const PHONE: u32 = 375;
 const LAPTOP: u32 = 1280;
@@ -20,7 +20,7 @@ fn start(name: &str) -> (PathBuf, Browser) {
 fn is_chapter(site: &Path, file: &Path) -> bool {
     let source = file.strip_prefix(site).unwrap().with_extension("md");
     file.extension().is_some_and(|extension| extension == "html")
-        && Path::new(crate::ROOT).join("docs").join(source).is_file()
+        && Path::new(crate::browser::ROOT).join("docs").join(source).is_file()
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use crate::chromium::Browser;
-use crate::failure::{assert_shows, fail, open, two_leaders};
-use crate::{scratch, seedbed};
+use crate::browser::chromium::Browser;
+use crate::browser::failure::{assert_shows, fail, open, two_leaders};
+use crate::browser::{scratch, seedbed};
 
 fn page_of(test: &str, arguments: &[&str]) -> Browser {
     let folder = scratch(test);

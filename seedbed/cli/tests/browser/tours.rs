@@ -1,7 +1,7 @@
 //! The tours, and the meanings that the playground shows on their way.
 
-use crate::failure::assert_shows;
-use crate::player::Player;
+use crate::browser::failure::assert_shows;
+use crate::browser::player::Player;
 
 fn next(player: &mut Player) {
     player.click("#tour-next");

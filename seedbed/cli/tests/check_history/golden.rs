@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::{TestDir, assert_golden, repository};
+use crate::check_history::{TestDir, assert_golden, repository};
 
 /// A transcript of commands with their output and exit codes.
 fn page(lab: &TestDir, lines: &[&str]) -> String {

@@ -1,6 +1,6 @@
 //! Files that are cut off, too long or not regular.
 
-use crate::TestDir;
+use crate::check_history::TestDir;
 
 #[test]
 fn a_last_value_without_a_newline_is_judged_with_a_note() {

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::{TestDir, repository};
+use crate::check_history::{TestDir, repository};
 
 /// The path, expected verdict and model of each file.
 fn files() -> Vec<(String, String, &'static str)> {

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::{TestDir, repository};
+use crate::check_history::{TestDir, repository};
 
 fn history(lab: &TestDir, scenario: &str, more: &str) -> i32 {
     let scenario = repository(scenario);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::command::TestDir;
-use crate::{CommandOutput, PYTHON, assert_says, ready_folder, write_program};
+use crate::programs::{CommandOutput, PYTHON, assert_says, ready_folder, write_program};
 
 const IDLE: &str = "exec sleep infinity";
 const REPORT_SETUP: &str =

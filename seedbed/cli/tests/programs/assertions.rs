@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::{CommandOutput, TestDir, assert_says, ready_folder, script_scenario};
+use crate::programs::{CommandOutput, TestDir, assert_says, ready_folder, script_scenario};
 
 /// `line` and `say` take the type, the condition and the id, and perhaps `must_hit` and `hit`.
 const FUNCTIONS: &str = r#"

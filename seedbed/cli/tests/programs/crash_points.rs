@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::{CommandOutput, assert_says, ready_folder, script_scenario};
+use crate::programs::{CommandOutput, assert_says, ready_folder, script_scenario};
 
 fn crash_everywhere(script: &str, flags: &str) -> CommandOutput {
     let folder = ready_folder();

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::command::TestDir;
-use crate::{ECHO, HANDLER, assert_says, folder_with_node};
+use crate::programs::{ECHO, HANDLER, assert_says, folder_with_node};
 
 const TEST: &str = "maelstrom test --bin ./node --time-limit 2 --rate 40 --seeds 2";
 /// With this setting, only the requests after the heal reach a restarted node.

@@ -1,7 +1,7 @@
 //! Runs that start from the disks of one first boot.
 
 use super::*;
-use crate::compose::folder_with;
+use crate::programs::compose::folder_with;
 
 const TEST: &str = "test --root host --trust";
 const WARM_SEED: &str = "run .seedbed/latest/scenario.json --trust --seed 1";

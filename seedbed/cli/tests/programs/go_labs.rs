@@ -3,8 +3,8 @@
 use std::fs;
 
 use crate::command::{TestDir, repository};
-use crate::labs::edit;
-use crate::{assert_says, ready_folder};
+use crate::programs::labs::edit;
+use crate::programs::{assert_says, ready_folder};
 
 const RAFT: &str = "src/raft/raft.go";
 const TAIL_CHECK: &str = "if rf.hasEntry(index, term) {";

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use super::*;
 use crate::command::said;
-use crate::compose::folder_with;
+use crate::programs::compose::folder_with;
 
 const INSPECT: &str = "inspect run.json --trust";
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::command::{TestDir, repository};
-use crate::{PYTHON, assert_says, ready_folder};
+use crate::programs::{PYTHON, assert_says, ready_folder};
 
 /// A folder with the skeleton of the key/value lab in `my-kv`, and a solution in place of it.
 fn folder_with_solution() -> TestDir {

@@ -1,6 +1,6 @@
 //! A broken node gets a clear error.
 
-use crate::{ECHO, HANDLER, assert_says, folder_with_node, ready_folder};
+use crate::programs::{ECHO, HANDLER, assert_says, folder_with_node, ready_folder};
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::{PYTHON, assert_says, ready_folder, script_scenario};
+use crate::programs::{PYTHON, assert_says, ready_folder, script_scenario};
 
 /// The main thread sleeps instead of waiting for its worker.
 const SLEEPS_AND_HOPES: &str = r#"

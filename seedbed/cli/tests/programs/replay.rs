@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::{ECHO, HANDLER, assert_says, folder_with_node, write_node};
+use crate::programs::{ECHO, HANDLER, assert_says, folder_with_node, write_node};
 
 const WRONG: &str =
     "import random; print('unsure', file=sys.stderr); reply['echo'] = random.random()";

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::{PYTHON, assert_says, ready_folder};
+use crate::programs::{PYTHON, assert_says, ready_folder};
 
 #[test]
 #[ignore = "needs python3"]

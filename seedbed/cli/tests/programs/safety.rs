@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::{ECHO, HANDLER, TestDir, assert_says, folder_with_node, script_scenario};
+use crate::programs::{ECHO, HANDLER, TestDir, assert_says, folder_with_node, script_scenario};
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]

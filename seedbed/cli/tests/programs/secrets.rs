@@ -1,7 +1,9 @@
 //! The values of variables and secrets stay out of the files that `test` writes.
 
+use seedbed_extent::sample;
+
 use super::*;
-use crate::compose::{TEST, folder_with};
+use crate::programs::compose::{TEST, folder_with};
 
 /// The driver fails only if it has got all values.
 const COMPOSE: &str = r#"
@@ -83,13 +85,16 @@ fn consent_shows_all_text_and_only_the_names_of_values() {
 
 #[test]
 fn consent_to_a_program_does_not_cover_the_variables_of_the_shell() {
-    for (environment, file) in [
-        ("[A=$NO_COLOR]", ""),
-        ("[NO_COLOR]", ""),
-        ("[]", "A=$NO_COLOR"),
-        ("[]", "NO_COLOR=$NO_COLOR"),
-        ("[A=$NO_COLOR]", "NO_COLOR=decoy"),
-    ] {
+    for (environment, file) in sample(
+        [
+            ("[A=$NO_COLOR]", ""),
+            ("[NO_COLOR]", ""),
+            ("[]", "A=$NO_COLOR"),
+            ("[]", "NO_COLOR=$NO_COLOR"),
+            ("[A=$NO_COLOR]", "NO_COLOR=decoy"),
+        ],
+        4,
+    ) {
         let folder = TestDir::new();
         let service = format!("{{command: a, env_file: a.env, environment: {environment}}}");
         folder.write("compose.yaml", format!("services: {{a: {service}}}"));

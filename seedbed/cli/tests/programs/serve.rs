@@ -1,7 +1,7 @@
 //! The real binary of `seedbed serve`, under seedbed. The audit sweeps more seeds.
 
 use crate::command::{CommandOutput, repository};
-use crate::{assert_says, ready_folder};
+use crate::programs::{assert_says, ready_folder};
 
 fn sweep(options: &str) -> CommandOutput {
     let (file, program) =

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::{CommandOutput, PYTHON, assert_says, ready_folder};
+use crate::programs::{CommandOutput, PYTHON, assert_says, ready_folder};
 
 /// Keeps a set in a file. Its argument plants a bug.
 const SERVER: &str = r#"

@@ -1,7 +1,7 @@
 //! Services that mount the same files.
 
 use super::*;
-use crate::compose::folder_with;
+use crate::programs::compose::folder_with;
 
 const CALM: &str = "{kinds: []}";
 const DRIVER: &str = "driver: true";

@@ -6,7 +6,7 @@ use seedbed_scenarios::format::{Area, FaultSpec};
 use serde_json::{Value, json};
 
 use crate::command::{CommandOutput, TestDir};
-use crate::{PYTHON, assert_says, ready_folder, script_scenario, write_program};
+use crate::programs::{PYTHON, assert_says, ready_folder, script_scenario, write_program};
 
 /// All hosts listen on two ports. After the start, only `n1` goes on.
 const PRELUDE: &str = r#"

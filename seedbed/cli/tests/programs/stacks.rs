@@ -1,7 +1,7 @@
 //! The parts of a container that common images rely on, and `test -- COMMAND`.
 
 use super::*;
-use crate::compose::{TEST, folder_with};
+use crate::programs::compose::{TEST, folder_with};
 
 /// A project whose only service is a driver with this script.
 fn script_in(keys: &str, script: &str) -> TestDir {

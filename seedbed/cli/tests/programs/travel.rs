@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::command::{CommandOutput, TestDir, said};
-use crate::{PYTHON, assert_says, ready_folder, script_scenario, write_program};
+use crate::programs::{PYTHON, assert_says, ready_folder, script_scenario, write_program};
 
 /// Logs all that may differ between two clones, users and shells.
 const CURIOUS: &str = r#"#!/usr/bin/env -S python3 -S

@@ -1,7 +1,7 @@
 //! `test --upgrade-from`.
 
 use super::*;
-use crate::compose::{SET_COMPOSE, SET_SERVER, folder_with};
+use crate::programs::compose::{SET_COMPOSE, SET_SERVER, folder_with};
 
 const IDLE: &str = "exec sleep infinity";
 

@@ -3,7 +3,9 @@
 
 use std::fs;
 
-use crate::{ECHO, HANDLER, PYTHON, assert_says, folder_with_node, ready_folder, repository};
+use crate::programs::{
+    ECHO, HANDLER, PYTHON, assert_says, folder_with_node, ready_folder, repository,
+};
 
 /// The options that start an example.
 fn example(path: &str) -> String {

@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
+use seedbed_extent::extent;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, eventually, post};
+use crate::serve::cluster::{Cluster, eventually, post};
 
 const KILLS: u16 = 60;
 const KEYS: u64 = 5;
@@ -71,7 +72,7 @@ fn a_history_with_kills_is_linearizable() {
         });
     }
     // Each round kills every host alone, and then all at once.
-    for _ in 0..KILLS / 6 {
+    for _ in 0..extent(1, KILLS / 6) {
         for hosts in [1..=1, 2..=2, 3..=3, 1..=3] {
             history.await_successes(10);
             cluster.processes.retain(|host, _| !hosts.contains(host));

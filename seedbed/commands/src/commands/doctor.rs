@@ -1,7 +1,7 @@
 //! `doctor`: tests whether this machine can run external programs.
 
-use seedbed_harness::machine::{is_blocking, require_features};
 use seedbed_interface::Probe;
+use seedbed_scenarios::harness::machine::{is_blocking, require_features};
 use serde_json::json;
 
 use crate::{CommandError, Console, Exit, ProgramInfo, Testbed};

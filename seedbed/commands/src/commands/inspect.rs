@@ -4,7 +4,7 @@ use std::env;
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_harness::inspect::{
+use seedbed_scenarios::harness::inspect::{
     Debugger, InspectAction, InspectRequest, InspectedRun, Moment, describe_hosts,
 };
 use seedbed_scenarios::run::RunOutput;

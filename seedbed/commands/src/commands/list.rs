@@ -1,9 +1,10 @@
 //! `list`: protocols, scenarios, checks, faults and so on, with a line about each.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use seedbed_scenarios::format::load_from;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{Entry, FileKind, measure_name};
 use seedbed_scenarios::load::library::ROOT;
@@ -99,7 +100,7 @@ impl ListArgs {
         let kinds = Kind::value_variants().iter();
         let mut lists = Vec::new();
         for kind in kinds.filter(|kind| self.what.is_none_or(|only| only == **kind)) {
-            let mut items = kind.items(testbed, models);
+            let mut items = kind.items(testbed, models, self.prefix.as_deref().unwrap_or_default());
             if let Some(prefix) = &self.prefix {
                 keep_prefix(&mut items, prefix)?;
             }
@@ -118,12 +119,13 @@ impl ListArgs {
 }
 
 impl Kind {
-    /// Everything of this kind: objects with `name`, `about` and more.
-    fn items(self, testbed: &Testbed, models: Option<ModelList>) -> Vec<Value> {
+    /// Everything of this kind: objects with `name`, `about` and more. The result may lack
+    /// items whose names do not begin with `prefix`.
+    fn items(self, testbed: &Testbed, models: Option<ModelList>, prefix: &str) -> Vec<Value> {
         match self {
             Kind::Protocols => protocols(testbed),
-            Kind::Scenarios => built_in(testbed, FileKind::Scenario),
-            Kind::Studies => built_in(testbed, FileKind::Study),
+            Kind::Scenarios => built_in(testbed, FileKind::Scenario, prefix),
+            Kind::Studies => built_in(testbed, FileKind::Study, prefix),
             Kind::Checks => checks(testbed),
             Kind::Faults => faults().iter().map(|entry| json!(entry)).collect(),
             Kind::Bugs => bugs(testbed),
@@ -158,9 +160,18 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
 }
 
 /// The built-in files of this kind. Omits those that need a protocol that this program lacks.
-fn built_in(testbed: &Testbed, kind: FileKind) -> Vec<Value> {
+fn built_in(testbed: &Testbed, kind: FileKind, prefix: &str) -> Vec<Value> {
+    // Loading the whole library takes seconds in a development build. A scenario's name is its
+    // path, so a prefix usually needs only a few files.
+    let mut paths = testbed.files.library.files_below(Path::new(ROOT));
+    let start = Path::new(ROOT).join(prefix).to_string_lossy().into_owned();
+    let has_prefix = |path: &PathBuf| path.to_string_lossy().starts_with(&start);
+    if kind == FileKind::Scenario && paths.iter().any(has_prefix) {
+        paths.retain(has_prefix);
+    }
+
     let mut items = Vec::new();
-    for path in testbed.files.library.files_below(Path::new(ROOT)) {
+    for path in paths {
         if testbed.kind_of(&path) != Some(kind) {
             continue;
         }
@@ -168,7 +179,8 @@ fn built_in(testbed: &Testbed, kind: FileKind) -> Vec<Value> {
             let loaded = load_study(&testbed.files, &path, &testbed.runner.catalog);
             loaded.map(|loaded| (loaded.study.name, loaded.study.about))
         } else {
-            testbed.load(&path, &[]).map(|loaded| (loaded.scenario.name, loaded.scenario.about))
+            let loaded = load_from(&testbed.files, &path, &[], &testbed.runner.catalog);
+            loaded.map(|loaded| (loaded.scenario.name, loaded.scenario.about))
         };
         if let Ok((name, about)) = described {
             items.push(json!({ "name": name, "about": about, "path": path }));

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_harness::machine::cores;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::OutputFolder;
+use seedbed_scenarios::harness::machine::cores;
 use seedbed_scenarios::sweep::{
     MergeOutcome, Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge,
     peek_header,

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use clap::Args;
-use seedbed_harness::text::{describe_build, describe_digest};
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::replay::{
     RepeatedRun, Replay, may_be_fixed, other_seed_count, replay_failure, run_twice, try_other_seeds,
 };
 use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::harness::text::{describe_build, describe_digest};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunDigest, RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::sweep::trace_failure;

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use seedbed_harness::campaign::unexpected_failures;
-use seedbed_harness::outcome::{describe_mismatches, is_unexpected, representative};
 use seedbed_reports::results::{Results, Source};
 use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::format::{Nanos, Study, VariedField};
+use seedbed_scenarios::harness::campaign::unexpected_failures;
+use seedbed_scenarios::harness::outcome::{describe_mismatches, is_unexpected, representative};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::RunOutput;

@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use seedbed_harness::testbed::{
-    describe_skip, describe_warnings, read_settings, require_unique_name,
-};
 use seedbed_scenarios::format::{
     Document, Errors, FORMAT_VERSION, LoadedScenario, Study, VariedField, VariedFields,
     settings_at, share_defaults,
+};
+use seedbed_scenarios::harness::testbed::{
+    describe_skip, describe_warnings, read_settings, require_unique_name,
 };
 use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
 use seedbed_scenarios::sweep::grid_points;

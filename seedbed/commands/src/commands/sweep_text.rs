@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use seedbed_harness::outcome::{is_unexpected, representative};
 use seedbed_reports::align_columns;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
+use seedbed_scenarios::harness::outcome::{is_unexpected, representative};
 use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{

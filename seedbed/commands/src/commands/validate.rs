@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
-use seedbed_harness::testbed::{describe_skip, describe_warnings, require_unique_name};
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::format::{unusual_values, zone_warnings};
+use seedbed_scenarios::harness::testbed::{describe_skip, describe_warnings, require_unique_name};
 use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 

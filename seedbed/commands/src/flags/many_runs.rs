@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use seedbed_harness::machine::{cores, entropy};
 use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::harness::machine::{cores, entropy};
 use seedbed_scenarios::sweep::{SeedRange, Seeds, first_seed_of};
 
 use super::{EFFORT, JunitFlag};

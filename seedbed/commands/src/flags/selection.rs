@@ -4,9 +4,9 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_harness::testbed::{GENERATED, generated_name};
 use seedbed_scenarios::format::nearest_path;
 use seedbed_scenarios::format::programs::PROJECT_PLACEHOLDER;
+use seedbed_scenarios::harness::testbed::{GENERATED, generated_name};
 use seedbed_scenarios::load::library::ROOT;
 use serde_json::json;
 

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use seedbed_extent::{extent, sample};
+
 use super::{folder_with, number, opening, read, run};
 
 /// Writes `raft.json`: five hosts without clients, which heal at 8 s.
@@ -17,12 +19,15 @@ fn write_raft(folder: &Path, fault: &str) {
 #[test]
 fn a_sweep_prints_its_main_measure_and_opens_its_page_with_it() {
     let folder = tempfile::tempdir().unwrap();
-    for (name, title) in [
-        ("raft", "Failover time"),
-        ("kv", "Failover time"),
-        ("gossip", "Spread time"),
-        ("mapreduce", "Job time"),
-    ] {
+    for (name, title) in sample(
+        [
+            ("raft", "Failover time"),
+            ("kv", "Failover time"),
+            ("gossip", "Spread time"),
+            ("mapreduce", "Job time"),
+        ],
+        2,
+    ) {
         let text =
             run(folder.path(), &format!("sweep {name}/quickstart --seeds 8 --out {name}"), 0);
         assert!(text.contains(&title.to_lowercase().replace(' ', "_")), "{text}");
@@ -133,7 +138,7 @@ fn an_interval_that_never_ends_is_unfinished() {
 #[test]
 fn settle_changes_neither_costs_nor_axes() {
     let folder = tempfile::tempdir().unwrap();
-    for name in ["raft", "kv", "gossip", "mapreduce"] {
+    for name in extent(vec!["gossip"], vec!["raft", "kv", "gossip", "mapreduce"]) {
         let [short, long] = ["100s", "200s"].map(|settle| {
             let out = format!("{name}-{settle}");
             let sweep = format!("sweep {name}/quickstart --seeds 2 --set end.settle={settle}");

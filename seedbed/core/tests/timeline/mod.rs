@@ -19,6 +19,7 @@ fn count(table: &str, part: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn a_long_run_keeps_every_operation_and_counts_every_message() {
     let (table, record) = timeline_of("raft/quickstart --set end.heal_at=130s");
     assert!(number(&record, "events").unwrap() > 110_000.0, "the trace must omit some events");

@@ -26,7 +26,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const MS: u64 = 1_000_000;
 
 static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = Registry::from_iter(seedbed_course::all_protocols());
     RegistryRunner::new(registry.with_library(Library::new(seedbed_library::files())))
 });
 

@@ -43,7 +43,7 @@ fn small_protocols_take_requests_and_clicks() {
 }
 
 #[test]
-#[ignore = "takes a minute; `cargo xtask audit browser/clicks` runs it"]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn each_protocol_takes_requests_and_clicks() {
     let listed = ask(&json!("catalog"))["protocols"].as_array().unwrap().len();
     assert_eq!(listed, RUNNER.registry.protocols().count());
@@ -93,7 +93,7 @@ fn break_hosts_and_timers(name: &str) {
 }
 
 #[test]
-#[ignore = "takes a minute; `cargo xtask audit browser/clicks` runs it"]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn each_protocol_has_a_message_that_moves() {
     for_each_protocol(|name| {
         move_a_message(&Page::of_protocol(name), 10 * MS, |message| message.number.is_some())
@@ -101,7 +101,7 @@ fn each_protocol_has_a_message_that_moves() {
 }
 
 #[test]
-#[ignore = "takes a minute; `cargo xtask audit browser/clicks` runs it"]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn no_prefix_of_a_correct_history_fails() {
     let catalog = ask(&json!("catalog"));
     let names = catalog["scenarios"].as_array().unwrap().iter().filter_map(Value::as_str);

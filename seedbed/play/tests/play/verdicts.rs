@@ -55,6 +55,7 @@ fn a_click_excuses_only_a_deadline_below_the_time_of_recovery() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn a_click_before_the_heal_does_not_excuse_a_stuck_protocol() {
     let pause = json!({ "pause": { "select": "n1", "for": "100ms" } });
     let click = json!({ "click": { "at_ns": 500 * MS, "action": pause } });

@@ -18,7 +18,7 @@ static LIBRARY: Mutex<Vec<(&Path, &[u8])>> = Mutex::new(Vec::new());
 static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
     // WebAssembly cannot unwind, so a panic ends the instance. Only the hook sees its message.
     std::panic::set_hook(Box::new(|panic| report_panic(&panic.to_string())));
-    let registry = Registry::from_iter(seedbed_protocols_all::standard());
+    let registry = Registry::from_iter(seedbed_course::all_protocols());
     let files = LIBRARY.lock().expect("a panic ends the instance").clone();
     RegistryRunner::new(registry.with_library(Library::new(files)))
 });

@@ -24,9 +24,6 @@ pub fn units() -> Vec<Unit> {
             .on(Turn::new(7, 8))
             .needs(&[CHROMIUM])
             .about(PLAYGROUND),
-        Unit::new("browser/clicks", 1.5, click_in_each_protocol)
-            .on(Turn::new(3, 4))
-            .about(PLAYGROUND),
         Unit::new("browser/exports", 0.5, parse_exports)
             .on(Turn::new(2, 4))
             .needs(&[NPM])
@@ -38,7 +35,7 @@ pub fn units() -> Vec<Unit> {
 fn test_site(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     shell.set_var("SITE", root().join("target/site/docs"));
     shell.set_var("PLAYGROUND_SITE", root().join("target/site/play"));
-    cargo::test(shell, "browser", &["site::", "playground::"], &[])
+    cargo::test(shell, "complete", &["browser::site::", "browser::playground::"], &[])
 }
 
 /// WebAssembly makes the recorded runs.
@@ -48,11 +45,7 @@ fn check_digests(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 }
 
 fn play_each_protocol(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    cargo::test(shell, "browser", &["every_protocol"], &[])
-}
-
-fn click_in_each_protocol(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    cargo::test(shell, "play", &["protocols::"], &["--ignored"])
+    cargo::test(shell, "complete", &["every_protocol"], &[])
 }
 
 fn parse_exports(UnitRun { shell, seedbed, .. }: &UnitRun) -> Result<()> {

@@ -5,7 +5,7 @@ use xshell::cmd;
 
 use super::FUZZERS_TURN;
 use crate::audit::builds::Build;
-use crate::audit::unit::{Turn, Unit, UnitRun, slices};
+use crate::audit::unit::{Unit, UnitRun, slices};
 use crate::results::list_protocols;
 use crate::tools::CARGO_FUZZ;
 use crate::{cargo, find_files, root};
@@ -25,12 +25,6 @@ pub fn units() -> Vec<Unit> {
     let readers = &["scenarios/format", "checkers/histories"];
     let mut units = vec![
         Unit::new("checkers/damaged-files", 0.7, read_damaged_files).about(readers),
-        Unit::new("checkers/histories", 3.0, test_histories)
-            .on(Turn::new(5, 8))
-            .about(&["checkers"]),
-        Unit::new("checkers/boundaries", 3.0, test_boundaries)
-            .on(Turn::new(6, 8))
-            .about(&["scenarios/format", "protocols"]),
         Unit::new("checkers/fuzz", 2.0, fuzz)
             .on(FUZZERS_TURN)
             .built_by(&[Build::Fuzzers])
@@ -50,20 +44,7 @@ pub fn units() -> Vec<Unit> {
 
 fn read_damaged_files(run: &UnitRun) -> Result<()> {
     run.shell.set_var("MUTATIONS", run.seeds(300));
-    cargo::test(&run.shell, "mutations", &[], &["--nocapture"])
-}
-
-/// Compares the checkers with brute force, on 20 times as many histories as `cargo test`.
-fn test_histories(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    shell.set_var("CHECKERS_TIMES", "20");
-    cargo::test(shell, "all", &[], &[])?;
-    cargo::test(shell, "random", &[], &[])
-}
-
-/// Tests options at the ends of their ranges, in longer runs than `cargo test`.
-fn test_boundaries(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    shell.set_var("BOUNDARY_EVENTS", "50000");
-    cargo::test(shell, "run", &["boundaries"], &[])
+    cargo::test(&run.shell, "complete", &["mutations::"], &["--nocapture"])
 }
 
 fn fuzz(UnitRun { shell, first_seed, .. }: &UnitRun) -> Result<()> {

@@ -1,7 +1,7 @@
 //! The outputs, tables and pictures in the documents are those that the program makes.
 //!
-//! `cargo test` checks the commands that take seconds. These units add the studies, and the pages
-//! that need other programs.
+//! The unit `tests/documents` checks the commands that take seconds. These units add the studies,
+//! and the pages that need other programs.
 
 use anyhow::Result;
 
@@ -57,7 +57,7 @@ pub fn units() -> Vec<Unit> {
 /// The test of a page in `seedbed/cli/tests/docs.rs` has the name of the page's file.
 fn page(path: &'static str, minutes: f64) -> Unit {
     let name = path.rsplit('/').next().unwrap_or(path).trim_end_matches(".md").to_lowercase();
-    let test = name.replace('-', "_");
+    let test = format!("docs::{}", name.replace('-', "_"));
     Unit::new(&format!("documents/{name}"), minutes, move |run| check_page(run, path, &test))
         .about(&[path])
 }
@@ -66,7 +66,8 @@ fn page(path: &'static str, minutes: f64) -> Unit {
 fn check_page(UnitRun { shell, .. }: &UnitRun, path: &str, test: &str) -> Result<()> {
     let scratch = tempfile::tempdir()?;
     shell.set_var("DOCS_STUDIES", scratch.path());
-    let mut result = cargo::test(shell, "docs", &[test], &["--exact"]);
+    shell.set_var("FULL_TESTS", "1");
+    let mut result = cargo::test(shell, "complete", &[test], &["--exact"]);
     // The page of all studies runs each with only two seeds.
     let text = if path.starts_with("docs/course") { shell.read_file(path)? } else { String::new() };
     for source in SOURCES {
@@ -102,7 +103,7 @@ fn check_pictures(sources: &[&PictureSource]) -> Result<()> {
 fn each_chapter_with_a_study_has_a_unit() {
     for file in find_files(root(), "docs/course/*.md").unwrap() {
         let text = std::fs::read_to_string(&file).unwrap();
-        // `cargo test` runs all of the index, and the single runs of the other pages.
+        // `tests/documents` runs all of the index, and the single runs of the other pages.
         let is_tested = file.ends_with("index.md")
             || text.lines().all(|line| !line.starts_with("$ ") || line.contains(" run "));
         let has_unit = PAGES.iter().any(|(path, ..)| file.ends_with(path));

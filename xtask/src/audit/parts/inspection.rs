@@ -10,7 +10,8 @@ use crate::results::{Exit, expect_exit};
 use crate::tools::{LLVM_PROFDATA, LMDB, SYSTEM_PYTHON};
 use crate::{find_files, root};
 
-const SUBJECTS: &[&str] = &["seedbed/harness/src/inspect", "runtimes/process/src/linux/inspection"];
+const SUBJECTS: &[&str] =
+    &["scenarios/src/harness/inspect", "runtimes/process/src/linux/inspection"];
 
 /// Both features need other flags for all crates, so they share one build.
 const FLAGS: &str = "-C instrument-coverage --cfg tokio_unstable";

@@ -25,7 +25,7 @@ pub fn units() -> Vec<Unit> {
 }
 
 fn grade_mistakes(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    shell.set_var("LAB_ALL_PARTS", "1");
+    shell.set_var("FULL_TESTS", "1");
     cargo::test(shell, "grade", &[], &[])
 }
 

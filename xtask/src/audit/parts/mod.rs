@@ -17,6 +17,7 @@ pub mod packages;
 mod protocols;
 mod rust_tests;
 mod servers;
+mod tests_in_full;
 
 use anyhow::Result;
 
@@ -24,13 +25,13 @@ use super::unit::{Turn, Unit};
 
 // These builds are too long for every pass, so they take turns.
 const SITE_TURN: Turn = Turn::new(1, 4);
-const RELEASE_TURN: Turn = Turn::new(2, 4);
 const FUZZERS_TURN: Turn = Turn::new(3, 4);
 const STACKS_TURN: Turn = Turn::new(4, 4);
 
 pub fn units() -> Result<Vec<Unit>> {
     let parts = [
         protocols::units(),
+        tests_in_full::units(),
         documents::units(),
         checkers::units(),
         linux::units(),

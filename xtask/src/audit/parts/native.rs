@@ -9,7 +9,7 @@ use crate::results::check_sweep_into;
 use crate::tools::PYTHON;
 
 pub fn units() -> Vec<Unit> {
-    let models = ["protocols/raft", "protocols/gossip", "protocols/course/membership"];
+    let models = ["protocols/raft", "protocols/gossip", "protocols/course/src/membership"];
     vec![
         Unit::new("native/serve", 3.0, sweep_serve).on(Turn::new(1, 4)).about(&["runtimes/native"]),
         Unit::new("native/models", 0.5, compare_models).needs(&[PYTHON]).about(&models),

@@ -7,13 +7,13 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use xshell::{Shell, cmd};
 
-use super::RELEASE_TURN;
-use crate::audit::builds::Build;
-use crate::audit::unit::{Unit, UnitRun, check_each, slices};
+use crate::audit::unit::{Turn, Unit, UnitRun, check_each, slices};
 use crate::results::{
     Exit, RunRecord, Summary, Verdict, check_sweep_into, expect_exit, list_protocols,
     read_healthy_scenarios, read_json, read_records, sweep_briefly,
 };
+use crate::speed::instructions::CheckArgs;
+use crate::tools::VALGRIND;
 
 const SUBJECTS: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/src/generate"];
 const LIBRARY: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/library"];
@@ -25,10 +25,12 @@ pub fn units() -> Vec<Unit> {
     let mut units = vec![
         Unit::new("protocols/determinism", 1.5, repeat_generated).about(SUBJECTS),
         Unit::new("protocols/examples", 0.2, sweep_examples).about(&["examples/own-protocol"]),
-        Unit::new("protocols/release-digests", 1.5, check_release_digests)
-            .on(RELEASE_TURN)
-            .built_by(&[Build::Release])
-            .about(&["Cargo.toml", "sim/src/util"]),
+        Unit::new("protocols/digests", 2.5, check_digests)
+            .on(Turn::new(2, 4))
+            .about(&[LIBRARY, &["Cargo.toml"]].concat()),
+        Unit::new("protocols/instructions", 1.0, |_| CheckArgs::default().run())
+            .needs(&[VALGRIND])
+            .about(&[SUBJECTS, &["Cargo.toml"]].concat()),
     ];
     units.extend(slices(2, || Unit::new("protocols/fresh", 3.0, sweep_fresh).about(LIBRARY)));
     units.extend(slices(8, || Unit::new("protocols/library", 2.0, sweep_library).about(LIBRARY)));
@@ -104,12 +106,13 @@ fn sweep_library(run: &UnitRun) -> Result<()> {
 }
 
 fn sweep_examples(UnitRun { shell, out, .. }: &UnitRun) -> Result<()> {
-    let program = crate::cargo::artifact(shell, "debug/own-protocol");
+    let program = crate::cargo::artifact(shell, "release/own-protocol");
     check_sweep_into(cmd!(shell, "{program} sweep examples/own-protocol/scenarios"), out)
 }
 
-fn check_release_digests(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    Ok(shell.cmd(crate::cargo::artifact(shell, "release/xtask-linked")).arg("digests").run()?)
+/// `cargo test` compares most of the same digests with a dev build.
+fn check_digests(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    Ok(crate::cargo::linked_task(shell, "digests").run()?)
 }
 
 /// Each protocol must pass and reach all its parts. Fewer seeds may miss a rare milestone.

@@ -21,7 +21,7 @@ package = { name = "newest", edition = "2024" }
 test = [
     { name = "races", path = "ROOT/runtimes/races/tests/races/main.rs" },
     { name = "guide", path = "ROOT/runtimes/tokio/tests/guide.rs" },
-    { name = "turmoil", path = "ROOT/runtimes/tokio/tests/turmoil/main.rs" },
+    { name = "turmoil", path = "ROOT/runtimes/tokio/tests/attribute/turmoil/mod.rs" },
 ]
 
 [dependencies]
@@ -47,8 +47,7 @@ cd "ROOT/runtimes/tokio"
 result=passed
 /tests/races-* counters:: guide:: || result=failed
 export SEEDBED_SEEDS=1
-/tests/attribute-* hosts:: machine:: || result=failed
-/tests/turmoil-* || result=failed
+/tests/attribute-* hosts:: machine:: turmoil:: || result=failed
 echo "all tests: $result"
 poweroff -f
 "#;
@@ -102,7 +101,7 @@ fn test_newest_crates(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 }
 
 fn build_for_aarch64(shell: &Shell) -> Result<Vec<PathBuf>> {
-    let options = "-p seedbed-tokio -p races --test=races --test=attribute --test=turmoil \
+    let options = "-p seedbed-tokio -p races --test=races --test=attribute \
                    --message-format json-render-diagnostics";
     let messages = aarch64_cargo(shell, "build")?.args(options.split(' ')).read()?;
     let mut tests = Vec::new();

@@ -1,7 +1,7 @@
 //! Transactions.
 
 use seedbed_checkers::value::Value;
-use seedbed_checkers_transactions::{Completed, MicroOp, Seen, TransactionOp};
+use seedbed_checkers_extra::transactions::{Completed, MicroOp, Seen, TransactionOp};
 use serde_json::Value as Json;
 
 use super::{Translate, TranslateError, TypedCall, outcome, value};

@@ -1,7 +1,0 @@
-//! Runs the built-in scenarios of this package.
-
-use std::process::ExitCode;
-
-fn main() -> ExitCode {
-    seedbed_protocols_testing::test_library(seedbed_multi_paxos::protocols())
-}

@@ -1,0 +1,120 @@
+//! The checkers of histories. Most translate the history for a checker of `seedbed-checkers`.
+
+mod general;
+#[cfg(test)]
+mod tests;
+mod translated;
+
+use seedbed_checkers::Verdict;
+use seedbed_checkers::scans::SetReport;
+use seedbed_checkers_extra::transactions::IsolationLevel;
+use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
+
+use crate::maelstrom::params::WorkloadName;
+use crate::maelstrom::requests::Maelstrom;
+use translated::final_reads;
+
+type Records = [HistoryRecord<Maelstrom>];
+
+/// The check that makes a run unknown if all requests of one type have failed.
+pub const EACH_TYPE_TESTED: &str = "each-type-tested";
+
+/// The checks that a program must pass. Transactions must meet all `levels`.
+pub fn guarantees(workload: WorkloadName, levels: &[IsolationLevel]) -> Vec<&'static str> {
+    let own = match workload {
+        WorkloadName::Echo => vec!["echoed"],
+        WorkloadName::UniqueIds => vec!["unique-ids"],
+        WorkloadName::Broadcast | WorkloadName::GSet => {
+            vec!["nothing-lost", "replicas-equal", "reads-sound"]
+        }
+        WorkloadName::GCounter | WorkloadName::PnCounter => vec!["final-count"],
+        WorkloadName::LinKv => vec!["linearizable"],
+        WorkloadName::Kafka => vec!["logs-consistent"],
+        WorkloadName::TxnListAppend | WorkloadName::TxnRwRegister => {
+            levels.iter().map(|level| level.name()).collect()
+        }
+    };
+    [vec!["replies-fit"], own].concat()
+}
+
+pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
+    let mut checks = vec![
+        CheckKind::from_calls("replies-fit", "each reply suits its request", general::replies_fit),
+        CheckKind::from_calls(
+            "each-type-succeeds",
+            "each type of request succeeds at least once",
+            general::each_type_succeeds,
+        ),
+        each_type_tested(),
+        CheckKind::from_calls("totally-available", "all requests succeed", general::all_succeed),
+        CheckKind::from_calls("echoed", "each echo equals its request", general::echoed),
+        CheckKind::new("unique-ids", "no id is returned twice", translated::unique_ids),
+        CheckKind::new("nothing-lost", "final reads have all acknowledged values", |records| {
+            final_reads(records).nothing_lost()
+        }),
+        CheckKind::new("replicas-equal", "all final reads have the same values", |records| {
+            final_reads(records).replicas_equal()
+        }),
+        CheckKind::new("reads-sound", "reads have only values that were added", |records| {
+            final_reads(records).nothing_invented()
+        }),
+        CheckKind::new("final-count", "final reads return the sum of the adds", translated::count),
+        CheckKind::new(
+            "linearizable",
+            "each key is a linearizable register",
+            translated::registers,
+        ),
+        logs_consistent(),
+    ];
+    for level in IsolationLevel::ALL {
+        let check = move |records: &Records| translated::transactions(level, records);
+        checks.push(CheckKind::new(level.name(), "transactions meet this isolation level", check));
+    }
+    checks
+}
+
+fn logs_consistent() -> CheckKind<Maelstrom> {
+    let (name, about) = ("logs-consistent", "polls lose, skip and reorder nothing");
+    let probes = CheckKind::from_calls(name, about, general::offsets_survive);
+    CheckKind::new(name, about, move |records| {
+        translated::logs(records).merge((probes.checker)(records))
+    })
+}
+
+/// Like `each-type-succeeds`, but it does not blame the program. The cause may be a wrong mapping
+/// of requests, or too many faults.
+fn each_type_tested() -> CheckKind<Maelstrom> {
+    let about = "the run is unknown unless each type of request succeeds";
+    let strict = CheckKind::from_calls(EACH_TYPE_TESTED, about, general::each_type_succeeds);
+    CheckKind::new(EACH_TYPE_TESTED, about, move |records| match (strict.checker)(records) {
+        Verdict::Fail(explanation) => Verdict::unknown(explanation.summary),
+        other => other,
+    })
+}
+
+/// The statistics of Jepsen's checker `set-full`.
+pub(crate) fn measures() -> Vec<HistoryMeasure<Maelstrom>> {
+    let measure = |name, about, number: fn(&SetReport) -> u64| {
+        HistoryMeasure::new(name, about, move |records| {
+            let report = final_reads(records).report();
+            (report.stable > 0).then(|| number(&report) as f64)
+        })
+    };
+    vec![
+        measure("stale_values", "values that a read missed after they were known", |report| {
+            report.stale
+        }),
+        measure("stable_p50_ns", "the median time until all reads have a known value", |report| {
+            report.stable_latency.p50_ns
+        }),
+        measure("stable_p95_ns", "the 95th percentile of that time", |report| {
+            report.stable_latency.p95_ns
+        }),
+        measure("stable_p99_ns", "the 99th percentile of that time", |report| {
+            report.stable_latency.p99_ns
+        }),
+        measure("stable_max_ns", "the maximum of that time", |report| {
+            report.stable_latency.greatest_ns
+        }),
+    ]
+}

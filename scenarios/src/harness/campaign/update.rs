@@ -1,0 +1,198 @@
+//! Adds the failures of a sweep to the record.
+//!
+//! Each change reads its entry again under the lock, so sweeps at the same time lose nothing. A
+//! failure is saved before it is shrunk, so an interruption loses only the shrinking.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::env;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::failure::shrink::{ShrinkOptions, shrink};
+use crate::failure::{Failure, Sightings, SweptRun};
+use crate::load::{Runner, ScenarioLoader};
+use crate::run::RunOptions;
+use crate::sweep::{SweepOutcome, SweepPlan, trace_failure};
+
+use super::folder::{LockedFolder, entry_paths};
+use super::retry::shows;
+use super::{CampaignRecord, EntryStatus, RetriedEntry};
+use crate::harness::{CommandError, Exit};
+
+/// The budget for shrinking one entry. The command `shrink` can go on from there.
+const SHRINK_SECONDS: f64 = 30.0;
+const SHRINK_RUNS: u64 = 2_000;
+/// A CI job may have neither git nor a clone.
+const COMMIT_VARIABLES: [&str; 2] = ["GITHUB_SHA", "CI_COMMIT_SHA"];
+const COMMIT_DIGITS: usize = 12;
+
+/// Changes the record. Only a sweep with the name of a campaign has one.
+#[derive(Debug)]
+pub struct CampaignWriter<'a> {
+    record: CampaignRecord<'a>,
+    /// The commit of the tested project.
+    commit: String,
+    /// The entries that have failed in this sweep.
+    seen: RefCell<BTreeSet<PathBuf>>,
+}
+
+impl<'a> CampaignWriter<'a> {
+    /// Finds the commit of the project in the working directory.
+    pub fn new(record: CampaignRecord<'a>) -> CampaignWriter<'a> {
+        let of_git = || {
+            let output = Command::new("git").args(["rev-parse", "HEAD"]).output().ok()?;
+            String::from_utf8(output.stdout).ok().filter(|_| output.status.success())
+        };
+        let of_job = COMMIT_VARIABLES.into_iter().find_map(|name| env::var(name).ok());
+        let commit = of_job.or_else(of_git).unwrap_or_else(|| "unknown".to_owned());
+        let commit = commit.trim().chars().take(COMMIT_DIGITS).collect();
+        CampaignWriter { record, commit, seen: RefCell::default() }
+    }
+
+    /// Notes that an entry still fails in this commit, and with which seed.
+    pub fn confirm(&self, entry: &RetriedEntry) -> Result<(), CommandError> {
+        let (Some(old), EntryStatus::Ongoing(run)) = (&entry.failure, &entry.status) else {
+            return Ok(());
+        };
+        let testbed = self.record.testbed;
+        let unit = testbed.unit_of_failure(&entry.path, old)?;
+        let new = trace_failure(testbed, &unit, run.seed, &testbed.build()?).1.failure;
+        self.seen.borrow_mut().insert(entry.path.clone());
+        self.change(&entry.path, |stored, seen| {
+            seen.last_commit.clone_from(&self.commit);
+            if stored.scenario == old.scenario && stored.signature == new.signature {
+                *stored = new;
+            }
+        })
+    }
+
+    /// Adds the shortest failure of each signature. Calls `report` with a line for each new entry.
+    pub fn add_all(
+        &self,
+        mut failures: Vec<&Failure>,
+        report: &mut dyn FnMut(String),
+    ) -> Result<(), CommandError> {
+        failures.retain(|failure| !failure.is_too_slow());
+        failures.sort_by_key(|run| (&run.protocol, &run.signature, run.event, run.seed));
+        failures.dedup_by_key(|run| (&run.protocol, &run.signature));
+        for failure in failures {
+            let path = self.add(failure, report)?;
+            self.seen.borrow_mut().insert(path);
+        }
+        Ok(())
+    }
+
+    /// Shrinks the new entries, and those that an earlier sweep had no time for.
+    pub fn shrink_all(&self, is_stopped: &dyn Fn() -> bool) -> Result<(), CommandError> {
+        for path in self.seen.take().iter().take_while(|_| !is_stopped()) {
+            self.shrink_entry(path)?;
+        }
+        Ok(())
+    }
+
+    fn add(&self, new: &Failure, report: &mut dyn FnMut(String)) -> Result<PathBuf, CommandError> {
+        let folder = LockedFolder::open()?;
+        let fresh = self.first_sighting(new);
+        let Some((path, mut stored)) = self.find_entry(new)? else {
+            let owner = self.record.test.map_or(&new.protocol, |test| &test.scenario.name);
+            let path = folder.free_path(&format!("{owner}-{}", new.signature));
+            folder.write(&path, Failure { campaign: Some(fresh), ..new.clone() })?;
+            report(format!("new: {}", path.display()));
+            return Ok(path);
+        };
+        let mut seen = stored.campaign.take().unwrap_or_else(|| self.first_sighting(&stored));
+        seen.last_commit.clone_from(&self.commit);
+        if (new.event, new.seed) < (seen.shortest.events, seen.shortest.seed) {
+            seen.shortest = fresh.shortest;
+        }
+        folder.write(&path, Failure { campaign: Some(seen), ..stored })?;
+        Ok(path)
+    }
+
+    /// The entry that still fails as `new` does. Signatures are coarse, so an entry that passes may
+    /// be the regression test of another bug. It stays as it is, and so does a damaged file.
+    fn find_entry(&self, new: &Failure) -> Result<Option<(PathBuf, Failure)>, CommandError> {
+        let programs = |run: &Failure| run.external.as_ref().map(|inputs| inputs.programs.clone());
+        Ok(entry_paths()?.into_iter().find_map(|path| {
+            let old = Failure::read(&path).ok().filter(|old| self.record.includes(old))?;
+            let is_alike = old.protocol == new.protocol
+                && old.signature == new.signature
+                && programs(&old) == programs(new)
+                && old.inputs == new.inputs;
+            (is_alike && self.may_still_fail(&path, &old)).then_some((path, old))
+        }))
+    }
+
+    fn may_still_fail(&self, path: &Path, entry: &Failure) -> bool {
+        let testbed = self.record.testbed;
+        match testbed.unit_of_failure(path, entry) {
+            Ok(unit) => {
+                shows(&testbed.run(&unit, entry.seed, &RunOptions::default()).record, entry)
+            }
+            // `merge` may lack the permission for the entry's programs or input files.
+            Err(CommandError::Other(Exit::CommandLine, _)) => true,
+            Err(_) => !entry.inputs.is_empty(),
+        }
+    }
+
+    fn shrink_entry(&self, path: &Path) -> Result<(), CommandError> {
+        let CampaignRecord { testbed, jobs, .. } = self.record;
+        let Ok(old) = Failure::read(path) else { return Ok(()) };
+        let is_shrunk = old.campaign.as_ref().is_some_and(|seen| seen.is_shrunk);
+        // Loading checks that the command line allows the entry's programs and input files.
+        if is_shrunk || testbed.unit_of_failure(path, &old).is_err() {
+            return Ok(());
+        }
+        let options = ShrinkOptions { seconds: SHRINK_SECONDS, runs: SHRINK_RUNS, jobs };
+        let Some(shrunk) = shrink(&testbed.runner, &old, None, options, &mut |_| ()) else {
+            return Ok(());
+        };
+        let Some(unit) = testbed.prepare(&shrunk.after.scenario, &old.protocol) else {
+            return Ok(());
+        };
+        let small = trace_failure(testbed, &unit, shrunk.after.seed, &testbed.build()?).1.failure;
+        self.change(path, |stored, seen| {
+            if stored.scenario == old.scenario && stored.signature == small.signature {
+                *stored = small;
+                seen.is_shrunk = true;
+            }
+        })
+    }
+
+    /// Edits an entry under the lock, unless the user has removed it.
+    fn change(
+        &self,
+        path: &Path,
+        edit: impl FnOnce(&mut Failure, &mut Sightings),
+    ) -> Result<(), CommandError> {
+        let folder = LockedFolder::open()?;
+        let Ok(mut stored) = Failure::read(path) else { return Ok(()) };
+        let mut seen = stored.campaign.take().unwrap_or_else(|| self.first_sighting(&stored));
+        edit(&mut stored, &mut seen);
+        folder.write(path, Failure { campaign: Some(seen), ..stored })
+    }
+
+    fn first_sighting(&self, failure: &Failure) -> Sightings {
+        let shortest = SweptRun {
+            scenario: failure.scenario_name().to_owned(),
+            seed: failure.seed,
+            events: failure.event,
+            commit: self.commit.clone(),
+        };
+        let (first_commit, last_commit) = (self.commit.clone(), self.commit.clone());
+        Sightings { first_commit, last_commit, shortest, is_shrunk: false }
+    }
+}
+
+/// The failures of a sweep that belong in the record.
+pub fn unexpected_failures<'a>(plan: &SweepPlan, outcome: &'a SweepOutcome) -> Vec<&'a Failure> {
+    let mut failures = Vec::new();
+    for written in &outcome.written {
+        let (unit, failure) = (&plan.units[written.job.unit], &written.report.failure);
+        if unit.criteria.is_bug_to_fix(&unit.point, &failure.signature) {
+            failures.push(failure);
+        }
+    }
+    failures
+}

@@ -1,0 +1,49 @@
+//! Picks and describes the runs of a sweep that need attention.
+
+use serde_json::json;
+
+use crate::sweep::{DigestMismatch, SweepOutcome, SweepPlan, WrittenFailure};
+use crate::util::text::count_of;
+
+/// Whether the scenario neither expects this failure nor lists it as known.
+pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
+    !plan.units[written.job.unit].criteria.tolerates(&written.report.failure.signature)
+}
+
+/// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
+pub fn representative<'a>(
+    plan: &SweepPlan,
+    outcome: &'a SweepOutcome,
+    signature: &str,
+) -> Option<&'a WrittenFailure> {
+    let mut same =
+        outcome.written.iter().filter(|written| written.report.failure.signature == signature);
+    same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
+}
+
+/// The error for runs that gave two different digests. It describes the first, and counts the rest.
+pub fn describe_mismatches(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
+    let Some(broken) = all.first() else { return String::new() };
+    let unit = &plan.units[broken.unit];
+    let others = match all.len() as u64 - 1 {
+        0 => String::new(),
+        count => format!("  also non-deterministic: {}\n", count_of(count, "other run")),
+    };
+    let params = &unit.json["params"];
+    let help = match params.get("command").or(params.get("services")) {
+        Some(_) => "the program may use RDRAND, or a file that it reads has changed meanwhile",
+        None => "look for the order of a HashMap, a static, a real clock, or `thread_rng`",
+    };
+    let place = match &broken.difference {
+        Some(difference) => difference.to_string(),
+        None => "the difference did not recur, so the first differing event is unknown".to_owned(),
+    };
+    let (one, other) = &broken.digests;
+    let (name, protocol, seed) = (&unit.scenario.name, &unit.protocol, broken.seed);
+    let point =
+        if unit.point.is_empty() { String::new() } else { format!(" {}", json!(unit.point)) };
+    format!(
+        "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
+         {other}; {place}\n{others}  help: {help}\n"
+    )
+}

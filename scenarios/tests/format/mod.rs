@@ -1,0 +1,28 @@
+//! Tests of the scenario format: valid samples, error messages and generated reference pages.
+
+mod catalog;
+mod comments;
+mod effectless;
+mod errors;
+mod faults_page;
+pub(crate) mod fits;
+mod loading;
+mod manuals;
+mod placement;
+mod protocol_pages;
+mod reference;
+mod robustness;
+mod scenario_page;
+mod schema;
+mod scripts;
+mod steps_page;
+mod units;
+
+/// Compares a text with a committed file, whose path is relative to this package.
+fn assert_golden(file: &str, text: &str) {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
+    snapbox::assert_data_eq!(
+        text,
+        snapbox::Data::read_from(&path, Some(snapbox::data::DataFormat::Text)).raw()
+    );
+}

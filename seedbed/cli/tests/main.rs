@@ -1,0 +1,16 @@
+//! Tests of the complete program, as a user runs it.
+
+mod authors;
+mod browser;
+mod check_history;
+mod command;
+mod command_line;
+mod compose_reader;
+mod docs;
+mod export;
+mod library;
+mod mutations;
+mod play_server;
+mod programs;
+mod serve;
+mod words;

@@ -1,0 +1,102 @@
+//! Says how much the verdict of a test means.
+
+use std::path::Path;
+
+use seedbed_commands::{Console, Exit};
+use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::run::RunRecord;
+use seedbed_scenarios::sweep::read_rows;
+use seedbed_server::{UPGRADE_TESTED, WARM_BOOT, describe_application, spared_volumes};
+
+use crate::compose::translate::Application;
+
+const DRIVER_HELP: &str = "\
+help: to check your data too, add a service that uses the application, and exits with 1 if an
+  answer is wrong. Mark it with `x-seedbed: { driver: true }`. See docs/guides/compose.md.
+";
+
+const UPGRADE_HELP: &str =
+    "help: let the driver work until the file $SEEDBED_FAULTS_ENDED exists\n";
+
+/// The sums over the runs of a sweep.
+#[derive(Default)]
+struct Totals {
+    runs: u64,
+    good_answers: u64,
+    tested_upgrades: u64,
+    warm_boots: u64,
+}
+
+impl Totals {
+    fn read(folder: &Path) -> Totals {
+        let mut totals = Totals::default();
+        // The sweep has already reported any file that it could not write.
+        let _ = read_rows(&folder.join("results.jsonl"), |row| {
+            totals.runs += 1;
+            totals.good_answers += good_answers(&row.record);
+            if row.record.milestones.contains_key(WARM_BOOT) {
+                totals.warm_boots += 1;
+            }
+            if row.record.milestones.contains_key(UPGRADE_TESTED) {
+                totals.tested_upgrades += 1;
+            }
+            Ok(())
+        });
+        totals
+    }
+}
+
+fn good_answers(record: &RunRecord) -> u64 {
+    // The servers of a cluster also answer each other, which says little about the workload.
+    if record.operations.ok > 0 {
+        return record.operations.ok;
+    }
+    record.services.values().map(|activity| activity.answers - activity.errors).sum()
+}
+
+/// Qualifies a sweep that has passed, and returns the exit code. `calm` is the run without faults.
+pub(crate) fn describe_pass(
+    console: &Console,
+    application: &Application,
+    unit: &Unit,
+    calm: Option<&RunRecord>,
+    folder: &Path,
+) -> Exit {
+    let Totals { runs, good_answers: answers, tested_upgrades, warm_boots } = Totals::read(folder);
+    if unit.scenario.faults.is_empty() {
+        console.conclude("without faults".to_owned());
+    } else {
+        for name in spared_volumes(&unit.json["params"]) {
+            console.conclude(format!("no write could be lost in `{name}`, which a driver mounts"));
+        }
+    }
+    for sentence in describe_application(&unit.json["params"]) {
+        console.print_aside(&format!("{sentence}\n"));
+    }
+    if warm_boots > 0 {
+        console.print_aside(&format!(
+            "{warm_boots} of {runs} runs started from the disks of one first boot, \
+             and did not repeat its jobs.\n"
+        ));
+    }
+    if let Some(percent) = (100 * answers).checked_div(runs * calm.map_or(0, good_answers)) {
+        console.print_aside(&format!(
+            "An average run had {percent} % as many successful answers as the run without faults.\n"
+        ));
+    }
+    if let Some(workload) = &application.plan.workload {
+        console.print_aside(&format!("Each history of `{}` passed its checks.\n", workload.name));
+    } else if !application.has_driver() && !application.has_test_commands() {
+        console.print_aside(DRIVER_HELP);
+        console.conclude("no driver: only the health of the services was checked".to_owned());
+    }
+    if application.plan.upgrade.is_none() {
+        return Exit::Success;
+    }
+    console.conclude("with an upgrade".to_owned());
+    if let missed @ 1.. = runs - tested_upgrades {
+        console.conclude(format!("the driver missed its end in {missed} of {runs} runs"));
+        console.print_aside(UPGRADE_HELP);
+    }
+    if tested_upgrades == 0 { Exit::Unproven } else { Exit::Success }
+}

@@ -1,0 +1,5 @@
+//! Checks that the repository follows the rules in ARCHITECTURE.md and CONTRIBUTING.md.
+
+mod dependencies;
+mod layers;
+mod tidy;
