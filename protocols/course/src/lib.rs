@@ -21,6 +21,7 @@ pub mod multi_paxos;
 pub mod multi_raft;
 pub mod optimistic;
 pub mod paxos;
+pub mod plumtree;
 pub mod sharding;
 
 use seedbed_common::AnyProtocol;
@@ -60,6 +61,7 @@ families! {
     multi_paxos,
     optimistic,
     paxos,
+    plumtree,
     sharding,
 }
 

@@ -22,6 +22,7 @@ mod memcache;
 mod multi_paxos;
 mod optimistic;
 mod paxos;
+mod plumtree;
 mod service_docs;
 mod sharding;
 mod swim;

@@ -1,4 +1,4 @@
-//! The milestones and guarantees that all gossip protocols share.
+//! The milestones and defaults that epidemic broadcast shares with the course's Plumtree.
 
 use std::time::Duration;
 
@@ -7,26 +7,26 @@ use seedbed_common::{ScenarioDefaults, ScenarioOutline};
 use seedbed_sim::{Milestone, Node};
 
 /// A node that collects broadcast values.
-pub(crate) trait GossipNode: Node {
+pub trait GossipNode: Node {
     /// A digest of the values that the host knows, or `None` if it knows none.
     fn values_digest(&self) -> Option<u64>;
 }
 
 /// The milestone of each host's first value.
-pub(crate) fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
+pub fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
     Milestone::each_host(name, "the host knows a value", |_, _, node: &N| {
         node.values_digest().is_some()
     })
 }
 
 /// The milestone `state-converged`.
-pub(crate) fn state_converged<N: GossipNode>() -> Milestone<N> {
+pub fn state_converged<N: GossipNode>() -> Milestone<N> {
     let about = "all hosts know the same non-empty set of values";
     Milestone::converged("state-converged", about, N::values_digest, |_, _| true)
 }
 
 /// Gossip needs only a few values. Its bounds grow with the hosts, and would make long runs.
-pub(crate) fn scenario_defaults(_: &ScenarioOutline<'_>) -> ScenarioDefaults {
+pub fn scenario_defaults(_: &ScenarioOutline<'_>) -> ScenarioDefaults {
     ScenarioDefaults {
         workloads: Some(json!([{ "broadcast": { "clients": 8, "rate": "4/s" } }])),
         aftermath: Some(Duration::from_secs(10)),

@@ -27,7 +27,7 @@ fn main() -> ExitCode {
         .serving::<seedbed_raft::Raft>()
         .serving::<seedbed_kv::Kv>()
         .serving::<seedbed_gossip::Epidemic>()
-        .serving::<seedbed_gossip::Plumtree>()
+        .serving::<seedbed_course::plumtree::Plumtree>()
         .serving::<seedbed_course::membership::Swim>()
         .with_imports(seedbed::compose::read_imports);
     seedbed::main_with::<CompleteCommand>(registry)

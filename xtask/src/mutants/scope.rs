@@ -31,8 +31,6 @@ const OWNERS: &[(&str, Owner<'_>)] = &[
     ("course/src/commit/two_phase", only("commit", &["two-phase-commit"])),
     ("mapreduce/src/directory/extents", only("gfs", &["gfs"])),
     ("course/src/dynamo/cassandra", only("dynamo", &["cassandra"])),
-    ("gossip/src/epidemic", only("gossip", &["epidemic"])),
-    ("gossip/src/plumtree", only("gossip", &["plumtree"])),
     ("course/src/hat/ramp", only("hat", &["ramp"])),
     ("course/src/membership/heartbeat", only("membership", &["heartbeat"])),
     ("course/src/membership/swim", only("membership", &["swim"])),

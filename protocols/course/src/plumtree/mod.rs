@@ -48,11 +48,12 @@ use std::time::Duration;
 
 use seedbed_common::generate::Declaration;
 use seedbed_common::parts::logarithm;
+use seedbed_common::{AnyProtocol, Exemption, Protocol, Tolerance, entry};
 use seedbed_common::{
     BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
     ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract,
 };
-use seedbed_common::{Exemption, Protocol, Tolerance};
+use seedbed_gossip::properties::{GossipNode, first_value, scenario_defaults, state_converged};
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::Milestone;
 
@@ -61,7 +62,11 @@ pub use message::{PlumtreeMessage, ViewMessage};
 pub use node::Plumtree;
 pub use params::{HyParView, Overlay, PlumtreeParams, Spread};
 
-use crate::properties::{GossipNode, first_value, scenario_defaults, state_converged};
+/// The protocols of this family, for the registry.
+#[must_use]
+pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
+    vec![entry::<Plumtree>()]
+}
 
 impl GossipNode for Plumtree {
     fn values_digest(&self) -> Option<u64> {
