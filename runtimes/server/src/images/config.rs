@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use oci_spec::image::Digest;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
+use crate::images::oci::Digest;
 use crate::images::{invalid, within};
 
 /// The only platform of the process runtime.

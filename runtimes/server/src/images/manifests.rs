@@ -3,17 +3,18 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use oci_spec::image::{ANNOTATION_REF_NAME, Descriptor, Digest, ImageIndex, ImageManifest};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::images::config::{PLATFORM, wrong_platform};
-use crate::images::store::{Store, blob_name, digest_of, verify};
+use crate::images::oci::{Descriptor, Digest, ImageIndex, ImageManifest};
+use crate::images::store::{Store, digest_of, verify};
 use crate::images::{ImageSource, invalid, within};
 
 const OCI_INDEX: &str = "index.json";
 const DOCKER_INDEX: &str = "manifest.json";
-const NAME_ANNOTATIONS: [&str; 2] = [ANNOTATION_REF_NAME, "io.containerd.image.name"];
+const NAME_ANNOTATIONS: [&str; 2] =
+    ["org.opencontainers.image.ref.name", "io.containerd.image.name"];
 const INDEX_TYPES: [&str; 2] = [
     "application/vnd.oci.image.index.v1+json",
     "application/vnd.docker.distribution.manifest.list.v2+json",
@@ -54,8 +55,8 @@ fn find_saved(store: &Store, tag: Option<&str>) -> io::Result<Manifest> {
     let tags_of = |image: &SavedImage| image.repo_tags.clone().unwrap_or_default();
     let image = with_tag(images, tag, tags_of)?.swap_remove(0);
     let config = store.document(&image.config)?;
-    let stem = image.config.file_stem().unwrap_or_default().display();
-    if let Ok(digest) = format!("sha256:{stem}").parse::<Digest>() {
+    let stem = image.config.file_stem().unwrap_or_default().to_string_lossy();
+    if let Some(digest) = Digest::from_hex(&stem) {
         verify(&digest_of(&config), &digest)?;
     }
     Ok(Manifest { config, layers: image.layers.unwrap_or_default() })
@@ -64,22 +65,22 @@ fn find_saved(store: &Store, tag: Option<&str>) -> io::Result<Manifest> {
 fn find_in_layout(store: &Store, tag: Option<&str>) -> io::Result<Manifest> {
     let index: ImageIndex = parse(&store.document(Path::new(OCI_INDEX))?, OCI_INDEX)?;
     let tags_of = |entry: &Descriptor| {
-        let annotation = |name| entry.annotations().as_ref()?.get(name).cloned();
+        let annotation = |name| entry.annotations.as_ref()?.get(name).cloned();
         NAME_ANNOTATIONS.into_iter().filter_map(annotation).collect()
     };
-    let mut entries = with_tag(index.manifests().clone(), tag, tags_of)?;
+    let mut entries = with_tag(index.manifests, tag, tags_of)?;
     // Verified digests cannot form a cycle.
     loop {
         let entry = for_platform(store, &entries)?;
-        let bytes = store.verified_document(entry.digest())?;
-        if !INDEX_TYPES.contains(&entry.media_type().to_string().as_str()) {
+        let bytes = store.verified_document(&entry.digest)?;
+        if !INDEX_TYPES.contains(&entry.media_type.as_str()) {
             let manifest: ImageManifest = parse(&bytes, "its manifest")?;
             return Ok(Manifest {
-                config: store.verified_document(manifest.config().digest())?,
-                layers: manifest.layers().iter().map(|layer| blob_name(layer.digest())).collect(),
+                config: store.verified_document(&manifest.config.digest)?,
+                layers: manifest.layers.iter().map(|layer| layer.digest.blob_name()).collect(),
             });
         }
-        entries.clone_from(parse::<ImageIndex>(&bytes, "an index")?.manifests());
+        entries = parse::<ImageIndex>(&bytes, "an index")?.manifests;
     }
 }
 
@@ -119,10 +120,10 @@ fn short_name(name: &str) -> &str {
 fn for_platform<'a>(store: &Store, entries: &'a [Descriptor]) -> io::Result<&'a Descriptor> {
     let mut others = Vec::new();
     for entry in entries {
-        let Some(platform) = entry.platform() else { return Ok(entry) };
+        let Some(platform) = &entry.platform else { return Ok(entry) };
         // `docker save` lists all published platforms, but stores only those that were pulled.
-        if store.member(&blob_name(entry.digest())).is_ok() {
-            match format!("{}/{}", platform.os(), platform.architecture()).as_str() {
+        if store.member(&entry.digest.blob_name()).is_ok() {
+            match format!("{}/{}", platform.os, platform.architecture).as_str() {
                 PLATFORM => return Ok(entry),
                 // This is an attestation.
                 "unknown/unknown" => {}

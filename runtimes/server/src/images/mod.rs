@@ -8,6 +8,7 @@
 //! source.rs     the names, such as `oci:FOLDER:TAG`
 //! store.rs      the members of a layout or an archive
 //! manifests.rs  finds the configuration and the layers among them
+//! oci.rs        the documents that list them
 //! config.rs     the configuration
 //! cache.rs      the entries of the cache, and its limit
 //! unpack/       decompression, and the rules for layers
@@ -16,6 +17,7 @@
 mod cache;
 mod config;
 mod manifests;
+mod oci;
 mod source;
 mod store;
 #[cfg(target_os = "linux")]
@@ -26,12 +28,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{fmt, io};
 
-use oci_spec::image::Digest;
 use seedbed_linux::owners::FileOwners;
 
 pub use cache::{Cache, CacheEntry};
 use config::ConfigFile;
 pub use config::{ImageConfig, ImageHealthCheck};
+use oci::Digest;
 pub use source::ImageSource;
 use store::Store;
 

@@ -5,10 +5,10 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Take};
 use std::path::{Component, Path, PathBuf};
 
-use oci_spec::image::Digest;
 use sha2::{Digest as _, Sha256};
 use tar::{Archive, EntryType};
 
+use crate::images::oci::Digest;
 use crate::images::{ImageSource, invalid, within};
 
 pub(crate) const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
@@ -69,7 +69,7 @@ impl Store {
     }
 
     pub(crate) fn verified_document(&self, digest: &Digest) -> io::Result<Vec<u8>> {
-        let bytes = self.document(&blob_name(digest))?;
+        let bytes = self.document(&digest.blob_name())?;
         verify(&digest_of(&bytes), digest).and(Ok(bytes))
     }
 }
@@ -119,11 +119,6 @@ pub(crate) fn normalize(name: &Path) -> io::Result<PathBuf> {
         }
     }
     Ok(path)
-}
-
-/// The syntax of a digest allows neither `/` nor `..`.
-pub(crate) fn blob_name(digest: &Digest) -> PathBuf {
-    format!("blobs/{}/{}", digest.algorithm(), digest.digest()).into()
 }
 
 pub(crate) fn digest_of(bytes: &[u8]) -> String {

@@ -8,7 +8,7 @@
 
 use std::borrow::Cow;
 
-use foldhash::fast::FixedState;
+use rustc_hash::FxBuildHasher;
 use serde::Serialize;
 
 /// A JSON array of a head and columns. Each `cell` function maps a row number to its value.
@@ -49,7 +49,7 @@ impl ColumnWriter {
     /// Adds a column of texts.
     pub fn texts<'a>(&mut self, name: &str, cell: &dyn Fn(usize) -> Cow<'a, str>) {
         #[expect(clippy::disallowed_types, reason = "the texts are ordered by their first row")]
-        let mut known = std::collections::HashMap::with_hasher(FixedState::default());
+        let mut known = std::collections::HashMap::with_hasher(FxBuildHasher);
         self.begin_column(name, &mut |row| {
             let next = known.len();
             *known.entry(cell(row)).or_insert(next) as i64

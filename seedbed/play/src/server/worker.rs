@@ -20,11 +20,20 @@ use crate::{Launch, Playground, error_answer};
 /// Tells an answer from the lines that a protocol prints.
 const ANSWER_MARK: &str = "\u{1e}answer ";
 
+/// Keeps a run that grows without end from taking all the memory of the machine.
+#[cfg(target_os = "linux")]
+fn limit_memory() {
+    use rustix::process::{Resource, Rlimit, setrlimit};
+
+    let bytes = Some(4 << 30);
+    // This fails only if the limit is already lower.
+    let _ = setrlimit(Resource::Data, Rlimit { current: bytes, maximum: bytes });
+}
+
 /// The body of the worker process.
 pub(crate) fn serve(runner: RegistryRunner) -> io::Result<()> {
-    // This fails only if the limit is already lower.
     #[cfg(target_os = "linux")]
-    let _ = rlimit::Resource::DATA.set(4 << 30, 4 << 30);
+    limit_memory();
 
     let (sender, lines) = mpsc::channel();
     thread::spawn(move || {

@@ -31,7 +31,7 @@ pub(crate) fn into_cache(image: &Image, cache: &Cache) -> io::Result<UnpackedIma
     let open =
         |kind: &str, digest: &str| cache.entry(&format!("{kind}-{}", digest.replace(':', "-")));
     let own = open("image", &image.digest)?;
-    let layers = image.layers.iter().map(|layer| open("layer", layer.diff_id.as_ref()));
+    let layers = image.layers.iter().map(|layer| open("layer", &layer.diff_id.to_string()));
     let mut entries = layers.collect::<io::Result<Vec<CacheEntry>>>()?;
     if own.fill(|folder| fill(folder, image, &entries))? {
         cache.shrink_to(cache.limit)?;

@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read};
 
 use flate2::bufread::MultiGzDecoder;
-use oci_spec::image::Digest;
 use ruzstd::decoding::errors::FrameDecoderError::ReadFrameHeaderError;
 use ruzstd::decoding::errors::ReadFrameHeaderError::SkipFrame;
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use sha2::{Digest as _, Sha256};
 
 use crate::images::invalid;
+use crate::images::oci::Digest;
 use crate::images::store::{self, GZIP_MAGIC, ZSTD_MAGIC};
 
 pub(super) struct LayerStream<'a> {
