@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use seedbed_checkers::scans::{SetReport, StaleReads, set_full};
 use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet, Verdict};
 use seedbed_common::{HistoryMeasure, HistoryRecord, TestableService, translate_history};
-use seedbed_sim::{ClientRecord, OpId};
+use seedbed_sim::{ClientRecord, OpId, VecSet};
 
 /// Measures how long values take to appear in all reads (the stable latencies of Gossip Glomers).
 pub fn latency_measures<S: TestableService>(
@@ -53,7 +53,7 @@ impl FinalReads {
         ask: impl Fn(&Op) -> SetOp<u64>,
         answer: impl Fn(&Ret) -> SetRet<u64>,
     ) -> FinalReads {
-        let last: BTreeSet<OpId> =
+        let last: VecSet<OpId> =
             records.iter().filter(|record| record.last).map(|record| record.op).collect();
         // The new history has ids of its own. This list has the client's id of each operation.
         let asked = std::cell::RefCell::new(Vec::new());

@@ -1,6 +1,6 @@
 //! Syncs and crashes, which move operations from the journal to the durable tree.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::contents::Contents;
 use super::crash::{self, CrashLoss, CrashModel};
@@ -12,6 +12,7 @@ use super::inode::InodeId;
 use super::journal::{Change, Operation, SyncInFlight};
 use super::sync::{SyncCaller, SyncId, SyncPart, SyncRequest};
 use super::tree::Tree;
+use crate::util::vec_map::VecMap;
 
 /// Syncs.
 impl Contents {
@@ -87,7 +88,7 @@ impl Contents {
         if self.journal.in_flight[place].failed.is_some() {
             return;
         }
-        let mut failed = BTreeMap::new();
+        let mut failed = VecMap::new();
         if let Some(mut fault_state) = self.fault_state.take() {
             let sync = self.journal.in_flight[place].clone();
             let names = self.names_of(&sync);
@@ -238,9 +239,9 @@ impl Contents {
 
     /// Returns the paths of the inodes that a sync covers, as the node sees them. A removed inode
     /// keeps its last path.
-    fn names_of(&self, sync: &SyncInFlight) -> BTreeMap<InodeId, Box<str>> {
+    fn names_of(&self, sync: &SyncInFlight) -> VecMap<InodeId, Box<str>> {
         let (cache, durable) = (&self.cache.names, &self.durable.names);
-        let mut names = BTreeMap::new();
+        let mut names = VecMap::new();
         for &Operation { file, ref change, is_paged, .. } in self.journal.covered(sync) {
             let last_path = || {
                 let entry = change.entries().last()?;

@@ -1,12 +1,11 @@
 //! The text that tells a user which operations a power failure has lost.
 
-use std::collections::BTreeMap;
-
 use super::contents::Contents;
 use super::crash::{self, Fate};
 use super::inode::InodeId;
 use super::journal::{Change, Operation};
 use super::names::EntryName;
+use crate::util::vec_map::VecMap;
 
 /// The text names this many different losses. It never omits the first lost rename.
 const LOSSES_MAX: usize = 3;
@@ -16,7 +15,7 @@ impl Contents {
     /// survivors reach the durable tree.
     pub(super) fn describe_losses(&self, operations: &[&Operation], fates: &[Fate]) -> String {
         // The path that each file had at the time of the operation, unless it is the durable one.
-        let mut new_paths: BTreeMap<InodeId, String> = BTreeMap::new();
+        let mut new_paths: VecMap<InodeId, String> = VecMap::new();
         let mut losses: Vec<String> = Vec::new();
         let is_lost_rename = |(operation, fate): (&&Operation, &Fate)| {
             matches!(operation.change, Change::Rename(_)) && *fate != crash::KEPT

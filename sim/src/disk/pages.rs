@@ -4,7 +4,7 @@
 //! - A sector is stored as a whole, so a write needs the earlier writes to its sectors.
 //! - The length of a file has its own fate. It can survive without the data below it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::crash::SECTOR_BYTES;
@@ -12,6 +12,7 @@ use super::inode::InodeId;
 use super::journal::{Change, Operation};
 use super::store::Store;
 use super::tree::Tree;
+use crate::util::vec_map::VecMap;
 
 /// The new length survives for one of this many lost appends.
 const APPENDS_PER_KEPT_LENGTH: u64 = 3;
@@ -22,9 +23,9 @@ const APPENDS_PER_KEPT_LENGTH: u64 = 3;
 pub(super) struct PageDependencies {
     sectors: BTreeSet<(InodeId, u64)>,
     /// The lowest length to which each resized file is cut.
-    cuts: BTreeMap<InodeId, u64>,
+    cuts: VecMap<InodeId, u64>,
     /// The ranges of each file that become zeros.
-    zeroed: BTreeMap<InodeId, Vec<Range<u64>>>,
+    zeroed: VecMap<InodeId, Vec<Range<u64>>>,
 }
 
 impl PageDependencies {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::kernel::crash_points::CrashTiming;
 use crate::kernel::faults::{FaultTarget, KernelFault};
 use crate::util::id::{HoldId, NodeId};
+use crate::util::vec_map::VecMap;
 
 /// The active faults, indexed by hold.
 #[derive(Default)]
@@ -20,7 +21,7 @@ pub(crate) struct Holds {
     /// The number of faults in `held` that need the order of disk operations in a step.
     pub(super) watching_disks: i64,
     /// How many operations each released disk fault has affected.
-    pub(super) disk_hits: BTreeMap<HoldId, u32>,
+    pub(super) disk_hits: VecMap<HoldId, u32>,
 }
 
 impl Holds {

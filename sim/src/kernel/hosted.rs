@@ -1,7 +1,7 @@
 //! Takes the reports of runtimes about their hosted programs.
 
 use std::any::Any;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use crate::check::invariant::InvariantError;
@@ -20,6 +20,7 @@ use crate::node::isolation::Obstacle;
 use crate::node::shared::Halt;
 use crate::util::host_names::HostNames;
 use crate::util::id::NodeId;
+use crate::util::vec_map::VecMap;
 
 /// The reports of runtimes that concern the whole run. Each host's machine keeps the others.
 #[derive(Default)]
@@ -29,7 +30,7 @@ pub(crate) struct HostedState {
     host_watcher: Option<NodeId>,
     pub(super) disks: SharedDisks,
     /// For each id and kind, the first report with the greatest outcome.
-    assertions: BTreeMap<(String, AssertionKind), Assertion>,
+    assertions: VecMap<(String, AssertionKind), Assertion>,
 }
 
 impl HostedState {

@@ -1,7 +1,5 @@
 //! Numbers the points at which a host could crash, so that a caller can try each of them.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::core::Core;
@@ -11,6 +9,7 @@ use crate::kernel::crash_points::{
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
+use crate::util::vec_map::VecMap;
 
 /// A point of a run at which a host could have crashed. A step with `n` outputs, blocking syncs
 /// and disk operations has `n + 1` points: one before each of them, and one at its end.
@@ -36,7 +35,7 @@ pub struct PassedPoint {
 #[derive(Debug, Default)]
 pub(super) struct PointLog {
     pub(super) points: Vec<PassedPoint>,
-    hosts: BTreeMap<NodeId, PointCounter>,
+    hosts: VecMap<NodeId, PointCounter>,
 }
 
 /// The state of a host after its latest step.

@@ -1,18 +1,19 @@
 //! The hosts that share a disk, and so lose power together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::disk::{CrashLoss, CrashModel};
 use crate::kernel::core::Core;
 use crate::kernel::events::InternalEvent;
 use crate::node::files::SharedDisk;
 use crate::util::id::NodeId;
+use crate::util::vec_map::VecMap;
 
 #[derive(Default)]
 pub(super) struct SharedDisks {
-    by_number: BTreeMap<u8, DiskUsers>,
+    by_number: VecMap<u8, DiskUsers>,
     /// The hosts that were up when the power of each host failed.
-    outages: BTreeMap<NodeId, Vec<NodeId>>,
+    outages: VecMap<NodeId, Vec<NodeId>>,
 }
 
 struct DiskUsers {

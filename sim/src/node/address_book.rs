@@ -1,6 +1,5 @@
 //! The addresses and names of all hosts, and the faults of their lookups.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -9,6 +8,7 @@ use crate::network::AddressTable;
 use crate::node::shared::Shared;
 use crate::util::host_names::HostNames;
 use crate::util::id::{HoldId, NodeId};
+use crate::util::vec_map::{VecMap, VecSet};
 
 /// A failure takes this long, so that time passes while a program retries without a pause.
 const FAILURE_LATENCY: Duration = Duration::from_millis(1);
@@ -37,16 +37,16 @@ pub(crate) struct AddressBook {
     pub(crate) addresses: AddressTable,
     pub(crate) names: HostNames,
     /// The initial members by their role, in lower case.
-    pub(crate) roles: BTreeMap<String, Vec<NodeId>>,
+    pub(crate) roles: VecMap<String, Vec<NodeId>>,
     /// The active faults, by the host that asks.
-    pub(crate) faults: BTreeMap<(NodeId, HoldId), DnsFault>,
+    pub(crate) faults: VecMap<(NodeId, HoldId), DnsFault>,
     /// The faults that have affected a lookup.
-    pub(crate) effective_faults: BTreeSet<HoldId>,
+    pub(crate) effective_faults: VecSet<HoldId>,
 }
 
 impl AddressBook {
     pub(crate) fn new(shared: &Shared) -> AddressBook {
-        let mut roles: BTreeMap<String, Vec<NodeId>> = BTreeMap::new();
+        let mut roles: VecMap<String, Vec<NodeId>> = VecMap::new();
         for host in &shared.members {
             let role = &shared.role_names[usize::from(shared.roles[host.index()])];
             roles.entry(role.to_ascii_lowercase()).or_default().push(*host);
@@ -55,8 +55,8 @@ impl AddressBook {
             addresses: AddressTable::new(shared.roles.len()),
             names: shared.host_names.clone(),
             roles,
-            faults: BTreeMap::new(),
-            effective_faults: BTreeSet::new(),
+            faults: VecMap::new(),
+            effective_faults: VecSet::new(),
         }
     }
 

@@ -1,7 +1,6 @@
 //! The part of a host that a handler may touch: its disk, its clocks, its random streams.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::clock::Clocks;
@@ -18,6 +17,7 @@ use crate::node::shared::{Buggify, Shared};
 use crate::util::id::NodeId;
 use crate::util::rng::{Purpose, Rng, Streams};
 use crate::util::time::SimTime;
+use crate::util::vec_map::VecMap;
 
 /// A host's disk, clocks and random streams. They live outside the node, so that a handler can
 /// borrow the machine and the node mutably at once.
@@ -75,7 +75,7 @@ impl HostStreams {
 #[derive(Debug, Default)]
 struct RareState {
     /// The random streams of embedded protocols.
-    nested: BTreeMap<u64, Rng>,
+    nested: VecMap<u64, Rng>,
     connections: ConnectionTable,
     obstacle: Option<Obstacle>,
     assertions: AssertionReports,
@@ -337,7 +337,7 @@ impl Machine {
     ) -> bool {
         let sites = self.buggify.get_or_insert_with(|| {
             let rng = shared.streams.open(Purpose::Buggify, u64::from(me.number()));
-            Box::new(BuggifySites { rng, known: BTreeMap::new() })
+            Box::new(BuggifySites { rng, known: VecMap::new() })
         });
         let site = sites.known.entry(name).or_insert_with(|| {
             // All hosts use the same stream here, so a site is enabled on all of them or on none.
@@ -359,7 +359,7 @@ impl Machine {
 #[derive(Debug)]
 struct BuggifySites {
     rng: Rng,
-    known: BTreeMap<&'static str, BuggifySite>,
+    known: VecMap<&'static str, BuggifySite>,
 }
 
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! History checks of the `files` service.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 use seedbed_checkers::{Explanation, History, OperationId, Outcome, Verdict};
 use seedbed_common::{HistoryRecord, translate_history};
-use seedbed_sim::OpId;
+use seedbed_sim::{OpId, VecMap, VecSet};
 
 use super::workloads::{LOG, NAMES, REGIONS};
 use super::{FileOp, FileRet, Files};
@@ -24,7 +24,7 @@ impl fmt::Display for TaggedOp {
 type FileHistory = History<TaggedOp, FileRet>;
 
 fn file_history(records: &[HistoryRecord<Files>]) -> FileHistory {
-    let final_ids: BTreeSet<OpId> =
+    let final_ids: VecSet<OpId> =
         records.iter().filter(|record| record.last).map(|record| record.op).collect();
     let ask =
         |id, op: &FileOp| Some(TaggedOp { op: op.clone(), is_final: final_ids.contains(&id) });
@@ -133,7 +133,7 @@ pub(super) fn writes_kept(records: &[HistoryRecord<Files>]) -> Verdict {
     }
     let mut checked = false;
     for (read, content) in final_reads(&history, REGIONS) {
-        let mut regions: BTreeMap<usize, Region<'_>> = BTreeMap::new();
+        let mut regions: VecMap<usize, Region<'_>> = VecMap::new();
         for write in &writes {
             let region = regions.entry(write.offset).or_default();
             // An acknowledged write replaces the previous acknowledged one. Earlier writes with an
@@ -173,8 +173,8 @@ struct NameChange {
 }
 
 /// The last change of each file name, as seen from the operation `listing`.
-fn name_changes(history: &FileHistory, listing: OperationId) -> BTreeMap<&str, NameChange> {
-    let mut changes = BTreeMap::new();
+fn name_changes(history: &FileHistory, listing: OperationId) -> VecMap<&str, NameChange> {
+    let mut changes = VecMap::new();
     for (id, operation) in history.iter() {
         if matches!(operation.outcome, Outcome::Fail | Outcome::Ok(FileRet::NoFile)) {
             continue;
@@ -193,7 +193,7 @@ fn name_changes(history: &FileHistory, listing: OperationId) -> BTreeMap<&str, N
 
 /// A rename or a snapshot that has not found its source, and the operation that created that file.
 fn overlooked_source(history: &FileHistory) -> Option<[OperationId; 2]> {
-    let mut creations: BTreeMap<&str, OperationId> = BTreeMap::new();
+    let mut creations: VecMap<&str, OperationId> = VecMap::new();
     for (id, operation) in history.iter() {
         let op = &operation.op.op;
         if let FileOp::Rename(source, _) | FileOp::Snapshot(source, _) = op
@@ -232,7 +232,7 @@ pub(super) fn names_kept(records: &[HistoryRecord<Files>]) -> Verdict {
         if !operation.op.is_final || prefix != NAMES {
             continue;
         }
-        let listed: BTreeSet<&str> = files.iter().map(|file| &*file.name).collect();
+        let listed: VecSet<&str> = files.iter().map(|file| &*file.name).collect();
         let changes = name_changes(&history, read);
         for (name, change) in changes.iter().filter(|(_, change)| change.is_certain) {
             checked = true;

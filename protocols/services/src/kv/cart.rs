@@ -2,7 +2,7 @@
 //!
 //! This is the shopping cart of Dynamo (section 4.4). Without removals it is Jepsen's set test.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use seedbed_checkers::{SetOp, SetRet};
 use seedbed_common::units::{Nanos, Probability, Rate};
@@ -10,7 +10,7 @@ use seedbed_common::{
     CheckKind, ClientState, HistoryMeasure, HistoryRecord, OperationMix, OptionsError,
     WorkloadKind, calls, client_config, eight_attempts, options,
 };
-use seedbed_sim::{ClientRecord, HistoryEvent, NodeId, OpId, Outcome, Target};
+use seedbed_sim::{ClientRecord, HistoryEvent, NodeId, OpId, Outcome, Target, VecMap};
 use serde::{Deserialize, Serialize};
 
 use super::{Kv, KvOp, KvRet, Text};
@@ -164,8 +164,8 @@ fn set_operation(op: &KvOp, seen: &BTreeSet<u64>) -> Option<SetOp<u64>> {
 
 /// Translates the history to operations on a set.
 fn as_set(records: &[HistoryRecord<Kv>]) -> FinalReads {
-    let mut seen: BTreeMap<NodeId, BTreeSet<u64>> = BTreeMap::new();
-    let mut open: BTreeMap<OpId, SetOp<u64>> = BTreeMap::new();
+    let mut seen: VecMap<NodeId, BTreeSet<u64>> = VecMap::new();
+    let mut open: VecMap<OpId, SetOp<u64>> = VecMap::new();
     let mut translated = Vec::new();
     for &ClientRecord { time, op: id, generation, last, timed_out, ref event } in records {
         let seen = seen.entry(id.client).or_default();

@@ -1,7 +1,7 @@
 //! Converts a `kv` history for the checkers, which treat each key as a separate object.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use seedbed_checkers::stores::{self, KvHistory, VersionedKvHistory};
 use seedbed_checkers::weak::{ABOUT_CONVERGENCE, ConsistencyLevel, EVENTUAL_CONVERGENCE};
@@ -12,7 +12,7 @@ use seedbed_checkers::{
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, encoded_history, has_observation, process_of,
 };
-use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, VecMap, ensure};
+use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, VecMap, VecSet, ensure};
 
 use super::{Consistency, Kv, KvOp, KvRet, Text};
 
@@ -47,7 +47,7 @@ fn without_weaker_final_reads(records: &[HistoryRecord<Kv>]) -> Cow<'_, [History
         HistoryEvent::Invoke { op: KvOp::With(Consistency::Serial, op), .. } => op.is_read(),
         _ => false,
     };
-    let serial = BTreeSet::from_iter(
+    let serial = VecSet::from_iter(
         records.iter().filter(|record| is_serial_read(record)).map(|record| record.op),
     );
     if serial.is_empty() {
@@ -124,7 +124,7 @@ fn converged(records: &[HistoryRecord<Kv>], mut keys: KeyUsage) -> Verdict {
             .iter()
             .filter(|call| call.is_final && call.ret().is_some() && call.invoked >= quiet);
         // The first final read of each key, and the first of all keys.
-        let mut firsts = BTreeMap::new();
+        let mut firsts = VecMap::new();
         for call in final_reads {
             let first = *firsts.entry(call.op.read_key()).or_insert(call);
             ensure(call.ret() == first.ret(), || {
@@ -309,12 +309,12 @@ struct Translation<O, R> {
 
 impl<O, R> Translation<O, R> {
     /// Splits an operation on several keys into one for each of them that is in `keys`.
-    fn split(&self, op: &KvOp, keys: &BTreeSet<Text>) -> BTreeMap<Text, O> {
+    fn split(&self, op: &KvOp, keys: &BTreeSet<Text>) -> VecMap<Text, O> {
         let KvOp::PutMany(pairs) = op else {
             let scanned = keys.iter().filter(|key| op.scans(key));
             return scanned.map(|key| (key.clone(), (self.get)(key))).collect();
         };
-        let mut puts = BTreeMap::new();
+        let mut puts = VecMap::new();
         for (key, value) in pairs.iter().filter(|(key, _)| keys.contains(key)) {
             if let Some((_, put)) = (self.ask)(&KvOp::Put(key.clone(), value.clone())) {
                 puts.insert(key.clone(), put);

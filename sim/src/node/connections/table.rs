@@ -8,11 +8,12 @@ use crate::network::{CONNECTION_WINDOW, ConnectionId, PortClaim, TimeWait, wildc
 use crate::node::effects::RawEffect;
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
+use crate::util::vec_map::VecMap;
 
 /// The listeners and connections of one process.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionTable {
-    pub(crate) listeners: BTreeMap<SocketAddrV4, Listener>,
+    pub(crate) listeners: VecMap<SocketAddrV4, Listener>,
     pub(super) handles: BTreeMap<ConnectionId, Handle>,
     /// The number of ids so far, in all incarnations.
     pub(super) issued: u32,
