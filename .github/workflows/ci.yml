@@ -11,11 +11,11 @@ jobs:
       options: >-
         --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined
         --security-opt systempaths=unconfined
-    # `.ci/run` must end within 35 minutes on two cores. audit.yml runs the longer checks.
+    # `.ci/run` must end within 30 minutes on two cores. audit.yml runs the longer checks.
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-        # With a new compiler, the count of instructions needs an earlier commit.
+        # `.ci/run` prints how many commits old each part of the audit is.
         with: { persist-credentials: false, fetch-depth: 0 }
       - run: rustup component add clippy rustfmt
       - run: .ci/run

@@ -2,7 +2,8 @@
 //!
 //! The package [`run`] simulates one seed. This package works before and after that.
 //!
-//! Each folder imports only the ones above it in this list, which `xtask/tests/layers.rs` checks.
+//! Each folder imports only the ones above it in this list, which
+//! `xtask/src/repository/layers.rs` checks.
 //!
 //! ```text
 //! output.rs  the folders and files for results

@@ -95,8 +95,9 @@
 //!   state that a run should reach. Both read the simulation through a [`View`].
 //! - A node may embed another protocol: [`Embedded`], [`Embeds`], and [`lift`] for its invariants.
 
-// A folder imports only folders that come before it in this order, which `xtask/tests/layers.rs`
-// checks: util, clock, disk, network, node, check, kernel, runtime, control.
+// A folder imports only folders that come before it in this order, which
+// `xtask/src/repository/layers.rs` checks: util, clock, disk, network, node, check, kernel,
+// runtime, control.
 mod check;
 pub mod clock;
 pub mod control;

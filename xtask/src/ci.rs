@@ -102,23 +102,30 @@ fn test_servers(shell: &Shell) -> Result<()> {
     cargo::test(shell, "attribute", &["programs::"], &["--ignored"])
 }
 
+/// The audit runs all the tests with these programs, which take over ten minutes in a dev build.
 fn test_programs(shell: &Shell) -> Result<()> {
     cargo::test(shell, "process", &[], &["--ignored"])?;
     cargo::test(shell, "tokio", &[], &["--ignored"])?;
     cargo::test(shell, "attribute", &["gdb"], &["--ignored"])?;
-    cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])?;
-    cargo::test(shell, "complete", &["programs::", "play_server::"], &["--ignored"])?;
-    let pages = ["docs::automation", "docs::mapreduce"];
-    cargo::test(shell, "complete", &pages, &["--ignored", "--exact"])
+    let tests = [
+        "programs::compose::the_default_faults_find_a_stale_lock",
+        "programs::go_labs::a_mistake_gets_its_rule_and_replays",
+        "programs::inspection::gdb_stops_a_node_at_the_moment",
+        "programs::labs::a_power_failure_loses_what_was_not_synced",
+        "programs::servers::a_correct_server_survives_a_power_failure_of_the_leader",
+        "programs::servers::each_planted_bug_violates_its_property",
+        "programs::workloads::a_passing_test_leaves_statistics_and_logs",
+    ];
+    cargo::test(shell, "complete", &tests, &["--ignored", "--exact"])
 }
 
+/// Opens one page of a failure and the playground. The audit runs the other tests in a browser.
 fn test_pages(shell: &Shell) -> Result<()> {
-    cargo::test(
-        shell,
-        "complete",
-        &["browser::"],
-        &["--ignored", "--skip", "site::", "--skip", "every_protocol"],
-    )
+    let tests = [
+        "browser::failure::keys_and_clicks_explore_the_run",
+        "browser::playground::a_run_can_be_undone_shared_and_downloaded",
+    ];
+    cargo::test(shell, "complete", &tests, &["--ignored", "--exact"])
 }
 
 fn test_workspace(shell: &Shell) -> Result<()> {

@@ -14,6 +14,8 @@ mod pgo;
 mod pictures;
 mod publishing;
 mod release;
+#[cfg(test)]
+mod repository;
 mod results;
 mod site;
 mod speed;
@@ -76,7 +78,11 @@ impl Task {
     fn run(self) -> Result<()> {
         let simulates_for_minutes = matches!(
             self,
-            Task::AuditUnit(_)
+            Task::Audit(_)
+                | Task::AuditUnit(_)
+                | Task::BeforeRelease(_)
+                | Task::Digests(_)
+                | Task::Example(_)
                 | Task::Fidelity(_)
                 | Task::Pictures(_)
                 | Task::PlantedBugs(_)

@@ -19,7 +19,6 @@ pub fn build() -> Result<()> {
     cmd!(shell, "mdbook build docs").run().context("install mdBook with `.ci/install mdbook`")?;
     crate::wasm::build()?;
     shell.write_file(site.join("index.html"), FRONT_PAGE)?;
-    crate::cargo::build_seedbed(&shell)?;
     let files = shell.read_dir(site.join("docs"))?;
     let has_index = files.iter().any(|file| file.to_string_lossy().contains("searchindex"));
     ensure!(has_index, "the site has no search index");
@@ -74,7 +73,7 @@ fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
 
 fn write_failure_page(shell: &Shell, arguments: &[String], page: &Path) -> Result<()> {
     let scratch = tempfile::tempdir()?;
-    let seedbed = crate::root().join("target/debug/seedbed");
+    let seedbed = crate::cargo::build_seedbed(shell)?;
     let _folder = shell.push_dir(scratch.path());
     cmd!(shell, "{seedbed} run {arguments...}").quiet().ignore_status().output()?;
     let pages = files_below(scratch.path(), "html")?;

@@ -254,7 +254,7 @@ fn plots() {
 }
 
 #[test]
-#[ignore = "needs python3"]
+#[ignore = "needs python3: run `cargo xtask audit documents/mapreduce`"]
 fn mapreduce() {
     let mut shell = check_page("docs/guides/mapreduce.md", str::to_owned);
     // The same commands count the words of all documents, as the tools of Unix do.
@@ -326,7 +326,7 @@ fn ci() {
 }
 
 #[test]
-#[ignore = "needs python3"]
+#[ignore = "needs python3: run `cargo xtask audit documents/automation`"]
 fn automation() {
     check_page("docs/guides/automation.md", without_time_limit);
 }

@@ -76,3 +76,22 @@ impl Build {
         Ok(())
     }
 }
+
+/// A short or slow test in any other program would never run in full.
+#[test]
+fn each_program_with_short_tests_is_audited() {
+    let packages = crate::cargo::metadata().unwrap().packages;
+    let programs = packages.iter().flat_map(|package| &package.targets);
+    for program in programs.filter(|target| target.is_test()) {
+        let mut files = vec![program.src_path.clone().into_std_path_buf()];
+        if program.src_path.ends_with("main.rs") {
+            let folder = program.src_path.parent().unwrap().as_std_path();
+            files = crate::find_files(folder, "**/*.rs").unwrap();
+        }
+        let mut texts = files.iter().map(|file| std::fs::read_to_string(file).unwrap());
+        if texts.any(|text| text.contains("seedbed_extent::") || text.contains("= \"slow:")) {
+            let name = program.name.as_str();
+            assert!(AUDITED_TESTS.contains(&name), "run `{name}` in a unit of tests_in_full.rs");
+        }
+    }
+}

@@ -1,5 +1,5 @@
 //! Tests the pages in headless Chromium.
-//! CI runs `cargo test --test complete -- browser:: --ignored --skip site:: --skip every_protocol`.
+//! `.ci/run` tries two of them, and `cargo xtask audit browser` runs them all.
 #![cfg(unix)]
 
 mod challenges;

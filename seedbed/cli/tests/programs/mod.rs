@@ -1,5 +1,6 @@
 //! End-to-end tests of `maelstrom` and `server` with small Python programs.
-//! `cargo test --test complete -- programs:: --include-ignored` runs them, and so does CI.
+//! `cargo test --test complete -- programs:: --include-ignored` runs them. `.ci/run` tries a
+//! few, and `cargo xtask audit tests/programs` runs them all.
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
 
 mod applications;

@@ -20,6 +20,10 @@ pub fn units() -> Vec<Unit> {
     vec![
         on_site(Unit::new("browser/site", 4.0, test_site).about(&["docs", "seedbed/play"])),
         on_site(Unit::new("browser/digests", 5.0, check_digests).about(&["sim/src", "protocols"])),
+        Unit::new("browser/pages", 2.0, test_pages)
+            .on(Turn::new(3, 4))
+            .needs(&[CHROMIUM, PYTHON])
+            .about(&["reports/src", "seedbed/play"]),
         Unit::new("browser/playground", 3.0, play_each_protocol)
             .on(Turn::new(7, 8))
             .needs(&[CHROMIUM])
@@ -42,6 +46,11 @@ fn test_site(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 fn check_digests(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     let script = "seedbed/play/wasm/digests.mjs";
     Ok(cmd!(shell, "node {script} target/site/play scenarios/library.digests").run()?)
+}
+
+fn test_pages(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    let options = ["--ignored", "--skip", "site::", "--skip", "every_protocol"];
+    cargo::test(shell, "complete", &["browser::"], &options)
 }
 
 fn play_each_protocol(UnitRun { shell, .. }: &UnitRun) -> Result<()> {

@@ -9,6 +9,7 @@ use crate::{cargo, pictures, tools};
 
 pub fn units() -> Vec<Unit> {
     vec![
+        Unit::new("linux/conformance", 1.0, test_conformance).about(&["runtimes"]),
         Unit::new("linux/differential", 1.0, test_differential).about(&["runtimes"]),
         Unit::new("linux/ext4", 0.3, test_ext4)
             .needs(&[MKFS_EXT4])
@@ -18,6 +19,11 @@ pub fn units() -> Vec<Unit> {
             .needs(&[CPYTHON_TESTS, IP])
             .about(&["runtimes/linux", "runtimes/process"]),
     ]
+}
+
+/// Runs the conformance suite under the process runtime, which `cargo test` cannot rely on.
+fn test_conformance(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    cargo::test(shell, "conformance", &[], &["--ignored", "--skip", "::real_ext4"])
 }
 
 /// Compares generated sequences of file and socket calls with the real kernel.

@@ -30,7 +30,7 @@ pub fn units() -> Vec<Unit> {
             .about(&[LIBRARY, &["Cargo.toml"]].concat()),
         Unit::new("protocols/instructions", 1.0, |_| CheckArgs::default().run())
             .needs(&[VALGRIND])
-            .about(&[SUBJECTS, &["Cargo.toml"]].concat()),
+            .about(&[SUBJECTS, &["checkers/src", "Cargo.toml"]].concat()),
     ];
     units.extend(slices(2, || Unit::new("protocols/fresh", 3.0, sweep_fresh).about(LIBRARY)));
     units.extend(slices(8, || Unit::new("protocols/library", 2.0, sweep_library).about(LIBRARY)));

@@ -7,6 +7,7 @@ use xshell::{Shell, cmd};
 
 use crate::audit::unit::{Turn, Unit, UnitRun, check_each};
 use crate::cargo;
+use crate::tools::{GDB, GO, PYTHON};
 
 pub fn units() -> Vec<Unit> {
     let unit = |name, minutes, check: fn(&Shell) -> Result<()>| {
@@ -22,9 +23,11 @@ pub fn units() -> Vec<Unit> {
         unit("tests/scenarios", 4.0, |shell| cargo::test(shell, "scenarios", &[], &[]))
             .on(Turn::new(2, 4))
             .about(&["scenarios", "protocols"]),
-        unit("tests/protocols", 2.0, test_protocols)
-            .on(Turn::new(2, 4))
-            .about(&["protocols", "scenarios/library"]),
+        unit("tests/protocols", 2.0, test_protocols).on(Turn::new(2, 4)).about(&[
+            "protocols",
+            "scenarios/library",
+            "examples/paper-raft",
+        ]),
         unit("tests/documents", 2.0, test_documents).on(Turn::new(1, 2)).about(&[
             "docs",
             "seedbed/commands",
@@ -33,6 +36,10 @@ pub fn units() -> Vec<Unit> {
         unit("tests/commands", 2.5, test_commands)
             .on(Turn::new(1, 4))
             .about(&["seedbed", "reports"]),
+        unit("tests/programs", 5.0, test_programs)
+            .on(Turn::new(2, 4))
+            .needs(&[PYTHON, GDB, GO])
+            .about(&["runtimes", "seedbed", "labs"]),
         unit("tests/runtimes", 1.0, test_runtimes).on(Turn::new(2, 4)).about(&["sim", "runtimes"]),
     ]
 }
@@ -44,7 +51,10 @@ fn test_each(shell: &Shell, targets: &[&str]) -> Result<()> {
 
 fn test_protocols(shell: &Shell) -> Result<()> {
     test_each(shell, &["protocols_library", "course_library"])?;
-    Ok(cmd!(shell, "cargo test --workspace --quiet --release --bin paper-raft").run()?)
+    shell.set_var("SEEDBED_SEEDS", "200");
+    let tests = ["passes_generated_scenarios", "a_store_on_it_is_linearizable"];
+    Ok(cmd!(shell, "cargo test --workspace --quiet --release --bin paper-raft -- {tests...}")
+        .run()?)
 }
 
 fn test_documents(shell: &Shell) -> Result<()> {
@@ -63,29 +73,14 @@ fn test_commands(shell: &Shell) -> Result<()> {
     cargo::test(shell, "cli", &[], &[])
 }
 
+/// Tests the commands that run external programs, of which `.ci/run` tries only a few.
+fn test_programs(shell: &Shell) -> Result<()> {
+    cargo::test(shell, "complete", &["programs::", "play_server::"], &["--ignored"])
+}
+
 fn test_runtimes(shell: &Shell) -> Result<()> {
     test_each(shell, &["sim", "netstack", "images", "tokio"])?;
     // The guide shows this test with 20 seeds.
     shell.set_var("SEEDBED_SEEDS", "100");
     cargo::test(shell, "guide", &["the_store_is_linearizable"], &[])
-}
-
-/// A short test without a unit would never run in full.
-#[test]
-fn each_program_with_short_tests_has_a_unit() {
-    let units = [include_str!("tests_in_full.rs"), include_str!("labs.rs")].concat();
-    let packages = cargo::metadata().unwrap().packages;
-    let programs = packages.iter().flat_map(|package| &package.targets);
-    for program in programs.filter(|target| target.is_test()) {
-        let mut files = vec![program.src_path.clone().into_std_path_buf()];
-        if program.src_path.ends_with("main.rs") {
-            let folder = program.src_path.parent().unwrap().as_std_path();
-            files = crate::find_files(folder, "**/*.rs").unwrap();
-        }
-        let mut texts = files.iter().map(|file| std::fs::read_to_string(file).unwrap());
-        if texts.any(|text| text.contains("seedbed_extent::")) {
-            let name = &program.name;
-            assert!(units.contains(&format!("\"{name}\"")), "add `{name}` to a unit in this file");
-        }
-    }
 }

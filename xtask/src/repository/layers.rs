@@ -176,7 +176,7 @@ fn a_family_imports_only_the_families_that_it_runs() {
 
 #[test]
 fn every_family_is_registered() {
-    let root = include_str!("../../protocols/course/src/lib.rs");
+    let root = include_str!("../../../protocols/course/src/lib.rs");
     // Other families build on `multi_raft`, but it has no protocol of its own.
     for (family, _) in course_folders().iter().filter(|(name, _)| name != "multi_raft") {
         let is_listed = root.contains(&format!("\n    {family},\n"));
