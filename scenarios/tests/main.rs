@@ -15,5 +15,14 @@ static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
     RegistryRunner::new(registry.with_search(seedbed_search::plan))
 });
 
+/// The protocols that `cargo run` has.
+const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
+
+/// The names of the core protocols and of every `step`-th other one, or all in the full extent.
+fn sample_of_protocols(step: usize) -> impl Iterator<Item = &'static str> {
+    let names = RUNNER.registry.protocols().map(|(name, _)| name);
+    CORE.into_iter().chain(seedbed_extent::sample(names.filter(|name| !CORE.contains(name)), step))
+}
+
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -6,7 +6,7 @@ use seedbed_checkers_extra::transactions::IsolationLevel::{
     StrongSessionSnapshotIsolation,
 };
 use seedbed_checkers_extra::transactions::{MicroOp, Options, SearchBudget, Seen, check};
-use seedbed_extent::sample;
+use seedbed_extent::{extent, sample};
 
 use super::database::{self, Engine, Mix, Planted, Sessions, Skew, Workload};
 use super::rng::Rng;
@@ -108,7 +108,8 @@ fn a_causality_violation_is_found_among_hundreds_of_causal_chains() {
 
 /// Transactions that ran one after the other, listed session by session as separate logs are.
 fn serial_sessions() -> Sessions {
-    let serial = Workload { sessions: 1, transactions: 1_000, operations: 15, keys: 1_000, ..BASE };
+    let transactions = extent(300, 1_000);
+    let serial = Workload { sessions: 1, transactions, operations: 15, keys: 1_000, ..BASE };
     let mut rng = Rng(1);
     let mut sessions: Sessions = vec![Vec::new(); 20];
     for transaction in database::run(1, serial).remove(0) {

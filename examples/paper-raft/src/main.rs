@@ -23,12 +23,12 @@ fn main() -> std::process::ExitCode {
 
 #[test]
 fn passes_generated_scenarios() {
-    sweep_protocol::<Raft>().seeds(seedbed_extent::extent(20, 200)).assert_passes();
+    sweep_protocol::<Raft>().seeds(20).assert_passes();
 }
 
 #[test]
 fn a_store_on_it_is_linearizable() {
-    sweep_protocol::<KvOnLog<Raft>>().seeds(seedbed_extent::extent(10, 100)).assert_passes();
+    sweep_protocol::<KvOnLog<Raft>>().seeds(10).assert_passes();
 }
 
 #[test]

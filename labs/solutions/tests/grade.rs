@@ -150,7 +150,7 @@ fn check_mistakes(lab: &str, expectations: &[Expectation]) {
             first_loss(&marks(&folder, mistake, &format!("--lab {lab} {arguments}")), test)
         };
         // The first failure is usually enough, but a mistake can break another rule in that seed.
-        if !is_full() && loss_with(&format!("{test} --fail-fast")) == expected {
+        if !is_full() && loss_with(&format!("{test} --fail-fast --jobs 1")) == expected {
             continue;
         }
         assert_eq!(loss_with(extent(test, "")), expected, "{mistake}");

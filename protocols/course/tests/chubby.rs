@@ -1,5 +1,3 @@
-//! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
-//!
 //! The cell has one replica, n1. It extends a lease by 3 s when 1 s of it is left.
 
 use seedbed_course::chubby::protocols;

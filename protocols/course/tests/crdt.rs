@@ -1,5 +1,3 @@
-//! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
-
 use seedbed_course::crdt::protocols;
 use seedbed_protocols_testing::{Conversation, str};
 

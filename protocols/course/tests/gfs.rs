@@ -1,5 +1,3 @@
-//! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
-//!
 //! In the GFS runs, n1 to n3 are chunkservers, n4 runs the client library, and n5 is the master.
 
 use seedbed_course::gfs::protocols;

@@ -1,5 +1,3 @@
-//! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
-//!
 //! All runs have the same hosts:
 //!
 //! | host | role |

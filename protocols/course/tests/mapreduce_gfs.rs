@@ -1,5 +1,3 @@
-//! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
-//!
 //! n1 is the coordinator, and the other hosts are workers.
 
 use seedbed_course::mapreduce_gfs::protocols;

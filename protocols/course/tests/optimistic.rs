@@ -1,5 +1,3 @@
-//! Short runs with their transcripts. `SNAPSHOTS=overwrite cargo test` rewrites the transcripts.
-//!
 //! `n1:2` is the second entry in the log of n1. In a version vector, it stands for the first two.
 
 use seedbed_course::optimistic::protocols;

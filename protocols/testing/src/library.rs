@@ -26,8 +26,15 @@ const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/libr
 /// These folders take too long for every `cargo test`. The audit sweeps them.
 const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
 
-/// Each of these takes over ten seconds in a dev build, so only the full extent runs it.
-const SLOW_SCENARIOS: [&str; 3] = ["flp/undecided", "paxos/search", "spanner/idle-groups"];
+/// Each of these takes seconds in a dev build and plants no bug, so only the full extent runs it.
+const SLOW_SCENARIOS: [&str; 6] = [
+    "colossus/costs",
+    "flp/undecided",
+    "gfs/thin-link-reader",
+    "paxos/search",
+    "spanner/idle-groups",
+    "two-phase-commit/search",
+];
 
 /// MapReduce on GFS is the code of the core's MapReduce, whose own scenarios show its planted bugs.
 const TESTED_ELSEWHERE: &str = "mapreduce-gfs";
@@ -101,9 +108,12 @@ fn scenario_trials(family: &Arc<TestedFamily>, name: &str) -> Vec<Trial> {
         let (family, name) = (family.clone(), name.to_owned());
         Trial::test(title, move || test(&family, &name))
     };
-    let is_ignored = SLOW_SCENARIOS.contains(&name) && !is_full();
-    let mut trials =
-        vec![trial(name.to_owned(), behaves_as_expected).with_ignored_flag(is_ignored)];
+    if SLOW_SCENARIOS.contains(&name) && !is_full() {
+        // The harness prints no reason for an ignored test, so the title gives it.
+        let title = format!("{name} (slow: run `cargo xtask audit tests/protocols`)");
+        return vec![trial(title, behaves_as_expected).with_ignored_flag(true)];
+    }
+    let mut trials = vec![trial(name.to_owned(), behaves_as_expected)];
     if name.ends_with("/quickstart") || name.ends_with("/storm") {
         trials.push(trial(format!("{name} is shown in words"), is_shown_in_words));
         trials.push(trial(format!("{name} catches its defects"), catches_defects));
@@ -226,8 +236,8 @@ fn has_recorded_digest(record: &RunRecord) -> Result<(), Failed> {
     if DIGESTS.lines().any(|recorded| recorded == line) {
         return Ok(());
     }
-    let advice = "if the scenario is new, or you meant to change its run, record the digest with \
-                  `cargo xtask digests --record`";
+    let advice = "if the scenario is new, run `cargo xtask bless`; if you meant to change its run, \
+                  run `cargo xtask digests --record`";
     Err(format!("seed 0 passes, but its digest is not the recorded one: {advice}").into())
 }
 

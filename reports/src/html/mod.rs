@@ -2,7 +2,6 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use seedbed_scenarios::run::CheckReport;
-use seedbed_scenarios::util::text::mask_control_characters;
 
 /// The typography, and the colours of the light and dark themes.
 pub(crate) const BASE_CSS: &str = include_str!("base.css");
@@ -30,8 +29,8 @@ pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
 
 /// Replaces control characters with question marks. XML 1.0 forbids them, and maud keeps them.
 pub(crate) fn printable(markup: &Markup) -> String {
-    // This scans whole pages, and `cargo run` optimises `seedbed-run` but not this package.
-    mask_control_characters(&markup.0)
+    let is_forbidden = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t');
+    markup.0.replace(is_forbidden, "?")
 }
 
 /// Escapes a text for XML. Control characters become question marks.

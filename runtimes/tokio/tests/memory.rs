@@ -30,7 +30,7 @@ unsafe impl GlobalAlloc for Allocator {
             return unsafe { MiMalloc.alloc(layout) };
         }
         let room = layout.size() + layout.align();
-        let block = ZEROED[USED.fetch_add(room, Relaxed)..][..room].as_ptr();
+        let block = zeroed()[USED.fetch_add(room, Relaxed)..][..room].as_ptr();
         (block as usize).next_multiple_of(layout.align()) as _
     }
 
@@ -52,8 +52,13 @@ unsafe impl GlobalAlloc for Allocator {
     }
 }
 
-// The compiler would need ten seconds to repeat a constant this many times.
-static ZEROED: [AtomicU8; 32 << 20] = unsafe { std::mem::zeroed() };
+/// A static of 32 MiB. It holds plain bytes, because the compiler would need ten seconds to
+/// validate that many atomics.
+fn zeroed() -> &'static [AtomicU8; 32 << 20] {
+    static mut BYTES: [u8; 32 << 20] = [0; 32 << 20];
+    unsafe { &*(&raw mut BYTES).cast() }
+}
+
 static FILLED: [AtomicU8; 1 << 18] = [const { AtomicU8::new(9) }; 1 << 18];
 
 async fn fill_memory(mark: u8) -> Result {
@@ -61,7 +66,7 @@ async fn fill_memory(mark: u8) -> Result {
     struct Aligned(u8);
 
     let mut blocks = Vec::new();
-    for (array, initial) in [(black_box(&ZEROED[..]), 0), (black_box(&FILLED[..]), 9)] {
+    for (array, initial) in [(black_box(&zeroed()[..]), 0), (black_box(&FILLED[..]), 9)] {
         for index in [0, array.len() / 2, array.len() - 1] {
             assert_eq!(array[index].swap(mark, Relaxed), initial);
             blocks.push(tokio::task::spawn_blocking(move || Aligned(mark)).await?);

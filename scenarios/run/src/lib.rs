@@ -2,7 +2,7 @@
 //!
 //! Start at `execute/`, which passes a seed through the stages `prepare`, `drive`, `verdict` and
 //! `record`. Each module imports only the ones above it in this list, which
-//! `xtask/tests/layers.rs` checks.
+//! `xtask/src/repository/layers.rs` checks.
 //!
 //! ```text
 //! util/        text, canonical JSON, statistics and a parallel loop

@@ -44,7 +44,15 @@ impl Build {
     /// # Errors
     /// Fails if the executable cannot be read.
     pub fn current(version: &str, commit: &str) -> std::io::Result<Build> {
-        let executable = canonical::hash_file(&std::env::current_exe()?)?;
+        // The executable of a development build is over 100 MB long, so it is read only once.
+        static EXECUTABLE: OnceLock<u64> = OnceLock::new();
+        let executable = match EXECUTABLE.get() {
+            Some(hash) => *hash,
+            None => {
+                let hash = canonical::hash_file(&std::env::current_exe()?)?;
+                *EXECUTABLE.get_or_init(|| hash)
+            }
+        };
         Ok(Build {
             version: version.to_owned(),
             commit: commit.to_owned(),

@@ -1,7 +1,7 @@
-//! Loads scenarios, and sweeps them in `cargo test`. The command line builds on this package. Users
-//! depend on the package `seedbed`, not on this one.
+//! Loads scenarios, and sweeps them in `cargo test`. The command line builds on this module, and
+//! users reach it through the package `seedbed`.
 //!
-//! Every package with a simulation test compiles this crate, so it has no flags, plots or pages.
+//! Every package with a simulation test compiles this code, so it has no flags, plots or pages.
 
 pub mod campaign;
 mod consent;

@@ -63,7 +63,9 @@ impl Library {
         if self.0.contains_key(&path) || self.is_folder(&path) {
             return Some(path);
         }
-        let mut files = self.files_below(Path::new(ROOT)).into_iter();
+        // Parsing all files takes a second in a development build, and few of them have the name.
+        let mentions_name = |file: &PathBuf| String::from_utf8_lossy(self.0[file]).contains(name);
+        let mut files = self.files_below(Path::new(ROOT)).into_iter().filter(mentions_name);
         files.find(|file| self.name_inside(file).as_deref() == Some(name))
     }
 

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_extent::sample;
 use seedbed_scenarios::format::{Document, Entry, ProtocolEntry, load_document, measure_name};
 use seedbed_scenarios::load::reference::words::{one_line, options_in_order};
 use seedbed_scenarios::load::{Point, Runner, plan_units};
@@ -10,12 +9,11 @@ use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, TraceLine, Verdi
 use seedbed_scenarios::util::text::abridge;
 use serde_json::Value;
 
-use crate::RUNNER;
 use crate::format::assert_golden;
 use crate::format::faults_page::sentence;
+use crate::{CORE, RUNNER, sample_of_protocols};
 
 const GENERATED: &str = "<!-- Generated: `cargo xtask bless`. -->";
-const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
 const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select": "n2" } }]"#;
 /// The examples of messages come from this many events.
 const TRACED_EVENTS: u64 = 5_000;
@@ -160,8 +158,8 @@ fn assert_page(name: &str, text: &str) {
 
 #[test]
 fn the_page_of_each_protocol_is_current() {
-    for (name, protocol) in sample(RUNNER.catalog.protocols.iter(), 6) {
-        assert_page(name, &page(name, protocol));
+    for name in sample_of_protocols(8) {
+        assert_page(name, &page(name, &RUNNER.catalog.protocols[name]));
     }
 }
 

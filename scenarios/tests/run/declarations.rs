@@ -5,7 +5,7 @@ use std::path::Path;
 
 use seedbed_common::generate::{Declaration, Json, between, json, maybe, one_of, some_of};
 use seedbed_common::{Properties, Protocol, ProtocolInfo, entry};
-use seedbed_extent::{extent, sample};
+use seedbed_extent::extent;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{Errors, LoadedScenario, load_text};
 use seedbed_services::kv::{Kv, generated_load};
@@ -82,7 +82,7 @@ fn rarely(rare: Json, usual: Json) -> Json {
 #[test]
 fn all_built_in_declarations_are_valid() {
     let runner = runner();
-    for (protocol, _) in sample(runner.registry.protocols(), 4) {
+    for protocol in crate::sample_of_protocols(5) {
         let loaded = load_text(Path::new("test.json"), &template(protocol), &[], &runner.catalog);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
         let template = loaded.scenario.template.expect("a template");

@@ -87,6 +87,7 @@ fn colossus_reads_from_slow_disks() {
 
 /// Twelve final reads of 240 stripes each need much more disk time than a client's first timeout.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn colossus_finishes_many_reads_of_many_stripes() {
     let settings = json!({
         "params.data": 1, "params.parity": 1,
@@ -184,18 +185,21 @@ fn generated_power_failures_stay_within_the_contract_of_kafka() {
 
 /// A throttled clone of the commit log's chunk once blocked Bigtable for minutes.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn a_slow_clone_does_not_block_colossus() {
     passing_saved("colossus", 1134);
 }
 
 /// Each retry of a scan once read all its blocks again, until the disks never caught up.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn retries_do_not_overload_the_disks_of_colossus() {
     passing_saved("colossus", 3626);
 }
 
 /// While GFS was slow, a tablet server once held a reply for each retry, and then sent 15 copies.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn retries_do_not_multiply_the_replies_of_bigtable() {
     const CLIENTS: usize = 4;
     let pause = json!({ "pause": { "at": "4s", "select": "gfs-master", "for": "3s" } });
@@ -277,6 +281,7 @@ fn gfs_trims_a_replica_of_an_unfinished_grant() {
 
 /// Offers of new versions once filled the disks' queues, so that every reply came too late.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn gfs_recovers_from_overloaded_disks() {
     passing_saved("mapreduce-gfs", 6003028);
 }
@@ -301,6 +306,7 @@ fn a_lease_leaves_out_a_dead_chunkserver() {
 
 /// A restarted master once counted replicas from very late heartbeats, and trimmed the real one.
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn a_restarted_master_confirms_replicas_before_it_trims_one() {
     passing_saved("bigtable", 3_100_137);
 }
@@ -317,6 +323,7 @@ fn an_acknowledgement_may_leave_after_its_entries_are_replaced() {
 }
 
 #[test]
+#[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn rules_do_not_see_old_events_at_a_disk_error() {
     passing_saved("bigtable", 8_200_613);
 }

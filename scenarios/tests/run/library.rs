@@ -22,14 +22,16 @@ fn json_files(folder: &str) -> Vec<PathBuf> {
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
 
 /// Runs seed 0 of each scenario that compares several protocols, and of every eighth scenario of
-/// the labs and papers. A short test takes a sample of those files. The audit sweeps all of them.
+/// the labs and papers. A short test takes two comparisons. The audit sweeps all of them.
 #[test]
 fn comparisons_labs_and_papers_pass() {
     let registry = &crate::RUNNER.registry;
     let slow = ["labs", "papers"].map(json_files).concat();
     let chosen: Vec<&PathBuf> = slow.iter().step_by(8).collect();
     let mut plans = Vec::new();
-    for path in sample(json_files(""), 7) {
+    let comparisons = ["baselines/compared.json", "multi-paxos/against-raft.json"];
+    let comparisons = comparisons.map(|file| Path::new(LIBRARY).join(file));
+    for path in extent(comparisons.to_vec(), json_files("")) {
         if FileKind::of_file(&path) != Some(FileKind::Scenario) {
             continue;
         }
@@ -237,8 +239,7 @@ fn every_quickstart_writes_its_history() {
 fn each_protocol_passes_with_nothing_but_a_number_of_hosts() {
     let registry = &crate::RUNNER.registry;
     let catalog = &crate::RUNNER.catalog;
-    for protocol in sample(seedbed_course::all_protocols(), 6) {
-        let name = protocol.info().name;
+    for name in crate::sample_of_protocols(8) {
         let with_hosts = |hosts| {
             let text = format!(r#"{{ "protocol": "{name}", "nodes": {hosts} }}"#);
             load_text(Path::new("short.json"), &text, &[], catalog).ok()

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use seedbed_extent::sample;
+use seedbed_extent::extent;
 use seedbed_scenarios::failure::explain::explain;
 use seedbed_scenarios::failure::shrink::{ShrinkOptions, ShrinkOutcome, shrink, text_of};
 use seedbed_scenarios::failure::{Build, Failure, FailureReport};
@@ -47,7 +47,7 @@ fn a_failure_shrinks_to_a_short_scenario() {
         ("gossip/bugs/no-keepers.json", "epidemic", 16),
         ("plumtree/bugs/never-grafts.json", "plumtree", 16),
     ];
-    for (file, protocol, lines_max) in sample(cases, 4) {
+    for (file, protocol, lines_max) in cases.into_iter().take(extent(1, cases.len())) {
         let failure = failure(runner, file, protocol);
         let ShrinkOutcome { before, after, .. } = shrunk(runner, &failure, 2);
         let text = text_of(&after.scenario);
@@ -81,7 +81,7 @@ fn a_shrunk_scenario_passes_without_its_bug() {
         // The milestone must still count from the heal.
         ("dynamo/bugs/handoff-tried-once.json", "dynamo"),
     ];
-    for (file, protocol) in sample(cases, 3) {
+    for (file, protocol) in cases.into_iter().take(extent(1, cases.len())) {
         let ShrinkOutcome { before, after, .. } =
             shrunk_briefly(runner, &failure(runner, file, protocol));
         assert!(after.record.events <= before.record.events, "{file}");

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use seedbed_extent::{extent, sample};
+use seedbed_extent::extent;
 use seedbed_scenarios::failure::{Build, FailureReport};
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
@@ -31,7 +31,7 @@ pub fn unit(runner: &RegistryRunner, protocol: &str, fields: Value) -> Unit {
     runner.prepare(&scenario, protocol).expect("a valid scenario")
 }
 
-/// The distinct values of a field in the scenarios of 200 seeds.
+/// The distinct values of a field in these scenarios.
 fn values(scenarios: &[Value], pointer: &str) -> BTreeSet<String> {
     scenarios
         .iter()
@@ -47,7 +47,7 @@ fn generate(unit: &Unit, seeds: u64) -> Vec<Value> {
 #[test]
 fn every_protocol_passes_its_first_generated_scenarios() {
     let runner = runner();
-    for (protocol, _) in sample(runner.registry.protocols(), 9) {
+    for protocol in crate::sample_of_protocols(12) {
         let unit = unit(runner, protocol, json!({ "generate": true }));
         for seed in 0..extent(1, 3) {
             let record = runner.run(&unit, seed, &RunOptions::default()).record;

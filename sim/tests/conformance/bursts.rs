@@ -1,6 +1,6 @@
 //! Correlated loss: the loss rate stays the same, but losses come in bursts.
 
-use seedbed_extent::sample;
+use seedbed_extent::extent;
 use seedbed_sim::Probability;
 use seedbed_sim::control::{KernelFault, LinkConfig, Shaping};
 
@@ -36,10 +36,15 @@ fn bursts(report: &Report) -> u64 {
     starts.count() as u64
 }
 
+/// Pairs of loss and correlation, in percent.
+fn loss_settings() -> Vec<(u64, u64)> {
+    extent(vec![(20, 25)], vec![(20, 25), (5, 90), (50, 50), (30, 0)])
+}
+
 /// The tolerance uses the variance of a two-state Markov chain.
 #[test]
 fn correlation_does_not_change_the_loss_rate() {
-    for (loss, correlation) in sample([(20, 25), (5, 90), (50, 50), (30, 0)], 4) {
+    for (loss, correlation) in loss_settings() {
         for report in lossy(percent(loss), percent(correlation)) {
             let lost = report.count(|outcome| outcome.fate == "lost");
             assert_eq!(lost, report.counts.lost);
@@ -52,7 +57,7 @@ fn correlation_does_not_change_the_loss_rate() {
 /// The mean burst length is `1 / ((1 - loss) (1 - correlation))` messages.
 #[test]
 fn mean_burst_length_matches_the_formula() {
-    for (loss, correlation) in sample([(20, 25), (5, 90), (50, 50), (30, 0)], 4) {
+    for (loss, correlation) in loss_settings() {
         for report in lossy(percent(loss), percent(correlation)) {
             let (lost, bursts) = (report.counts.lost as f64, bursts(&report) as f64);
             let goes_on = 1.0 - (1.0 - loss as f64 / 100.0) * (1.0 - correlation as f64 / 100.0);

@@ -6,6 +6,7 @@ use seedbed_checkers::models::{
     Counter, Kv, Lock, Model, Queue, Register, Set, Stack, VersionedKv,
 };
 use seedbed_checkers::{Budget, History, Kind, Record};
+use seedbed_extent::extent;
 
 use crate::random::support::fuzz::Random;
 use crate::random::support::objects;
@@ -52,7 +53,7 @@ where
         for _ in 0..4 {
             let changed = with_answer_of_another(&history, &mut random);
             let (verdict, _) = is_linearizable(model, &changed, budget, Rules::ALL);
-            let budget = Budget { steps: 500_000, states: 50_000 };
+            let budget = Budget { steps: extent(50_000, 500_000), states: 50_000 };
             let (plain, _) = is_linearizable(model, &changed, budget, Rules::NONE);
             if plain.is_some() {
                 assert_eq!(verdict, plain, "{name}, seed {seed}, changed");

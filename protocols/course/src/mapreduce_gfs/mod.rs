@@ -1,6 +1,6 @@
 //! [`MapReduce`] with its input and output in [`Gfs`].
 //!
-//! This is a package of its own, so that neither family builds the other.
+//! This is a family of its own, so that neither of the two depends on the other.
 
 use seedbed_common::{AnyProtocol, entry};
 use seedbed_mapreduce::MapReduce;

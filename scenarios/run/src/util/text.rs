@@ -38,12 +38,6 @@ pub(crate) fn percent(chance: Probability) -> String {
     format!("{}%", (chance.ratio() * 1e8).round() / 1e6)
 }
 
-/// Replaces each control character with a question mark. Line breaks and tabs stay.
-#[must_use]
-pub fn mask_control_characters(text: &str) -> String {
-    text.replace(|letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t'), "?")
-}
-
 /// A text for a medium without a font for code. A name such as `pre_vote` loses its backticks.
 /// Ordinary words get single quotes in their place.
 #[must_use]
