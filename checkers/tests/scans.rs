@@ -210,6 +210,9 @@ mod counters {
             // 4 is within the bounds, although no subset of the adds sums to it.
             assert_eq!(found.verdict.is_pass(), fits || value == 4, "{value}");
         }
+        let decrement = |value| (10, CounterOp::Add(-2), Done(15, CounterRet::Value(value)));
+        passes(&scan(&[add(0, 5, 5), decrement(3)]));
+        fails(&scan(&[add(0, 5, 5), decrement(5)]), "bounds");
     }
 }
 

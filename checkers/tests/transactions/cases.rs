@@ -3,7 +3,7 @@
 use seedbed_checkers_extra::transactions::{
     IsolationLevel, IsolationReport, MicroOp, Options, Seen, check, report,
 };
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use super::history::{Micro, Txn, TxnOutcome, history};
 
@@ -112,4 +112,17 @@ fn a_recorded_order_changes_no_verdict_of_a_list_that_was_read() {
             assert!(unclear || recorded.is_pass() == derived.is_pass(), "{} {level}", case.name);
         }
     }
+}
+
+#[test]
+fn a_list_must_not_change_below_the_transactions_own_append() {
+    let committed = |process, ops: Json| {
+        txn(&json!({ "type": "ok", "process": process, "start": 0, "end": 9, "ops": ops }))
+    };
+    let txns = [
+        committed(0, json!([["r", "x", []], ["append", "x", 2], ["r", "x", [1, 2]]])),
+        committed(1, json!([["append", "x", 1]])),
+    ];
+    let verdict = check(IsolationLevel::ReadAtomic, &history(&txns), &Options::default());
+    assert!(verdict.to_string().starts_with("fail: internal"), "{verdict}");
 }

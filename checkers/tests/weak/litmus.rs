@@ -219,3 +219,18 @@ fn stores_converge_once_writing_stops() {
     let Verdict::Unknown(reason) = judge(&["x=1 x:1"], 100) else { panic!("expected unknown") };
     assert!(reason.message.contains("no successful read"), "{reason}");
 }
+
+#[test]
+fn a_read_is_not_final_while_a_slow_earlier_write_lasts() {
+    let mut history = KvHistory::new();
+    let put = |value| KvOp::Put("x".to_owned(), Value::Int(value));
+    let slow = history.invoke(Process::client(0), 0, put(1));
+    let quick = history.invoke(Process::client(1), 10, put(2));
+    history.ok(quick, 15, KvRet::Done);
+    let early = history.invoke(Process::client(1), 20, KvOp::Get("x".to_owned()));
+    history.ok(early, 25, KvRet::Value(Value::Int(2)));
+    history.ok(slow, 30, KvRet::Done);
+    let last = history.invoke(Process::client(1), 40, KvOp::Get("x".to_owned()));
+    history.ok(last, 45, KvRet::Value(Value::Int(1)));
+    assert_eq!(eventually_converges(&Kv::new(Value::Nil), &history, 0), Verdict::Pass);
+}

@@ -452,6 +452,16 @@ fn measure_filters_messages_and_computes_rates() {
 }
 
 #[test]
+fn measure_counts_only_the_operations_of_its_own_steps() {
+    let agree = json!({ "agree": { "op": 5, "on": 3, "within": "1s" } });
+    let measure = json!({
+        "count": "messages", "kinds": ["added"], "per": "operation", "at_most": 1, "steps": [agree],
+    });
+    let message = failure(script(json!([{ "wait": "101ms" }, agree, { "measure": measure }]))).1;
+    assert!(message.ends_with("2 messages for 1 operation, expected at most 1"), "{message}");
+}
+
+#[test]
 fn conditions_test_rounds_and_connectivity() {
     let record = script(json!([
         { "wait": "50ms" },

@@ -268,6 +268,16 @@ fn a_sticky_read_error_lasts_until_an_overwrite_or_release() {
 }
 
 #[test]
+fn a_write_to_another_file_does_not_repair_a_bad_sector() {
+    let mut disk = with_durable("a", b"data");
+    hold(&mut disk, 1, FailureMode::ReadErrors { rate: Rate::next(1), sticky: true });
+    assert!(disk.read("a").is_err());
+    disk.append("b", b"data").unwrap();
+    disk.write_at("b", 0, b"more").unwrap();
+    assert!(disk.read("a").is_err());
+}
+
+#[test]
 fn transient_read_errors_occur_at_the_configured_rate() {
     let mut disk = with_durable("a", b"fine");
     let half = Rate::of(Probability::from_ratio(1, 2));

@@ -283,3 +283,12 @@ pub(crate) fn open_operations(records: &ClientHistory) -> u64 {
         records.iter().filter(|record| matches!(record.event, HistoryEvent::Invoke { .. })).count();
     (2 * begun - records.len()) as u64
 }
+
+#[test]
+fn a_flow_counts_what_a_host_has_moved_since_its_restart() {
+    let mut row = FlowRow::default();
+    for counter in [100, 150, 20] {
+        row.read(vec![(NodeId::host(0), counter)]);
+    }
+    assert_eq!(row.bins, [100, 50, 20]);
+}

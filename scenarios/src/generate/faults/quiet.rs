@@ -61,3 +61,13 @@ pub(super) fn split_at(periods: &[QuietPeriod], mut fault: FaultSpec) -> Vec<Fau
     parts.push(fault);
     parts
 }
+
+#[test]
+fn the_parts_of_a_fault_end_when_the_whole_would_have() {
+    let loss = |at: &str, duration: &str| -> FaultSpec {
+        let fault = serde_json::json!({ "loss": { "chance": "5%", "at": at, "for": duration } });
+        serde_json::from_value(fault).unwrap()
+    };
+    let period = QuietPeriod { at: Nanos(3_000_000_000), duration: Nanos(1_000_000_000) };
+    assert_eq!(split_at(&[period], loss("1s", "7s")), [loss("1s", "2s"), loss("3s", "5s")]);
+}
