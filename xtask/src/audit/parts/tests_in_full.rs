@@ -75,7 +75,9 @@ fn test_commands(shell: &Shell) -> Result<()> {
 
 /// Tests the commands that run external programs, of which `.ci/run` tries only a few.
 fn test_programs(shell: &Shell) -> Result<()> {
-    cargo::test(shell, "complete", &["programs::", "play_server::"], &["--ignored"])
+    // This test needs symbols, which a release build lacks, so it runs in `.ci/run`.
+    let options = ["--ignored", "--skip", "gdb_stops_a_node_at_the_moment"];
+    cargo::test(shell, "complete", &["programs::", "play_server::"], &options)
 }
 
 fn test_runtimes(shell: &Shell) -> Result<()> {
