@@ -23,6 +23,7 @@ pub fn build() -> Result<()> {
     let has_index = files.iter().any(|file| file.to_string_lossy().contains("searchindex"));
     ensure!(has_index, "the site has no search index");
 
+    let seedbed = crate::cargo::build_seedbed(&shell)?;
     let mut broken = Vec::new();
     let mut count = 0;
     for source in files_below(&root.join("docs"), "md")? {
@@ -31,7 +32,7 @@ pub fn build() -> Result<()> {
         }
         let page = site.join(source.strip_prefix(root)?).with_extension("html");
         ensure!(page.exists(), "add {} to docs/SUMMARY.md", source.display());
-        add_pages_of_runs(&shell, &source, &page)?;
+        add_pages_of_runs(&shell, &seedbed, &source, &page)?;
         for link in links_of(&page)? {
             // Pages link to scenarios and examples, so the site gets a copy of those.
             if let Ok(inside) = link.target.strip_prefix(&site) {
@@ -51,7 +52,7 @@ pub fn build() -> Result<()> {
 
 /// Writes the failure page of each picture in `pictures/runs`, and links it below the picture. The
 /// picture shows the last `seedbed run` above it, which `seedbed/cli/tests/docs.rs` checks.
-fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
+fn add_pages_of_runs(shell: &Shell, seedbed: &Path, source: &Path, page: &Path) -> Result<()> {
     let picture = Regex::new(r"\]\(\.\./pictures/runs/([a-z0-9-]+)\.svg\)")?;
     let mut html = shell.read_file(page)?;
     let mut arguments = None;
@@ -61,7 +62,8 @@ fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
         }
         let Some(name) = picture.captures(line).map(|found| found[1].to_owned()) else { continue };
         let arguments = arguments.as_ref().with_context(|| format!("no run precedes {name}"))?;
-        write_failure_page(shell, arguments, &page.with_file_name(format!("runs/{name}.html")))?;
+        let failure_page = page.with_file_name(format!("runs/{name}.html"));
+        write_failure_page(shell, seedbed, arguments, &failure_page)?;
 
         let image = html.rfind(&format!("pictures/runs/{name}.svg")).context("a picture")?;
         let end = image + html[image..].find("</p>").context("a paragraph")?;
@@ -71,9 +73,13 @@ fn add_pages_of_runs(shell: &Shell, source: &Path, page: &Path) -> Result<()> {
     Ok(shell.write_file(page, html)?)
 }
 
-fn write_failure_page(shell: &Shell, arguments: &[String], page: &Path) -> Result<()> {
+fn write_failure_page(
+    shell: &Shell,
+    seedbed: &Path,
+    arguments: &[String],
+    page: &Path,
+) -> Result<()> {
     let scratch = tempfile::tempdir()?;
-    let seedbed = crate::cargo::build_seedbed(shell)?;
     let _folder = shell.push_dir(scratch.path());
     cmd!(shell, "{seedbed} run {arguments...}").quiet().ignore_status().output()?;
     let pages = files_below(scratch.path(), "html")?;
