@@ -8,7 +8,7 @@ use seedbed_reports::draw::to_svg;
 use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
 use seedbed_reports::{MeasureRow, measure_rows, plot, plots, results, sweep};
 use seedbed_scenarios::OutputFolder;
-use seedbed_scenarios::sweep::{Overview, recount};
+use seedbed_scenarios::sweep::{Description, Overview, recount};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -44,6 +44,12 @@ impl TempResults {
     fn path(&self) -> PathBuf {
         self.folder.path().join("results.jsonl")
     }
+}
+
+/// The header's entry for a scenario `a` of Raft.
+fn planned(criteria: Value) -> Value {
+    let description = Description::default();
+    json!({ "name": "a", "description": description, "protocols": ["raft"], "criteria": criteria })
 }
 
 /// A passing run that elected a leader after `elected_ms`.
@@ -289,11 +295,12 @@ fn unfinished_results_are_said_to_be_unfinished() {
     let made = TempResults::new(json!([]), &[run("a", json!({}), 100), run("a", json!({}), 110)]);
     let criteria = json!({
         "seeds": 300, "expect": "pass", "sometimes": {}, "measures": [], "planted": false,
+        "checked": [], "faults": [],
     });
     let header = json!({
         "format_version": 1, "grid": { "set": [], "vary": [] },
         "seeds": { "range": { "from": "0", "count": "300" } },
-        "scenarios": [{ "name": "a", "protocols": ["raft"], "criteria": criteria }],
+        "scenarios": [planned(criteria)],
     });
     let text = fs::read_to_string(made.path()).unwrap();
     let rows: String = text.split_inclusive('\n').skip(1).collect();
@@ -395,7 +402,7 @@ fn published_curves_are_drawn_beneath_ours() {
 }
 
 /// Ten runs that reach the milestones `m0` to `m11`.
-fn with_milestones(checked: Value, marked: Value) -> Vec<Figure> {
+fn with_milestones(checked: Value, mut marked: Value) -> Vec<Figure> {
     let row = |seed: u64| {
         let mut row = run("a", json!({}), 100);
         row["milestones"] = (0..12).map(|index| (format!("m{index}"), index + seed)).collect();
@@ -406,12 +413,14 @@ fn with_milestones(checked: Value, marked: Value) -> Vec<Figure> {
         [1, 2, 3, 4, 5, 6, 99].iter().map(|number| (format!("m{number}"), 0.5)).collect();
     let criteria = json!({
         "seeds": 10, "expect": "pass", "sometimes": sometimes, "measures": [], "planted": false,
-        "checked": checked,
+        "checked": checked, "faults": [],
     });
-    let scenario = json!({ "name": "a", "protocols": ["raft"], "criteria": criteria });
     let rows: Vec<Value> = (0..10).map(row).collect();
-    let reachable = json!({ "raft": { "convergence": marked } });
-    TempResults::headed(json!({ "scenarios": [scenario], "reachable": reachable }), &rows).figures()
+    marked["measures"] = json!([]);
+    let header = json!({
+        "scenarios": [planned(criteria)], "reachable": { "raft": { "convergence": marked } },
+    });
+    TempResults::headed(header, &rows).figures()
 }
 
 /// The distinct values of `key` among the curves.
@@ -434,12 +443,6 @@ fn convergence_draws_the_marked_milestones_in_distinct_styles() {
     // If the protocol marks none, `checks` decides. `sometimes` names incidents.
     let figures = with_milestones(json!(["m9"]), json!({ "first": [], "after_heal": [] }));
     assert_eq!(distinct(named(&figures, "convergence"), |curve| curve.name.clone()), ["m9"]);
-    // Older results do not list the checked milestones, so all are drawn.
-    let look = |curve: &Curve| format!("{:?}", (curve.style.colour(), curve.style.dash()));
-    assert_eq!(
-        distinct(named(&with_milestones(Value::Null, Value::Null), "convergence"), look).len(),
-        12
-    );
 }
 
 #[test]
@@ -468,7 +471,7 @@ fn a_flat_line_becomes_a_sentence() {
 }
 
 #[test]
-fn the_page_of_older_results_has_verdicts_and_coverage() {
+fn the_page_of_saved_results_has_verdicts_and_coverage() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/results.jsonl");
     let (tallies, verdicts) = &recount(&file).unwrap();
     let overviews = [Some(Overview { tallies, verdicts })];

@@ -316,27 +316,22 @@ impl<'a> PlotContext<'a> {
     }
 
     /// The milestones that mean convergence. If a protocol marks none, uses those that `checks`
-    /// requires in time. `None` for older results that record neither.
-    pub(super) fn convergence(&self) -> Option<Convergence> {
-        let checked = self.criteria().and_then(|criteria| criteria.checked.as_ref());
+    /// requires in time.
+    pub(super) fn convergence(&self) -> Convergence {
+        let checked = self.criteria().map_or(&[][..], |criteria| &criteria.checked);
         let (mut first, mut after_heal) = (VecSet::new(), VecSet::new());
         for Member { group, .. } in &self.members {
             let marked = self.sources[group.source].convergence.get(&group.spread.protocol);
-            match (marked, checked) {
-                (Some(marked), _) if !marked.first.is_empty() => {
-                    first.extend(marked.first.iter().cloned());
-                    after_heal.extend(marked.after_heal.iter().cloned());
-                }
-                (_, Some(checked)) => {
-                    first.extend(checked.iter().cloned());
-                    after_heal.extend(checked.iter().cloned());
-                }
-                (Some(_), None) => {}
-                (None, None) => return None,
+            if let Some(marked) = marked.filter(|marked| !marked.first.is_empty()) {
+                first.extend(marked.first.iter().cloned());
+                after_heal.extend(marked.after_heal.iter().cloned());
+            } else {
+                first.extend(checked.iter().cloned());
+                after_heal.extend(checked.iter().cloned());
             }
         }
         let (first, after_heal) = (first.into_iter().collect(), after_heal.into_iter().collect());
-        Some(Convergence { first, after_heal, ..Convergence::default() })
+        Convergence { first, after_heal, ..Convergence::default() }
     }
 
     pub(super) fn first_source(&self) -> &'a Source {

@@ -75,20 +75,11 @@ pub(super) fn distribution(
     }
 }
 
-/// Selects the milestones for the two convergence plots. Older results do not say which
-/// milestones mean convergence, so all are used.
+/// Selects the milestones for the two convergence plots.
 fn chosen_milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> Convergence {
-    let mut reached = Convergence::default();
-    for quantity in quantities {
-        match quantity {
-            Quantity::Milestone(name) => reached.first.push(name.clone()),
-            Quantity::AfterHeal(name) => reached.after_heal.push(name.clone()),
-            Quantity::Measure(_) => {}
-        }
-    }
-    let Some(mut chosen) = context.convergence() else { return reached };
+    let mut chosen = context.convergence();
     // A scenario without a heal has no such times, and that needs no note.
-    if reached.after_heal.is_empty() {
+    if !quantities.iter().any(|quantity| matches!(quantity, Quantity::AfterHeal(_))) {
         chosen.after_heal.clear();
     }
     chosen

@@ -66,9 +66,7 @@ pub(super) fn is_drawn(quantity: &Quantity, context: &PlotContext<'_>) -> bool {
     match quantity {
         Quantity::Milestone(_) => true,
         // The time from the heal until an incident, such as a split vote, says nothing.
-        Quantity::AfterHeal(name) => {
-            context.convergence().is_none_or(|chosen| chosen.after_heal.contains(name))
-        }
+        Quantity::AfterHeal(name) => context.convergence().after_heal.contains(name),
         Quantity::Measure(name) => match name.as_str() {
             // These mostly reflect the length of the run.
             "messages_sent" | "operations_ok" => false,

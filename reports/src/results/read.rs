@@ -47,7 +47,7 @@ pub struct Source {
     pub criteria: Vec<(String, Criteria)>,
     /// The main facts of each scenario, by name. A summary has none.
     pub descriptions: VecMap<String, Description>,
-    /// For each protocol, the milestones that convergence plots draw. Empty in older results.
+    /// For each protocol, the milestones that convergence plots draw.
     pub convergence: VecMap<String, Convergence>,
     /// The number of scenario files that the sweep could not read.
     pub invalid_files: u64,
@@ -99,9 +99,7 @@ impl Source {
             self.problems.push(SweepProblem { text, is_error: true });
         }
         for (protocol, names) in header.reachable {
-            if let Some(convergence) = &names.convergence {
-                self.convergence.insert(protocol, convergence.clone());
-            }
+            self.convergence.insert(protocol, names.convergence.clone());
         }
         for scenario in header.scenarios {
             self.descriptions.insert(scenario.name.clone(), scenario.description);
@@ -231,7 +229,6 @@ impl Line {
 #[derive(Debug, Deserialize)]
 struct SummaryFile {
     histograms: Vec<Spread>,
-    #[serde(default)]
     convergence: VecMap<String, Convergence>,
     #[serde(default, deserialize_with = "Study::deserialize_optional")]
     study: Option<Study>,

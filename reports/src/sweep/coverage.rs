@@ -44,7 +44,7 @@ fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
             let entry = milestones.entry(name).or_default();
             entry.runs += tally.reached(name);
             entry.of += tally.runs;
-            entry.is_checked |= criteria.checked.iter().flatten().any(|other| other == name);
+            entry.is_checked |= criteria.checked.iter().any(|other| other == name);
             if let Some(share) = criteria.sometimes.get(name).map(|chance| chance.ratio())
                 && !criteria.planted
             {

@@ -55,7 +55,6 @@ mod notation;
 pub mod placement;
 mod position;
 pub mod programs;
-mod renamed;
 pub mod schema;
 pub mod script;
 pub mod search;

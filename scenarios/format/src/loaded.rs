@@ -1,7 +1,6 @@
 //! The result of loading a file.
 
 use crate::document::Document;
-use crate::error::ErrorReport;
 use crate::spec::Scenario;
 
 /// A valid scenario and its source document.
@@ -13,12 +12,10 @@ pub struct LoadedScenario {
     pub scenario: Scenario,
     /// The parts that were dropped, because `--set` chose a protocol to which they do not apply.
     pub dropped: Vec<String>,
-    /// A warning for each option or check of the file that no longer exists.
-    pub removed: Vec<ErrorReport>,
 }
 
 impl LoadedScenario {
     pub(crate) fn new(document: Document, scenario: Scenario) -> LoadedScenario {
-        LoadedScenario { document, scenario, dropped: Vec::new(), removed: Vec::new() }
+        LoadedScenario { document, scenario, dropped: Vec::new() }
     }
 }

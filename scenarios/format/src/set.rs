@@ -5,7 +5,6 @@ use serde_json::{Map, Value};
 use super::decode::Problem;
 use super::error::{Error, ErrorKind};
 use super::path::{Path, Segment};
-use super::renamed::with_current_name;
 
 /// One `path=value`.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +33,7 @@ impl Setting {
         })?;
         let value = value.trim();
         let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value));
-        Ok(Setting { path: with_current_name(path), value, text: text.to_owned() })
+        Ok(Setting { path, value, text: text.to_owned() })
     }
 
     /// The flag that an error names for a setting. `--protocol raft` arrives as `protocol="raft"`.

@@ -10,7 +10,6 @@ use crate::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
 use crate::files::may_be_quoted;
 use crate::path::Path;
 use crate::position::{Spans, line_and_column, offset_of};
-use crate::renamed::{RENAMED_FIELDS, rename_field};
 
 /// One file that was read.
 #[derive(Clone, Debug)]
@@ -19,8 +18,6 @@ pub(super) struct Source {
     pub(super) path: PathBuf,
     text: Arc<SourceText>,
     spans: Spans,
-    /// The entries of [`RENAMED_FIELDS`] whose former name the file uses.
-    renamed: Vec<(&'static str, &'static str)>,
 }
 
 /// A file's JSON object and its source, before `extends` is merged.
@@ -37,28 +34,7 @@ impl Source {
 
     /// The location of a path, or of its nearest existing ancestor.
     pub(super) fn place(&self, path: &Path, in_key: bool) -> SourceSpan {
-        let mut written = path.clone();
-        for (former, current) in &self.renamed {
-            rename_field(&mut written, current, former);
-        }
-        SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(&written, in_key) }
-    }
-}
-
-impl ParsedFile {
-    /// Gives each renamed field its current name. Fails if the file uses both names.
-    fn with_current_names(mut self) -> Result<ParsedFile, Errors> {
-        for (former, current) in RENAMED_FIELDS {
-            let Some(value) = self.fields.remove(former) else { continue };
-            if self.fields.insert(current.to_owned(), value).is_some() {
-                let path = Path::root().key(former);
-                let place = self.source.place(&path, true);
-                let message = format!("`{former}` is the former name of `{current}`: remove it");
-                return Err(Error::new(ErrorKind::Shape, path, message).at(place).into());
-            }
-            self.source.renamed.push((former, current));
-        }
-        Ok(self)
+        SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(path, in_key) }
     }
 }
 
@@ -97,8 +73,7 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     })?;
     let spans = Spans::scan(&plain)
         .ok_or_else(|| syntax_error(0, "cannot determine source positions in this file", None))?;
-    let source =
-        Source { path: path.to_owned(), text: Arc::clone(&source), spans, renamed: Vec::new() };
+    let source = Source { path: path.to_owned(), text: Arc::clone(&source), spans };
     let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
         let (line, column) = line_and_column(text, duplicate.first.start);
         let place = SourceSpan { source: Arc::clone(&source.text), span: duplicate.second };
@@ -109,7 +84,7 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     });
     Errors::check(duplicates.collect())?;
     match strip_comment_keys(value) {
-        Value::Object(fields) => ParsedFile { source, fields }.with_current_names(),
+        Value::Object(fields) => Ok(ParsedFile { source, fields }),
         _ => {
             let place = source.place(&Path::root(), false);
             let message = "a scenario must be a JSON object";

@@ -301,9 +301,7 @@ fn needs_sandbox(plan: &RunPlan) -> bool {
 /// The warnings that every command prints about a scenario file. Empty if there are none.
 pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     let mut text = String::new();
-    for warning in
-        loaded.removed.iter().chain(&input_warnings(loaded)).chain(&workload_warnings(loaded))
-    {
+    for warning in input_warnings(loaded).iter().chain(&workload_warnings(loaded)) {
         text += &format!("warning: {warning}\n");
     }
     if !loaded.dropped.is_empty() {

@@ -27,7 +27,6 @@ pub struct Description {
     /// Whether each fault ends before the heal.
     pub is_calm_at_heal: bool,
     /// The values of `network.overhead` in bytes, without repetitions.
-    #[serde(default)]
     pub overheads: BTreeSet<u64>,
 }
 

@@ -50,8 +50,7 @@ pub struct Header {
 pub struct PlannedScenario {
     /// The scenario's name.
     pub name: String,
-    /// Its main facts. Empty in older results.
-    #[serde(default)]
+    /// Its main facts.
     pub description: Description,
     /// A hash of the scenario and its input files.
     #[serde(default)]
@@ -64,7 +63,6 @@ pub struct PlannedScenario {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     points: BTreeMap<String, Vec<usize>>,
     /// The pass criteria.
-    #[serde(alias = "standard")]
     pub criteria: Arc<Criteria>,
 }
 
@@ -248,9 +246,11 @@ mod tests {
         let header = |seeds: Value, expect: Value| -> Header {
             let criteria = json!({
                 "seeds": 200, "expect": expect, "sometimes": {}, "measures": [], "planted": false,
+                "checked": [], "faults": [],
             });
             let scenario = json!({
                 "name": "a", "hash": "00", "protocols": ["p", "q"], "criteria": criteria,
+                "description": Description::default(),
             });
             let header = json!({
                 "format_version": 1, "seeds": seeds, "scenarios": [scenario],

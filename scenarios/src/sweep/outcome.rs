@@ -247,7 +247,7 @@ pub(super) fn evaluate_all(
 fn convergence_by_protocol(verdicts: &[UnitVerdict]) -> VecMap<String, Convergence> {
     let entry = |verdict: &UnitVerdict| {
         let UnitInfo { protocol, reachable, .. } = &verdict.unit;
-        Some((protocol.clone(), reachable.as_ref()?.convergence.clone()?))
+        Some((protocol.clone(), reachable.as_ref()?.convergence.clone()))
     };
     verdicts.iter().filter_map(entry).collect()
 }
@@ -275,7 +275,6 @@ pub struct Summary {
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, u64>,
     /// The checked and the skipped properties of all runs.
-    #[serde(default)]
     pub checks: CheckTally,
     /// The assertions in hosted code, for each unit that has any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -289,11 +288,9 @@ pub struct Summary {
     /// The number of runs that reached each milestone of `sometimes`.
     pub sometimes: VecMap<String, u64>,
     /// For each protocol, the milestones and message kinds that no run reached. `None` if the
-    /// protocol had no runs, or if older results lack this data.
-    #[serde(default)]
+    /// protocol had no runs.
     pub unreached: VecMap<String, Option<Unreached>>,
-    /// For each protocol, the milestones that convergence plots draw. Empty in older results.
-    #[serde(default)]
+    /// For each protocol, the milestones that convergence plots draw.
     pub convergence: VecMap<String, Convergence>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,

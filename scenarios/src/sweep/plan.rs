@@ -17,8 +17,7 @@ pub struct UnitInfo {
     pub point: Point,
     /// The pass criteria.
     pub criteria: Arc<Criteria>,
-    /// The milestones and message kinds that runs should reach. `None` before a sweep, and in older
-    /// results.
+    /// The milestones and message kinds that runs should reach. `None` before a sweep.
     pub reachable: Option<Arc<Reachable>>,
 }
 

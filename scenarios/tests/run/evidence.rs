@@ -75,19 +75,6 @@ fn a_job_whose_output_was_never_compared_is_vacuous() {
 }
 
 #[test]
-fn a_file_that_names_a_removed_rule_loads_with_warnings_and_keeps_its_default_checks() {
-    let scenario = json!({
-        "format_version": 1, "name": "old", "protocol": "kv", "nodes": 3,
-        "params": { "raft": { "check_rules": true } }, "end": { "heal_at": "1s" },
-        "checks": [{ "without": ["vote-rule", "flow-control"] }],
-    });
-    let loaded = load_text(Path::new("old.json"), &scenario.to_string(), &[], &runner().catalog);
-    let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
-    assert_eq!(loaded.removed.len(), 3);
-    assert!(loaded.scenario.checks_promises());
-}
-
-#[test]
 fn a_scenario_without_checks_gets_the_promised_ones() {
     assert!(stale_store(json!({})).violates("linearizable"));
     let report = report_of_pass(stale_store(json!({ "params": {} })));

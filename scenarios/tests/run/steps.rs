@@ -112,12 +112,6 @@ fn a_script_must_respect_the_contract() {
 }
 
 #[test]
-fn the_former_notation_of_a_waiting_action_still_loads() {
-    let digest = |wait| run(json!({ "actions": [{ "at": "3s", "do": { "wait": wait } }] })).digest;
-    assert_eq!(digest(json!({})), digest(json!("0")));
-}
-
-#[test]
 fn a_late_step_and_a_misspelt_timer_do_not_pass() {
     let end = json!({ "heal_at": "1s", "settle": "4s" });
     for (script, cause) in [

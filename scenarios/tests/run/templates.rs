@@ -184,28 +184,3 @@ fn mistakes_in_templates_are_located() {
         assert!(errors.to_string().contains(words), "{errors}");
     }
 }
-
-#[test]
-fn former_keys_give_the_same_scenarios_and_are_not_written() {
-    let runner = runner();
-    let former = unit(runner, "raft", json!({ "draw": true, "draw_without": ["crash"] }));
-    let current = unit(runner, "raft", json!({ "generate": true, "generate_without": ["crash"] }));
-    assert_eq!(former.json, current.json);
-    assert_eq!(former.for_seed(3).json, current.for_seed(3).json);
-}
-
-#[test]
-fn a_mistake_in_a_former_key_is_located_there() {
-    let catalog = &runner().catalog;
-    for (fields, column, words) in [
-        (r#""draw": ["faultz"]"#, 10, "faultz"),
-        (r#""draw": true, "generate": true"#, 1, "the former name of `generate`"),
-    ] {
-        let head = r#""format_version": 1, "name": "a", "protocol": "raft""#;
-        let text = format!("{{ {head},\n{fields} }}");
-        let errors = load_text(Path::new("a.json"), &text, &[], catalog).expect_err("a mistake");
-        let report = &errors.reports()[0];
-        assert_eq!((report.line, report.column), (Some(2), Some(column)), "{errors}");
-        assert!(errors.to_string().contains(words), "{errors}");
-    }
-}

@@ -1,4 +1,4 @@
-//! The help, the completions, former names and the short output of the complete program.
+//! The help, the completions and the short output of the complete program.
 
 use crate::command::TestDir;
 
@@ -41,24 +41,6 @@ fn completions_cover_the_visible_commands() {
         assert!(script.contains("bin-width") && !script.contains("digests-of-runs"), "{shell}");
     }
     assert!(run("completions dos", 2).contains("bash"));
-}
-
-#[test]
-fn a_former_name_gets_the_new_one() {
-    for (line, new) in [
-        ("check a.json", "validate"),
-        ("help check", "validate"),
-        ("judge a.edn --model register", "check-history"),
-        ("run raft/calm --output x", "--out"),
-        ("shrink a.json --output=x", "--out"),
-        ("sweep raft/calm --series --bin 1s", "--bin-width"),
-        ("check-history a.edn --input jepsen-edn", "--from"),
-        ("check-history a.edn --quiet-from-ns 5", "--quiet-from"),
-        ("check-history --list", "seedbed list models"),
-    ] {
-        assert!(run(line, 2).contains(&format!("is now `{new}")), "{line}");
-    }
-    assert!(!run("grade --bin x", 2).contains("is now"));
 }
 
 #[test]
@@ -134,9 +116,4 @@ fn resuming_replaces_no_unrelated_file() {
         let output = folder.run(line);
         assert_eq!(output.code, code, "{line}: {output:?}");
     }
-}
-
-#[test]
-fn the_former_base_of_generated_scenarios_still_loads() {
-    run("run suites/drawn.base --protocol raft", 0);
 }

@@ -20,7 +20,6 @@ pub mod pages;
 mod panics;
 mod program_failure;
 pub mod progress;
-mod renamed;
 mod reruns;
 mod seed_pages;
 pub mod signals;
@@ -116,11 +115,6 @@ fn read_command_line<C: Execute>(info: &ProgramInfo) -> Result<CommandLine<C>, c
 /// Prints why the command line is invalid. clap also returns `--help` as an error.
 fn report_usage<C: Execute>(error: &clap::Error, registry: &Registry) -> Exit {
     let console = Console::quiet(String::new());
-    let mut words = env::args_os().skip(1).filter_map(|word| word.into_string().ok());
-    let command = words.find(|word| C::has_subcommand(word));
-    if let Some(message) = renamed::describe(error, command.as_deref()) {
-        return console.report(CommandError::usage(message));
-    }
     let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
     if let Some(name) = unknown
         && OPTIONAL_COMMANDS.contains(&name.as_str())

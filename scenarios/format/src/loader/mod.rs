@@ -4,8 +4,6 @@ mod defaults;
 mod inputs;
 mod pins;
 mod preset;
-mod removed;
-mod renamed_kinds;
 mod stages;
 mod swap;
 mod template;

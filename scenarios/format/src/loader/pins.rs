@@ -5,7 +5,6 @@ use serde_json::Value;
 use crate::document::Document;
 use crate::error::Errors;
 use crate::path::Path;
-use crate::renamed::with_current_name;
 use crate::set::Setting;
 
 /// Sets the pinned values. Removes the pins that `--set` overrides, so that a failure file of the
@@ -24,8 +23,7 @@ pub(crate) fn apply_pins(document: &mut Document) -> Result<(), Errors> {
                     None,
                 ))
             };
-            let path =
-                Path::parse(&key).map(with_current_name).map_err(|why| wrong(document, &why))?;
+            let path = Path::parse(&key).map_err(|why| wrong(document, &why))?;
             let overlaps = |other: &Setting| other.path.holds(&path) || path.holds(&other.path);
             if document.settings.iter().any(overlaps) {
                 if let Some(Value::Object(pins)) = place.find_mut(&mut document.value) {

@@ -1,7 +1,7 @@
 //! Takes a parsed document through the remaining stages.
 
 use super::valid::decode_valid;
-use super::{defaults, inputs, pins, preset, removed, renamed_kinds, template};
+use super::{defaults, inputs, pins, preset, template};
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
@@ -28,21 +28,6 @@ pub fn load_document(
     choose_point(&mut document)?;
     defaults::resolve_aliases(&mut document, catalog);
     pins::apply_pins(&mut document)?;
-    let mut removed = Vec::new();
-    loop {
-        match load_as_written(files, document.clone(), catalog) {
-            Ok(loaded) => return Ok(LoadedScenario { removed, ..loaded }),
-            Err(errors) if renamed_kinds::update(&mut document, &errors, catalog) => {}
-            Err(errors) => removed.push(removed::drop_one(&mut document, &errors).ok_or(errors)?),
-        }
-    }
-}
-
-fn load_as_written(
-    files: &dyn Files,
-    mut document: Document,
-    catalog: &Catalog,
-) -> Result<LoadedScenario, Errors> {
     if template::is_template(document.value()) {
         return template::load_template(files, document, catalog);
     }

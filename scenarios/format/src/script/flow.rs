@@ -283,14 +283,6 @@ impl Notations for Wait {
     fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
         read_pair(list).map(|[low, high]| Wait { low, high })
     }
-
-    /// The `actions` of older files have `{}` instead of `"0"`.
-    fn from_object<'de, A: MapAccess<'de>>(mut object: A) -> Result<Self, A::Error> {
-        match object.next_key::<String>()? {
-            None => Ok(Wait::ZERO),
-            Some(_) => Err(de::Error::invalid_type(de::Unexpected::Map, &Self::EXPECTED)),
-        }
-    }
 }
 
 deserialize_by_notations!(Wait);

@@ -22,10 +22,8 @@ pub struct Messages {
     /// Rejected because of an invalid encoding, a wrong checksum or a wrong addressee.
     pub undecodable: u64,
     /// Had bits flipped. These messages are also counted under their outcome.
-    #[serde(default)]
     pub corrupted: u64,
     /// Routed to the wrong host. These messages are also counted under their outcome.
-    #[serde(default)]
     pub misdirected: u64,
     /// Arrived at a host that was down.
     pub host_down: u64,

@@ -11,7 +11,7 @@ use crate::checks::report::CheckReport;
 use crate::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
 use crate::measure::counters::{Messages, Operations};
 use crate::measure::received::{KindSet, Received};
-use crate::outcome::{INVALID_SCENARIO, Verdict, Warning};
+use crate::outcome::{Verdict, Warning};
 use crate::series::Series;
 
 /// The version of the object's layout.
@@ -38,8 +38,7 @@ pub struct RunRecord {
     pub message: Option<String>,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
-    /// The properties that were checked and skipped. `None` for an aborted run, and in older
-    /// results.
+    /// The properties that were checked and skipped. `None` for an aborted run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<CheckReport>,
     /// Findings that do not change the verdict, each with its explanation.
@@ -116,13 +115,7 @@ impl RunRecord {
     /// # Errors
     /// Names the first field that is missing or invalid.
     pub fn from_json(value: &serde_json::Value) -> Result<RunRecord, String> {
-        let mut record: RunRecord =
-            seedbed_interface::decode(value).map_err(|error| error.to_string())?;
-        // Older results have the former name of this property.
-        if record.property.as_deref() == Some("invalid-draw") {
-            record.property = Some(INVALID_SCENARIO.to_owned());
-        }
-        Ok(record)
+        seedbed_interface::decode(value).map_err(|error| error.to_string())
     }
 
     /// The record of a run that panicked or never returned. Such a run has no counters.

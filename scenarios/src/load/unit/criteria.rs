@@ -25,18 +25,15 @@ pub struct Criteria {
     pub measures: Vec<Measure>,
     /// Whether a bug is planted. If so, `sometimes` is not checked.
     pub planted: bool,
-    /// The milestones that `checks` names, for reports. `None` in older results.
-    #[serde(default)]
-    pub checked: Option<Vec<String>>,
-    /// The kinds of faults that the scenario names, for reports. Empty in older results.
-    #[serde(default)]
+    /// The milestones that `checks` names, for reports.
+    pub checked: Vec<String>,
+    /// The kinds of faults that the scenario names, for reports.
     pub faults: Vec<String>,
     /// The known bugs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub known: Vec<KnownBug>,
     /// Whether each seed generates its own scenario.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[serde(alias = "is_drawn")]
     pub is_generated: bool,
 }
 
@@ -58,7 +55,7 @@ impl Criteria {
             unreachable: scenario.unreachable.clone(),
             measures: scenario.measures.clone(),
             planted: plants_bug(&scenario.params),
-            checked: Some(checked.collect()),
+            checked: checked.collect(),
             faults: faults.iter().map(ToString::to_string).collect(),
             known: scenario.known.clone(),
             is_generated,
@@ -68,7 +65,7 @@ impl Criteria {
     /// The milestones that `checks` and `sometimes` name, in alphabetical order.
     #[must_use]
     pub fn milestones(&self) -> Vec<&str> {
-        let names = self.checked.iter().flatten().chain(self.sometimes.keys());
+        let names = self.checked.iter().chain(self.sometimes.keys());
         names.map(String::as_str).collect::<VecSet<&str>>().into_iter().collect()
     }
 

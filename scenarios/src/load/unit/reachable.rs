@@ -22,8 +22,8 @@ pub struct Reachable {
     /// From `Protocol::exemptions`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) exemptions: Vec<Exemption>,
-    /// The milestones for convergence plots. `None` in older results.
-    pub convergence: Option<Convergence>,
+    /// The milestones for convergence plots.
+    pub convergence: Convergence,
 }
 
 /// The milestones of a protocol that mean that it has converged, as opposed to incidents.
@@ -33,8 +33,7 @@ pub struct Convergence {
     pub first: Vec<String>,
     /// The milestones that should hold again after the heal.
     pub after_heal: Vec<String>,
-    /// The main measures, in the order in which a sweep shows them. Empty in older results.
-    #[serde(default)]
+    /// The main measures, in the order in which a sweep shows them.
     pub measures: Vec<MainMeasure>,
 }
 
@@ -43,11 +42,11 @@ impl Reachable {
         let words = protocol.vocabulary();
         let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
         let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect();
-        let convergence = Some(Convergence {
+        let convergence = Convergence {
             first: owned(words.convergence),
             after_heal: owned(words.convergence_after_heal),
             measures: MainMeasure::all_of(protocol),
-        });
+        };
         Reachable {
             milestones,
             kinds: words.kinds,

@@ -31,7 +31,6 @@ use self::text::{CheckedHistory, to_json};
         "PATH is an HTML page with the timeline of the first history that is not linearizable"
     )
 ))]
-#[command(mut_arg("out", |flag| flag.visible_alias("html")))]
 pub struct CheckHistoryArgs {
     /// History files, or folders from etcd or Cobra; `-` reads stdin.
     #[arg(value_name = "HISTORY", required = true)]
