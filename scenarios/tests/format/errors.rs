@@ -65,11 +65,6 @@ const CASES: &[(&str, &str, &str)] = &[
     ("unknown unit", "\"at\": \"2s\"", "\"at\": \"2sec\""),
     ("chance above 1", "\"1%\"", "5"),
     (
-        "reseed at the end of the run",
-        "\"nodes\": 5,",
-        "\"nodes\": 5, \"reseeds\": [ { \"at\": \"30s\", \"seed\": 1 } ],",
-    ),
-    (
         "silence after the heal",
         "\"nodes\": 5,",
         "\"nodes\": 5, \"silences\": [ { \"at\": \"20s\", \"for\": \"1s\" } ],",

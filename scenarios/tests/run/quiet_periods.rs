@@ -194,16 +194,3 @@ fn a_short_timeout_or_a_slow_world_is_no_stall() {
     let slow = raft(json!({ "workloads": [{ "log": {} }], "network": { "latency": "900ms" } }));
     assert!(slow.record.is_too_slow(), "{:?}", slow.record.message);
 }
-
-#[test]
-fn a_reseed_in_a_quiet_period_chooses_the_later_faults_again() {
-    let pauses = |seed: u32| {
-        let random = json!({ "from": "2500ms", "until": "3s", "kinds": ["pause"],
-            "times": [3, 3], "for": ["1ms", "9ms"] });
-        let reseeds = json!([{ "at": "2200ms", "seed": seed }]);
-        let output = raft(json!({ "faults": [{ "random": random }], "reseeds": reseeds }));
-        let faults = lines(&output).iter().filter(|line| line.what == TraceKind::Fault);
-        Vec::from_iter(faults.map(|line| line.time_ns))
-    };
-    assert_ne!(pauses(1), pauses(2));
-}

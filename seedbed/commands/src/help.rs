@@ -42,7 +42,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("replay failures/raft-calm-0.json", "after a fix: does it still fail?"),
     ("replay raft/bugs/stale-vote-counted --seed 409", "runs twice, and compares the digests"),
     ("explain failures/raft-calm-0.json", "the steps to the violation"),
-    ("explain raft/bugs/commit-by-half --causality", "also finds the point of no return"),
+    ("explain raft/bugs/commit-by-half --seed 0", "one seed of a scenario"),
     ("inspect raft/quickstart --at 3s --host n2", "the hosts, and the state of one"),
     ("inspect failures/raft-calm-0.json --files disks", "all disks at the failure"),
     ("inspect failures/shop-3.json --trust --host db -- sh", "a shell in a service"),

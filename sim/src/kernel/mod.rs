@@ -256,17 +256,6 @@ impl Kernel {
         self.core.keep_going = true;
     }
 
-    /// Uses `seed` for all future random choices. Messages in flight, timers, and the state of
-    /// nodes and clients are unchanged.
-    pub fn reseed(&mut self, seed: u64) {
-        let streams = Streams::new(seed);
-        self.core.shared.streams = streams;
-        for (index, host) in self.core.hosts.iter_mut().enumerate() {
-            host.machine.reseed(&streams, NodeId::host(index as u32));
-        }
-        self.clients.reseed();
-    }
-
     /// Makes [`Kernel::run`] return [`Stop::Wake`] with this tag at time `at`.
     pub fn wake_at(&mut self, at: SimTime, tag: u64) {
         self.core.push_internal(at.max(self.core.now), InternalEvent::CallerWake { tag });

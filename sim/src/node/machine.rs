@@ -310,17 +310,6 @@ impl Machine {
         }
     }
 
-    /// Switches all random streams to `streams`.
-    pub(crate) fn reseed(&mut self, streams: &Streams, me: NodeId) {
-        self.streams = HostStreams::open(streams, me);
-        if let Some(rare) = &mut self.rare {
-            rare.nested.clear();
-        }
-        if let Some(sites) = &mut self.buggify {
-            sites.rng = streams.open(Purpose::Buggify, u64::from(me.number()));
-        }
-    }
-
     /// Applies the crash model to unsynced writes. For `operation`, see [`Disk::crash`].
     pub(crate) fn crash_disk(&mut self, model: CrashModel, operation: Option<u64>) -> CrashLoss {
         self.disk.crash(operation, model, &mut |bound| self.streams.device.below(bound))
@@ -341,7 +330,7 @@ impl Machine {
         });
         let site = sites.known.entry(name).or_insert_with(|| {
             // All hosts use the same stream here, so a site is enabled on all of them or on none.
-            let on = shared.first_streams.open_named(Purpose::Buggify, 0, name).chance(on);
+            let on = shared.streams.open_named(Purpose::Buggify, 0, name).chance(on);
             BuggifySite { on, fired: 0 }
         });
         let fires = site.on && sites.rng.chance(fires);

@@ -31,9 +31,6 @@ impl Buggify {
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
     pub(crate) streams: Streams,
-    /// The streams of the original seed. They keep cluster-wide random choices consistent after a
-    /// reseed.
-    pub(crate) first_streams: Streams,
     /// The initial members, in order.
     pub(crate) members: Vec<NodeId>,
     pub(crate) host_names: HostNames,
@@ -77,7 +74,7 @@ pub(crate) struct Shared {
 impl Shared {
     pub(crate) fn new(seed: u64, buggify: Buggify) -> Shared {
         let streams = Streams::new(seed);
-        Shared { streams, first_streams: streams, buggify, ..Shared::default() }
+        Shared { streams, buggify, ..Shared::default() }
     }
 
     pub(crate) fn address_book(&self) -> &Rc<RefCell<AddressBook>> {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use seedbed_sim::control::{CrashPoint, CrashTiming, DiskFault, FailureMode, KernelFault, Rate};
-use seedbed_sim::{Context, CrashModel, File, Watch};
+use seedbed_sim::{Context, CrashModel, File, NodeId, Watch};
 
 use crate::kernel::puppet::*;
 use crate::kernel::spy::spy;
@@ -17,10 +17,20 @@ fn write(ctx: &mut Context<'_, Puppet>, path: &str) -> File {
     file
 }
 
+fn two_hosts(seed: u64, act: impl Fn(&mut Context<'_, Puppet>, NodeId, u64) + 'static) -> World {
+    let (mut config, params) = puppets(2, obey(act));
+    config.seed = seed;
+    World::of((config, params))
+}
+
 /// On order 0, the host sends 1, syncs, sends 2, syncs again and sends 3. It sends any other order
 /// at once.
 fn two_syncs() -> World {
-    World::obeying(2, |ctx, _, order| {
+    two_syncs_with_seed(7)
+}
+
+fn two_syncs_with_seed(seed: u64) -> World {
+    two_hosts(seed, |ctx, _, order| {
         if order != 0 {
             return ctx.send(N2, word(order));
         }
@@ -73,8 +83,7 @@ fn a_timer_starts_after_the_blocking_sync_that_precedes_it() {
 fn a_crash_during_a_blocking_sync_discards_the_later_calls_and_outputs() {
     for model in [CrashModel::Process, CrashModel::Reorder] {
         for seed in 0..20 {
-            let mut world = two_syncs();
-            world.sim.reseed(seed);
+            let mut world = two_syncs_with_seed(seed);
             world.order_at(10, N1, 0).stop_at(15).inject(KernelFault::Crash(N1, Some(model)));
             assert_eq!(world.seen(100), ["11ms n2 has 1 of n1"]);
             let disk = world.sim.disk(N1).view();
@@ -149,14 +158,13 @@ fn a_graceful_stop_waits_for_the_blocked_step() {
 fn a_crash_between_disk_calls_respects_the_blocking_syncs() {
     let mut states = BTreeSet::new();
     for salt in 0..300 {
-        let mut world = World::obeying(2, |ctx, _, _| {
+        let mut world = two_hosts(salt, |ctx, _, _| {
             let files = ctx.file_system();
             write(ctx, "temp").sync().unwrap();
             files.rename("temp", "state").unwrap();
             files.sync_dir("/").unwrap();
             ctx.send(N2, word(1));
         });
-        world.sim.reseed(salt);
         let model = Some(CrashModel::Reorder);
         let point = CrashPoint { at: CrashTiming::Disk, model, blank: false, salt };
         world.stop_at(1).inject(KernelFault::CrashAt(N1, point));

@@ -154,48 +154,6 @@ fn sim_exposes_a_debug_summary_members_and_kinds() {
     assert_eq!((view.members(), view.role_of(N1)), (&[N1, N2][..], "node"));
 }
 
-/// Returns the logs of 0 to 100 ms and 200 to 300 ms, with an optional reseed at 100 ms. The gap
-/// lets all messages from before the reseed arrive.
-fn run_with_reseed(other: Option<u64>) -> [Vec<String>; 2] {
-    let mut setup = puppets(2, |_, ctx, event| match event {
-        Event::Boot | Event::Timer(_) => {
-            let (value, jumps) = (ctx.rng().below(1 << 40), ctx.buggify("jumps"));
-            ctx.broadcast(word(value));
-            ctx.set_timer(0, ms(if jumps { 7 } else { 5 }));
-        }
-        Event::Word { .. } => {}
-        Event::Asked { id, op } => ctx.reply(id, op),
-    });
-    setup.0.clients = 1;
-    setup.0.network.everywhere.latency = spread();
-    setup.0.buggify = Buggify { on: Probability::ALWAYS, fires: Probability::from_ratio(1, 2) };
-    let mut world = World::of(setup);
-    world.sim.add_client(Box::new(RandomWorkload), ClientConfig::default(), at(0));
-    let sim = world.stop_at(100);
-    if let Some(seed) = other {
-        sim.reseed(seed);
-    }
-    let before = world.log.take();
-    world.seen(200);
-    [before, world.seen(300)]
-}
-
-#[test]
-fn reseed_changes_only_later_draws() {
-    let [before, after] = run_with_reseed(None);
-    let [same, other] = run_with_reseed(Some(1));
-    assert_eq!(before, same);
-    for drawn in ["of n1", "of n2", "asked", "timer"] {
-        let of = |lines: &[String]| -> Vec<String> {
-            lines.iter().filter(|line| line.contains(drawn)).cloned().collect()
-        };
-        assert!(!of(&after).is_empty(), "no host reports `{drawn}`");
-        assert_ne!(of(&after), of(&other), "the reseed did not change `{drawn}`");
-    }
-    assert_eq!(run_with_reseed(Some(1))[1], other);
-    assert_ne!(run_with_reseed(Some(2))[1], other);
-}
-
 #[test]
 fn time_overflow_in_a_handler_is_a_limit_not_a_violation() {
     let mut world = World::tuned(

@@ -222,9 +222,6 @@ pub struct Scenario {
     /// time.
     #[serde(default, skip_serializing_if = "is_default")]
     pub buggify: BuggifySettings,
-    /// Times at which the run switches to another seed.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub reseeds: Vec<Reseed>,
 
     // --- Set by the loader ---
     /// The loaded contents of `inputs`.
@@ -274,18 +271,4 @@ pub struct QuietPeriod {
     /// The least length. Each operation that is pending in this time needs an answer.
     #[serde(rename = "for")]
     pub duration: Nanos,
-}
-
-/// Switches to another seed during a run. The new seed determines all later random choices:
-/// latencies, losses, choices of hosts and clients, and pending `random` faults. Earlier events
-/// do not change.
-///
-/// Use it to estimate how likely an outcome was, or to explore from an interesting state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Reseed {
-    /// The time of the switch.
-    pub at: Nanos,
-    /// The new seed.
-    pub seed: u32,
 }

@@ -33,7 +33,6 @@ pub(super) fn check(root: &Cursor<'_>) {
     if let Some(name) = &scenario.faults_after {
         root.key("faults_after").require(NameKind::Milestone, name);
     }
-    check_reseeds(&root.key("reseeds"));
     root.key("seeds").error_if(scenario.seeds == 0, "`seeds` must be at least 1");
 }
 
@@ -70,22 +69,6 @@ fn check_quiet_periods(at: &Cursor<'_>) {
             let start = period.at;
             at.key("at")
                 .error(format!("`at` is {start}, but must be before `heal_at` ({heal_at})"));
-        }
-    }
-}
-
-fn check_reseeds(at: &Cursor<'_>) {
-    let over = at.scenario.end.as_ref().and_then(|end| match end.shape() {
-        EndShape::Heal { at, settle } => Some(Nanos(at.0.saturating_add(settle?.0))),
-        EndShape::Milestone { at_most, .. } => Some(at_most),
-    });
-    let is_fixed = at.scenario.faults_after.is_none() && at.scenario.quiet_periods.is_empty();
-    let over = over.filter(|_| is_fixed);
-    for (reseed, at) in at.each(&at.scenario.reseeds) {
-        if let Some(over) = over.filter(|over| reseed.at >= *over) {
-            let message =
-                format!("`at` is {}, but must be before the run ends ({over})", reseed.at);
-            at.key("at").error(message);
         }
     }
 }

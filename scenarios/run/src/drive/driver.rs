@@ -27,7 +27,7 @@
 
 use seedbed_format::Scenario;
 use seedbed_sim::control::{Condition, NODE_PANICKED, Stop};
-use seedbed_sim::{SimTime, VecMap};
+use seedbed_sim::{SimTime, VecMap, VecSet};
 
 use super::ending::{Ending, MILESTONE_PATIENCE};
 use super::progress::RecoveryProgress;
@@ -59,8 +59,8 @@ pub(crate) struct Driver<'a> {
 /// The wake-ups and milestones at which the driver itself must act.
 #[derive(Default)]
 struct Agenda {
-    /// By the tag of their wake-up.
-    tasks: VecMap<u64, OwnTask>,
+    /// The tags of the wake-ups at which the next entry of `actions` is due.
+    action_wakes: VecSet<u64>,
     /// The milestone of `faults_after`, until the run reaches it.
     faults_watch: Option<MilestoneWatch>,
     /// The same for `end.heal_when`.
@@ -71,14 +71,6 @@ struct Agenda {
 pub(super) struct MilestoneWatch {
     pub(super) id: u64,
     name: String,
-}
-
-/// Work that the driver must do at a wake-up.
-enum OwnTask {
-    /// Switch to another seed.
-    Reseed(u64),
-    /// Perform the next entry of `actions`.
-    Action,
 }
 
 impl<'a> Driver<'a> {
@@ -106,7 +98,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Schedules faults, deadlines and reseeds.
+    /// Schedules faults and deadlines.
     pub(crate) fn start(&mut self) {
         let scenario = self.scenario;
         match &scenario.faults_after {
@@ -118,9 +110,6 @@ impl<'a> Driver<'a> {
         }
         for property in self.properties {
             property.on_start(self);
-        }
-        for reseed in &self.scenario.reseeds {
-            self.wake_at(SimTime::from_nanos(reseed.at.0), OwnTask::Reseed(u64::from(reseed.seed)));
         }
     }
 
@@ -174,7 +163,7 @@ impl<'a> Driver<'a> {
                 // In the other cases, the kernel has reached its time, or has no event left.
                 // An action is scheduled only now, so that it cannot change an earlier event.
                 Stop::Until | Stop::Idle if action_at < goal => {
-                    self.wake_at(action_at, OwnTask::Action);
+                    self.agenda.action_wakes.insert(self.world.schedule_wake(action_at));
                 }
                 // Time only advances with events, so an idle kernel needs one.
                 Stop::Idle if self.world.now() < goal => {
@@ -224,17 +213,10 @@ impl<'a> Driver<'a> {
         if is_heal {
             self.on_heal();
         }
-        match self.agenda.tasks.remove(&tag) {
-            None => {}
-            Some(OwnTask::Action) => {
-                let StepRunner { performer, actions, .. } = &mut self.steps;
-                let planned = &self.scenario.actions;
-                actions.perform_upcoming(planned, performer, &mut self.injector, self.world);
-            }
-            Some(OwnTask::Reseed(seed)) => {
-                self.world.reseed(seed);
-                self.injector.reseed(seed, self.world);
-            }
+        if self.agenda.action_wakes.remove(&tag) {
+            let StepRunner { performer, actions, .. } = &mut self.steps;
+            let planned = &self.scenario.actions;
+            actions.perform_upcoming(planned, performer, &mut self.injector, self.world);
         }
         Ok(())
     }
@@ -285,9 +267,5 @@ impl<'a> Driver<'a> {
         if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
             self.agenda.heal_watch = self.watch_milestone(name);
         }
-    }
-
-    fn wake_at(&mut self, at: SimTime, task: OwnTask) {
-        self.agenda.tasks.insert(self.world.schedule_wake(at), task);
     }
 }

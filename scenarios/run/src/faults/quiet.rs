@@ -41,8 +41,6 @@ struct OpenPeriod {
     deadline: SimTime,
     /// The agenda of the injector, with the times that it had at the start of the period.
     postponed: Vec<Scheduled>,
-    /// Whether the run has switched to another seed, which must choose those faults again.
-    is_reseeded: bool,
 }
 
 impl QuietPeriods {
@@ -55,12 +53,6 @@ impl QuietPeriods {
         let patience =
             contract.recovery_time().max(settle.duration()).max(Duration::from_millis(1));
         QuietPeriods { patience, is_progress_promised, current: None, warning: None }
-    }
-
-    pub(super) fn note_reseed(&mut self) {
-        if let Some(period) = &mut self.current {
-            period.is_reseeded = true;
-        }
     }
 }
 
@@ -84,7 +76,7 @@ impl FaultInjector {
         let (start, patience) = (world.now(), self.quiet.patience);
         let until = start.saturating_add(period.duration.duration());
         let deadline = until.saturating_add(patience);
-        self.quiet.current = Some(OpenPeriod { start, deadline, postponed, is_reseeded: false });
+        self.quiet.current = Some(OpenPeriod { start, deadline, postponed });
         // A client can lose a few requests in a row before the patience is over.
         world.clients_mut().require_answers(until, patience / 4);
         self.stay_quiet(period.duration.duration(), world);
@@ -143,9 +135,6 @@ impl FaultInjector {
                 *deadline = deadline.saturating_add(length);
             }
             self.schedule(world, at.saturating_add(length), action);
-        }
-        if period.is_reseeded {
-            self.redraw_future(world);
         }
         if (0..self.draws.len()).any(|draw| self.random_of(draw).trigger.is_some()) {
             self.watch_events(world);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use seedbed_format::{self as format, FaultKind, Nanos, RandomFaults, RandomKind, RestartAddress};
 use seedbed_sim::control::ClockFault;
-use seedbed_sim::rng::{Purpose, Rng, Streams};
+use seedbed_sim::rng::{Purpose, Rng};
 use seedbed_sim::{NodeId, SimTime};
 
 use super::decisions::{ChosenEffect, ChosenFault};
@@ -15,7 +15,7 @@ use super::hosts::{describe_clock, step_clocks};
 use super::sockets::NEW_ADDRESS;
 use super::triggered::Strike;
 use super::waiting::WRITE_TIMEOUT;
-use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT, Scheduled};
+use super::{Action, FaultInjector, FireResult, Firing, POLL, SELECTOR_TIMEOUT};
 use crate::setup::build::duration;
 use crate::world::World;
 
@@ -133,41 +133,6 @@ impl FaultInjector {
     pub(super) fn stream_of_draw(&self, fault_id: usize, number: u64) -> Rng {
         let state = &self.faults[fault_id];
         self.streams.open_named(Purpose::Fault, number, state.fault.name().unwrap_or(&state.path))
-    }
-
-    /// Switches to another seed, and regenerates the future random faults. The new seed also
-    /// decides future targets.
-    pub(crate) fn reseed(&mut self, seed: u64, world: &mut World) {
-        self.streams = Streams::new(seed);
-        for fault_id in 0..self.faults.len() {
-            self.faults[fault_id].rng = self.stream_of_draw(fault_id, 0);
-        }
-        self.reseed_triggered();
-        self.quiet.note_reseed();
-        self.redraw_future(world);
-    }
-
-    pub(super) fn redraw_future(&mut self, world: &mut World) {
-        let begun_until = world.now() + SELECTOR_TIMEOUT;
-        let ahead = |(tag, entry): (&u64, &Scheduled)| match &entry.action {
-            Action::Draw { draw, deadline } if *deadline > begun_until => Some((*tag, *draw)),
-            _ => None,
-        };
-        let ahead: Vec<(u64, usize)> = self.agenda.iter().filter_map(ahead).collect();
-        for (tag, draw) in ahead {
-            self.agenda.remove(&tag);
-            self.draw_again(draw, world);
-        }
-    }
-
-    fn draw_again(&mut self, draw: usize, world: &mut World) {
-        let Draw { fault_id, number, .. } = self.draws[draw];
-        let random = self.random_of(draw);
-        let mut rng = self.stream_of_draw(fault_id, u64::from(number));
-        let earliest = random.from.max(self.offset_of(world.now()));
-        let (at, kind, lasts) = draw_one(&mut rng, random, &self.kinds_left(random), earliest);
-        self.draws[draw] = Draw { fault_id, number, kind, lasts, rng, follows_previous: false };
-        self.schedule_draw(draw, at, world);
     }
 
     /// Fires a random fault, or retries later if it cannot affect any host now.

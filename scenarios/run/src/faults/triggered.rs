@@ -117,19 +117,6 @@ impl FaultInjector {
             self.await_event(draw + 1, interest);
         }
     }
-
-    /// Lets the current seed decide the events and targets of the faults that have not fired.
-    pub(super) fn reseed_triggered(&mut self) {
-        for draw in 0..self.draws.len() {
-            if self.random_of(draw).trigger.is_some() {
-                let Draw { fault_id, number, .. } = self.draws[draw];
-                self.draws[draw].rng = self.stream_of_draw(fault_id, u64::from(number));
-            }
-        }
-        for armed in &mut self.event_watch.borrow_mut().armed {
-            armed.salt = self.draws[armed.draw].rng.next();
-        }
-    }
 }
 
 /// The time from an event to its fault. With 0 the fault precedes the outputs of the step, and with

@@ -107,7 +107,6 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         assertions,
         swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
         refused_calls: footprint.refused_calls.iter().cloned().collect(),
-        reseeds: request.scenario.reseeds.clone(),
         series: None,
         program_files: hash_program_files(&footprint),
     }

@@ -1,6 +1,6 @@
 //! The record of a run, as written by `run --format json` and to `results.jsonl`.
 
-use seedbed_format::{ExpectedViolation, Reseed};
+use seedbed_format::ExpectedViolation;
 use seedbed_sim::VecMap;
 use seedbed_sim::runtime::{Activity, Assertion};
 use serde::{Deserialize, Serialize, Serializer};
@@ -94,9 +94,6 @@ pub struct RunRecord {
     /// The hash of each external program, and of each file of the project that it has read.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub program_files: VecMap<String, String>,
-    /// The seed changes during the run.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reseeds: Vec<Reseed>,
     /// Time series, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<Series>,

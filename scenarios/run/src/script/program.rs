@@ -12,7 +12,7 @@ use seedbed_format::{
     Times, with_random,
 };
 use seedbed_sim::control::Limit;
-use seedbed_sim::rng::{Purpose, Rng, Streams};
+use seedbed_sim::rng::{Purpose, Rng};
 use seedbed_sim::{NodeId, SimTime, VecMap};
 use serde_json::Value;
 
@@ -75,8 +75,6 @@ pub(super) struct Program<'s, 'd, 'w> {
     pub(super) answered_last: Option<(u64, NodeId)>,
     /// The program's number. The main program has number 0.
     number: u64,
-    /// The streams from which `rng` was opened.
-    streams: Streams,
     /// The round of the innermost repetition.
     round: u64,
     /// Whether that repetition has no `times`.
@@ -102,7 +100,6 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
             cursor: 0,
             answered_last: None,
             number,
-            streams,
             round: 0,
             is_in_endless_loop: false,
             term: None,
@@ -132,20 +129,10 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                     self.shared().at.clone_from(&path);
                 }
                 self.shared().count_steps(1)?;
-                self.follow_seed();
                 self.step(step, &path).await?;
             }
             Ok(())
         })
-    }
-
-    /// Reopens the random stream after a reseed.
-    fn follow_seed(&mut self) {
-        let streams = self.shared().driver.injector.streams;
-        if streams != self.streams {
-            self.streams = streams;
-            self.rng = streams.open(Purpose::Script, self.number);
-        }
     }
 
     async fn step(&mut self, step: &Step, path: &str) -> StepResult {

@@ -21,13 +21,11 @@
 //! trail     the steps for programs that make their own load
 //! log       the logs of all hosts on one time line
 //! outline   the first steps of a run without a violation
-//! causality the point of no return, from continuations with other seeds
 //! ```
 //!
 //! The rules are independent of the protocol. A protocol can improve its explanations with
 //! `Protocol::status`, `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
 
-pub mod causality;
 mod cited;
 mod envelope;
 mod exchanges;

@@ -32,7 +32,7 @@ pub(super) fn less_noise(case: &Case) -> Vec<Value> {
     let scenario = &case.scenario;
     let mut proposed = vec![without_noise(scenario)];
     proposed.extend(NOISE.iter().map(|fields| without_settings(scenario, fields)));
-    let mut fields = vec!["buggify", "reseeds"];
+    let mut fields = vec!["buggify"];
     // Without `swarm`, the kinds that it has switched off would return.
     if case.record.swarm_off.is_empty() {
         fields.push("swarm");

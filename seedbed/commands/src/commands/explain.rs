@@ -1,9 +1,6 @@
 //! `explain`: shows what led to a violation.
 
 use clap::Args;
-use seedbed_scenarios::failure::explain::causality::{
-    Causality, CausalityOptions, causality, default_futures,
-};
 use seedbed_scenarios::failure::explain::{ExplainedRun, explain};
 use seedbed_scenarios::format::Nodes;
 use seedbed_scenarios::load::Runner;
@@ -11,29 +8,20 @@ use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput};
 use serde_json::{Value, json};
 
 use super::run::exit_of;
-use crate::flags::{JobsFlag, NamedRun, OneRunArgs, with_note};
+use crate::flags::{NamedRun, OneRunArgs};
 use crate::program_failure::last_log_lines;
 use crate::reruns::Reruns;
 use crate::text::{describe_other_result, indented, seconds};
-use crate::{CommandError, Console, Exit, Format, Testbed};
+use crate::{CommandError, Console, Exit, Testbed};
 
 const STEPS_LEGEND: &str = "\n* marks a decisive step. Each step lists only its main changes of \
     state.\nc1#7 is operation 7 of client c1. The clients of a script are o1, o2 and so on.\n";
 
 /// The arguments of `explain`.
 #[derive(Debug, Args)]
-#[command(mut_arg("jobs", with_note("Only --causality makes more than one at once")))]
 pub struct ExplainArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,
-    /// Finds the time at which the failure became inevitable. Continues the run from several points
-    /// in time, each with N other seeds, and counts the failures. N defaults to 50, or to fewer for
-    /// a long run.
-    #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    causality: Option<Option<u32>>,
-    #[command(flatten)]
-    jobs: JobsFlag,
 }
 
 impl ExplainArgs {
@@ -55,23 +43,13 @@ impl ExplainArgs {
         if stored.is_some_and(|stored| stored.failure.digest != explained.output.record.digest) {
             console.print_stderr("warning: this run differs from the file; `replay` says why\n");
         }
-        // The explanation comes first, because the point of no return takes hundreds of runs.
-        if console.format == Format::Human {
-            console.print(&describe(&explained, &unit.scenario.nodes, console));
-        }
-        let decided = self.causality.and_then(|futures| {
-            let futures = futures.unwrap_or(default_futures(explained.output.record.events));
-            let reruns = Reruns::new(testbed, console, "finding the point of no return");
-            let options = CausalityOptions { futures, jobs: self.jobs.get() };
-            causality(&reruns, &unit, &explained, options)
-        });
-        let describe = || decided.as_ref().map(describe_causality).unwrap_or_default();
-        console.print_result(|| to_json(&explained, decided.as_ref()), describe);
+        let text = || describe(&explained, &unit.scenario.nodes, console);
+        console.print_result(|| to_json(&explained), text);
         Ok(exit_of(explained.output.record.verdict))
     }
 }
 
-fn to_json(explained: &ExplainedRun, decided: Option<&Causality>) -> Value {
+fn to_json(explained: &ExplainedRun) -> Value {
     let ExplainedRun { output: RunOutput { record, .. }, graph, explanation, .. } = explained;
     let steps = explanation.steps.iter().map(|step| {
         let event = &graph.events[step.event];
@@ -85,7 +63,7 @@ fn to_json(explained: &ExplainedRun, decided: Option<&Causality>) -> Value {
         let names: Value = host.lanes.iter().map(|lane| graph.lanes[*lane].name.as_str()).collect();
         json!({ "hosts": names, "status": host.status, "fields": host.fields })
     });
-    let mut object = json!({
+    json!({
         "property": record.property,
         "message": record.message,
         "how": explanation.how,
@@ -94,11 +72,7 @@ fn to_json(explained: &ExplainedRun, decided: Option<&Causality>) -> Value {
         "script": explanation.script,
         "hosts": hosts.collect::<Value>(),
         "without": explained.without,
-    });
-    if let Some(decided) = decided {
-        object["causality"] = json!(decided);
-    }
-    object
+    })
 }
 
 fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> String {
@@ -158,30 +132,4 @@ fn roles(nodes: &Nodes) -> String {
     };
     let roles: Vec<String> = nodes.roles().map(describe).collect();
     if roles.is_empty() { String::new() } else { format!(" ({})", roles.join(", ")) }
-}
-
-/// Draws the share of failing continuations as bars, and reports when that share rose most.
-fn describe_causality(decided: &Causality) -> String {
-    let futures = decided.futures;
-    let percent = |failed: u32| u64::from(failed) * 100 / u64::from(futures);
-    let mut text =
-        format!("\nPoint of no return: share of {futures} re-seeded continuations that fail\n");
-    for (at_ns, failed) in &decided.failed {
-        let percent = percent(*failed);
-        let bar = "#".repeat(percent as usize / 4);
-        let line = format!("  {:>10}  {percent:>3} %  {bar}", seconds(*at_ns));
-        text += &format!("{}\n", line.trim_end());
-    }
-    let Some(jump) = &decided.jump else {
-        let most = decided.most.map(|(from, until)| {
-            format!("; half of the increase is between {} and {}", seconds(from), seconds(until))
-        });
-        return text + &format!("\nNo single event was decisive{}\n", most.unwrap_or_default());
-    };
-    let (before, after) = (percent(jump.failed.0), percent(jump.failed.1));
-    text += &format!("\nMost decisive event: raises the share from {before} % to {after} %\n");
-    text.extend(
-        jump.events.iter().map(|event| format!("  {:>10}  {event}\n", seconds(jump.at_ns))),
-    );
-    text
 }

@@ -59,14 +59,6 @@ impl ClientPool {
         }
     }
 
-    /// Drops the random streams, so they are reopened with the new seed.
-    pub(crate) fn reseed(&mut self) {
-        for client in &mut self.clients {
-            client.rng = None;
-            client.network = None;
-        }
-    }
-
     /// From now on, clients choose among these hosts.
     pub(crate) fn set_targets(&mut self, hosts: &[NodeId]) {
         self.targets = Some(hosts.to_vec());
