@@ -20,7 +20,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
 ];
 
 /// The top-level scenario fields that the page lists as base settings.
-const TOP_SETTINGS: &[&str] = &["boot_spread", "buggify", "contract", "spare", "swarm", "zones"];
+const TOP_SETTINGS: &[&str] = &["boot_spread", "buggify", "contract", "spare", "zones"];
 
 /// The heading under which the page explains a definition of the schema.
 pub fn heading_of(definition: &str) -> String {

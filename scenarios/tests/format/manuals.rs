@@ -60,10 +60,8 @@ fn every_example_of_a_placement_passes() {
     for section in PLACEMENTS {
         for seed in 0..3 {
             let record = run_fields(section.example, seed);
-            // Swarm testing may disable all of the example's faults.
-            let is_fine = record.verdict == Verdict::Pass || !record.swarm_off.is_empty();
             let outcome = (record.verdict, &record.property, &record.message);
-            assert!(is_fine, "{} seed {seed}: {outcome:?}", section.title);
+            assert_eq!(record.verdict, Verdict::Pass, "{} seed {seed}: {outcome:?}", section.title);
         }
     }
 }

@@ -79,16 +79,6 @@ pub const PLACEMENTS: &[Section] = &[
             "partition": { "isolate": "$L1", "for": "1s" } }, { "wait": "2s" } ]"#,
     },
     Section {
-        title: "swarm",
-        text: "With `\"swarm\": true`, each seed disables a random subset of the fault kinds, so \
-               that one kind cannot mask another. The record lists them in `swarm_off`. Repairs \
-               are never disabled.",
-        definitions: &[],
-        example: r#""swarm": true, "faults": [ { "random": { "from": "1s", "until": "4s",
-            "kinds": ["crash", "pause", "partition", "clog"], "times": [3, 5], "for": ["100ms",
-            "1s"] } } ]"#,
-    },
-    Section {
         title: "evidence",
         text: "A fault that never takes effect makes the run vacuous, unless it is `optional`. \
                Link faults (`loss`, `delay`, `partition`, `clog`, ..) take effect as soon as \

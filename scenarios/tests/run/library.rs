@@ -124,7 +124,10 @@ fn wrong_host_counts_are_rejected() {
 fn a_new_term_changes_the_fingerprint_of_raft() {
     let registry = &crate::RUNNER.registry;
     let path = Path::new(LIBRARY).join("kafka/quickstart.json");
-    let loaded = load(&path, &["swarm=true".to_owned()], &crate::RUNNER.catalog).expect("valid");
+    let faults = r#"faults=[{ "random": { "name": "storm", "from": "1s", "until": "6s",
+        "kinds": ["pause", "partition", "clog"], "times": [6, 10],
+        "for": ["300ms", "1500ms"] } }]"#;
+    let loaded = load(&path, &[faults.to_owned()], &crate::RUNNER.catalog).expect("valid");
     let output = registry.run(&loaded.scenario, "kafka", 76, &RunOptions::default());
     assert_eq!(output.expect("a run").record.message, None);
 }

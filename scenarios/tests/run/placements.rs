@@ -1,4 +1,4 @@
-//! When faults start, how they wait for their selectors, and how `random` and `swarm` choose them.
+//! When faults start, how they wait for their selectors, and how `random` chooses them.
 
 use seedbed_extent::extent;
 use seedbed_scenarios::format::units::Nanos;
@@ -285,32 +285,6 @@ fn a_very_long_stable_period_leaves_one_fault() {
 }
 
 #[test]
-fn swarm_disables_some_kinds_and_records_them() {
-    let plan = plan(json!({ "swarm": true, "faults": [
-        { "crash": { "at": "300ms", "select": "n1", "for": "50ms" } },
-        { "pause": { "at": "500ms", "select": "n2", "for": "50ms" } },
-        { "random": { "from": "600ms", "until": "1500ms", "kinds": ["clog", "loss"],
-            "times": [2, 3], "for": ["50ms", "100ms"] } } ] }));
-    let mut seen = std::collections::BTreeSet::new();
-    for seed in 0..60 {
-        let record = plan.run(seed, &RunOptions::default()).record;
-        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
-        assert!(record.swarm_off.len() < 4, "at least one kind must stay enabled");
-        for kind in &record.swarm_off {
-            assert!(!record.faults.contains_key(kind), "{kind} is disabled but took effect");
-        }
-        let off = |kind: &str| record.swarm_off.iter().any(|off| off == kind);
-        assert_eq!(record.faults.contains_key("crash"), !off("crash"));
-        assert_eq!(
-            record.faults.contains_key("clog") || record.faults.contains_key("loss"),
-            !(off("clog") && off("loss"))
-        );
-        seen.insert(record.swarm_off.join(" "));
-    }
-    assert!(seen.len() > 8, "{seen:?}");
-}
-
-#[test]
 fn random_faults_are_independent_of_other_faults() {
     let storm = json!({ "random": { "name": "storm", "from": "100ms", "until": "1500ms",
         "kinds": ["crash", "pause", "partition"], "times": [3, 5], "for": ["50ms", "100ms"] } });
@@ -318,53 +292,4 @@ fn random_faults_are_independent_of_other_faults() {
     let drawn =
         |faults: Value| plan(json!({ "faults": faults })).run(3, &RunOptions::default()).drawn;
     assert_eq!(drawn(json!([storm])), drawn(json!([other, storm])));
-}
-
-#[test]
-fn swarm_disables_sequence_steps_and_exempts_their_repairs() {
-    let plan = plan(json!({ "swarm": true, "faults": [
-        { "sequence": { "at": "200ms", "steps": [
-            { "crash": { "select": "n1" } }, { "wait": "50ms" },
-            { "pause": { "select": "n2", "for": "20ms" } }, { "wait": "50ms" },
-            { "restart": { "select": "n1" } } ] } },
-        { "clog": { "when": { "milestone": "restarted" }, "select": "n3", "for": "50ms",
-            "optional": "no host restarts if crashes are disabled" } },
-        { "random": { "from": "600ms", "until": "1500ms", "kinds": ["crash", "loss"],
-            "times": [2, 3], "for": ["50ms", "100ms"] } } ] }));
-    let mut seen = std::collections::BTreeSet::new();
-    for seed in 0..60 {
-        let record = plan.run(seed, &RunOptions::default()).record;
-        assert_eq!(record.verdict, Verdict::Pass, "{:?}: {:?}", record.swarm_off, record.message);
-        let off = |kind: &str| record.swarm_off.iter().any(|off| off == kind);
-        for kind in ["crash", "pause"] {
-            assert_eq!(record.faults.contains_key(kind), !off(kind), "{:?}", record.faults);
-        }
-        // Swarm never disables a repair. A repair of a disabled fault does not make the run
-        // vacuous.
-        assert!(!off("restart") && !off("sequence") && !off("random"));
-        assert_eq!(record.faults.contains_key("restart"), !off("crash"));
-        assert!(!record.faults.contains_key("loss") || !off("loss"));
-        seen.insert(record.swarm_off.join(" "));
-    }
-    // Four kinds give 15 possible subsets, because swarm never disables all kinds.
-    assert!(seen.len() > 10, "{seen:?}");
-}
-
-#[test]
-fn swarm_exempts_only_disabled_faults_from_vacuity() {
-    let faults = |condition: &str| {
-        json!({ "swarm": true, "faults": [
-            { "crash": { "when": { "milestone": condition }, "select": "n1", "for": "50ms" } },
-            { "pause": { "at": "500ms", "select": "n2", "for": "50ms" } } ] })
-    };
-    let never = plan(faults("never"));
-    let mut verdicts = std::collections::BTreeSet::new();
-    for seed in 0..20 {
-        let record = never.run(seed, &RunOptions::default()).record;
-        let is_off = record.swarm_off.iter().any(|kind| kind == "crash");
-        let expected = if is_off { Verdict::Pass } else { Verdict::Vacuous };
-        assert_eq!(record.verdict, expected, "{:?}: {:?}", record.swarm_off, record.message);
-        verdicts.insert(record.verdict);
-    }
-    assert_eq!(verdicts.len(), 2);
 }

@@ -93,7 +93,7 @@ impl FaultKind {
         self.traits().written_as.unwrap_or(self)
     }
 
-    /// Whether it ends other faults. Swarm testing never switches off such a kind.
+    /// Whether it ends other faults.
     #[must_use]
     pub fn is_repair(self) -> bool {
         FaultKind::ALL.iter().any(|other| other.traits().ended_by.contains(&self))
@@ -125,8 +125,7 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// Swarm testing draws one number for each kind in this order. So the order of the declarations
-/// does not affect any run.
+/// Kinds are ordered by name, so that the order of their declarations affects no output.
 impl Ord for FaultKind {
     fn cmp(&self, other: &FaultKind) -> Ordering {
         self.key().cmp(other.key())

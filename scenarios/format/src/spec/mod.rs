@@ -214,9 +214,6 @@ pub struct Scenario {
     pub contract: ContractMode,
 
     // --- More variety between seeds ---
-    /// Enables swarm testing: each seed disables a random subset of the fault kinds.
-    #[serde(default)]
-    pub swarm: bool,
     /// Enables unusual but legal protocol behaviour, such as sending late or giving up early.
     /// `true` enables each buggify point in 25% of the seeds. An enabled point fires 25% of the
     /// time.

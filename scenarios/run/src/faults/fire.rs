@@ -62,8 +62,7 @@ impl FaultInjector {
     pub(crate) fn fire(&mut self, fault_id: usize, world: &mut World) -> Attempt {
         let state = &mut self.faults[fault_id];
         state.attempts += 1;
-        // Swarm testing leaves some kinds of faults out of each seed.
-        if state.switched_off {
+        if state.fault.is_neutral() {
             return Attempt::Done;
         }
         // Firing needs the whole injector, so it works on copies of the fault and of its stream.
@@ -175,8 +174,8 @@ impl FaultInjector {
         if is_lasting && let FaultSpec::Partition(Partition { flap: Some(flap), .. }) = fault {
             self.begin_flapping(*flap, firing, world);
         }
-        // A repair may have no effect if the fault that it repairs is switched off.
-        if firing.kind.is_repair() && self.has_switched_off_any() {
+        // A repair may have no effect if the fault that it repairs has a neutral value.
+        if firing.kind.is_repair() && self.faults.iter().any(|state| state.fault.is_neutral()) {
             self.faults[firing.fault_id].optional = true;
         }
         // The timeline shows each fault as a span. A lasting fault has opened its own.
@@ -187,9 +186,5 @@ impl FaultInjector {
             }
         }
         self.attribute_spans(before.spans, firing.fault_id, None);
-    }
-
-    fn has_switched_off_any(&self) -> bool {
-        !self.swarm_off.is_empty() || self.faults.iter().any(|state| state.switched_off)
     }
 }

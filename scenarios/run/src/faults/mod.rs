@@ -157,7 +157,6 @@ pub(crate) struct FaultInjector {
     counted: Option<(usize, u64)>,
     /// How often each kind took effect.
     pub(crate) effects: VecMap<FaultKind, u64>,
-    pub(crate) swarm_off: VecSet<FaultKind>,
     pub(crate) drawn: Vec<String>,
     /// The random faults injected so far.
     pub(crate) decisions: Vec<Decision>,
@@ -189,23 +188,16 @@ impl FaultInjector {
     ) -> FaultInjector {
         let (streams, topology) = (Streams::new(seed), built.topology.clone());
         let tolerance = built.contract.tolerance;
-        let mut swarm_off = VecSet::new();
-        if scenario.swarm {
-            swarm_off = plan::draw_swarm(&streams, &scenario.faults);
-        }
         let mut core = None;
         if scenario.end.as_ref().is_some_and(|end| end.core_only) {
             // No fault uses this stream, so the choice is independent of the faults.
             let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "core");
             core = built.params.liveness_core(&topology.with_roles(), &mut rng);
         }
-        let off = swarm_off.iter().map(|kind| format!("swarm switched `{kind}` off"));
-        let healed = core.iter().map(|core| format!("core {}", list(core)));
         FaultInjector {
-            drawn: off.chain(healed).collect(),
+            drawn: core.iter().map(|core| format!("core {}", list(core))).collect(),
             streams,
             topology,
-            swarm_off,
             tolerance: Some(tolerance).filter(|_| scenario.contract == ContractMode::Within),
             are_crashes_unsafe: !built.contract.recovers_from_any_crashes(),
             core,

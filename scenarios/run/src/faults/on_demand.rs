@@ -18,13 +18,8 @@ impl FaultInjector {
         source: FaultSource,
     ) -> Vec<(String, usize)> {
         let first = self.add_fault(fault, path, source, false);
-        let mut added = Vec::new();
-        for (fault_id, state) in self.faults.iter_mut().enumerate().skip(first) {
-            // Swarm testing does not disable steps.
-            state.switched_off = state.fault.is_neutral();
-            added.push((state.path.clone(), fault_id));
-        }
-        added
+        let added = self.faults.iter().enumerate().skip(first);
+        added.map(|(fault_id, state)| (state.path.clone(), fault_id)).collect()
     }
 
     /// Injects a fault that the scenario does not have, and returns its id. `among` has the hosts

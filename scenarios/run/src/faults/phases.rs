@@ -101,7 +101,7 @@ impl FaultInjector {
 
     /// Makes the most recently activated fault flap.
     pub(super) fn begin_flapping(&mut self, flap: Flap, firing: &Firing, world: &mut World) {
-        // Random faults use the lower stream numbers, and swarm testing uses the highest.
+        // Random faults use the lower stream numbers.
         const FIRST_OWNER: u64 = 1 << 32;
         let mut rng = self.stream_of_draw(firing.fault_id, FIRST_OWNER + firing.number);
         let at = world.now() + duration(draw_between(&mut rng, flap.on.0, flap.on.1));

@@ -1,8 +1,8 @@
 //! The faults of a scenario: their random streams, and whether each has taken effect.
 
-use seedbed_format::{FaultKind, FaultSpec};
-use seedbed_sim::rng::{Purpose, Rng, Streams};
-use seedbed_sim::{SimTime, VecSet};
+use seedbed_format::FaultSpec;
+use seedbed_sim::SimTime;
+use seedbed_sim::rng::{Purpose, Rng};
 
 use super::{FaultInjector, Span};
 use crate::outcome::Reason;
@@ -19,8 +19,6 @@ pub(super) struct FaultState {
     pub(super) rng: Rng,
     /// Whether the run can pass even if the fault never takes effect.
     pub(super) optional: bool,
-    /// Whether swarm testing disabled its kind, or it has a neutral value.
-    pub(super) switched_off: bool,
     /// Whether its trigger has yet to fire.
     pub(super) awaits_condition: bool,
     /// The number of attempts to fire it.
@@ -34,7 +32,7 @@ pub(super) struct FaultState {
 impl FaultState {
     /// The reason why this fault makes the run vacuous, if it does.
     fn vacuous(&self) -> Option<&'static str> {
-        if self.optional || self.switched_off {
+        if self.optional || self.fault.is_neutral() {
             return None;
         }
         if self.awaits_condition {
@@ -70,7 +68,6 @@ impl FaultInjector {
             path: path.clone(),
             source,
             optional,
-            switched_off: fault.is_neutral() || is_off(fault, &self.swarm_off),
             awaits_condition: false,
             attempts: 0,
             took: 0,
@@ -101,7 +98,8 @@ impl FaultInjector {
     /// Explains a required fault that an early heal has prevented.
     fn why_too_late(&self, fault: &FaultState) -> Option<String> {
         let cause = self.healed_by.as_ref()?;
-        if fault.attempts > 0 || fault.optional || fault.switched_off || fault.source.in_script {
+        let is_required = !fault.optional && !fault.fault.is_neutral();
+        if fault.attempts > 0 || !is_required || fault.source.in_script {
             return None;
         }
         let window = self.offset_of(self.heal_at?).approximate();
@@ -118,42 +116,4 @@ impl FaultInjector {
             Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
         })
     }
-}
-
-/// Collects the kinds that swarm testing may disable. Repairs are never disabled.
-fn kinds_of(fault: &FaultSpec, kinds: &mut VecSet<FaultKind>) {
-    match fault {
-        FaultSpec::Sequence(_) => {
-            for (_, inner) in fault.inner() {
-                kinds_of(inner, kinds);
-            }
-        }
-        FaultSpec::Random(random) => {
-            kinds.extend(random.kinds.iter().copied().map(FaultKind::from))
-        }
-        other if other.kind().is_repair() => {}
-        other => {
-            kinds.insert(other.kind());
-        }
-    }
-}
-
-/// Whether swarm testing disabled the fault's kind, or the kinds of all its nested faults.
-fn is_off(fault: &FaultSpec, off: &VecSet<FaultKind>) -> bool {
-    let mut kinds = VecSet::new();
-    kinds_of(fault, &mut kinds);
-    !kinds.is_empty() && kinds.iter().all(|kind| off.contains(kind))
-}
-
-/// Chooses the kinds to disable: each with probability 1/2, except one that always stays enabled.
-pub(super) fn draw_swarm(streams: &Streams, faults: &[FaultSpec]) -> VecSet<FaultKind> {
-    let mut kinds = VecSet::new();
-    for fault in faults.iter() {
-        kinds_of(fault, &mut kinds);
-    }
-    // No fault shares this stream, because faults use smaller stream numbers.
-    let mut rng = streams.open_named(Purpose::Fault, u64::MAX, "swarm");
-    let kinds: Vec<FaultKind> = kinds.into_iter().collect();
-    let kept = rng.pick(&kinds).copied();
-    kinds.into_iter().filter(|kind| rng.next() >> 63 == 0 && Some(*kind) != kept).collect()
 }

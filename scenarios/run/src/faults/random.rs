@@ -42,11 +42,6 @@ impl FaultInjector {
         random: &RandomFaults,
         world: &mut World,
     ) {
-        let kinds = self.kinds_left(random);
-        // Swarm testing may have disabled all kinds.
-        if kinds.is_empty() {
-            return;
-        }
         if random.trigger.is_some() {
             self.watch_events(world);
         }
@@ -57,7 +52,7 @@ impl FaultInjector {
         let count = rng.range(fewest.max(1).min(most)..most + 1);
         let divisor = if random.vary_density { 1 << rng.below(3) } else { 1 };
         for number in 1..=count.div_ceil(divisor) {
-            let (at, kind, lasts) = draw_one(&mut rng, random, &kinds, random.from);
+            let (at, kind, lasts) = draw_one(&mut rng, random, &random.kinds, random.from);
             let lasts = Nanos(lasts.0 / divisor).max(random.duration.0);
             let own = self.stream_of_draw(fault_id, number);
             // Omitted faults still consume their random numbers, so that the others do not change.
@@ -117,16 +112,6 @@ impl FaultInjector {
     fn schedule_draw(&mut self, draw: usize, at: Nanos, world: &mut World) {
         let at = self.time_of(at).max(world.now());
         self.schedule(world, at, Action::Draw { draw, deadline: at + SELECTOR_TIMEOUT });
-    }
-
-    /// The kinds that swarm testing has not disabled.
-    fn kinds_left(&self, random: &RandomFaults) -> Vec<RandomKind> {
-        random
-            .kinds
-            .iter()
-            .copied()
-            .filter(|kind| !self.swarm_off.contains(&FaultKind::from(*kind)))
-            .collect()
     }
 
     /// The independent random stream of one generated fault.

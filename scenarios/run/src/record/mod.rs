@@ -105,7 +105,6 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         // The faults and other influences that the run has had.
         faults: count_faults(run),
         assertions,
-        swarm_off: injector.swarm_off.iter().map(ToString::to_string).collect(),
         refused_calls: footprint.refused_calls.iter().cloned().collect(),
         series: None,
         program_files: hash_program_files(&footprint),

@@ -86,8 +86,6 @@ pub struct RunRecord {
     /// The starts, exits and requests of each service of an application, by its name.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub services: VecMap<String, Activity>,
-    /// The fault kinds that `swarm` switched off for this seed.
-    pub swarm_off: Vec<String>,
     /// The system calls of external programs that failed because seedbed does not simulate them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_calls: Vec<String>,

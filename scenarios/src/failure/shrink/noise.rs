@@ -32,16 +32,9 @@ pub(super) fn less_noise(case: &Case) -> Vec<Value> {
     let scenario = &case.scenario;
     let mut proposed = vec![without_noise(scenario)];
     proposed.extend(NOISE.iter().map(|fields| without_settings(scenario, fields)));
-    let mut fields = vec!["buggify"];
-    // Without `swarm`, the kinds that it has switched off would return.
-    if case.record.swarm_off.is_empty() {
-        fields.push("swarm");
-    }
-    for field in fields {
-        let mut plain = scenario.clone();
-        remove(&mut plain, &top(field));
-        proposed.push(plain);
-    }
+    let mut without_buggify = scenario.clone();
+    remove(&mut without_buggify, &top("buggify"));
+    proposed.push(without_buggify);
     proposed.retain(|candidate| candidate != scenario);
     proposed
 }

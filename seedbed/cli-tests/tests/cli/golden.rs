@@ -62,7 +62,7 @@ fn sweeps() {
     lab.scenario("bug.json", "tiny", json!({ "params": { "say_99_in": 20 }, "expect": expect }));
     let seldom = json!({ "sometimes": { "restarted": "50%" }, "seeds": 4 });
     lab.scenario("seldom.json", "tiny", seldom);
-    let stormy = json!({ "swarm": true, "seeds": 8, "sometimes": { "restarted": "40%" }, "faults": [
+    let stormy = json!({ "seeds": 8, "sometimes": { "restarted": "40%" }, "faults": [
         { "crash": { "at": "15ms", "select": "n1", "for": "10ms" } },
         { "sequence": { "at": "20ms",
           "steps": [ { "pause": { "select": "n2", "for": "5ms" } } ] } },

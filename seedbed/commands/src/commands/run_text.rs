@@ -63,7 +63,6 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
         "faults",
         &pairs(&record.faults, |name, count| format!("{name} ({})", count_of(count, "time"))),
     );
-    line("swarm off", &record.swarm_off.join(", "));
     if !has_failed {
         line("assertions", &crate::assertions::count_in_run(record));
         line("refused", &record.refused_calls.join(", "));
