@@ -11,7 +11,7 @@ use seedbed_checkers::weak::{ConsistencyLevel, consistent, eventually_converges}
 use seedbed_checkers::{
     Budget, History, Keyed, Kv, Process, QueueOp, Register, SetOp, SetRet, TakeRet,
 };
-use seedbed_checkers_extra::{AvailabilityDemand, MessageOp, MessageRet, QueueOrder};
+use seedbed_checkers_extra::{MessageOp, MessageRet, QueueOrder};
 
 #[path = "../tests/random/support/fuzz.rs"]
 #[expect(dead_code, reason = "shared with tests")]
@@ -43,14 +43,6 @@ fn main() {
 fn counter(bencher: Bencher<'_, '_>) {
     let history = objects::counter(LOAD);
     bencher.bench_local(|| seedbed_checkers_extra::counter(&history, 0));
-}
-
-#[divan::bench(items_count = OPERATIONS)]
-fn availability(bencher: Bencher<'_, '_>) {
-    let history = objects::counter(LOAD);
-    bencher.bench_local(|| {
-        seedbed_checkers_extra::availability(&history, 1_000, AvailabilityDemand::default())
-    });
 }
 
 /// Each read returns the whole set, so the cost depends on the total size of all reads.

@@ -11,8 +11,7 @@ use seedbed_checkers::{
     Verdict,
 };
 use seedbed_checkers_extra::{
-    AvailabilityDemand, MessageOp, MessageRet, QueueOrder, availability, counter, message_log,
-    queue, unique_ids,
+    MessageOp, MessageRet, QueueOrder, counter, message_log, queue, unique_ids,
 };
 
 /// The completion time and result of an operation.
@@ -447,36 +446,6 @@ mod locks {
         fails(&scan(&[acquire(8, 1, 9), release(6, 1, 7)]), "own-release");
         passes(&scan(&[(0, LockOp::Acquire(1), Never), release(6, 1, 7)]));
     }
-}
-
-#[test]
-fn availability_is_counted_by_window() {
-    let answered = |invoked_ns, ended_ns| (invoked_ns, "ask", Done(ended_ns, 0));
-    let history = history_of(&[
-        answered(5, 6),
-        (7, "ask", Fail(8)),
-        answered(12, 13),
-        (13, "ask", Never),
-        answered(45, 50),
-    ]);
-    let found = availability(&history, 10, AvailabilityDemand::default());
-    passes(&found);
-    let counts: Vec<_> = found
-        .report
-        .windows
-        .iter()
-        .map(|window| (window.begins_ns, window.ok, window.fail, window.info))
-        .collect();
-    assert_eq!(counts, [(0, 1, 1, 0), (10, 1, 0, 1), (40, 1, 0, 0)]);
-    assert_eq!((found.report.ok_per_mille, found.report.total.invoked()), (600, 5));
-    assert_eq!((found.report.longest_gap_ns, found.report.longest_gap_from_ns), (37, 13));
-    let demand = |ok_per_mille_min, gap_ns_max| {
-        availability(&history, 10, AvailabilityDemand { ok_per_mille_min, gap_ns_max })
-    };
-    passes(&demand(600, Some(37)));
-    fails(&demand(601, None), "ok-share: 3 of 5 operations succeeded");
-    fails(&demand(0, Some(36)), "longest-gap: no operation succeeded for 37 ns, starting at 13 ns");
-    is_unknown(&availability(&History::<&str, u32>::new(), 10, AvailabilityDemand::default()));
 }
 
 #[test]

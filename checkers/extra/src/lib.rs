@@ -10,12 +10,10 @@
 //! | [`queue`] | `QueueOp` | values lost, duplicated, reordered, unexpected, recovered |
 //! | [`message_log`] | [`MessageOp`] send and poll | messages lost, duplicated, reordered |
 //! | [`kafka::check`] | calls of Jepsen's `kafka` workload | the errors of Jepsen's checker |
-//! | [`availability`] | any | a low success rate, long gaps |
 
 // The order of a hash table differs between platforms.
 #![warn(clippy::iter_over_hash_type)]
 
-mod availability;
 mod counter;
 pub mod kafka;
 mod message_log;
@@ -23,7 +21,6 @@ mod queue;
 pub mod transactions;
 mod unique_ids;
 
-pub use availability::{AvailabilityDemand, AvailabilityReport, Window, availability};
 pub use counter::{CounterReport, counter, final_reads};
 pub use message_log::{MessageOp, MessageReport, MessageRet, message_log};
 pub use queue::{QueueOrder, QueueReport, queue};
