@@ -16,7 +16,7 @@ static RUNNER: LazyLock<RegistryRunner> = LazyLock::new(|| {
 });
 
 /// The protocols that `cargo run` has.
-const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
+const CORE: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
 
 /// The names of the core protocols and of every `step`-th other one, or all in the full extent.
 fn sample_of_protocols(step: usize) -> impl Iterator<Item = &'static str> {

@@ -104,7 +104,7 @@ pub fn list_protocols(shell: &Shell, seedbed: &Path) -> Result<Vec<String>> {
     let json = cmd!(shell, "{seedbed} list protocols --format json").read()?;
     let list: ProtocolList = serde_json::from_str(&json)?;
     let mut names: Vec<String> = list.protocols.into_iter().map(|entry| entry.name).collect();
-    let with_programs = ["application", "maelstrom"];
+    let with_programs = ["server", "maelstrom"];
     names.retain(|name| !with_programs.contains(&name.as_str()) && !name.ends_with("-lab-program"));
     ensure!(!names.is_empty(), "the program lists no protocol");
     Ok(names)

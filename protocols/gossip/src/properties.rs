@@ -1,4 +1,4 @@
-//! The milestones and defaults that epidemic broadcast shares with the course's Plumtree.
+//! The milestones and defaults that gossip shares with the course's Plumtree.
 
 use std::time::Duration;
 

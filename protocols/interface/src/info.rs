@@ -17,8 +17,6 @@ use crate::{BugInfo, NameAndAbout, Preset, ScenarioDefaults, ScenarioOutline};
 pub struct ProtocolInfo {
     /// The name in scenario files, in kebab case.
     pub name: &'static str,
-    /// Other usual names, which scenario files may use too.
-    pub aliases: &'static [&'static str],
     /// A one-line description.
     pub about: &'static str,
     /// The JSON schema of `params`, with their ranges. If `options!` declares the
@@ -66,7 +64,6 @@ impl ProtocolInfo {
     pub const fn new(name: &'static str, about: &'static str) -> ProtocolInfo {
         ProtocolInfo {
             name,
-            aliases: &[],
             about,
             options: Json::default,
             presets: Vec::new,

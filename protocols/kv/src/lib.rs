@@ -81,7 +81,6 @@ impl Protocol for Kv {
         options: KvParams::schema,
         presets: || (Raft::INFO.presets)().into_iter().map(|one| one.inside("raft")).collect(),
         bugs: BUGS,
-        aliases: &["key-value", "kv-store"],
         main_measures: Some(failover::MEASURES),
         ..ProtocolInfo::new("kv", "a key/value store on Raft, with sessions")
     };

@@ -15,7 +15,7 @@ fn conversation(fields: &str) -> Conversation {
 #[test]
 fn a_rumor_can_die_out_before_it_reaches_all_hosts() {
     conversation(
-        r#""protocol": "epidemic", "nodes": 4,
+        r#""protocol": "gossip", "nodes": 4,
         "params": { "synchronous": true, "rumors": { "k": 1 }, "anti_entropy": null },
         "script": [{ "wait": "1ms" }, { "submit": { "to": "n1", "op": 7 } }, { "wait": "2s" }]"#,
     )
@@ -47,7 +47,7 @@ pass
 #[test]
 fn anti_entropy_makes_up_for_lost_mail() {
     conversation(
-        r#""protocol": "epidemic", "nodes": 3,
+        r#""protocol": "gossip", "nodes": 3,
         "params": { "synchronous": true, "direct_mail": true, "rumors": null },
         "script": [
             { "wait": "1ms" },
@@ -83,7 +83,7 @@ pass
 #[test]
 fn a_dormant_death_certificate_stops_an_old_value() {
     conversation(
-        r#""protocol": "epidemic", "nodes": 2,
+        r#""protocol": "gossip", "nodes": 2,
         "params": {
             "synchronous": true, "direct_mail": true, "rumors": null,
             "anti_entropy": { "checksum": false }, "withdrawals": { "keep_for": "1s" }

@@ -1,4 +1,4 @@
-//! The protocol `application`: an unmodified program on each host, described by the scenario alone.
+//! The protocol `server`: an unmodified program on each host, described by the scenario alone.
 //!
 //! `seedbed-process` runs the program on the host's sockets and disk. A scenario describes either
 //! one *server* that each host starts at its boot, or named *services*. Services share an
@@ -42,7 +42,7 @@ pub use seedbed_linux::exits::NOT_SIMULATED;
 pub use seedbed_process::Command;
 pub use summary::{describe_application, describe_sharing, spared_volumes};
 
-/// The `application` protocol, for the registry.
+/// The `server` protocol, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {
     vec![seedbed_common::entry::<host::ServiceHost>()]
 }

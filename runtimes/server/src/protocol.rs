@@ -1,4 +1,4 @@
-//! The properties, selectors and contract of `application`.
+//! The properties, selectors and contract of `server`.
 
 use std::cell::Ref;
 use std::cmp::Reverse;
@@ -62,7 +62,6 @@ pub(crate) const UNTESTED: &str = "untested";
 impl Protocol for ServiceHost {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: ApplicationParams::schema,
-        aliases: &["server"],
         // Roles differ only in the `params` that `hosts` gives them.
         roles: &[
             ("node", "runs a server, or the service that has its name"),
@@ -77,7 +76,7 @@ impl Protocol for ServiceHost {
         },
         shrinking: ShrinkPolicy::Faults,
         ..ProtocolInfo::new(
-            "application",
+            "server",
             "unmodified programs: a server such as etcd, or the services of a Compose file",
         )
     };

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::params::{ApplicationParams, Sharing, is_job};
 
-/// Says what a passing run of `application` has checked, in one sentence for each kind of service.
+/// Says what a passing run of `server` has checked, in one sentence for each kind of service.
 /// The result is empty if `params` is invalid.
 pub fn describe_application(params: &Value) -> Vec<String> {
     let Ok(params) = ApplicationParams::deserialize(params) else { return Vec::new() };

@@ -155,14 +155,6 @@ pub struct MissingProtocols {
 }
 
 impl Catalog {
-    /// The main name of the protocol that has this name or alias.
-    #[must_use]
-    pub fn protocol_name(&self, name: &str) -> Option<&str> {
-        let exact = self.protocols.iter().find(|(known, _)| *known == name);
-        let aliased = || self.protocols.iter().find(|(_, entry)| entry.aliases.contains(&name));
-        exact.or_else(aliased).map(|(known, _)| known.as_str())
-    }
-
     /// The message and the help of the error about a protocol that is not in this catalog.
     pub(crate) fn unknown_protocol(&self, name: &str) -> (String, String) {
         if let Some(missing) = &self.missing
@@ -170,8 +162,7 @@ impl Catalog {
         {
             return (format!("this build lacks the protocol `{name}`"), missing.help.clone());
         }
-        let aliases = self.protocols.values().flat_map(|entry| entry.aliases).copied();
-        let help = suggest(name, self.protocols.keys().map(String::as_str).chain(aliases));
+        let help = suggest(name, self.protocols.keys().map(String::as_str));
         let help = help.unwrap_or_else(|| "this program has no protocols".to_owned());
         (format!("unknown protocol `{name}`"), help)
     }
@@ -182,8 +173,6 @@ impl Catalog {
 pub struct ProtocolEntry {
     /// A one-line description.
     pub about: String,
-    /// Its other names.
-    pub aliases: &'static [&'static str],
     /// The values of `preset`.
     pub presets: Vec<Preset>,
     /// Its host roles. Empty if all hosts are alike.

@@ -279,7 +279,6 @@ impl Testbed {
             .map_err(|error| CommandError::bad_file(path, error))?;
         let units = units_of(self.accept(loaded)?, failure.point.clone())?;
         self.require_consent(&units)?;
-        let protocol = self.runner.catalog.protocol_name(protocol).unwrap_or(protocol);
         units.into_iter().find(|unit| unit.protocol == *protocol).ok_or_else(|| {
             CommandError::bad_file(
                 &name,

@@ -73,7 +73,6 @@ impl ScenarioLoader for RegistryRunner {
         self.registry.plans(&loaded.scenario).ok()?;
         let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());
         let units = plan_units(vec![vec![(Point::new(), loaded.scenario, json)]]).ok()?;
-        let protocol = self.catalog.protocol_name(protocol)?;
         units.into_iter().find(|unit| unit.protocol == protocol)
     }
 }

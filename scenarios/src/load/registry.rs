@@ -318,7 +318,6 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     let names_cores = names_cores(protocol, info.roles);
     ProtocolEntry {
         about: info.about.to_owned(),
-        aliases: info.aliases,
         presets: (info.presets)(),
         main_measures: words.main_measures,
         roles: entries(info.roles),

@@ -119,13 +119,8 @@ fn bugs(name: &str) -> String {
     table(introduction, ["bug", "mistake", "violates", "source"], rows.collect())
 }
 
-fn title_of(name: &str, protocol: &ProtocolEntry) -> String {
-    [protocol.aliases, &[name]].concat().join(" / ")
-}
-
 fn page(name: &str, protocol: &ProtocolEntry) -> String {
-    let (title, about, example) =
-        (title_of(name, protocol), sentence(&protocol.about), example_of(name));
+    let (title, about, example) = (name, sentence(&protocol.about), example_of(name));
     let mut text = format!(
         "# {title}\n\n{GENERATED}\n\n`{name}`: {about}\n\n## Example\n\n```json\n{example}\n```\n\n\
          Save this as `example.json`. `seedbed run example.json --out example` draws its timeline. \
@@ -168,7 +163,7 @@ fn the_index_of_protocols_is_current() {
     let protocols = &RUNNER.catalog.protocols;
     let row = |name: &str| {
         let protocol = &protocols[name];
-        [format!("[{}]({name}.md)", title_of(name, protocol)), sentence(&protocol.about)]
+        [format!("[{name}]({name}.md)"), sentence(&protocol.about)]
     };
     let others = protocols.keys().map(String::as_str).filter(|name| !CORE.contains(name));
     let mut text = format!("# Protocols\n\n{GENERATED}\n");

@@ -283,7 +283,7 @@ fn steps_of_the_wall_clock_differ_from_drift() {
     assert_refused("raft", with_drift("0ppm", freeze("both")), "clocks that stop");
 
     let gossip = json!({ "faults": step, "workloads": [{ "broadcast": { "rate": "5/s" } }] });
-    assert_eq!(why_skipped("epidemic", gossip, "reads-sound"), None);
+    assert_eq!(why_skipped("gossip", gossip, "reads-sound"), None);
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn gossip(changes: Value) -> RunRecord {
         "nodes": 20, "workloads": [{ "broadcast": { "clients": 3, "rate": "10/s" } }],
         "end": { "heal_at": "5s", "settle": "35s" },
     });
-    run("epidemic", base, &changes, 0).record
+    run("gossip", base, &changes, 0).record
 }
 
 fn raft(changes: Value, seed: u64) -> RunOutput {

@@ -387,7 +387,7 @@ fn each_core_protocol_gets_every_class_of_fault_and_base_setting() {
     for (protocol, params) in [
         ("raft", json!({ "reads": "lease" })),
         ("kv", json!({})),
-        ("epidemic", json!({})),
+        ("gossip", json!({})),
         ("mapreduce", json!({})),
     ] {
         let unit = unit(runner, protocol, json!({ "generate": true, "params": params }));
@@ -459,7 +459,7 @@ fn duplicated_acknowledgements_do_not_multiply() {
 /// The cycle once stood still while the wall clock was negative.
 #[test]
 fn a_clock_that_is_set_far_back_does_not_freeze_a_rumor() {
-    passing_saved("epidemic", 331);
+    passing_saved("gossip", 331);
 }
 
 /// A power failure lost the new term, and kept the failed write of the vote.

@@ -1,4 +1,4 @@
-//! The effect of each option of `epidemic` on the spread of a rumor.
+//! The effect of each option of `gossip` on the spread of a rumor.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use super::stores::run;
 fn spread(nodes: u64, params: Value) -> [f64; 3] {
     let measures = ["rumor_residue", "rumor_copies_per_host", "rumor_last_time_ns"];
     let record = run(json!({
-        "protocol": "epidemic", "nodes": nodes, "params": params, "boot_spread": "0",
+        "protocol": "gossip", "nodes": nodes, "params": params, "boot_spread": "0",
         "network": { "latency": "1ms" },
         "script": [{ "submit": { "to": "n1", "op": 1 } }, { "wait": "60s" }],
         "measures": measures.map(|name| json!({ "name": name })),

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use seedbed_gossip::epidemic::Epidemic;
+use seedbed_gossip::Gossip;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunOutput, SeriesOptions, Verdict};
@@ -11,17 +11,17 @@ use serde_json::{Map, Value, json};
 
 const HOSTS: u32 = 50_000;
 
-/// Runs `epidemic` for 100 ms with these fields, or returns the errors of the scenario.
+/// Runs `gossip` for 100 ms with these fields, or returns the errors of the scenario.
 fn run(mut scenario: Value) -> Result<RunOutput, String> {
     let defaults = json!({
-        "format_version": 1, "name": "large", "protocol": "epidemic", "nodes": HOSTS,
+        "format_version": 1, "name": "large", "protocol": "gossip", "nodes": HOSTS,
         "contract": "beyond",
         "script": [{ "wait": "11ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "89ms" }],
     });
     for (key, value) in defaults.as_object().unwrap() {
         scenario.as_object_mut().unwrap().entry(key).or_insert(value.clone());
     }
-    let registry = Registry::new().with(seedbed_common::entry::<Epidemic>());
+    let registry = Registry::new().with(seedbed_common::entry::<Gossip>());
     let loaded =
         load_text(Path::new("large.json"), &scenario.to_string(), &[], &registry.catalog())
             .map_err(|errors| errors.list().iter().map(ToString::to_string).collect::<String>())?;

@@ -350,7 +350,7 @@ fn a_bound_on_the_convergence_time_is_a_deadline() {
     });
     // Only `nothing-lost` makes the world fast.
     for checks in [json!([bound]), json!([bound, "nothing-lost"])] {
-        let record = run_changed("epidemic", fields.clone(), &json!({ "checks": checks })).record;
+        let record = run_changed("gossip", fields.clone(), &json!({ "checks": checks })).record;
         assert!(record.violates("time_to_converge_after_heal"), "{:?}", record.message);
     }
 }
@@ -385,7 +385,7 @@ fn gossip_must_converge_even_after_a_crash() {
         "nodes": 5, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
         "faults": [{ "crash": { "at": "1s", "select": "n2", "for": "1s" } }],
     });
-    for protocol in ["epidemic", "plumtree"] {
+    for protocol in ["gossip", "plumtree"] {
         let record = run_changed(protocol, fields.clone(), &json!({})).record;
         assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
         assert!(record.checks.unwrap().checked.contains("replicas-equal"), "{protocol}");
@@ -398,8 +398,7 @@ fn gossip_need_not_converge_if_hosts_leave_gaps() {
         "nodes": 12, "workloads": [{ "broadcast": { "clients": 6 } }], "end": { "heal_at": "3s" },
         "faults": [{ "leave": { "at": "100ms", "select": ["n1..n4", "n7..n10"] } }],
     });
-    let cases =
-        [("epidemic", json!({ "nearness": 8 })), ("plumtree", json!({ "overlay": "line" }))];
+    let cases = [("gossip", json!({ "nearness": 8 })), ("plumtree", json!({ "overlay": "line" }))];
     for (protocol, params) in cases {
         let record = run_changed(protocol, fields.clone(), &json!({ "params": params })).record;
         assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
@@ -414,7 +413,7 @@ fn a_single_member_need_not_stop_its_rumors_if_a_host_joins() {
         "faults": [{ "join": { "at": "1s", "select": "n2" } }],
         "checks": ["promised", { "milestone": { "name": "rumors-stopped", "after": "heal" } }],
     });
-    let record = run_changed("epidemic", fields, &json!({})).record;
+    let record = run_changed("gossip", fields, &json!({})).record;
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
 }
 
@@ -424,7 +423,7 @@ fn a_last_replica_gets_a_warning() {
         "nodes": 2, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
         "faults": [{ "leave": { "at": "2s", "select": "n2" } }], "checks": ["replicas-equal"],
     });
-    let record = run_changed("epidemic", fields, &json!({})).record;
+    let record = run_changed("gossip", fields, &json!({})).record;
     assert!(record.warnings[&Warning::UnreadHost].contains("asked only n1"));
 }
 
@@ -435,10 +434,10 @@ fn a_joined_host_gets_a_final_read_or_a_warning() {
         "faults": [{ "join": { "at": "1s", "select": "n5" } }],
     });
     let pushes = json!({ "params": { "anti_entropy": { "exchange": "push", "checksum": false } } });
-    let unread = run_changed("epidemic", fields.clone(), &pushes).record;
+    let unread = run_changed("gossip", fields.clone(), &pushes).record;
     assert!(unread.warnings[&Warning::UnreadHost].contains("and not n5;"));
 
-    let read = run_changed("epidemic", fields, &json!({})).record;
+    let read = run_changed("gossip", fields, &json!({})).record;
     assert_eq!(read.verdict, Verdict::Pass, "{:?}", read.message);
     assert!(!read.warnings.contains_key(&Warning::UnreadHost));
     assert!(read.operations.ok > unread.operations.ok);

@@ -44,7 +44,7 @@ fn a_failure_shrinks_to_a_short_scenario() {
     let cases = [
         ("raft/bugs/vote-not-persisted.json", "raft", 20),
         ("crdt/bugs/answers-before-disk.json", "g-counter", 20),
-        ("gossip/bugs/no-keepers.json", "epidemic", 16),
+        ("gossip/bugs/no-keepers.json", "gossip", 16),
         ("plumtree/bugs/never-grafts.json", "plumtree", 16),
     ];
     for (file, protocol, lines_max) in cases.into_iter().take(extent(1, cases.len())) {
@@ -117,7 +117,7 @@ fn an_option_that_decides_a_guarantee_stays() {
 #[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
     let runner = &*crate::RUNNER;
-    let failure = failure(runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let failure = failure(runner, "gossip/bugs/no-keepers.json", "gossip");
     let [step, three] = [1, 3].map(|jobs| shrunk(runner, &failure, jobs).after);
     assert_eq!((&step.scenario, step.seed), (&three.scenario, three.seed));
     // Resume without any time budget.
@@ -131,7 +131,7 @@ fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
 #[test]
 fn a_failure_that_does_not_reproduce_is_not_shrunk() {
     let runner = &*crate::RUNNER;
-    let mut failure = failure(runner, "gossip/bugs/no-keepers.json", "epidemic");
+    let mut failure = failure(runner, "gossip/bugs/no-keepers.json", "gossip");
     failure.scenario["params"]["bug"] = Value::Null;
     let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
     assert!(shrink(runner, &failure, None, options, &mut |_| ()).is_none());
@@ -182,8 +182,8 @@ fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {
 #[test]
 fn an_explanation_identifies_the_required_fault() {
     let runner = &*crate::RUNNER;
-    let failure = failure(runner, "gossip/bugs/no-keepers.json", "epidemic");
-    let unit = runner.prepare(&failure.scenario, "epidemic").expect("a valid scenario");
+    let failure = failure(runner, "gossip/bugs/no-keepers.json", "gossip");
+    let unit = runner.prepare(&failure.scenario, "gossip").expect("a valid scenario");
     let explained = explain(runner, &unit, failure.seed).expect("a failure");
     assert!(!explained.explanation.steps.is_empty());
     let violated: Vec<_> = explained.without.iter().map(|trial| trial.violated.clone()).collect();

@@ -26,7 +26,7 @@ fn main() -> ExitCode {
         .with_family(lab_programs::protocols())
         .serving::<seedbed_raft::Raft>()
         .serving::<seedbed_kv::Kv>()
-        .serving::<seedbed_gossip::Epidemic>()
+        .serving::<seedbed_gossip::Gossip>()
         .serving::<seedbed_course::plumtree::Plumtree>()
         .serving::<seedbed_course::membership::Swim>()
         .with_imports(seedbed::compose::read_imports);

@@ -17,13 +17,12 @@ export function Chooser({ catalog, open, onClose }) {
   const [search, setSearch] = useState("");
   const words = search.toLowerCase().split(" ").filter(Boolean);
   const matches = (text) => words.every((word) => text.toLowerCase().includes(word));
-  const protocols = catalog.protocols.filter(({ name, aliases, about }) =>
-    matches(`${name} ${aliases} ${about}`));
+  const protocols = catalog.protocols.filter(({ name, about }) => matches(`${name} ${about}`));
   const groupOf = (protocol) => (protocol.is_core ? "Start here" : "More protocols");
   const scenarios = words.length ? catalog.scenarios.filter(matches) : [];
-  const protocolCard = ({ name, aliases, about }) => html`
+  const protocolCard = ({ name, about }) => html`
     <button data-protocol=${name} onClick=${() => open({ protocol: name })}>
-      <b>${[...aliases, name].join(" / ")}</b><small>${prose(about)}</small>
+      <b>${name}</b><small>${prose(about)}</small>
     </button>`;
   const scenarioCard = (scenario) =>
     html`<button onClick=${() => open({ scenario })}>${scenario}</button>`;

@@ -171,7 +171,7 @@ impl Playground {
         let describe = |name: &&str| {
             let entry = &self.sandbox.runner.catalog.protocols[*name];
             json!({
-                "name": name, "aliases": entry.aliases, "about": entry.about,
+                "name": name, "about": entry.about,
                 "service": entry.service, "is_core": starts::CORE.contains(name),
             })
         };

@@ -21,7 +21,7 @@ static STARTS: LazyLock<Vec<CalmStart>> = LazyLock::new(|| {
 });
 
 /// The page lists these protocols first.
-pub(crate) const CORE: [&str; 4] = ["raft", "kv", "epidemic", "mapreduce"];
+pub(crate) const CORE: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
 
 /// For another protocol, these fields come from its declarations.
 const GENERATED_FIELDS: [&str; 6] = ["nodes", "params", "workloads", "inputs", "network", "zones"];

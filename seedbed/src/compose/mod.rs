@@ -1,7 +1,7 @@
 //! Tests the application that a Compose file describes.
 //!
 //! `read` merges the files into one tree whose values know their location. `translate` turns that
-//! tree into a scenario of the protocol `application`, and `command` sweeps it.
+//! tree into a scenario of the protocol `server`, and `command` sweeps it.
 //!
 //! The tree and the scenario have references in place of the values of variables. `secrets` puts
 //! the values into each run.

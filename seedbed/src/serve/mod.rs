@@ -171,14 +171,14 @@ impl ServeArgs {
 
     fn load(&self, testbed: &Testbed, info: &ProgramInfo) -> Result<ClusterSpec, CommandError> {
         let hosts = self.local.map_or(self.addresses.len(), usize::from);
-        let named = testbed.runner.catalog.protocol_name(&self.subject);
+        let is_protocol = testbed.runner.catalog.protocols.contains_key(&self.subject);
         let is_scenario = self.subject.contains(['/', '.']) || Path::new(&self.subject).is_file();
-        let units = if named.is_none() && is_scenario {
+        let units = if !is_protocol && is_scenario {
             testbed.load_units(Path::new(&self.subject), &self.settings, &|_| {})?
         } else {
             // A protocol that cannot run might also fail to load, for a less useful reason.
-            if let Some(name) = named {
-                find_native(testbed, info, name)?;
+            if is_protocol {
+                find_native(testbed, info, &self.subject)?;
             }
             let mut settings = vec![format!("protocol={:?}", self.subject)];
             settings.extend(self.settings.iter().cloned());

@@ -136,8 +136,7 @@ pub fn compare_profiles(shell: &Shell) -> Result<()> {
     let core = crate::cargo::artifact(shell, "debug/seedbed-core");
     let release = crate::cargo::build_release(shell)?;
     let storms = ["raft", "kv", "gossip", "mapreduce"].map(|name| format!("{name}/storm"));
-    let generated =
-        ["raft", "kv", "epidemic", "mapreduce"].map(|name| format!("--protocol={name}"));
+    let generated = ["raft", "kv", "gossip", "mapreduce"].map(|name| format!("--protocol={name}"));
     for subject in storms.iter().chain(&generated) {
         let sweep = |program: &Path| {
             measure(shell, &[&program.to_string_lossy(), "sweep", subject, "--seeds=200", "-j1"])

@@ -1,4 +1,4 @@
-//! Measures the CPU time and peak memory of `epidemic` in large clusters.
+//! Measures the CPU time and peak memory of `gossip` in large clusters.
 
 use std::io::{self, Write};
 
@@ -71,7 +71,7 @@ impl LargeClustersArgs {
 
 fn run_case(shell: &Shell, case: &str, hosts: u32) -> Result<Usage> {
     let mut scenario = json!({
-        "format_version": 1, "name": case, "protocol": "epidemic", "nodes": hosts,
+        "format_version": 1, "name": case, "protocol": "gossip", "nodes": hosts,
         "contract": "beyond",
         "script": [{ "wait": "11ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "89ms" }],
         "limits": { "events_per_instant": 10 * hosts },

@@ -19,8 +19,6 @@ pub trait CommitProtocol: Debug + Default + Serialize + 'static {
     type Params: Options + Clone + Debug + Default;
     /// The name in scenario files.
     const NAME: &'static str;
-    /// Its other usual names.
-    const ALIASES: &'static [&'static str] = &[];
     /// A one-line description.
     const ABOUT: &'static str;
     /// The planted bugs.

@@ -28,7 +28,6 @@ const TIMEOUTS_UNTIL_LIVE: u32 = 40;
 impl<P: CommitProtocol> Protocol for Site<P> {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: P::Params::SCHEMA,
-        aliases: P::ALIASES,
         bugs: P::BUGS,
         roles: &[
             (COORDINATOR, "decides outcomes"),

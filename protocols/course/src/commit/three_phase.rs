@@ -156,7 +156,6 @@ impl CommitProtocol for ThreePhase {
     type Body = ThreePhaseMessage;
     type Params = ThreePhaseParams;
     const NAME: &'static str = "three-phase-commit";
-    const ALIASES: &'static [&'static str] = &["3pc"];
     const ABOUT: &'static str = "three-phase commit, with its termination protocol";
     const BUGS: &'static [BugInfo] = bugs::OF_THREE_PHASE;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[

@@ -174,7 +174,6 @@ impl CommitProtocol for TwoPhase {
     type Body = TwoPhaseMessage;
     type Params = TwoPhaseParams;
     const NAME: &'static str = "two-phase-commit";
-    const ALIASES: &'static [&'static str] = &["2pc"];
     const ABOUT: &'static str = "two-phase commit, with presumptions and cooperative termination";
     const BUGS: &'static [BugInfo] = bugs::OF_TWO_PHASE;
     const MILESTONES: &'static [(&'static str, &'static str)] = &[

@@ -45,7 +45,7 @@
 //!
 //! # Offered by
 //!
-//! `epidemic` and `plumtree`.
+//! `gossip` and `plumtree`.
 
 mod invariants;
 mod measures;

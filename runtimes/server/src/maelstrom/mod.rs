@@ -15,7 +15,7 @@
 //! stores.rs      the services lin-kv, seq-kv, lww-kv and lin-tso
 //! requests.rs    the requests of clients
 //! replies.rs     the replies, and their validation
-//! service.rs     the parts that the protocol `application` shares
+//! service.rs     the parts that the protocol `server` shares
 //! workloads/     the clients
 //! checks/        the checkers of their histories
 //! ```

@@ -27,7 +27,7 @@ pub(crate) use self::sharing::Sharing;
 use crate::maelstrom::service::WorkloadName;
 
 options! {
-    /// The options of `application`. Set either `services`, or `command` and its like.
+    /// The options of `server`. Set either `services`, or `command` and its like.
     pub(crate) struct ApplicationParams {
         /// The services by name. Each runs on the host with that name in `names`.
         #[nested(services_schema)]

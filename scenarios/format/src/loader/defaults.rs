@@ -30,35 +30,6 @@ const TRIGGER_TIME: Duration = Duration::from_secs(3);
 /// A periodic fault without an end fires at least this often.
 const REPEATS: u64 = 5;
 
-/// Replaces each alias of a protocol with its main name.
-pub(crate) fn resolve_aliases(document: &mut Document, catalog: &Catalog) {
-    let resolve = |name: &mut Value| {
-        if let Some(main) = name.as_str().and_then(|name| catalog.protocol_name(name)) {
-            *name = main.into();
-        }
-    };
-    if let Some(replaced) = &mut document.replaced_protocol {
-        resolve(replaced);
-    }
-    match document.value.get_mut("protocol") {
-        Some(Value::Array(names)) => {
-            for name in names.iter_mut() {
-                resolve(name);
-            }
-            // With several protocols, `params` is keyed by their names.
-            if names.len() > 1
-                && let Some(Value::Object(params)) = document.value.get_mut("params")
-            {
-                for (name, own) in std::mem::take(params) {
-                    params.insert(catalog.protocol_name(&name).unwrap_or(&name).to_owned(), own);
-                }
-            }
-        }
-        Some(name) => resolve(name),
-        None => {}
-    }
-}
-
 /// Adds the missing hosts, inputs, workloads and end, and decodes the result.
 pub(crate) fn decode_completed(
     document: &mut Document,

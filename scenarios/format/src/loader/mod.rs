@@ -43,8 +43,7 @@ pub fn load_from(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    let loaded = Document::read(files, path, settings).and_then(|mut read| {
-        defaults::resolve_aliases(&mut read, catalog);
+    let loaded = Document::read(files, path, settings).and_then(|read| {
         if read.replaced_protocol.is_none() {
             return load_document(files, read, catalog);
         }

@@ -1,7 +1,7 @@
 //! Takes a parsed document through the remaining stages.
 
 use super::valid::decode_valid;
-use super::{defaults, inputs, pins, preset, template};
+use super::{inputs, pins, preset, template};
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
@@ -26,7 +26,6 @@ pub fn load_document(
         return Err(document.error(&Path::root(), message, help).into());
     }
     choose_point(&mut document)?;
-    defaults::resolve_aliases(&mut document, catalog);
     pins::apply_pins(&mut document)?;
     if template::is_template(document.value()) {
         return template::load_template(files, document, catalog);

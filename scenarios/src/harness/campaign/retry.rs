@@ -117,7 +117,7 @@ impl CampaignRecord<'_> {
 
     fn retry_failure(&self, path: &Path, failure: &Failure) -> Result<EntryStatus, CommandError> {
         let Failure { protocol, external, .. } = failure;
-        if self.testbed.runner.catalog.protocol_name(protocol).is_none() {
+        if !self.testbed.runner.catalog.protocols.contains_key(protocol) {
             return Ok(EntryStatus::NotTried(format!(
                 "this program lacks the protocol `{protocol}`"
             )));

@@ -105,9 +105,7 @@ impl ListArgs {
                 keep_prefix(&mut items, prefix)?;
             }
             if let Some(name) = &self.about {
-                let protocol =
-                    testbed.runner.catalog.protocol_name(name).filter(|_| *kind == Kind::Protocols);
-                keep_one(&mut items, protocol.unwrap_or(name))?;
+                keep_one(&mut items, name)?;
             }
             let name = kind.to_possible_value().map(|value| value.get_name().to_owned());
             lists.push((name.unwrap_or_default(), items));

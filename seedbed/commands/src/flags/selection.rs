@@ -114,7 +114,7 @@ impl ScenarioOverrides {
         let Some(name) = self.protocol.as_deref() else { return Ok(()) };
         let catalog = &testbed.runner.catalog;
         let is_missing = catalog.missing.iter().any(|missing| missing.names.contains(&name));
-        if is_missing || catalog.protocol_name(name).is_some() {
+        if is_missing || catalog.protocols.contains_key(name) {
             return Ok(());
         }
         let quickstart = Path::new(ROOT).join(name).join("quickstart.json");

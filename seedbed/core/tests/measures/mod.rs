@@ -202,7 +202,7 @@ fn a_failover_does_not_count_the_messages_of_a_host_to_itself() {
 fn a_bound_does_not_ignore_the_runs_that_never_converge() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = r#"{
-        "format_version": 1, "name": "a", "protocol": "epidemic", "nodes": 5, "seeds": 40,
+        "format_version": 1, "name": "a", "protocol": "gossip", "nodes": 5, "seeds": 40,
         "params": { "anti_entropy": null }, "network": { "loss": "20%" },
         "workloads": [{ "broadcast": { "clients": 1, "rate": "1/s" } }],
         "end": { "heal_at": "10s", "settle": "35s" },

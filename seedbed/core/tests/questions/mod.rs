@@ -21,7 +21,7 @@ fn measure(folder: &Path, setting: &str, key: &str) -> f64 {
 
 #[test]
 fn a_protocol_and_a_fault_make_a_scenario() {
-    for protocol in ["raft", "key-value", "gossip", "mapreduce"] {
+    for protocol in ["raft", "kv", "gossip", "mapreduce"] {
         let fault = r#"{ "crash": { "at": "20s", "select": "n2" } }"#;
         let folder =
             folder_with(&format!(r#"{{ "protocol": "{protocol}", "faults": [{fault}] }}"#));

@@ -99,7 +99,7 @@ fn a_store_draws_its_keys_and_decodes_its_log() {
 fn each_family_draws_its_state() {
     for (protocol, shape, text) in [
         ("mapreduce", "map tasks", "running"),
-        ("epidemic", "rumors", "hot"),
+        ("gossip", "rumors", "hot"),
         ("swim", "members: status and incarnation", "alive"),
         ("paxos", "accepted ballot", "1.n"),
         ("multi-paxos", "slots", "chosen"),

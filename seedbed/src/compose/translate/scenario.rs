@@ -212,7 +212,7 @@ impl Application {
         let mut scenario = without_empty_fields(json!({
             "format_version": 1,
             "name": self.project.name,
-            "protocol": "application",
+            "protocol": "server",
             "params": params,
             "imports": self.imports,
             "nodes": hosts.len(),

@@ -87,7 +87,7 @@ impl Trial {
                 params["vars"] = json!({ "job": json!(self.job).to_string() });
                 params["environment"][JOB_VARIABLE] = json!("{{ vars.job }}");
                 params["log"]["milestones"] = json!({ FINISHED: format!("^{FINISHED_LINE}") });
-                ("application", seedbed_server::protocols()[0])
+                ("server", seedbed_server::protocols()[0])
             }
         };
         scenario["protocol"] = json!(name);

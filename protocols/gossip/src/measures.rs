@@ -7,10 +7,10 @@ use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{Observation, SimTime, View, Watch};
 
 use super::message::{REFUSED_KIND, RUMORS_KIND};
-use super::node::Epidemic;
+use super::node::Gossip;
 use super::partners::distance;
 
-pub(super) fn all() -> Vec<Box<dyn Measure<Epidemic>>> {
+pub(super) fn all() -> Vec<Box<dyn Measure<Gossip>>> {
     vec![
         Box::new(RumorMeasure::new(RumorMetric::Residue)),
         Box::new(RumorMeasure::new(RumorMetric::Traffic)),
@@ -56,7 +56,7 @@ impl RumorMeasure {
     }
 }
 
-impl Measure<Epidemic> for RumorMeasure {
+impl Measure<Gossip> for RumorMeasure {
     fn name(&self) -> &'static str {
         match self.metric {
             RumorMetric::Residue => "rumor_residue",
@@ -81,7 +81,7 @@ impl Measure<Epidemic> for RumorMeasure {
         Watch::DELIVERED
     }
 
-    fn observe(&mut self, seen: &Observation<'_, Epidemic>, world: &View<'_, Epidemic>) {
+    fn observe(&mut self, seen: &Observation<'_, Gossip>, world: &View<'_, Gossip>) {
         let Observation::Delivered { host, item: &value } = *seen else { return };
         let spread = self.spread.get_or_insert_with(|| RumorSpread {
             value,
@@ -101,7 +101,7 @@ impl Measure<Epidemic> for RumorMeasure {
         }
     }
 
-    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
+    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Gossip>) -> Option<f64> {
         let spread = self.spread.as_ref()?;
         let hosts = spread.hosts as f64;
         Some(match self.metric {
@@ -128,7 +128,7 @@ struct DistanceMeasure {
     messages: u64,
 }
 
-impl Measure<Epidemic> for DistanceMeasure {
+impl Measure<Gossip> for DistanceMeasure {
     fn name(&self) -> &'static str {
         "message_distance"
     }
@@ -141,7 +141,7 @@ impl Measure<Epidemic> for DistanceMeasure {
         Watch::SENT
     }
 
-    fn observe(&mut self, seen: &Observation<'_, Epidemic>, world: &View<'_, Epidemic>) {
+    fn observe(&mut self, seen: &Observation<'_, Gossip>, world: &View<'_, Gossip>) {
         if let Observation::Sent { from, to, .. } = *seen {
             let members = world.members();
             // Spare hosts are not on the ring.
@@ -152,7 +152,7 @@ impl Measure<Epidemic> for DistanceMeasure {
         }
     }
 
-    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Epidemic>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Gossip>) -> Option<f64> {
         (self.messages > 0).then(|| self.total_distance as f64 / self.messages as f64)
     }
 }
@@ -161,7 +161,7 @@ impl Measure<Epidemic> for DistanceMeasure {
 #[derive(Clone, Copy, Debug)]
 struct ActiveCertificates;
 
-impl Measure<Epidemic> for ActiveCertificates {
+impl Measure<Gossip> for ActiveCertificates {
     fn name(&self) -> &'static str {
         "active_certificates"
     }
@@ -174,9 +174,9 @@ impl Measure<Epidemic> for ActiveCertificates {
         Watch::empty()
     }
 
-    fn observe(&mut self, _: &Observation<'_, Epidemic>, _: &View<'_, Epidemic>) {}
+    fn observe(&mut self, _: &Observation<'_, Gossip>, _: &View<'_, Gossip>) {}
 
-    fn value(&self, _: &RunTotals<'_>, world: &View<'_, Epidemic>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, Gossip>) -> Option<f64> {
         let counts = world.nodes().map(|(_, node)| node.certificates.active().count());
         Some(counts.sum::<usize>() as f64)
     }

@@ -6,30 +6,30 @@
 use seedbed_common::parts::key_cursor::KeyCursor;
 use seedbed_sim::NodeId;
 
-use super::node::{Epidemic, EpidemicCtx, EpidemicTimer};
-use super::{EpidemicMessage, Update, partners};
+use super::node::{Gossip, GossipCtx, GossipTimer};
+use super::{GossipMessage, Update, partners};
 
-impl Epidemic {
-    pub(super) fn start_anti_entropy(&mut self, ctx: &mut EpidemicCtx<'_>) {
+impl Gossip {
+    pub(super) fn start_anti_entropy(&mut self, ctx: &mut GossipCtx<'_>) {
         let Some(options) = self.params.anti_entropy else { return };
         if let Some(partner) = partners::choose(ctx, self.params.nearness) {
             let message = if options.recent.is_some() {
                 self.recent_updates(ctx, true)
             } else if options.checksum {
-                EpidemicMessage::Checksum(self.checksum)
+                GossipMessage::Checksum(self.checksum)
             } else if options.exchange.pushes() {
                 self.full_state(ctx, options.exchange.pulls())
             } else {
-                EpidemicMessage::FullState { updates: Vec::new(), wants_reply: true }
+                GossipMessage::FullState { updates: Vec::new(), wants_reply: true }
             };
             ctx.send(partner, message);
         }
         let delay = self.next_delay(ctx, options.every.duration());
-        ctx.set_timer(EpidemicTimer::AntiEntropy, delay);
+        ctx.set_timer(GossipTimer::AntiEntropy, delay);
     }
 
     /// Section 1.3: two hosts usually agree. They send their states only if the checksums differ.
-    pub(super) fn on_checksum(&mut self, ctx: &mut EpidemicCtx<'_>, from: NodeId, checksum: u64) {
+    pub(super) fn on_checksum(&mut self, ctx: &mut GossipCtx<'_>, from: NodeId, checksum: u64) {
         if checksum != self.checksum {
             ctx.send(from, self.full_state(ctx, true));
         }
@@ -39,7 +39,7 @@ impl Epidemic {
     /// exchange their recent updates first, and compare checksums afterwards.
     pub(super) fn on_recent_updates(
         &mut self,
-        ctx: &mut EpidemicCtx<'_>,
+        ctx: &mut GossipCtx<'_>,
         from: NodeId,
         updates: &[Update],
         checksum: u64,
@@ -61,7 +61,7 @@ impl Epidemic {
 
     pub(super) fn on_full_state(
         &mut self,
-        ctx: &mut EpidemicCtx<'_>,
+        ctx: &mut GossipCtx<'_>,
         from: NodeId,
         mut updates: Vec<Update>,
         wants_reply: bool,
@@ -77,23 +77,23 @@ impl Epidemic {
         }
     }
 
-    fn full_state(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {
+    fn full_state(&self, ctx: &GossipCtx<'_>, wants_reply: bool) -> GossipMessage {
         let updates = self.updates_since(ctx, i64::MIN);
         // Only this message repairs a difference of any age.
         assert!(updates.len() >= self.known.len(), "the full state has every value");
-        EpidemicMessage::FullState { updates, wants_reply }
+        GossipMessage::FullState { updates, wants_reply }
     }
 
-    fn recent_updates(&self, ctx: &EpidemicCtx<'_>, wants_reply: bool) -> EpidemicMessage {
+    fn recent_updates(&self, ctx: &GossipCtx<'_>, wants_reply: bool) -> GossipMessage {
         let window = self.params.anti_entropy.and_then(|options| options.recent);
         let window_cycles = window.map_or(0, |window| window.0 / self.params.cycle.0);
         let first_cycle = self.current_cycle(ctx).saturating_sub_unsigned(window_cycles);
         let updates = self.updates_since(ctx, first_cycle);
-        EpidemicMessage::RecentUpdates { updates, checksum: self.checksum, wants_reply }
+        GossipMessage::RecentUpdates { updates, checksum: self.checksum, wants_reply }
     }
 
     /// The values that arrived in `first_cycle` or later, and all active death certificates.
-    fn updates_since(&self, ctx: &EpidemicCtx<'_>, first_cycle: i64) -> Vec<Update> {
+    fn updates_since(&self, ctx: &GossipCtx<'_>, first_cycle: i64) -> Vec<Update> {
         let recent = self.known.iter().filter(|(_, arrived_in)| **arrived_in >= first_cycle);
         let published = recent.map(|(value, _)| Update::published(*value));
         let withdrawn = self.certificates.active_updates(ctx.monotonic_clock());

@@ -10,7 +10,7 @@ use super::bugs::Bug;
 
 options! {
     /// How values spread.
-    pub struct EpidemicParams {
+    pub struct GossipParams {
         /// How often a host contacts another one.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pub cycle: Nanos = Nanos::from_millis(100),

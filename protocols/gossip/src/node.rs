@@ -9,18 +9,18 @@ use serde::Serialize;
 
 use super::certificates::Certificates;
 use super::rumors::{IncomingContacts, Rumor};
-use super::{Bug, EpidemicMessage, EpidemicParams, Rumors, Update};
+use super::{Bug, GossipMessage, GossipParams, Rumors, Update};
 
-pub(super) type EpidemicCtx<'a> = Context<'a, Epidemic>;
+pub(super) type GossipCtx<'a> = Context<'a, Gossip>;
 
-/// A node of the epidemic protocol. It has no state on disk.
+/// A node of the gossip protocol. It has no state on disk.
 ///
 /// In the paper's terms, a host is *susceptible* to a value that it does not know, *infective*
 /// while the value is in `hot_rumors`, and *removed* afterwards.
 #[derive(Debug, Serialize)]
-pub struct Epidemic {
+pub struct Gossip {
     #[serde(skip)]
-    pub(super) params: EpidemicParams,
+    pub(super) params: GossipParams,
     /// `params.rumors`, or the defaults. A host without rumors still answers those of its peers.
     #[serde(skip)]
     pub(super) rumor_options: Rumors,
@@ -42,21 +42,21 @@ pub struct Epidemic {
 
 /// The node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum EpidemicTimer {
+pub enum GossipTimer {
     /// A cycle of rumor mongering begins.
     Cycle,
     /// An anti-entropy exchange is due.
     AntiEntropy,
 }
 
-impl Node for Epidemic {
+impl Node for Gossip {
     type Service = Broadcast;
-    type Message = EpidemicMessage;
-    type Timer = EpidemicTimer;
-    type Params = EpidemicParams;
+    type Message = GossipMessage;
+    type Timer = GossipTimer;
+    type Params = GossipParams;
 
-    fn boot(ctx: &mut EpidemicCtx<'_>, params: &EpidemicParams) -> Self {
-        let mut host = Epidemic {
+    fn boot(ctx: &mut GossipCtx<'_>, params: &GossipParams) -> Self {
+        let mut host = Gossip {
             params: params.clone(),
             rumor_options: params.rumors.unwrap_or_default(),
             known: VecMap::new(),
@@ -73,44 +73,44 @@ impl Node for Epidemic {
         }
         if let Some(anti_entropy) = params.anti_entropy {
             let delay = host.first_delay(ctx, anti_entropy.every.duration());
-            ctx.set_timer(EpidemicTimer::AntiEntropy, delay);
+            ctx.set_timer(GossipTimer::AntiEntropy, delay);
         }
         host
     }
 
-    fn on_message(&mut self, ctx: &mut EpidemicCtx<'_>, from: NodeId, message: EpidemicMessage) {
+    fn on_message(&mut self, ctx: &mut GossipCtx<'_>, from: NodeId, message: GossipMessage) {
         match message {
             // Direct mail.
-            EpidemicMessage::Mail(update) => self.learn_and_spread(ctx, update),
+            GossipMessage::Mail(update) => self.learn_and_spread(ctx, update),
 
             // Rumor mongering.
-            EpidemicMessage::Rumors { updates, wants_reply } => {
+            GossipMessage::Rumors { updates, wants_reply } => {
                 self.on_rumors(ctx, from, &updates, wants_reply);
             }
-            EpidemicMessage::Feedback(verdicts) => self.on_feedback(&verdicts),
-            EpidemicMessage::Pull => self.on_ask(ctx, from),
-            EpidemicMessage::PushRefusal | EpidemicMessage::PullRefusal => self.on_refused(ctx),
+            GossipMessage::Feedback(verdicts) => self.on_feedback(&verdicts),
+            GossipMessage::Pull => self.on_ask(ctx, from),
+            GossipMessage::PushRefusal | GossipMessage::PullRefusal => self.on_refused(ctx),
 
             // Anti-entropy.
-            EpidemicMessage::Checksum(checksum) => self.on_checksum(ctx, from, checksum),
-            EpidemicMessage::FullState { updates, wants_reply } => {
+            GossipMessage::Checksum(checksum) => self.on_checksum(ctx, from, checksum),
+            GossipMessage::FullState { updates, wants_reply } => {
                 self.on_full_state(ctx, from, updates, wants_reply);
             }
-            EpidemicMessage::RecentUpdates { updates, checksum, wants_reply } => {
+            GossipMessage::RecentUpdates { updates, checksum, wants_reply } => {
                 self.on_recent_updates(ctx, from, &updates, checksum, wants_reply);
             }
         }
     }
 
-    fn on_timer(&mut self, ctx: &mut EpidemicCtx<'_>, timer: EpidemicTimer) {
+    fn on_timer(&mut self, ctx: &mut GossipCtx<'_>, timer: GossipTimer) {
         self.expire_certificates(ctx);
         match timer {
-            EpidemicTimer::Cycle => self.begin_cycle(ctx),
-            EpidemicTimer::AntiEntropy => self.start_anti_entropy(ctx),
+            GossipTimer::Cycle => self.begin_cycle(ctx),
+            GossipTimer::AntiEntropy => self.start_anti_entropy(ctx),
         }
     }
 
-    fn on_request(&mut self, ctx: &mut EpidemicCtx<'_>, id: OpId, op: BroadcastOp) {
+    fn on_request(&mut self, ctx: &mut GossipCtx<'_>, id: OpId, op: BroadcastOp) {
         match op {
             BroadcastOp::Publish(value) => {
                 self.learn_and_spread(ctx, Update::published(value));
@@ -133,16 +133,16 @@ impl Node for Epidemic {
         }
     }
 
-    fn describe_timer(timer: EpidemicTimer) -> String {
+    fn describe_timer(timer: GossipTimer) -> String {
         match timer {
-            EpidemicTimer::Cycle => "cycle".to_owned(),
-            EpidemicTimer::AntiEntropy => "anti-entropy".to_owned(),
+            GossipTimer::Cycle => "cycle".to_owned(),
+            GossipTimer::AntiEntropy => "anti-entropy".to_owned(),
         }
     }
 }
 
 /// Values and death certificates.
-impl Epidemic {
+impl Gossip {
     /// Whether this host knows any value.
     pub fn knows_anything(&self) -> bool {
         !self.known.is_empty()
@@ -154,14 +154,14 @@ impl Epidemic {
     }
 
     /// Section 1.2: the host at which an update enters sends it to all others, once.
-    fn mail(&self, ctx: &mut EpidemicCtx<'_>, update: Update) {
+    fn mail(&self, ctx: &mut GossipCtx<'_>, update: Update) {
         if self.params.direct_mail {
-            ctx.broadcast(EpidemicMessage::Mail(update));
+            ctx.broadcast(GossipMessage::Mail(update));
         }
     }
 
     /// Section 1.4: an update that is new to a host becomes a hot rumor there.
-    pub(super) fn learn_and_spread(&mut self, ctx: &mut EpidemicCtx<'_>, update: Update) {
+    pub(super) fn learn_and_spread(&mut self, ctx: &mut GossipCtx<'_>, update: Update) {
         let was_new = self.learn(ctx, update);
         if was_new {
             self.make_hot(ctx, update.value);
@@ -169,14 +169,14 @@ impl Epidemic {
     }
 
     /// Applies an update, and returns whether this host lacked it.
-    pub(super) fn learn(&mut self, ctx: &mut EpidemicCtx<'_>, update: Update) -> bool {
+    pub(super) fn learn(&mut self, ctx: &mut GossipCtx<'_>, update: Update) -> bool {
         match update.withdrawn_ns {
             Some(age_ns) => self.learn_withdrawal(ctx, update.value, Duration::from_nanos(age_ns)),
             None => self.learn_value(ctx, update.value),
         }
     }
 
-    fn learn_value(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64) -> bool {
+    fn learn_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64) -> bool {
         planted!(self, LearnsWithdrawn => return self.store_value(ctx, value));
 
         // Section 2: a death certificate cancels every old copy that it meets.
@@ -195,7 +195,7 @@ impl Epidemic {
     }
 
     /// Returns whether the value is new.
-    fn store_value(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64) -> bool {
+    fn store_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64) -> bool {
         if self.known.contains_key(&value) {
             return false;
         }
@@ -205,7 +205,7 @@ impl Epidemic {
         true
     }
 
-    fn learn_withdrawal(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64, age: Duration) -> bool {
+    fn learn_withdrawal(&mut self, ctx: &mut GossipCtx<'_>, value: u64, age: Duration) -> bool {
         planted!(self, AgeFromArrival => let age = Duration::ZERO);
         let withdrawn_at = ctx.monotonic_clock().saturating_sub(age);
         let is_new = self.certificates.receive(value, withdrawn_at);
@@ -216,7 +216,7 @@ impl Epidemic {
         is_new
     }
 
-    fn delete_value(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64) {
+    fn delete_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64) {
         assert!(self.certificates.has(value), "only a death certificate deletes a value");
         ctx.note(|| format!("stores a death certificate for {value}"));
         if self.known.remove(&value).is_some() {
@@ -226,14 +226,14 @@ impl Epidemic {
     }
 
     /// The update to send about a value: its death certificate if there is one.
-    pub(super) fn update_about(&self, ctx: &EpidemicCtx<'_>, value: u64) -> Update {
+    pub(super) fn update_about(&self, ctx: &GossipCtx<'_>, value: u64) -> Update {
         // Without its certificate, a withdrawn value would go out as a published one.
         assert!(self.has_update(value), "a host sends only updates that it has");
         let age = self.certificates.age(value, ctx.monotonic_clock());
         Update { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
     }
 
-    fn expire_certificates(&mut self, ctx: &mut EpidemicCtx<'_>) {
+    fn expire_certificates(&mut self, ctx: &mut GossipCtx<'_>) {
         let now = ctx.monotonic_clock();
         for value in self.certificates.expire(&self.params, ctx.me(), ctx.members(), now) {
             assert!(!self.has_update(value), "an expired certificate leaves nothing behind");
@@ -244,14 +244,14 @@ impl Epidemic {
 }
 
 /// Time. With `synchronous`, all hosts act at multiples of the period on their wall clocks.
-impl Epidemic {
-    pub(super) fn current_cycle(&self, ctx: &EpidemicCtx<'_>) -> i64 {
+impl Gossip {
+    pub(super) fn current_cycle(&self, ctx: &GossipCtx<'_>) -> i64 {
         // A clock that was set far back is negative. Its cycles must still advance.
         ctx.wall_clock().nanos().div_euclid(self.params.cycle.0 as i64)
     }
 
     /// The delay until the first run of a periodic task.
-    pub(super) fn first_delay(&self, ctx: &mut EpidemicCtx<'_>, period: Duration) -> Duration {
+    pub(super) fn first_delay(&self, ctx: &mut GossipCtx<'_>, period: Duration) -> Duration {
         if self.params.synchronous {
             self.next_delay(ctx, period)
         } else {
@@ -260,7 +260,7 @@ impl Epidemic {
     }
 
     /// The delay until the next run of a periodic task.
-    pub(super) fn next_delay(&self, ctx: &EpidemicCtx<'_>, period: Duration) -> Duration {
+    pub(super) fn next_delay(&self, ctx: &GossipCtx<'_>, period: Duration) -> Duration {
         if self.params.synchronous {
             let period_ns = period.as_nanos() as i64;
             let delay_ns = period_ns - ctx.wall_clock().nanos().rem_euclid(period_ns);

@@ -36,7 +36,7 @@ pub struct RumorFeedback {
 #[message(display)]
 // An explicit tag makes each match on a message cheaper.
 #[repr(u8)]
-pub enum EpidemicMessage {
+pub enum GossipMessage {
     /// The sender's hot rumors (section 1.4).
     Rumors {
         /// The rumors.
@@ -81,7 +81,7 @@ pub(super) const RUMORS_KIND: usize = 0;
 /// The index of `Refused` among the message kinds.
 pub(super) const REFUSED_KIND: usize = 3;
 
-impl fmt::Display for EpidemicMessage {
+impl fmt::Display for GossipMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Rumors { updates, .. } | Self::FullState { updates, .. } => {

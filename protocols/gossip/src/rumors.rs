@@ -9,8 +9,8 @@ use seedbed_sim::{NodeId, Probability};
 use serde::Serialize;
 
 use super::message::RumorFeedback;
-use super::node::{Epidemic, EpidemicCtx, EpidemicTimer};
-use super::{Bug, EpidemicMessage, Rumors, StopRule, Update, partners};
+use super::node::{Gossip, GossipCtx, GossipTimer};
+use super::{Bug, GossipMessage, Rumors, StopRule, Update, partners};
 
 /// An update that this host is spreading.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -34,9 +34,9 @@ pub(super) struct IncomingContacts {
 }
 
 /// The host that starts a contact.
-impl Epidemic {
+impl Gossip {
     /// Starts to spread the update about `value`. It replaces an earlier rumor about that value.
-    pub(super) fn make_hot(&mut self, ctx: &mut EpidemicCtx<'_>, value: u64) {
+    pub(super) fn make_hot(&mut self, ctx: &mut GossipCtx<'_>, value: u64) {
         assert!(self.has_update(value), "a host spreads only updates that it has");
         if self.params.rumors.is_none() {
             return;
@@ -60,16 +60,16 @@ impl Epidemic {
         self.hot_rumors.iter_mut().find(|rumor| rumor.value == value)
     }
 
-    pub(super) fn start_cycles(&mut self, ctx: &mut EpidemicCtx<'_>) {
+    pub(super) fn start_cycles(&mut self, ctx: &mut GossipCtx<'_>) {
         assert!(self.params.rumors.is_some(), "only rumor mongering has cycles");
         if !self.is_cycle_scheduled {
             self.is_cycle_scheduled = true;
             let delay = self.first_delay(ctx, self.params.cycle.duration());
-            ctx.set_timer(EpidemicTimer::Cycle, delay);
+            ctx.set_timer(GossipTimer::Cycle, delay);
         }
     }
 
-    pub(super) fn begin_cycle(&mut self, ctx: &mut EpidemicCtx<'_>) {
+    pub(super) fn begin_cycle(&mut self, ctx: &mut GossipCtx<'_>) {
         assert!(self.is_cycle_scheduled, "a cycle begins only when its timer was set");
         let options = self.rumor_options;
         self.lose_interest(ctx);
@@ -82,11 +82,11 @@ impl Epidemic {
         }
         self.contact_partners(ctx, self.params.fanout.get());
         let delay = self.next_delay(ctx, self.params.cycle.duration());
-        ctx.set_timer(EpidemicTimer::Cycle, delay);
+        ctx.set_timer(GossipTimer::Cycle, delay);
     }
 
     /// Section 1.4, *counter* and *coin*: decides which rumors stay hot after the last cycle.
-    fn lose_interest(&mut self, ctx: &mut EpidemicCtx<'_>) {
+    fn lose_interest(&mut self, ctx: &mut GossipCtx<'_>) {
         let Rumors { lost_by, k, .. } = self.rumor_options;
         self.hot_rumors.retain_mut(|rumor| {
             let was_shared = std::mem::take(&mut rumor.was_shared);
@@ -125,7 +125,7 @@ impl Epidemic {
         });
     }
 
-    fn contact_partners(&mut self, ctx: &mut EpidemicCtx<'_>, count: u32) {
+    fn contact_partners(&mut self, ctx: &mut GossipCtx<'_>, count: u32) {
         let nearness = self.params.nearness;
         planted!(self, IgnoresDistance => let nearness = None);
         for partner in partners::choose_different(ctx, nearness, count) {
@@ -134,19 +134,19 @@ impl Epidemic {
     }
 
     /// Section 1.4, *push* and *pull*. In push-pull, one message does both.
-    fn contact(&mut self, ctx: &mut EpidemicCtx<'_>, partner: NodeId) {
+    fn contact(&mut self, ctx: &mut GossipCtx<'_>, partner: NodeId) {
         let exchange = self.rumor_options.exchange;
         let mut has_pushed = false;
         if exchange.pushes() {
             has_pushed = self.send_rumors(ctx, partner, exchange.pulls());
         }
         if exchange.pulls() && !has_pushed {
-            ctx.send(partner, EpidemicMessage::Pull);
+            ctx.send(partner, GossipMessage::Pull);
         }
     }
 
     /// Sends the hot rumors, and returns whether there were any.
-    fn send_rumors(&mut self, ctx: &mut EpidemicCtx<'_>, to: NodeId, wants_reply: bool) -> bool {
+    fn send_rumors(&mut self, ctx: &mut GossipCtx<'_>, to: NodeId, wants_reply: bool) -> bool {
         let is_blind = !self.rumor_options.feedback;
         let mut updates = Vec::with_capacity(self.hot_rumors.len());
         for index in 0..self.hot_rumors.len() {
@@ -168,13 +168,13 @@ impl Epidemic {
         if self.rumor_options.lost_by == StopRule::Copies {
             self.count_copies(ctx, &updates);
         }
-        ctx.send(to, EpidemicMessage::Rumors { updates, wants_reply });
+        ctx.send(to, GossipMessage::Rumors { updates, wants_reply });
         true
     }
 
     /// Stops the rumors whose last copy is among those `sent`. Both lists have the same order.
     #[cold]
-    fn count_copies(&mut self, ctx: &mut EpidemicCtx<'_>, sent: &[Update]) {
+    fn count_copies(&mut self, ctx: &mut GossipCtx<'_>, sent: &[Update]) {
         let digits = ctx.members().len().ilog10() + 1;
         let limit = self.rumor_options.k.get() * digits;
         let mut sent = sent.iter().peekable();
@@ -200,7 +200,7 @@ impl Epidemic {
     }
 
     /// Section 1.4, *hunting*: after a refusal, the host may try another partner.
-    pub(super) fn on_refused(&mut self, ctx: &mut EpidemicCtx<'_>) {
+    pub(super) fn on_refused(&mut self, ctx: &mut GossipCtx<'_>) {
         // A refused contact does not count, but a blind host has counted it when it sent. With a
         // higher fan-out the cycle still counts, because its other contacts may have succeeded.
         if !self.rumor_options.feedback && self.params.fanout.get() == 1 {
@@ -216,10 +216,10 @@ impl Epidemic {
 }
 
 /// The partner.
-impl Epidemic {
+impl Gossip {
     pub(super) fn on_rumors(
         &mut self,
-        ctx: &mut EpidemicCtx<'_>,
+        ctx: &mut GossipCtx<'_>,
         from: NodeId,
         updates: &[Update],
         wants_reply: bool,
@@ -228,7 +228,7 @@ impl Epidemic {
         let options = self.rumor_options;
         let is_reply = options.exchange.pulls() && !wants_reply;
         if !is_reply && !self.admit_contact(ctx) {
-            return ctx.send(from, EpidemicMessage::PushRefusal);
+            return ctx.send(from, GossipMessage::PushRefusal);
         }
 
         // The reply and the verdicts describe the state before this message.
@@ -244,20 +244,20 @@ impl Epidemic {
             self.learn_and_spread(ctx, update);
         }
         if options.feedback {
-            ctx.send(from, EpidemicMessage::Feedback(verdicts));
+            ctx.send(from, GossipMessage::Feedback(verdicts));
         }
     }
 
-    pub(super) fn on_ask(&mut self, ctx: &mut EpidemicCtx<'_>, from: NodeId) {
+    pub(super) fn on_ask(&mut self, ctx: &mut GossipCtx<'_>, from: NodeId) {
         if self.admit_contact(ctx) {
             self.send_rumors(ctx, from, false);
         } else {
-            ctx.send(from, EpidemicMessage::PullRefusal);
+            ctx.send(from, GossipMessage::PullRefusal);
         }
     }
 
     /// Section 1.4, *connection limit*: counts a contact, and returns whether it is allowed.
-    fn admit_contact(&mut self, ctx: &EpidemicCtx<'_>) -> bool {
+    fn admit_contact(&mut self, ctx: &GossipCtx<'_>) -> bool {
         let Some(limit) = self.rumor_options.connections else { return true };
         let cycle = self.current_cycle(ctx);
         planted!(self, LimitNeverResets => let cycle = 0);
@@ -270,7 +270,7 @@ impl Epidemic {
 
     /// Whether this host needs the update. In lockstep, that is judged by its state at the start of
     /// the cycle, so a value stays new until the cycle ends.
-    fn counts_as_new(&self, ctx: &EpidemicCtx<'_>, update: Update) -> bool {
+    fn counts_as_new(&self, ctx: &GossipCtx<'_>, update: Update) -> bool {
         if self.certificates.has(update.value) {
             return false;
         }

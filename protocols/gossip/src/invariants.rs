@@ -5,12 +5,12 @@
 
 use seedbed_sim::{Invariant, InvariantError, Observation, Watch, ensure, invariant};
 
-use super::Epidemic;
+use super::Gossip;
 
 /// Section 2: no host delivers a value for which it has a death certificate.
-pub(super) fn withdrawn_not_known() -> Box<dyn Invariant<Epidemic>> {
+pub(super) fn withdrawn_not_known() -> Box<dyn Invariant<Gossip>> {
     let about = "no host accepts a value that it knows was withdrawn";
-    invariant::<Epidemic>("withdrawn-not-known", about, Watch::DELIVERED, |seen, world| {
+    invariant::<Gossip>("withdrawn-not-known", about, Watch::DELIVERED, |seen, world| {
         let Observation::Delivered { host, item: value } = *seen else { return Ok(()) };
         let has_certificate = world.node(host).is_some_and(|node| node.certificates.has(*value));
         ensure(!has_certificate, || {

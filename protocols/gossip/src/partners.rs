@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use seedbed_sim::{NodeId, Rng};
 
-use super::node::EpidemicCtx;
+use super::node::GossipCtx;
 
 /// This exponent already selects only adjacent hosts, so a larger exponent changes nothing.
 const EXPONENT_MAX: u32 = 64;
@@ -13,7 +13,7 @@ const NEAREST_WEIGHT: u64 = 1 << 56;
 
 /// Picks `count` different hosts, or all other members if there are fewer.
 pub(super) fn choose_different(
-    ctx: &mut EpidemicCtx<'_>,
+    ctx: &mut GossipCtx<'_>,
     nearness: Option<NonZeroU32>,
     count: u32,
 ) -> Vec<NodeId> {
@@ -35,7 +35,7 @@ pub(super) fn choose_different(
 }
 
 /// Picks another host. With `nearness`, it prefers hosts that are close on the ring of all hosts.
-pub(super) fn choose(ctx: &mut EpidemicCtx<'_>, nearness: Option<NonZeroU32>) -> Option<NodeId> {
+pub(super) fn choose(ctx: &mut GossipCtx<'_>, nearness: Option<NonZeroU32>) -> Option<NodeId> {
     let hosts = ctx.members().len();
     // A host that joined later is not on the ring, and follows all members.
     if ctx.members()[hosts - 1] < ctx.me() {

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::Update;
 use super::bugs::Bug;
-use super::params::EpidemicParams;
+use super::params::GossipParams;
 
 /// A host's death certificates, by value.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -110,7 +110,7 @@ impl Certificates {
     /// values of the dropped ones.
     pub fn expire(
         &mut self,
-        params: &EpidemicParams,
+        params: &GossipParams,
         me: NodeId,
         members: &[NodeId],
         now: Duration,
@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn a_keeper_can_reactivate_its_dormant_certificate() {
         let at = Duration::from_secs;
-        let params = EpidemicParams::default();
+        let params = GossipParams::default();
         let keep = params.withdrawals.keep_for.duration();
         let members: Vec<NodeId> = (0..30).map(NodeId::host).collect();
         let mut kept = 0;

@@ -2,9 +2,9 @@
 
 use seedbed_common::{Picture, Tile};
 
-use super::Epidemic;
+use super::Gossip;
 
-pub(super) fn draw(node: &Epidemic, picture: &mut Picture) {
+pub(super) fn draw(node: &Gossip, picture: &mut Picture) {
     let state = if !node.hot_rumors.is_empty() {
         Tile::new("infective").pending()
     } else if node.knows_anything() {

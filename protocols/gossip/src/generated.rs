@@ -3,7 +3,7 @@
 use seedbed_common::Protocol;
 use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
 
-use super::{Epidemic, EpidemicParams, RUMORS_STOPPED};
+use super::{Gossip, GossipParams, RUMORS_STOPPED};
 
 /// Distances on the ring differ much only in the larger clusters.
 const HOST_COUNTS: [usize; 10] = [1, 2, 3, 3, 3, 4, 5, 6, 9, HOSTS_MAX];
@@ -11,7 +11,7 @@ const HOSTS_MAX: usize = 12;
 /// No generated run lasts this many times the protocol's bounds.
 const RUN_BOUNDS_MAX: u32 = 100;
 
-pub(super) fn fields(params: &EpidemicParams) -> Declaration {
+pub(super) fn fields(params: &GossipParams) -> Declaration {
     let keepers = between(0, 4);
     let certificates = |active, dormant| {
         json!({
@@ -38,7 +38,7 @@ pub(super) fn fields(params: &EpidemicParams) -> Declaration {
         .nodes(one_of(HOST_COUNTS))
 }
 
-fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
+fn load_and_checks(params: &GossipParams, withdraws: bool) -> Declaration {
     let load = Declaration::new().workloads(json!([{ "broadcast": {
         "reads": one_of(["0%", "20%"]),
         "withdrawals": if withdraws { "35%" } else { "0%" },
@@ -52,7 +52,7 @@ fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
         return load.checks(checks);
     }
     // Without withdrawals, the hosts converge even if certificates would expire too soon.
-    if !withdraws && Epidemic::contract(params, HOSTS_MAX).guarantee("replicas-equal").is_none() {
+    if !withdraws && Gossip::contract(params, HOSTS_MAX).guarantee("replicas-equal").is_none() {
         checks.push("replicas-equal");
     }
     let any_faults = load.clone().checks(checks.clone());
@@ -68,9 +68,9 @@ fn load_and_checks(params: &EpidemicParams, withdraws: bool) -> Declaration {
 
 /// Section 2.1: some host must keep each certificate for longer than any outage, and a reactivated
 /// certificate must have the time to reach all hosts.
-fn are_withdrawals_final(params: &EpidemicParams) -> bool {
+fn are_withdrawals_final(params: &GossipParams) -> bool {
     let options = params.withdrawals;
-    let contract = Epidemic::contract(params, HOSTS_MAX);
+    let contract = Gossip::contract(params, HOSTS_MAX);
     let spread_time = contract.convergence_time;
     let run_time = contract.recovery_time() * RUN_BOUNDS_MAX;
     let has_keepers = options.keepers > 0 && options.dormant_for.duration() >= run_time;
