@@ -365,8 +365,7 @@ fn published_curves_are_drawn_beneath_ours() {
     }
     let (elected, split) = ("milestones.leader-elected", "split");
     let vary = json!([{ "path": "nodes", "values": [3, 5] }]);
-    let study = json!({
-        "format_version": 1, "name": "s", "about": "", "scenario": "a.json", "vary": vary,
+    let plots = json!({
         "measures": [
             { "name": elected, "title": "T" },
             { "name": split, "title": "S", "against": "nodes", "statistic": "mean" },
@@ -378,6 +377,7 @@ fn published_curves_are_drawn_beneath_ours() {
                 { "against": "nodes", "x": [3, 4, 5], "y": [0.15, 0.2, 0.25] } ] },
         ],
     });
+    let study = json!({ "vary": vary, "plots": plots });
     let grid = json!({ "set": [], "vary": [["nodes", [3, 5]]] });
     let figures = TempResults::headed(json!({ "grid": grid, "study": study }), &rows).figures();
     let points = |curve: &Curve| -> Vec<(f64, f64)> {

@@ -63,6 +63,12 @@ impl Path {
         other.0.starts_with(&self.0)
     }
 
+    /// Whether the path is one of these top-level fields, or inside one.
+    #[must_use]
+    pub fn is_in_any(&self, fields: &[&str]) -> bool {
+        matches!(self.0.first(), Some(Segment::Key(key)) if fields.contains(&key.as_str()))
+    }
+
     /// The last key of the path, ignoring list indexes.
     #[must_use]
     pub fn last_key(&self) -> Option<&str> {

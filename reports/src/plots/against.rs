@@ -169,7 +169,7 @@ fn measured(
     across: &ParameterAxis,
 ) -> Vec<(GridPoint, Curve)> {
     let shape = if across.axis.has_names() { Shape::Marks } else { Shape::MarkedLine };
-    let has_published = context.study.is_some_and(|study| !study.published.is_empty());
+    let has_published = context.study.is_some_and(|study| !study.plots.published.is_empty());
     let mut keys: Vec<String> = Vec::new();
     let mut curves: Vec<(GridPoint, Curve)> = Vec::new();
     for member in &context.members {

@@ -1,7 +1,7 @@
 //! The labels, styles and captions shared by all plots of one scenario.
 
 use seedbed_scenarios::VecSet;
-use seedbed_scenarios::format::{PlotSpec, Study};
+use seedbed_scenarios::format::{PlotSpec, Study, VARIANT, VariedField};
 use seedbed_scenarios::load::{Convergence, Criteria};
 use seedbed_scenarios::sweep::{Description, in_words};
 use seedbed_scenarios::util::text::pluralize;
@@ -168,7 +168,7 @@ fn members_of<'a>(
     let first = groups.first();
     let many_sources =
         groups.iter().any(|group| Some(group.source) != first.map(|first| first.source));
-    let many_protocols = !varied.iter().any(|path| path == Study::VARIANT || path == "protocol")
+    let many_protocols = !varied.iter().any(|path| path == VARIANT || path == "protocol")
         && groups
             .iter()
             .any(|group| Some(&group.spread.protocol) != first.map(|first| &first.spread.protocol));
@@ -193,10 +193,13 @@ fn members_of<'a>(
     groups.iter().map(member).collect()
 }
 
+fn varied_field<'a>(study: Option<&'a Study>, path: &str) -> Option<&'a VariedField> {
+    study?.vary.iter().find(|field| field.path == path)
+}
+
 /// The label that a study gives to a parameter value.
 pub(super) fn study_label(study: Option<&Study>, path: &str, value: &Value) -> Option<String> {
-    let varied = study?.varied().into_iter().find(|varied| varied.path == path)?;
-    varied.labels.get(varied.values.iter().position(|other| other == value)?).cloned()
+    varied_field(study, path)?.label_of(value).cloned()
 }
 
 /// The legend text of a parameter value: the study's label, or a default such as `hosts 3`.
@@ -211,7 +214,7 @@ pub(super) fn value_name(
 }
 
 fn field_title(study: Option<&Study>, names: &Names, path: &str) -> String {
-    let field = study.iter().flat_map(|study| &study.vary.0).find(|field| field.path == path);
+    let field = varied_field(study, path);
     field.and_then(|field| field.title.clone()).unwrap_or_else(|| names.in_words(path))
 }
 
@@ -342,10 +345,9 @@ impl<'a> PlotContext<'a> {
         self.first_source().descriptions.get(&self.members[0].group.spread.scenario)
     }
 
-    /// The `about` of the study, or else that of the scenario. It may be empty.
+    /// The `about` of the scenario. It may be empty.
     pub(super) fn question(&self) -> &'a str {
-        let of_study = self.study.map(|study| &study.about).filter(|about| !about.is_empty());
-        of_study.or(self.description().map(|facts| &facts.about)).map_or("", String::as_str)
+        self.description().map_or("", |facts| &facts.about)
     }
 
     /// The scenario's own measures, and then the main ones.
@@ -388,7 +390,7 @@ impl<'a> PlotContext<'a> {
 
     /// The field on the x axis, unless a study names another. Variants make the series.
     pub(super) fn main_field(&self) -> Option<&str> {
-        let of_vary = self.varied.iter().find(|path| *path != Study::VARIANT);
+        let of_vary = self.varied.iter().find(|path| *path != VARIANT);
         of_vary.or(self.varied.first()).map(String::as_str)
     }
 
@@ -399,7 +401,7 @@ impl<'a> PlotContext<'a> {
 
     /// The plots that the study requests.
     pub(super) fn studied(&self) -> &'a [PlotSpec] {
-        self.study.map_or(&[], |study| &study.measures)
+        self.study.map_or(&[], |study| &study.plots.measures)
     }
 
     /// The distinct values of a varied path, in grid order.
@@ -411,9 +413,7 @@ impl<'a> PlotContext<'a> {
             }
         }
         // Groups are sorted by protocol first, which may differ between variants.
-        let varied =
-            self.study.into_iter().flat_map(Study::varied).find(|varied| varied.path == path);
-        let given = varied.map(|varied| varied.values).unwrap_or_default();
+        let given = varied_field(self.study, path).map_or(&[][..], |field| &field.values);
         values.sort_by_key(|value| given.iter().position(|other| other == *value));
         values
     }

@@ -64,22 +64,22 @@ pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String
 #[must_use]
 pub fn pictures(results: &Results, wanted: &[String]) -> Vec<(String, Vec<Figure>)> {
     let picture = |context: &PlotContext<'_>| {
-        let study = context.study?;
-        if !study.measures.is_empty() {
-            return Some((context.name(study.picture.as_ref()?), study_figures(context).collect()));
+        let plots = &context.study?.plots;
+        if !plots.measures.is_empty() {
+            return Some((context.name(plots.picture.as_ref()?), study_figures(context).collect()));
         }
         let mut panels = measure_figures(context, &measures::headline(context));
         panels.truncate(2);
-        Some((context.name(study.picture.as_deref().unwrap_or("plot")), panels))
+        Some((context.name(plots.picture.as_deref().unwrap_or("plot")), panels))
     };
     plotted_contexts(results, wanted).iter().filter_map(picture).collect()
 }
 
-/// The table of each scenario of a study, unless the study turns it off.
+/// The table of each scenario of a study.
 #[must_use]
 pub fn tables(results: &Results, wanted: &[String]) -> Vec<StudyTable> {
     let mut contexts = context::contexts(results, wanted);
-    contexts.retain(|context| context.study.is_some_and(|study| study.table));
+    contexts.retain(|context| context.study.is_some());
     contexts.iter().map(table::table).collect()
 }
 

@@ -54,13 +54,12 @@ fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
     }
     figures.truncate(FIGURES_MAX);
     details.retain(|figure| !figures.contains(figure));
-    let has_table = is_comparison && context.study.is_none_or(|study| study.table);
     Opening {
         name: &context.members[0].group.spread.scenario,
         question: context.question(),
         description: context.description(),
         figures,
-        table: has_table.then(|| table(context)),
+        table: is_comparison.then(|| table(context)),
         measures: measures.iter().map(|quantity| at_highest(context, quantity)).collect(),
         details,
     }

@@ -15,7 +15,7 @@ fn of_quantity<'a>(
     quantity: &Quantity,
 ) -> impl Iterator<Item = &'a Published> {
     let quantity = quantity.clone();
-    let all = context.study.into_iter().flat_map(|study| &study.published);
+    let all = context.study.into_iter().flat_map(|study| &study.plots.published);
     all.filter(move |published| Quantity::parse(&published.measure) == quantity)
 }
 

@@ -12,7 +12,7 @@ use crate::results::{Group, Quantity};
 /// The values of a study, formatted for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StudyTable {
-    /// The name and the question of the study, or else those of its scenario.
+    /// The name and the question of the scenario.
     pub title: String,
     /// The column headings. The varied fields come first.
     pub headings: Vec<String>,
@@ -85,8 +85,7 @@ pub(super) fn table(context: &PlotContext<'_>) -> StudyTable {
 }
 
 fn title(context: &PlotContext<'_>) -> String {
-    let study = context.study.filter(|study| !study.name.is_empty());
-    let name = study.map_or(&context.members[0].group.spread.scenario, |study| &study.name);
+    let name = &context.members[0].group.spread.scenario;
     match context.question() {
         "" => name.clone(),
         question => format!("{name}: {question}"),

@@ -9,7 +9,7 @@ use super::titles::{sentences, title as title_of};
 
 /// Returns `None` unless the study asks for a timeline.
 pub(super) fn timeline(context: &PlotContext<'_>) -> Option<Figure> {
-    let title = context.study?.timeline.clone()?;
+    let title = context.study?.plots.timeline.clone()?;
     let (members, note) = context.shown();
     let curve = |member: &&Member<'_>| {
         let rows = context.studied().iter().enumerate();

@@ -1,6 +1,6 @@
 //! Plots the number of seeds needed to find a violation.
 
-use seedbed_scenarios::format::Study;
+use seedbed_scenarios::format::VARIANT;
 use seedbed_scenarios::sweep::Spread;
 
 use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
@@ -94,7 +94,7 @@ fn row_name(results: &Results, paths: &Names, groups: &[&Group], group: &Group) 
     let differs = |part: &dyn Fn(&Spread) -> bool| groups.iter().any(|other| part(&other.spread));
     let mut settings = Vec::new();
     if differs(&|other| other.scenario == *scenario && other.protocol != *protocol)
-        && !point.contains_key(Study::VARIANT)
+        && !point.contains_key(VARIANT)
     {
         settings.push(protocol.clone());
     }

@@ -134,10 +134,8 @@ pub(super) fn other_scenarios(overview: Overview<'_>) -> Markup {
 pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
-    let study = source.study.as_ref().filter(|study| !study.name.is_empty());
-    let subject = match (study, &source.criteria[..]) {
-        (Some(study), _) => study.name.clone(),
-        (None, [(only, _)]) => only.clone(),
+    let subject = match &source.criteria[..] {
+        [(only, _)] => only.clone(),
         _ => count_of(overview.verdicts.len() as u64, "scenario"),
     };
     let checks = CheckTally::sum(overview.verdicts.iter().map(|verdict| &verdict.checks));

@@ -1,4 +1,4 @@
-//! Comments in scenario and study files: `// to the end of the line` and `/* in between */`.
+//! Comments in scenario files: `// to the end of the line` and `/* in between */`.
 
 use jsonc_parser::tokens::Token;
 use jsonc_parser::{Scanner, ScannerOptions};

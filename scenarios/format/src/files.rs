@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use crate::comments::without_comments;
 use crate::names::nearest;
-use crate::schema::{self, SCENARIO, STUDY};
+use crate::schema::{self, SCENARIO};
 
 /// The longest file that is read into memory, in bytes.
 const FILE_MAX: u64 = 1 << 30;
@@ -185,8 +185,6 @@ fn list_disk(path: &Path) -> io::Result<Vec<PathBuf>> {
 pub enum FileKind {
     /// A scenario, or a part of one.
     Scenario,
-    /// A study.
-    Study,
     /// A failure file.
     Failure,
     /// The trace of a failed test.
@@ -232,8 +230,6 @@ impl FileKind {
             FileKind::Results
         } else if has(&["verdict", "digest"]) || has(&["compilerOptions"]) {
             FileKind::Other
-        } else if fields.get("scenario").is_some_and(Value::is_string) {
-            FileKind::Study
         } else if has(&["type", "f"]) || has(&["process"]) {
             FileKind::History
         } else if schema::keys(&SCENARIO).any(is_telling)
@@ -246,7 +242,7 @@ impl FileKind {
     }
 }
 
-/// Whether a text is clearly a scenario or study, even an invalid one. Errors quote only such
+/// Whether a text is clearly a scenario, even an invalid one. Errors quote only such
 /// texts, because other files may contain secrets.
 pub(super) fn may_be_quoted(text: &str) -> bool {
     let text = without_comments(text);
@@ -257,8 +253,7 @@ pub(super) fn may_be_quoted(text: &str) -> bool {
         let has = |key: &str| compact.contains(&format!("\"{key}\":"));
         return compact.starts_with('{') && (is_marked || has_main_keys(&has));
     };
-    let keys: Vec<&str> =
-        schema::keys(&SCENARIO).chain(schema::keys(&STUDY)).chain(["$comment"]).collect();
+    let keys: Vec<&str> = schema::keys(&SCENARIO).chain(["$comment"]).collect();
     let is_foreign = |key: &&String| {
         !keys.contains(&key.as_str()) && nearest(key, keys.iter().copied()).is_none()
     };

@@ -63,7 +63,7 @@ pub mod set;
 mod source;
 pub mod spec;
 pub mod speed;
-pub mod study;
+mod study;
 pub use seedbed_interface::{path, ranges, units};
 pub mod validate;
 mod vary;
@@ -97,7 +97,7 @@ pub use measure_names::measure_name;
 pub use named::Named;
 pub use network::*;
 pub use placement::*;
-pub use schema::{schema, schema_text, study_schema_text};
+pub use schema::{schema, schema_text};
 pub use script::*;
 pub use search::*;
 pub use seedbed_interface::{Path, Segment};
@@ -105,13 +105,10 @@ pub use selector::*;
 pub use set::Setting;
 pub use spec::*;
 pub use speed::Speed;
-pub use study::{
-    PlotSpec, PlotStatistic, Published, PublishedCurve, PublishedPoint, Study, StudyVariant,
-    settings_at,
-};
+pub use study::{PlotSpec, PlotStatistic, Plots, Published, PublishedCurve, PublishedPoint, Study};
 pub use units::*;
-pub use validate::validate;
-pub use vary::{VariedField, VariedFields, WrittenField};
+pub use validate::{validate, validate_plots};
+pub use vary::{VARIANT, Variant, VariedField, VariedFields, WrittenField};
 pub use wan::Wan;
 pub use warnings::{input_warnings, unusual_values, workload_warnings};
 pub use zones::{HostGroup, host_groups, zone_warnings};

@@ -7,13 +7,9 @@ use schemars::{Schema, schema_for};
 use serde_json::{Value, json};
 
 use crate::spec::Scenario;
-use crate::study::Study;
 
 /// The schema of [`Scenario`], as derived. The loader finds ranges and selectors with it.
 pub(crate) static SCENARIO: LazyLock<Schema> = LazyLock::new(|| schema_for!(Scenario));
-
-/// The schema of [`Study`], as derived.
-pub(crate) static STUDY: LazyLock<Schema> = LazyLock::new(|| schema_for!(Study));
 
 /// The keys that the schema of an object allows.
 pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
@@ -23,8 +19,8 @@ pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
 
 /// The JSON schema of scenario files.
 ///
-/// It also allows `$comment` in every object, and lets a file with `extends`, `generate` or `vary`
-/// omit required fields.
+/// It also allows `$comment` in every object, and lets a file with `extends`, `generate`, `vary` or
+/// `variants` omit required fields.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = for_editors(&SCENARIO);
@@ -35,6 +31,7 @@ pub fn schema() -> Value {
         { "required": ["extends"] },
         { "required": ["generate"] },
         { "required": ["vary"] },
+        { "required": ["variants"] },
         { "required": required },
     ]);
     schema
@@ -45,12 +42,6 @@ pub fn schema() -> Value {
 pub fn schema_text() -> String {
     // Formatting a `Value` cannot fail, and sorts its keys.
     format!("{:#}\n", schema())
-}
-
-/// The JSON schema of study files, as it is committed.
-#[must_use]
-pub fn study_schema_text() -> String {
-    format!("{:#}\n", for_editors(&STUDY))
 }
 
 /// Adapts a derived schema, and every schema in it, for editors and reference pages.

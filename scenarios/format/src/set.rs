@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use super::decode::Problem;
 use super::error::{Error, ErrorKind};
 use super::path::{Path, Segment};
+use super::vary::SWEEP_FIELDS;
 
 /// One `path=value`.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,8 +48,11 @@ impl Setting {
     /// Sets the value. Creates missing objects along the path, but not missing lists.
     pub(super) fn apply(&self, whole: &mut Value) -> Result<(), Problem> {
         let (last, way) = self.path.0.split_last().ok_or_else(|| self.error(0, "is empty"))?;
-        if *last == Segment::Key("extends".to_owned()) && way.is_empty() {
+        if self.path.is_in_any(&["extends"]) {
             return Err(self.error(1, "cannot be set, because base files are merged first"));
+        }
+        if self.path.is_in_any(&SWEEP_FIELDS) {
+            return Err(self.error(1, "cannot be set: use `--vary`, or edit the file"));
         }
         let mut target = whole;
         for (depth, segment) in way.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Studies: a scenario swept over a parameter grid, with plots and published reference values.
+//! The field `plots`, which turns a scenario into a study.
 
 use std::collections::BTreeMap;
 
@@ -8,112 +8,39 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::notation::{is_default, one};
+use super::notation::is_default;
 use super::units::Quantity;
-use super::vary::{VariedField, VariedFields};
+use super::vary::VariedField;
 
-/// A study file. `--vary` and the `vary` of a scenario make a study too. A sweep copies the study
-/// into its results, so plotting needs no other file.
+/// What a sweep varies, and how it shows the results. The header of the results contains it, so
+/// plotting needs no other file.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Study {
+    /// The varied fields of the file and of the command line.
+    pub vary: Vec<VariedField>,
+    /// The scenario's `plots`. Empty if it has none.
+    pub plots: Plots,
+}
+
+/// The plots and the table of a sweep.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Study {
-    /// The location of the JSON schema, for editors.
-    #[serde(rename = "$schema")]
-    pub schema: Option<String>,
-    /// The version of the format: 1.
-    #[serde(default = "one::<u32>")]
-    pub format_version: u32,
-    /// Its name: `raft/election-time`. Defaults to the name of its file.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub name: String,
-    /// The question that the study answers, in one or two sentences.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub about: String,
-    /// The scenario file, relative to the study file.
-    pub scenario: String,
-    /// Scenario fields to set at every point, by path, like `--set`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "BTreeMap<String, Value>")]
-    pub set: VecMap<String, Value>,
-    /// Protocols or configurations to compare. They form a varied field named `variant`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub variants: Vec<StudyVariant>,
-    /// The fields to vary, like `--vary`. Each combination is a point.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub vary: VariedFields,
-    /// The number of seeds per point. Defaults to the scenario's. `--seeds` overrides it.
-    pub seeds: Option<u64>,
-    /// The measures to plot, one plot each. The default is the scenario's own measures, and then
-    /// the main ones.
+pub struct Plots {
+    /// The measures to show. Each gets a plot, and a column in the table. The default is the
+    /// scenario's own measures, followed by the main ones of its protocol.
     #[serde(default, skip_serializing_if = "is_default")]
     pub measures: Vec<PlotSpec>,
     /// A file name. `sweep --out` and `report` draw all plots of `measures` as one picture of
     /// this name.
     pub picture: Option<String>,
-    /// Whether `sweep` and `report` show a table, with a row for each point and a column for each
-    /// of `measures`.
-    #[serde(default = "default_table")]
-    pub table: bool,
     /// A title. `report` then draws all of `measures`, which must be times, as the rows of one
     /// plot.
     pub timeline: Option<String>,
-    /// Published reference values for these measures.
+    /// Published values to draw beside the measured ones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub published: Vec<Published>,
-}
-
-fn default_table() -> bool {
-    true
-}
-
-/// One of the protocols or configurations that a study compares.
-#[skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct StudyVariant {
-    /// Its name in plots.
-    pub label: String,
-    /// Replaces the scenario's `protocol`.
-    pub protocol: Option<String>,
-    /// Replaces the scenario's `params`.
-    pub params: Option<Value>,
-    /// Other scenario fields to set, by path.
-    #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "BTreeMap<String, Value>")]
-    pub set: VecMap<String, Value>,
-}
-
-impl Study {
-    /// The name of the varied field whose values are the labels of `variants`.
-    pub const VARIANT: &str = "variant";
-
-    /// The varied fields, starting with the variants.
-    #[must_use]
-    pub fn varied(&self) -> Vec<VariedField> {
-        let labels: Vec<String> =
-            self.variants.iter().map(|variant| variant.label.clone()).collect();
-        let values = labels.iter().map(|label| Value::from(&**label)).collect();
-        let variants = VariedField { path: Study::VARIANT.to_owned(), values, labels, title: None };
-        let variants = Some(variants).filter(|_| !self.variants.is_empty());
-        variants.into_iter().chain(self.vary.0.clone()).collect()
-    }
-}
-
-/// The `--set` arguments for a point of a grid. A variant's own settings come first.
-#[must_use]
-pub fn settings_at(point: &VecMap<String, Value>, variants: &[StudyVariant]) -> Vec<String> {
-    let label = point.get(Study::VARIANT).and_then(Value::as_str);
-    let variant = variants.iter().find(|variant| Some(&*variant.label) == label);
-    let mut settings = Vec::new();
-    if let Some(StudyVariant { protocol, params, set, .. }) = variant {
-        settings.extend(protocol.iter().map(|name| format!("protocol={}", Value::from(&**name))));
-        settings.extend(params.iter().map(|params| format!("params={params}")));
-        settings.extend(set.iter().map(|(path, value)| format!("{path}={value}")));
-    }
-    let others = point.iter().filter(|(path, _)| variant.is_none() || *path != Study::VARIANT);
-    settings.extend(others.map(|(path, value)| format!("{path}={value}")));
-    settings
 }
 
 /// A plot of one measure.

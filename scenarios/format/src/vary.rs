@@ -1,18 +1,38 @@
-//! The field `vary` of scenarios and studies.
+//! The fields `vary` and `variants`, which give a sweep its grid.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use seedbed_sim::VecMap;
 use serde::de::{MapAccess, SeqAccess};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
 use crate::notation::{Notations, deserialize_by_notations, is_default, read_list};
-use crate::path::{Path, Segment};
+use crate::path::Path;
 
-/// Fields that describe the sweep as a whole, and so must be equal at all points.
-const FIXED_FIELDS: [&str; 6] = ["name", "seeds", "expect", "sometimes", "measures", "vary"];
+/// The path under which a sweep varies the labels of `variants`, as in `--set variant=Raft`.
+pub const VARIANT: &str = "variant";
+
+/// The fields that describe a sweep and its plots. Loading removes them.
+pub(crate) const SWEEP_FIELDS: [&str; 3] = ["vary", "variants", "plots"];
+
+/// The pass criteria, which must be equal at all points.
+const CRITERIA_FIELDS: [&str; 5] = ["name", "seeds", "expect", "sometimes", "measures"];
+
+/// One of the protocols or configurations that a sweep compares.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Variant {
+    /// Its name in tables and plots.
+    pub label: String,
+    /// The fields in which it differs from the scenario, by path, as with `--set`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, Value>")]
+    pub set: VecMap<String, Value>,
+}
 
 /// A field that is varied.
 #[skip_serializing_none]
@@ -37,6 +57,12 @@ impl VariedField {
         VariedField { path: path.trim().to_owned(), values, ..VariedField::default() }
     }
 
+    /// The label that the field gives to one of its values.
+    #[must_use]
+    pub fn label_of(&self, value: &Value) -> Option<&String> {
+        self.labels.get(self.values.iter().position(|own| own == value)?)
+    }
+
     /// Checks the field, and returns its parsed path.
     ///
     /// # Errors
@@ -44,7 +70,7 @@ impl VariedField {
     pub fn check(&self) -> Result<Path, String> {
         let VariedField { path, values, labels, .. } = self;
         let parsed = Path::parse(path)?;
-        if matches!(parsed.0.first(), Some(Segment::Key(key)) if FIXED_FIELDS.contains(&&**key)) {
+        if parsed.is_in_any(&CRITERIA_FIELDS) || parsed.is_in_any(&SWEEP_FIELDS) {
             return Err(format!("`{path}` cannot be varied: all points must share it"));
         }
         if values.is_empty() {
@@ -106,7 +132,7 @@ impl JsonSchema for VariedFields {
     }
 }
 
-/// A varied field of a file.
+/// A varied field of a file: its variants, or an entry of its `vary`.
 #[derive(Clone, Debug)]
 pub struct WrittenField {
     /// The field.

@@ -16,7 +16,6 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
     let problem = match kind {
         _ if kind == Some(wanted) => return Ok(()),
         Some(FileKind::Scenario) => "this is a scenario: use `run`, `sweep` or `validate`",
-        Some(FileKind::Study) => "this is a study: use `sweep`",
         Some(FileKind::Failure) => {
             "this is a failure file: use `replay`, `explain`, `report` or `shrink`"
         }

@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use crate::failure::{Build, Failure};
 use crate::format::{
-    Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Setting,
-    VariedField, input_warnings, load_document, load_from, nearest_path, share_defaults,
-    workload_warnings,
+    Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots, Setting,
+    VARIANT, VariedField, WrittenField, input_warnings, load_document, load_from, nearest_path,
+    share_defaults, validate_plots, workload_warnings,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
@@ -158,7 +158,7 @@ impl Testbed {
             nearest.map(|nearest| format!("; did you mean `{nearest}`?")).unwrap_or_default();
         let message = format!(
             "unknown scenario or file `{name}`{hint}\n  \
-             help: `list scenarios` and `list studies` print the built-in names"
+             help: `list scenarios` prints the built-in names"
         );
         CommandError::new(Exit::BadFile, message)
     }
@@ -170,13 +170,7 @@ impl Testbed {
 
     /// The kind of the file at a located path. Returns `None` if the file is unreadable.
     pub fn kind_of(&self, path: &Path) -> Option<FileKind> {
-        if !is_built_in(path) {
-            FileKind::of_file(path)
-        } else if self.files.library.is_study(path) {
-            Some(FileKind::Study)
-        } else {
-            Some(FileKind::Scenario)
-        }
+        if is_built_in(path) { Some(FileKind::Scenario) } else { FileKind::of_file(path) }
     }
 
     /// Reads a scenario file or a built-in scenario, and applies the settings. Returns one unit per
@@ -194,9 +188,6 @@ impl Testbed {
                 format!("this is a folder: use `sweep`, or see `list scenarios {folder}`");
             return Err(CommandError::bad_file(name, problem));
         }
-        if self.files.library.is_study(&path) {
-            return Err(CommandError::bad_file(name, "this is a study: use `sweep`"));
-        }
         expect_kind(&path, FileKind::Scenario)?;
         let loaded = self.load_each_value(&path, settings)?.swap_remove(0);
         warn(&(describe_warnings(&loaded) + &describe_single_point(&loaded)));
@@ -205,28 +196,45 @@ impl Testbed {
         Ok(units)
     }
 
-    /// Loads a scenario, and then again with each value of its `vary`. All results have the
-    /// defaults that those values share in a sweep.
+    /// Loads a scenario, and then again with each of its variants and each value of its `vary`. All
+    /// results have the defaults that those points share in a sweep.
     pub fn load_each_value(
         &self,
         file: &Path,
         settings: &[String],
     ) -> Result<Vec<LoadedScenario>, Errors> {
         let mut all = vec![self.load(file, settings)?];
-        for varied in all[0].document.varied.clone() {
-            let VariedField { path, values, .. } = varied.field;
+        for WrittenField { field, place, .. } in all[0].document.varied.clone() {
+            let VariedField { path, values, .. } = field;
             let is_set = settings.iter().any(|setting| setting.starts_with(&format!("{path}=")));
-            for value in values {
+            for (index, value) in values.iter().enumerate() {
                 match self.load(file, &[settings, &[format!("{path}={value}")]].concat()) {
                     Ok(loaded) => all.push(loaded),
                     // The other settings need to suit only the value that is set.
                     Err(_) if is_set => {}
+                    // The value conflicts with another field. The file has chosen it, not the user.
+                    Err(errors) if settings.is_empty() && errors.is_command_line() => {
+                        let ErrorReport { message, help, .. } = errors.list()[0].report();
+                        let written = Document::read(&self.files, file, &[])?;
+                        return Err(written.error(&place.index(index), message, help).into());
+                    }
                     Err(errors) => return Err(errors),
                 }
             }
         }
         share_defaults(&self.files, &mut all, &self.runner.catalog)?;
         Ok(all)
+    }
+
+    /// The validated `plots` of a scenario file. Empty if it has none.
+    pub fn load_plots(&self, file: &Path, settings: &[String]) -> Result<Plots, Errors> {
+        let written = Document::read(&self.files, file, &[])?;
+        if written.plots.is_none() {
+            return Ok(Plots::default());
+        }
+        let points = self.load_each_value(file, settings)?;
+        let variations = Vec::from_iter(points.iter().map(|point| &point.scenario));
+        validate_plots(&written, &variations, &self.runner.catalog)
     }
 
     /// Reads a scenario from a JSON value. Error messages use `name` as the file name.
@@ -313,9 +321,10 @@ pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     text
 }
 
-/// The line about a scenario whose `vary` does not apply. Empty if it has none.
+/// The line about a scenario of whose grid only one point runs. Empty if it has no grid.
 fn describe_single_point(loaded: &LoadedScenario) -> String {
-    let mut values = Vec::new();
+    let mut values =
+        Vec::from_iter(loaded.document.variant().map(|label| format!("{VARIANT}={label:?}")));
     for varied in &loaded.document.varied {
         let path = ScenarioPath::parse(&varied.field.path).unwrap_or_default();
         values.extend(path.find(loaded.document.value()).map(|value| format!("{path}={value}")));
@@ -324,7 +333,7 @@ fn describe_single_point(loaded: &LoadedScenario) -> String {
         return String::new();
     }
     let (name, values) = (&loaded.scenario.name, values.join(", "));
-    format!("note: {name} runs only with {values}; `sweep` runs all of its `vary`\n")
+    format!("note: {name} runs only with {values}; `sweep` runs all of its points\n")
 }
 
 /// The line about a scenario that does not apply to the chosen protocol.

@@ -1,7 +1,7 @@
-//! The scenarios and studies that are built into a program.
+//! The scenarios that are built into a program.
 //!
 //! They form a read-only folder named `builtin:`. The loader reads it like a folder on disk, so
-//! `extends`, `inputs` and the `scenario` of a study work as usual.
+//! `extends` and `inputs` work as usual.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -63,10 +63,21 @@ impl Library {
         if self.0.contains_key(&path) || self.is_folder(&path) {
             return Some(path);
         }
-        // Parsing all files takes a second in a development build, and few of them have the name.
-        let mentions_name = |file: &PathBuf| String::from_utf8_lossy(self.0[file]).contains(name);
-        let mut files = self.files_below(Path::new(ROOT)).into_iter().filter(mentions_name);
+        let mut files = self.files_named(name).into_iter();
         files.find(|file| self.name_inside(file).as_deref() == Some(name))
+    }
+
+    /// The scenarios whose `name` begins with `prefix`, in order.
+    #[must_use]
+    pub fn files_named(&self, prefix: &str) -> Vec<PathBuf> {
+        let mut files = self.files_below(Path::new(ROOT));
+        if !prefix.is_empty() {
+            // Parsing all files takes a second in a development build, and few contain the prefix.
+            files.retain(|file| String::from_utf8_lossy(self.0[file]).contains(prefix));
+            files
+                .retain(|file| self.name_inside(file).is_some_and(|name| name.starts_with(prefix)));
+        }
+        files
     }
 
     /// The valid name that is most similar to `wrong`. Returns `None` for an empty library.
@@ -98,20 +109,14 @@ impl Library {
         is_built_in(&path) && self.0.keys().any(|file| file.starts_with(&path) && *file != path)
     }
 
-    /// The scenarios and studies in `folder` and its subfolders, in order.
+    /// The scenarios in `folder` and its subfolders, in order.
     #[must_use]
     pub fn files_below(&self, folder: &Path) -> Vec<PathBuf> {
         let folder = folder.clean();
         self.0.keys().filter(|file| file.starts_with(&folder) && is_listed(file)).cloned().collect()
     }
 
-    /// Whether `path` is a study of the library.
-    #[must_use]
-    pub fn is_study(&self, path: &Path) -> bool {
-        Document::read(self, path, &[]).is_ok_and(|read| read.value()["scenario"].is_string())
-    }
-
-    /// The names of all scenarios, studies and folders.
+    /// The names of all scenarios and folders.
     fn names(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for file in self.files_below(Path::new(ROOT)) {

@@ -90,8 +90,8 @@ pub struct SweepSettings<'a> {
 /// The header of a plan's results.
 #[must_use]
 pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) -> Header {
-    let varied = settings.study.map(Study::varied).unwrap_or_default();
-    let points = grid_points(settings.set, &varied).unwrap_or_default();
+    let varied = settings.study.map_or(&[][..], |study| &study.vary);
+    let points = grid_points(settings.set, varied).unwrap_or_default();
     let mut scenarios: BTreeMap<&str, Vec<&Unit>> = BTreeMap::new();
     for unit in &plan.units {
         scenarios.entry(&unit.scenario.name).or_default().push(unit);
@@ -102,7 +102,7 @@ pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) 
         build: Some(build.clone()),
         scenarios: scenarios
             .values()
-            .map(|units| PlannedScenario::new(units, &points, &varied))
+            .map(|units| PlannedScenario::new(units, &points, varied))
             .collect(),
         seeds: Some(plan.seeds.clone()),
         grid: GridSettings { set: settings.set.to_vec(), vary: vary.collect() },
@@ -229,7 +229,7 @@ impl Header {
             (self.reachable != other.reachable, "other milestones or message kinds"),
             (self.seeds != other.seeds, "other seeds"),
             (self.series != other.series, "another --series or --bin-width"),
-            (to_json(&self.study) != to_json(&other.study), "another study file"),
+            (to_json(&self.study) != to_json(&other.study), "other plots or labels"),
         ];
         parts.into_iter().find(|(differs, _)| *differs).map(|(_, words)| words)
     }

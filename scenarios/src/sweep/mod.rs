@@ -21,7 +21,6 @@
 //! merge.rs      merging of shards
 //! overview.rs   the data for the page of a sweep
 //! spread.rs     the samples of many runs, for the summary and for reports
-//! study.rs      study files
 //! determinism.rs, crash_points.rs   repetitions of a run: in another process, or with each crash
 //! ```
 //!
@@ -47,7 +46,6 @@ mod shard;
 mod spread;
 mod stopwatch;
 mod store;
-pub mod study;
 mod tally;
 mod turns;
 mod unreached;

@@ -121,7 +121,7 @@ pub fn run_sweep(
         build,
         options,
         watch,
-        has_own_plots: header.study.as_ref().is_some_and(|study| !study.measures.is_empty()),
+        has_own_plots: header.study.as_ref().is_some_and(|study| !study.plots.measures.is_empty()),
         turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
         collected,
         begun,

@@ -1,4 +1,4 @@
-//! Scenario and study files can have comments, and no other extension of JSON.
+//! Scenario files can have comments, and no other extension of JSON.
 
 use std::fs;
 use std::path::Path;
@@ -63,7 +63,7 @@ fn other_extensions_of_json_are_rejected() {
 }
 
 #[test]
-fn bases_and_studies_can_have_comments() {
+fn bases_can_have_comments() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let write = |name: &str, text: &str| {
         let path = folder.path().join(name);
@@ -73,16 +73,7 @@ fn bases_and_studies_can_have_comments() {
     write("whole.json", COMMENTED);
     write("part.json", "/* A fragment. */ { \"extends\": \"whole.json\", \"seeds\": 7 }");
     let scenario = write("scenario.json", "// Small.\n{ \"extends\": \"part.json\" }");
-    let study = write(
-        "study.json",
-        r#"// A study.
-        { "format_version": 1, "name": "s", "about": "?", "scenario": "scenario.json",
-          "measures": [ /* none yet */ ] }"#,
-    );
 
     assert_eq!(FileKind::of_file(&scenario), Some(FileKind::Scenario));
     assert_eq!(load(&scenario, &[], &catalog()).expect("a valid scenario").scenario.seeds, 7);
-    assert_eq!(FileKind::of_file(&study), Some(FileKind::Study));
-    let document = Document::read(&DiskFiles::default(), &study, &[]).expect("valid syntax");
-    assert_eq!(document.decode_study().expect("a valid study").scenario, "scenario.json");
 }

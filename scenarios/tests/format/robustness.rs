@@ -5,9 +5,7 @@ use std::path::PathBuf;
 
 use proptest::prelude::*;
 use seedbed_extent::{extent, sample};
-use seedbed_scenarios::format::{
-    Catalog, Errors, FileKind, LoadedScenario, Path, Segment, load, load_text,
-};
+use seedbed_scenarios::format::{Catalog, Errors, LoadedScenario, Path, Segment, load, load_text};
 use serde_json::Value;
 
 use crate::format::catalog::standard;
@@ -262,7 +260,7 @@ fn a_typo_in_a_library_scenario_is_reported() {
         let is_json = path.extension().is_some_and(|extension| extension == "json");
         // A file that only others extend does not load alone.
         let is_listed = seedbed_scenarios::load::library::is_listed(&path);
-        if !is_json || !is_listed || FileKind::of_file(&path) == Some(FileKind::Study) {
+        if !is_json || !is_listed {
             continue;
         }
         let text = std::fs::read_to_string(&path).expect("a readable scenario");

@@ -17,7 +17,7 @@ A scenario is a JSON file that describes one experiment. `seedbed validate FILE`
 `--set PATH=VALUE` overrides a field from the command line. For completion in your editor, point
 `$schema` at the output of `seedbed schema`.
 
-Scenario and study files can have comments: `// to the end of the line` and `/* in between */`.
+Scenario files can have comments: `// to the end of the line` and `/* in between */`.
 Comments do not change a run, or the hash of a scenario. Apart from comments, a file must be strict
 JSON: for example, it cannot have a trailing comma. If your editor rejects comments, set the file's
 language to *JSON with Comments*.

@@ -1,9 +1,6 @@
 //! A verdict says what it has checked, and a run that checked nothing does not pass.
 
-use std::path::Path;
-
 use seedbed_scenarios::failure::signature;
-use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{
     CheckReport, IDLE_WORKLOADS, RunOptions, RunOutput, RunRecord, Verdict,

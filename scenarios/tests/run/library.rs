@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use seedbed_extent::{extent, is_full, sample};
-use seedbed_scenarios::format::{Expect, FileKind, Measure, Scenario, load, load_text};
+use seedbed_scenarios::format::{DiskFiles, Document, Expect, Measure, Scenario, load, load_text};
+use seedbed_scenarios::harness::Testbed;
 use seedbed_scenarios::load::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_scenarios::sweep::study::load_study;
 use seedbed_scenarios::util::threads::parallel_for;
 use walkdir::WalkDir;
 
@@ -17,6 +17,11 @@ fn json_files(folder: &str) -> Vec<PathBuf> {
     let walk = WalkDir::new(Path::new(LIBRARY).join(folder)).sort_by_file_name().into_iter();
     let paths = walk.map(|entry| entry.expect("a readable folder").into_path());
     paths.filter(|path| is_listed(path)).collect()
+}
+
+/// As in the sweep of a folder, these tests run no study.
+fn is_study(path: &Path) -> bool {
+    Document::read(&DiskFiles::default(), path, &[]).expect("a valid file").plots.is_some()
 }
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
@@ -32,7 +37,7 @@ fn comparisons_labs_and_papers_pass() {
     let comparisons = ["baselines/compared.json", "multi-paxos/against-raft.json"];
     let comparisons = comparisons.map(|file| Path::new(LIBRARY).join(file));
     for path in extent(comparisons.to_vec(), json_files("")) {
-        if FileKind::of_file(&path) != Some(FileKind::Scenario) {
+        if is_study(&path) {
             continue;
         }
         let scenario = load(&path, &[], &crate::RUNNER.catalog).expect("a valid scenario").scenario;
@@ -62,7 +67,6 @@ fn comparisons_labs_and_papers_pass() {
 fn every_scenario_survives_encoding() {
     let catalog = &crate::RUNNER.catalog;
     let mut paths = Vec::from_iter(sample(json_files(""), 10));
-    paths.retain(|path| FileKind::of_file(path) == Some(FileKind::Scenario));
     paths.push(Path::new(LIBRARY).join("../tests/samples/everything.json"));
     let mut scenarios = Vec::new();
     for path in paths {
@@ -91,7 +95,7 @@ fn every_scenario_survives_encoding() {
 fn each_paper_scenario_bounds_a_number() {
     let mut unbounded = Vec::new();
     for path in json_files("papers") {
-        if FileKind::of_file(&path) != Some(FileKind::Scenario) {
+        if is_study(&path) {
             continue;
         }
         let scenario = load(&path, &[], &crate::RUNNER.catalog).expect("a valid scenario").scenario;
@@ -135,23 +139,21 @@ fn a_new_term_changes_the_fingerprint_of_raft() {
 /// These are too slow to run here. Sweeps of the library run the labs and papers.
 #[test]
 fn labs_papers_and_studies_load() {
-    let registry = &crate::RUNNER.registry;
-    let found = ["labs", "papers", "studies"].map(json_files).concat();
-    let (studies, found): (Vec<PathBuf>, Vec<PathBuf>) =
-        found.into_iter().partition(|path| FileKind::of_file(path) == Some(FileKind::Study));
-    for path in &studies {
-        load_study(&registry.files(Vec::new()), path, &crate::RUNNER.catalog)
-            .unwrap_or_else(|errors| panic!("{errors}"));
-    }
-    for path in &found {
-        let loaded = load(path, &[], &crate::RUNNER.catalog);
+    let testbed = Testbed::new(crate::RUNNER.registry.clone(), "", Vec::new());
+    let (mut files, mut studies) = (0, 0);
+    for path in ["labs", "papers", "studies"].map(json_files).concat() {
+        let plots = testbed.load_plots(&path, &[]).unwrap_or_else(|errors| panic!("{errors}"));
+        let loaded = load(&path, &[], &crate::RUNNER.catalog);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
         // Planning places the input files, which takes seconds for the clusters of the papers.
         if is_full() {
-            registry.plans(&loaded.scenario).unwrap_or_else(|error| panic!("{error:?}"));
+            let plans = crate::RUNNER.registry.plans(&loaded.scenario);
+            plans.unwrap_or_else(|error| panic!("{error:?}"));
         }
+        files += 1;
+        studies += usize::from(!plots.measures.is_empty());
     }
-    assert!(studies.len() > 3 && found.len() > 60, "{} {}", studies.len(), found.len());
+    assert!(studies > 40 && files > 100, "{studies} studies in {files} files");
 }
 
 /// Figure 16 of the Raft paper is about elections in which two of four hosts cannot win.

@@ -45,7 +45,7 @@ fn digest(folder: &TempDir, scenario: &str) -> Value {
 #[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn every_file_is_listed_and_its_name_leads_to_it() {
     let library = Library::new(seedbed_library::files());
-    let items = [listed("scenarios"), listed("studies")].concat();
+    let items = listed("scenarios");
     let names: BTreeSet<&String> = items.iter().map(|(name, _)| name).collect();
     assert_eq!(names.len(), library.files_below(Path::new("builtin:")).len());
     for (name, path) in &items {
@@ -70,7 +70,7 @@ fn a_study_runs_by_its_name() {
     let folder = folder();
     let text = seedbed(&folder, "sweep flp/ben-or-rounds --seeds 1 --out out", 0);
     assert!(text.contains("page of the sweep"), "{text}");
-    assert!(seedbed(&folder, "run flp/ben-or-rounds", 3).contains("this is a study: use `sweep`"));
+    assert!(seedbed(&folder, "list scenarios flp/ben-or-r", 0).contains("[study]"));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn copies_of_studies_and_of_scenarios_with_inputs_are_valid() {
     let folder = folder();
     seedbed(&folder, "copy raft/messages", 0);
     seedbed(&folder, "copy mapreduce/wc", 0);
-    assert_eq!(seedbed(&folder, "validate .", 0), "3 files valid\n");
+    assert_eq!(seedbed(&folder, "validate .", 0), "2 scenario files valid\n");
 }
 
 #[test]

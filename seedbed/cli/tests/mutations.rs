@@ -1,4 +1,4 @@
-//! Fuzzes the program with mutated scenarios, studies, failure files and results.
+//! Fuzzes the program with mutated scenarios, failure files and results.
 //!
 //! The program must not panic, abort, hang, print a control character or lose a result.
 //! `MUTATIONS=5000..6000` chooses the inputs. If an input fails, the test keeps its folder.
@@ -105,11 +105,7 @@ fn damage(text: &str, rng: &mut Rng) -> Vec<u8> {
 fn read(path: &Path) -> String {
     let document = Document::read(&DiskFiles::default(), path, &[]);
     let plain = |_| serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
-    let mut value = document.map_or_else(plain, |document| document.value().clone());
-    if let Some(scenario) = value["scenario"].as_str() {
-        value["scenario"] = json!(path.with_file_name(scenario));
-    }
-    value.to_string()
+    document.map_or_else(plain, |document| document.value().clone()).to_string()
 }
 
 fn json_files(folder: &Path) -> Vec<PathBuf> {
@@ -123,7 +119,7 @@ fn try_one(folder: &Path, library: &[PathBuf], rng: &mut Rng) -> Result<i32, Str
     let (text, file, commands): (String, &str, &[&str]) = match rng.below(20) {
         0..12 => {
             let text = read(rng.pick(library).unwrap());
-            let is_study = text.contains(r#""scenario":"#);
+            let is_study = text.contains(r#""plots":"#);
             (
                 text,
                 "x.json",

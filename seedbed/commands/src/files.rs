@@ -1,4 +1,4 @@
-//! Finding scenario and study files.
+//! Finding scenario files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,32 +14,30 @@ use walkdir::{DirEntry, WalkDir};
 
 use crate::{CommandError, Console, Exit, Testbed};
 
-/// The files found at the given paths, by kind.
+/// The files found at the given paths.
 #[derive(Debug, Default)]
 pub struct Files {
     /// Scenarios, and files that cannot be read as JSON.
     pub scenarios: Vec<PathBuf>,
-    /// Studies.
-    pub studies: Vec<PathBuf>,
-    /// Other JSON files found in folders.
-    pub skipped: Vec<PathBuf>,
     /// The files that an argument names directly, not through a folder.
     pub named: Vec<PathBuf>,
 }
 
-impl Files {
-    /// Reports the skipped files on stderr.
-    pub fn report_skipped(&self, console: &Console) {
-        let [first, others @ ..] = &self.skipped[..] else { return };
-        let more =
-            if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        console.print_stderr(&format!("skipped, not a scenario: {}{more}\n", first.display()));
-    }
+/// Tells the user on stderr that these files were skipped, and why.
+pub fn report_skipped(console: &Console, reason: &str, skipped: &[PathBuf]) {
+    let [first, others @ ..] = skipped else { return };
+    let more =
+        if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    console.print_stderr(&format!("skipped, {reason}: {}{more}\n", first.display()));
 }
 
-/// Finds the scenario and study files that the arguments name, in order and without duplicates.
+/// Finds the scenario files that the arguments name, in order and without duplicates.
 /// Fails if there are none.
-pub fn find_files(testbed: &Testbed, arguments: &[PathBuf]) -> Result<Files, CommandError> {
+pub fn find_files(
+    testbed: &Testbed,
+    console: &Console,
+    arguments: &[PathBuf],
+) -> Result<Files, CommandError> {
     let mut files = Files::default();
     let mut found = Vec::new();
     for argument in arguments {
@@ -55,20 +53,21 @@ pub fn find_files(testbed: &Testbed, arguments: &[PathBuf]) -> Result<Files, Com
     }
     let mut seen = BTreeSet::new();
     found.retain(|path| seen.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())));
+    let mut skipped = Vec::new();
     for path in found {
         match testbed.kind_of(&path) {
-            Some(FileKind::Study) => files.studies.push(path),
             Some(FileKind::Scenario) | None => files.scenarios.push(path),
             Some(_) if files.named.contains(&path) => {
                 expect_kind(&path, FileKind::Scenario)?;
                 files.scenarios.push(path);
             }
-            Some(_) => files.skipped.push(path),
+            Some(_) => skipped.push(path),
         }
     }
-    if files.scenarios.is_empty() && files.studies.is_empty() {
+    if files.scenarios.is_empty() {
         return Err(nothing_found(testbed, arguments));
     }
+    report_skipped(console, "not a scenario", &skipped);
     Ok(files)
 }
 

@@ -58,7 +58,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("copy raft/quickstart --out mine.json", "a file that has all inherited fields"),
     ("validate mine.json", "one file, with its hosts and short trial runs"),
     ("validate scenarios", "all files of a folder"),
-    ("schema study", "the schema of study files"),
+    ("schema", "save it in a file, and name that in `$schema`"),
     ("new my-protocol", "a node with handlers, scenarios and tests"),
     ("new --lab raft", "the skeleton and the handout of a lab"),
     ("grade A", "part A, in the package of a lab"),

@@ -76,7 +76,7 @@ impl Sandbox {
         let json = document.value();
         let first = json["protocol"].as_str().or(json["protocol"][0].as_str());
         let is_known = first.is_some_and(|name| self.runner.catalog.protocols.contains_key(name));
-        is_known && json["search"].is_null() && json["scenario"].is_null()
+        is_known && json["search"].is_null() && document.plots.is_none()
     }
 
     pub(crate) fn open_built_in(&self, name: &str) -> Result<Session, String> {

@@ -91,7 +91,6 @@ use crate::node::config::{Config, Cpu};
 use crate::node::shared::Buggify;
 use crate::util::id::{HoldId, NodeId};
 use crate::util::limit::Limit;
-use crate::util::rng::Streams;
 use crate::util::time::SimTime;
 use crate::util::value::Value;
 

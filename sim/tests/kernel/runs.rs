@@ -3,15 +3,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use seedbed_sim::control::{
-    Buggify, Condition, Limit, Limits, Stop, TraceEntry, TraceEvent, Tracer,
-};
-use seedbed_sim::{ClientConfig, Milestone, Probability, SimTime};
+use seedbed_sim::control::{Condition, Limit, Limits, Stop, TraceEntry, TraceEvent, Tracer};
+use seedbed_sim::{Milestone, SimTime};
 
-use crate::kernel::asker::RandomWorkload;
-use crate::kernel::puppet::{
-    Event, N1, N2, Puppet, Word, World, at, ms, obey, puppets, spread, word,
-};
+use crate::kernel::puppet::{N1, N2, Puppet, Word, World, at, ms, obey, word};
 
 #[test]
 fn run_returns_at_each_wake_up_in_order() {

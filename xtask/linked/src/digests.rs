@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, anyhow, ensure};
 use clap::Args;
 use seedbed_scenarios::RunPlan;
-use seedbed_scenarios::format::load_from;
+use seedbed_scenarios::format::{LoadedScenario, load_from};
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::run::RunOptions;
 
@@ -101,13 +101,10 @@ fn measure(part: &str) -> Result<Digests> {
     let (files, catalog) = (registry.files(Vec::new()), registry.catalog());
     let mut plans: Vec<RunPlan> = Vec::new();
     for file in files.library.files_below(Path::new(ROOT)) {
-        if files.library.is_study(&file) {
-            continue;
-        }
-        let scenario =
+        let LoadedScenario { scenario, document, .. } =
             load_from(&files, &file, &[], &catalog).map_err(|error| anyhow!("{error}"))?;
-        let scenario = scenario.scenario;
-        if scenario.name.contains(part) {
+        // As in the sweep of a folder, studies are left out.
+        if document.plots.is_none() && scenario.name.contains(part) {
             plans.extend(registry.plans(&scenario).map_err(|error| anyhow!("{error:?}"))?);
         }
     }

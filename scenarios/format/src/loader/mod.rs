@@ -17,9 +17,9 @@ use crate::document::Document;
 use crate::error::Errors;
 use crate::files::{DiskFiles, Files};
 use crate::loaded::LoadedScenario;
-use crate::path::Path;
 use crate::set::Setting;
 use crate::spec::Scenario;
+use crate::vary::SWEEP_FIELDS;
 
 /// Loads a scenario file from disk, through all stages.
 ///
@@ -47,7 +47,7 @@ pub fn load_from(
         if read.replaced_protocol.is_none() {
             return load_document(files, read, catalog);
         }
-        let can_judge_file = swap::has_own_protocol(&read, catalog);
+        let can_judge_file = !settings.is_empty() && swap::has_own_protocol(&read, catalog);
         let adapted = swap::load_adapted(files, read, catalog);
         // A mistake in the file is an error, and not a reason to skip it.
         if can_judge_file && adapted.as_ref().is_err_and(Errors::is_skip) {
@@ -61,7 +61,7 @@ pub fn load_from(
     };
     // A setting can cause an error in another field. Load the file without the settings to find out
     // whether they are the cause. An error in `vary` has its place already.
-    let is_in_vary = errors.list().iter().all(|error| Path::root().key("vary").holds(error.path()));
+    let is_in_vary = errors.list().iter().all(|error| error.path().is_in_any(&SWEEP_FIELDS));
     let is_file_right =
         !settings.is_empty() && !is_in_vary && load_from(files, path, &[], catalog).is_ok();
     let flags: Vec<String> = settings.iter().map(|text| Setting::flag_of(text)).collect();

@@ -7,9 +7,8 @@ use crate::document::Document;
 use crate::error::Errors;
 use crate::files::Files;
 use crate::loaded::LoadedScenario;
-use crate::path::Path;
 use crate::set::Setting;
-use crate::vary::WrittenField;
+use crate::vary::{SWEEP_FIELDS, VARIANT, WrittenField};
 
 /// Runs the remaining stages on a parsed document.
 ///
@@ -20,11 +19,6 @@ pub fn load_document(
     mut document: Document,
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    if document.value().get("scenario").is_some_and(serde_json::Value::is_string) {
-        let help = Some("use `sweep` to run a study".to_owned());
-        let message = "this is a study, not a scenario";
-        return Err(document.error(&Path::root(), message, help).into());
-    }
     choose_point(&mut document)?;
     pins::apply_pins(&mut document)?;
     if template::is_template(document.value()) {
@@ -36,13 +30,13 @@ pub fn load_document(
     Ok(LoadedScenario::new(document, scenario))
 }
 
-/// Removes `vary` from a scenario. A varied field that has no value yet gets its first one.
+/// Removes the fields that describe a sweep. A varied field that has no value yet gets its first.
 fn choose_point(document: &mut Document) -> Result<(), Errors> {
-    if document.value.as_object_mut().and_then(|fields| fields.remove("vary")).is_none() {
-        return Ok(());
-    }
+    let fields = document.value.as_object_mut().expect("a document is an object");
+    fields.retain(|key, _| !SWEEP_FIELDS.contains(&key.as_str()));
     for WrittenField { field, target, .. } in document.varied.clone() {
-        if target.find(&document.value).is_none() {
+        // Reading the document has applied a variant already.
+        if field.path != VARIANT && target.find(&document.value).is_none() {
             let text = format!("{}={}", field.path, field.values[0]);
             document.apply(Setting::parse(&text)?)?;
         }

@@ -12,6 +12,7 @@ use crate::error::{Error, ErrorKind, Errors};
 use crate::files::Files;
 use crate::loaded::LoadedScenario;
 use crate::path::{Path, Segment};
+use crate::vary::SWEEP_FIELDS;
 
 /// Loads a document in which `--set` has replaced the protocol.
 pub(crate) fn load_adapted(
@@ -29,7 +30,7 @@ pub(crate) fn load_adapted(
         };
         let name = document.value["protocol"].as_str().unwrap_or_default().to_owned();
         let is_of_settings = |error: &Error| {
-            let is_varied = Path::root().key("vary").holds(error.path());
+            let is_varied = error.path().is_in_any(&SWEEP_FIELDS);
             is_varied || (error.is_command_line() && !is_at(error, "protocol"))
         };
         if !catalog.protocols.contains_key(&name) || errors.list().iter().any(is_of_settings) {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::{self, MapAccess, SeqAccess};
+use serde::de::{self, SeqAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_with::skip_serializing_none;
 

@@ -53,8 +53,9 @@ use crate::ranges::Ranges;
 use crate::script::{Step, TimedAction};
 use crate::search::SearchStage;
 use crate::selector::Targets;
+use crate::study::Plots;
 use crate::units::{Nanos, Probability, ProbabilitySchema};
-use crate::vary::VariedFields;
+use crate::vary::{Variant, VariedFields};
 
 /// The version of the format that this build reads.
 pub const FORMAT_VERSION: u32 = 1;
@@ -192,10 +193,18 @@ pub struct Scenario {
     pub measures: Vec<Measure>,
 
     // --- Sweeps ---
-    /// The fields that `sweep` varies, like `--vary`: `{"nodes": [3, 5, 7]}`. Other commands take
-    /// a field's first value, unless the file or `--set` gives one. Loading removes this field.
+    /// The fields that `sweep` varies: `{"nodes": [3, 5, 7]}`. `--set` and `--vary` replace the
+    /// values of the path that they name, and the other paths still vary. Other commands take a
+    /// field's first value, unless the file or `--set` gives one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub vary: VariedFields,
+    /// Named configurations that `sweep` compares, each of which may change several fields. They
+    /// act as a varied field called `variant`, so `--set variant=LABEL` chooses one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub variants: Vec<Variant>,
+    /// The plots and the table of a sweep. A scenario with this field is a *study*. Studies can take
+    /// long, so a sweep runs one only if you name it, and skips those in a folder.
+    pub plots: Option<Plots>,
     /// The seed that `run`, `explain` and `export` use without `--seed`. `shrink` writes this
     /// field. `sweep` ignores it.
     pub default_seed: Option<u64>,

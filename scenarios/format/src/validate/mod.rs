@@ -9,12 +9,14 @@ mod cursor;
 mod faults;
 mod hosts;
 mod network;
+mod plots;
 mod script;
 mod search;
 mod selectors;
 mod top;
 mod vocabulary;
 
+pub use self::plots::validate_plots;
 use super::catalog::Catalog;
 use super::document::Document;
 use super::error::Errors;

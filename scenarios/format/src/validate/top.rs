@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::catalog::ProtocolEntry;
-use crate::end::{End, EndShape};
+use crate::end::End;
 use crate::names::suggest;
 use crate::path::Path;
 use crate::spec::FORMAT_VERSION;

@@ -37,7 +37,7 @@ use std::time::Duration;
 use seedbed_interface::Tolerance;
 use seedbed_sim::control::{Condition, HoldId};
 use seedbed_sim::rng::{Purpose, Streams};
-use seedbed_sim::{NodeId, SimTime, VecMap, VecSet};
+use seedbed_sim::{NodeId, SimTime, VecMap};
 
 pub use self::decisions::Decision;
 use self::evidence::Evidence;

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use seedbed_format::{self as format, FaultKind, Nanos, RandomFaults, RandomKind, RestartAddress};
+use seedbed_format::{self as format, Nanos, RandomFaults, RandomKind, RestartAddress};
 use seedbed_sim::control::ClockFault;
 use seedbed_sim::rng::{Purpose, Rng};
 use seedbed_sim::{NodeId, SimTime};

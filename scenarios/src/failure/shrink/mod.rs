@@ -75,7 +75,7 @@ const SWEEP_FIELDS: [&str; 8] = [
 const ORDER: &str = "$schema format_version extends name about protocol params nodes names spare \
                      zones hosts network boot_spread contract inputs workloads silences script \
                      faults quiet_periods end checks sometimes unreachable measures limits \
-                     default_seed seeds expect";
+                     vary plots default_seed seeds expect";
 
 /// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]

@@ -85,13 +85,15 @@ fn rows_match_the_golden_file() {
 fn study(lab: &TestDir, file: &str, change: impl Fn(&mut Value)) {
     let mut study = json!({
         "format_version": 1, "name": "hosts", "about": "Messages sent, by the number of hosts.",
-        "scenario": "fine.json",
+        "extends": "fine.json",
         "vary": [{ "path": "nodes", "values": [2, 3, 5] }],
         "seeds": 4,
-        "measures": [{ "name": "messages_sent", "title": "Messages", "against": "nodes" }],
-        "published": [{ "measure": "messages_sent", "label": "five to each other",
-            "source": "arithmetic",
-            "points": [{ "at": { "nodes": 3 }, "numbers": { "mean": 30, "p50": 30 } }] }],
+        "plots": {
+            "measures": [{ "name": "messages_sent", "title": "Messages", "against": "nodes" }],
+            "published": [{ "measure": "messages_sent", "label": "five to each other",
+                "source": "arithmetic",
+                "points": [{ "at": { "nodes": 3 }, "numbers": { "mean": 30, "p50": 30 } }] }],
+        },
     });
     change(&mut study);
     lab.write(file, &format!("{study:#}\n"));
@@ -102,7 +104,7 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     study(&lab, "study.json", |_| {});
-    assert_eq!(lab.expect(0, "validate ."), "2 files valid\n");
+    assert_eq!(lab.expect(0, "validate ."), "2 scenario files valid\n");
     // Sweeping a folder skips studies.
     lab.expect(0, "sweep . --seeds 1 --out folder");
     assert_eq!(rows(&lab, "folder").len(), 1);
@@ -116,14 +118,14 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
     }
     let head: Value =
         serde_json::from_str(lab.read("out/results.jsonl").lines().next().unwrap()).unwrap();
-    assert_eq!(head["study"]["name"], json!("hosts"));
-    assert_eq!(head["study"]["published"][0]["points"][0]["numbers"]["mean"], json!(30.0));
+    assert_eq!(head["scenarios"][0]["name"], json!("hosts"));
+    assert_eq!(head["study"]["plots"]["published"][0]["points"][0]["numbers"]["mean"], json!(30.0));
     assert_eq!(head["grid"]["vary"], json!([["nodes", [2, 3, 5]]]));
     // A study cannot be combined with other files. `--vary` replaces its values.
     assert_eq!(lab.run("sweep study.json fine.json").code, 2);
     lab.expect(0, "sweep study.json --vary nodes=3,4 --seeds 1 --out varied");
     assert_eq!(rows(&lab, "varied").len(), 2);
-    assert_eq!(lab.run("run study.json").code, 3);
+    lab.expect_words(0, "run study.json", "runs only with nodes=");
     lab.expect(0, "sweep study.json --seeds 1 --series --out series");
     assert_eq!(rows(&lab, "series").len(), 3);
     fs::remove_file(lab.path("fine.json")).unwrap();
@@ -134,21 +136,21 @@ fn a_study_runs_its_grid_and_its_results_say_so() {
 fn study_errors_have_a_location() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
-    study(&lab, "shape.json", |study| study["measurez"] = json!([]));
+    study(&lab, "shape.json", |study| study["plots"]["measurez"] = json!([]));
     study(&lab, "labels.json", |study| study["vary"][0]["labels"] = json!(["two"]));
     study(&lab, "meaning.json", |study| {
-        study["measures"][0]["name"] = json!("message_sent");
-        study["measures"][0]["against"] = json!("node");
-        study["published"][0]["points"][0] =
+        study["plots"]["measures"][0]["name"] = json!("message_sent");
+        study["plots"]["measures"][0]["against"] = json!("node");
+        study["plots"]["published"][0]["points"][0] =
             json!({ "at": { "nodes": 4 }, "numbers": { "p101": 1 } });
     });
     study(&lab, "values.json", |study| study["vary"][0]["values"] = json!([2, 0, "many"]));
     study(&lab, "fixed.json", |study| study["vary"][0]["path"] = json!("seeds"));
     study(&lab, "curves.json", |study| {
-        study["measures"].as_array_mut().unwrap().push(json!({
+        study["plots"]["measures"].as_array_mut().unwrap().push(json!({
             "name": "messages_sent", "title": "Messages",
         }));
-        study["published"][0]["curves"] = json!([
+        study["plots"]["published"][0]["curves"] = json!([
             { "against": "nodes", "x": [2, 3, 4, 5], "y": [10, 30, 60, 100] },
             { "at": { "nodes": 4 }, "x": [10, "many"], "y": [0, 1.5] },
             { "against": "loss", "x": [1], "y": [1, 2] },

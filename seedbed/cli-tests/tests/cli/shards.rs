@@ -101,16 +101,16 @@ fn a_study_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let study = json!({
-        "format_version": 1, "name": "both", "about": "Two protocols.", "scenario": "fine.json",
+        "format_version": 1, "name": "both", "about": "Two protocols.", "extends": "fine.json",
         "variants": [
-            { "label": "a", "protocol": "tiny" },
-            {
-                "label": "b", "protocol": "door", "params": { "plans": [["knock"]] },
-                "set": { "nodes": { "door": 1, "guest": 1 } },
-            },
+            { "label": "a", "set": { "protocol": "tiny" } },
+            { "label": "b", "set": {
+                "protocol": "door", "params": { "plans": [["knock"]] },
+                "nodes": { "door": 1, "guest": 1 },
+            } },
         ],
         "vary": [{ "path": "end.settle", "values": ["1s", "2s"] }],
-        "measures": [{ "name": "messages_sent", "title": "Messages", "against": "end.settle" }],
+        "plots": { "measures": [{ "name": "messages_sent", "against": "end.settle" }] },
     });
     lab.write("study.json", &study.to_string());
     let sweep = "sweep study.json --seeds 4";

@@ -13,8 +13,6 @@ use crate::replays::forge;
 fn errors_quote_only_scenarios() {
     let lab = TestDir::new();
     lab.write("extends.json", r#"{ "extends": "private" }"#);
-    let study = json!({ "format_version": 1, "name": "s", "scenario": "private", "measures": [] });
-    lab.write("study.json", &study.to_string());
     symlink("private", lab.path("link.json")).unwrap();
     for private in [
         "TOKEN=secret",
@@ -28,7 +26,7 @@ fn errors_quote_only_scenarios() {
         r#"{ "token": "secret", }"#,
     ] {
         lab.write("private", private);
-        for file in ["extends.json", "study.json", "link.json"] {
+        for file in ["extends.json", "link.json"] {
             let text = lab.expect_words(3, &format!("validate {file}"), "");
             assert!(!text.contains("secret"), "{text}");
         }
@@ -87,11 +85,13 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     });
     lab.write("failures/forged.json", &lab.read("forged.json"));
     lab.expect_words(0, "shrink failures/forged.json --for 0s", "failures/private");
-    let set = json!({ "inputs[0].files": "linked/text" });
-    let study = json!({ "format_version": 1, "name": "t", "about": "", "scenario": "../s/a.json",
-        "set": set, "measures": [] });
-    lab.write("t/study.json", &study.to_string());
-    lab.expect_words(3, "validate t", "paths of input files");
+    for grid in [
+        r#""vary": { "inputs[0].files": ["linked/text"] }"#,
+        r#""variants": [{ "label": "a", "set": { "inputs": [{ "files": "linked/text" }] } }]"#,
+    ] {
+        lab.write("t/study.json", &format!(r#"{{ "extends": "../s/a.json", {grid} }}"#));
+        lab.expect_words(3, "validate t", "cannot choose input files");
+    }
     lab.write("s/own/text", "other words");
     lab.expect_words(3, replay, "has changed");
 }

@@ -1,4 +1,4 @@
-//! `copy`: writes a built-in scenario or study to a file, for editing.
+//! `copy`: writes a built-in scenario to a file, for editing.
 //!
 //! The copy is self-contained. It has the fields that the original inherits through `extends`, and
 //! keeps their comments and layout.
@@ -12,7 +12,6 @@ use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use seedbed_scenarios::OutputFile;
 use seedbed_scenarios::format::Files;
 use seedbed_scenarios::load::library::Library;
-use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
 use crate::flags::{OutputFlags, with_note};
@@ -30,19 +29,13 @@ use crate::{CommandError, Console, Exit, Testbed};
 // The user edits the copy, so even the default file needs `--overwrite`.
 #[command(mut_arg("overwrite", |flag| flag.requires(Resettable::Reset)))]
 pub struct CopyArgs {
-    /// A name that `list scenarios` or `list studies` prints, such as `raft/quickstart`.
+    /// A name that `list scenarios` prints, such as `raft/quickstart`.
     name: String,
     /// Short for `--out FILE`.
     #[arg(conflicts_with = "out")]
     file: Option<PathBuf>,
     #[command(flatten)]
     output: OutputFlags,
-}
-
-/// A file that `copy` is about to write.
-struct NewFile {
-    path: PathBuf,
-    text: String,
 }
 
 impl CopyArgs {
@@ -62,24 +55,13 @@ impl CopyArgs {
             return Err(CommandError::usage(message));
         }
         let target = self.target();
-        let files = match library.is_study(&original) {
-            true => copy_study(testbed, &original, &target)?,
-            false => vec![copy_scenario(testbed, &original, &target)?],
-        };
-        self.output.claim_files(files.iter().map(|file| &file.path))?;
-        for file in &files {
-            OutputFile::in_typed_folder(&file.path).write(&file.text)?;
-        }
-        let paths: Vec<String> = files.iter().map(|file| file.path.display().to_string()).collect();
-        let (program, target) = (&console.program, shell_path(&target));
+        let text = copy_of(testbed, &original, &target)?;
+        self.output.claim_files([&target])?;
+        OutputFile::in_typed_folder(&target).write(&text)?;
+        let (program, shown, typed) = (&console.program, target.display(), shell_path(&target));
         console.print_result(
-            || json!({ "files": paths }),
-            || {
-                format!(
-                    "Wrote {}. After editing:\n  {program} sweep {target}\n",
-                    paths.join(" and ")
-                )
-            },
+            || json!({ "file": shown.to_string() }),
+            || format!("Wrote {shown}. After editing:\n  {program} sweep {typed}\n"),
         );
         Ok(Exit::Success)
     }
@@ -100,11 +82,8 @@ impl CopyArgs {
     }
 }
 
-fn copy_scenario(
-    testbed: &Testbed,
-    original: &Path,
-    target: &Path,
-) -> Result<NewFile, CommandError> {
+/// The text of the copy at `target`.
+fn copy_of(testbed: &Testbed, original: &Path, target: &Path) -> Result<String, CommandError> {
     let loaded = testbed.load(original, &[])?;
     let mut fields = read_fields(&testbed.files.library, original)?;
     set_field(&mut fields, "name", &name_for(target));
@@ -113,23 +92,7 @@ fn copy_scenario(
         let located = loaded.scenario.loaded_inputs.locate(loaded.document.value());
         set_field(&mut fields, "inputs", &located["inputs"]);
     }
-    Ok(NewFile { path: target.to_owned(), text: text_of(&fields) })
-}
-
-/// Copies a study, and its scenario to a second file beside it.
-fn copy_study(
-    testbed: &Testbed,
-    original: &Path,
-    target: &Path,
-) -> Result<Vec<NewFile>, CommandError> {
-    let study = load_study(&testbed.files, original, &testbed.runner.catalog)?;
-    let stem = target.file_stem().unwrap_or_default().to_string_lossy();
-    let scenario_file = format!("{stem}-scenario.json");
-    let scenario = copy_scenario(testbed, &study.scenario, &target.with_file_name(&scenario_file))?;
-    let mut fields = read_fields(&testbed.files.library, original)?;
-    set_field(&mut fields, "name", &name_for(target));
-    set_field(&mut fields, "scenario", &json!(scenario_file));
-    Ok(vec![NewFile { path: target.to_owned(), text: text_of(&fields) }, scenario])
+    Ok(text_of(&fields))
 }
 
 /// The `name` of a copy. Results then tell the copy from its original.

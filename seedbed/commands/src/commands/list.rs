@@ -1,16 +1,12 @@
 //! `list`: protocols, scenarios, checks, faults and so on, with a line about each.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use seedbed_scenarios::format::load_from;
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Entry, FileKind, measure_name};
-use seedbed_scenarios::load::library::ROOT;
+use seedbed_scenarios::format::{Entry, LoadedScenario, measure_name};
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
-use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
 use crate::next_steps::command_table;
@@ -35,10 +31,8 @@ pub struct ListArgs {
 enum Kind {
     /// Protocols that scenarios can name.
     Protocols,
-    /// The built-in scenarios.
+    /// The built-in scenarios, including the studies.
     Scenarios,
-    /// The built-in studies, which vary a scenario and plot the results.
-    Studies,
     /// Invariants, history checkers, bounds.
     Checks,
     /// Faults that scenarios can inject.
@@ -122,8 +116,7 @@ impl Kind {
     fn items(self, testbed: &Testbed, models: Option<ModelList>, prefix: &str) -> Vec<Value> {
         match self {
             Kind::Protocols => protocols(testbed),
-            Kind::Scenarios => built_in(testbed, FileKind::Scenario, prefix),
-            Kind::Studies => built_in(testbed, FileKind::Study, prefix),
+            Kind::Scenarios => built_in(testbed, prefix),
             Kind::Checks => checks(testbed),
             Kind::Faults => faults().iter().map(|entry| json!(entry)).collect(),
             Kind::Bugs => bugs(testbed),
@@ -144,7 +137,6 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
         ("list protocols", "one line about each protocol"),
         ("list scenarios", "the built-in scenarios"),
         ("list scenarios raft/bugs", "only names with this prefix"),
-        ("list studies", "experiments that draw a plot"),
         ("list faults", "the faults that scenarios inject"),
         ("list faults --about crash", "one item in detail"),
         ("list checks", "invariants and history checkers"),
@@ -157,31 +149,15 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
     format!("Protocols:\n{protocols}\n\nMore:\n{}", command_table(&console.program, &examples))
 }
 
-/// The built-in files of this kind. Omits those that need a protocol that this program lacks.
-fn built_in(testbed: &Testbed, kind: FileKind, prefix: &str) -> Vec<Value> {
-    // Loading the whole library takes seconds in a development build. A scenario's name is its
-    // path, so a prefix usually needs only a few files.
-    let mut paths = testbed.files.library.files_below(Path::new(ROOT));
-    let start = Path::new(ROOT).join(prefix).to_string_lossy().into_owned();
-    let has_prefix = |path: &PathBuf| path.to_string_lossy().starts_with(&start);
-    if kind == FileKind::Scenario && paths.iter().any(has_prefix) {
-        paths.retain(has_prefix);
-    }
-
+/// The built-in scenarios. Omits those that need a protocol that this program lacks.
+fn built_in(testbed: &Testbed, prefix: &str) -> Vec<Value> {
     let mut items = Vec::new();
-    for path in paths {
-        if testbed.kind_of(&path) != Some(kind) {
-            continue;
-        }
-        let described = if kind == FileKind::Study {
-            let loaded = load_study(&testbed.files, &path, &testbed.runner.catalog);
-            loaded.map(|loaded| (loaded.study.name, loaded.study.about))
-        } else {
-            let loaded = load_from(&testbed.files, &path, &[], &testbed.runner.catalog);
-            loaded.map(|loaded| (loaded.scenario.name, loaded.scenario.about))
-        };
-        if let Ok((name, about)) = described {
-            items.push(json!({ "name": name, "about": about, "path": path }));
+    for path in testbed.files.library.files_named(prefix) {
+        if let Ok(points) = testbed.load_each_value(&path, &[]) {
+            let LoadedScenario { scenario, document, .. } = &points[0];
+            let (name, about, is_study) =
+                (&scenario.name, &scenario.about, document.plots.is_some());
+            items.push(json!({ "name": name, "about": about, "path": path, "study": is_study }));
         }
     }
     items.sort_by(|one, other| text_of(one, "name").cmp(text_of(other, "name")));
@@ -305,7 +281,8 @@ fn human(lists: &[(String, Vec<Value>)]) -> String {
         let width = items.iter().map(|item| text_of(item, "name").len()).max().unwrap_or(0);
         for item in items {
             let (name, about) = (text_of(item, "name"), one_line(text_of(item, "about")));
-            text += &format!("{name:width$}  {about}\n");
+            let mark = if item["study"] == true { "[study] " } else { "" };
+            text += &format!("{name:width$}  {mark}{about}\n");
         }
         if items.is_empty() {
             text += "(none)\n";

@@ -14,7 +14,6 @@ pub(crate) mod replay;
 mod report;
 pub mod run;
 mod run_text;
-mod schema;
 mod shrink;
 pub mod sweep;
 mod sweep_measures;
@@ -26,6 +25,7 @@ mod validate_hosts;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
+use seedbed_scenarios::format::schema_text;
 
 use crate::flags::ScenarioOverrides;
 use crate::help::ABOUT;
@@ -115,14 +115,14 @@ pub enum Command {
     Compare(compare::CompareArgs),
     /// Merges the shards of a sweep from several machines into one result.
     Merge(merge::MergeArgs),
-    /// Lists protocols, scenarios, studies, checks, faults, planted bugs and models.
+    /// Lists protocols, scenarios, checks, faults, planted bugs and models.
     List(list::ListArgs),
-    /// Copies a built-in scenario or study to a file, for editing.
+    /// Copies a built-in scenario to a file, for editing.
     Copy(copy::CopyArgs),
-    /// Finds mistakes in scenario and study files.
+    /// Finds mistakes in scenario files.
     Validate(validate::ValidateArgs),
-    /// Prints the JSON schema of scenario or study files, for an editor.
-    Schema(schema::SchemaArgs),
+    /// Prints the JSON schema of scenario files, for an editor.
+    Schema,
     /// Checks whether this machine can run external programs, and says what to change.
     Doctor,
     /// Repeats the runs listed on stdin, for `sweep --check-determinism`.
@@ -146,7 +146,7 @@ impl Command {
             | Command::Merge(_)
             | Command::List(_)
             | Command::Copy(_)
-            | Command::Schema(_)
+            | Command::Schema
             | Command::Doctor
             | Command::Digests => None,
         }
@@ -184,7 +184,10 @@ impl Execute for Command {
             Command::Compare(arguments) => arguments.execute(console),
             Command::Report(arguments) => arguments.execute(testbed, console),
             Command::Doctor => doctor::execute(testbed, console, info),
-            Command::Schema(arguments) => Ok(arguments.execute(console)),
+            Command::Schema => {
+                console.print(&schema_text());
+                Ok(Exit::Success)
+            }
             Command::Digests => determinism::serve(testbed),
         }
     }

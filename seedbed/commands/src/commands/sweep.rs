@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use seedbed_reports::results::{Results, Source};
 use seedbed_scenarios::failure::FailureReport;
-use seedbed_scenarios::format::{Nanos, Study, VariedField};
+use seedbed_scenarios::format::{Nanos, VariedField};
 use seedbed_scenarios::harness::campaign::unexpected_failures;
 use seedbed_scenarios::harness::outcome::{describe_mismatches, is_unexpected, representative};
 use seedbed_scenarios::load::Unit;
@@ -62,9 +62,8 @@ const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
 ))]
 #[command(mut_arg("series", |flag| flag.requires("out")))]
 pub struct SweepArgs {
-    /// Scenario files, folders of scenarios, or one study file. Built-in names such as `raft` or
-    /// `raft/quickstart` work too, and `builtin:` is the whole library. Studies inside folders are
-    /// skipped.
+    /// Scenario files, or folders of them. Built-in names such as `raft` or `raft/quickstart` work
+    /// too, and `builtin:` is the whole library. A scenario with `plots` runs only if you name it.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
     #[command(flatten)]
@@ -150,7 +149,7 @@ impl SweepArgs {
             SweepRequest::read(testbed, console, self.overrides.select(&self.paths), &self.vary)?;
         let (units, invalid) = asked.load_units(testbed, console)?;
         testbed.require_consent(&units)?;
-        let seeds = self.choose_seeds(asked.study.as_ref(), &units)?;
+        let seeds = self.choose_seeds(&units)?;
         let shard = self.announce_shard(console);
         let plan = SweepPlan::new(units, seeds, shard);
         if plan.total == Some(0) {
@@ -407,13 +406,12 @@ impl SweepArgs {
         exit
     }
 
-    fn choose_seeds(&self, study: Option<&Study>, units: &[Unit]) -> Result<Seeds, CommandError> {
+    fn choose_seeds(&self, units: &[Unit]) -> Result<Seeds, CommandError> {
         if let Some(file) = &self.rerun {
             return pick_failed(file, units);
         }
         let has_time_limit = self.many.time_limit.get().is_some();
-        let own = study.and_then(|study| study.seeds).filter(|_| !has_time_limit);
-        let Some(range) = self.many.seeds.or(own.map(SeedRange::Count)) else {
+        let Some(range) = self.many.seeds else {
             let from = self.many.first_seed();
             return Ok(if has_time_limit { Seeds::Rounds { from } } else { Seeds::Own { from } });
         };

@@ -1,23 +1,19 @@
 //! The scenarios and the grid that the arguments of `sweep` ask for.
-//!
-//! A study file, the `vary` of a scenario and `--vary` all become one [`Study`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::format::{
-    Document, Errors, FORMAT_VERSION, LoadedScenario, Study, VariedField, VariedFields,
-    settings_at, share_defaults,
+    Document, Errors, LoadedScenario, Study, VariedField, share_defaults,
 };
 use seedbed_scenarios::harness::testbed::{
     describe_skip, describe_warnings, read_settings, require_unique_name,
 };
 use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
 use seedbed_scenarios::sweep::grid_points;
-use seedbed_scenarios::sweep::study::load_study;
 use serde_json::Value;
 
-use crate::files::{Files, find_files};
+use crate::files::{Files, find_files, report_skipped};
 use crate::flags::Selection;
 use crate::{CommandError, Console, Exit, Testbed};
 
@@ -27,48 +23,31 @@ pub struct SweepRequest {
     pub files: Vec<PathBuf>,
     /// Whether an argument was a folder.
     pub has_folder: bool,
-    /// The settings that apply at every point.
+    /// The values of `--set`.
     pub set: Vec<(String, Value)>,
-    /// `None` if nothing is varied, and no study file is named.
+    /// The grid that all files share. `None` if there is none, and no file has `plots`.
     pub study: Option<Study>,
 }
 
 impl SweepRequest {
-    /// Resolves the paths. A study file must be the only path.
+    /// Resolves the paths, and combines the flags with the grid of a single file.
     pub fn read(
         testbed: &Testbed,
         console: &Console,
         Selection { paths, settings }: Selection,
         vary: &[VariedField],
     ) -> Result<SweepRequest, CommandError> {
-        let found = find_files(testbed, &paths)?;
-        found.report_skipped(console);
-        let Files { scenarios: mut files, studies, named, .. } = found;
-        // Studies take long, so those in a folder are skipped.
-        let study_file = studies.iter().find(|study| named.contains(study));
-        let mut study = match study_file {
-            Some(file) if paths.len() > 1 => {
-                let file = file.display();
-                let message =
-                    format!("`{file}` is a study: it cannot be combined with other paths");
-                return Err(CommandError::usage(message));
-            }
-            Some(file) => {
-                let loaded = load_study(&testbed.files, file, &testbed.runner.catalog)?;
-                files = vec![loaded.scenario];
-                loaded.study
-            }
-            None if files.is_empty() => {
-                let message =
-                    "found only studies, which `sweep DIR` skips; name a study file to run it";
-                return Err(CommandError::new(Exit::NothingRan, message));
-            }
-            None => study_of_scenarios(testbed, &files)?,
-        };
-        let set = apply_flags(&mut study, read_settings(&settings)?, vary);
-        let is_study = study_file.is_some() || !study.vary.0.is_empty();
-        let has_folder = named.len() < paths.len();
-        Ok(SweepRequest { files, has_folder, set, study: is_study.then_some(study) })
+        let found = find_files(testbed, console, &paths)?;
+        let has_folder = found.named.len() < paths.len();
+        let files = without_unnamed_studies(testbed, console, found)?;
+        let set = read_settings(&settings)?;
+        let mut study = Study { vary: vary.to_vec(), ..Study::default() };
+        if let [file] = &files[..] {
+            study.vary = apply_flags(varied_fields(testbed, file)?, &set, vary);
+            study.plots = testbed.load_plots(file, &settings)?;
+        }
+        let study = Some(study).filter(|study| *study != Study::default());
+        Ok(SweepRequest { files, has_folder, set, study })
     }
 
     /// Loads every file at every point. Returns the units of the valid files and the errors of the
@@ -78,21 +57,18 @@ impl SweepRequest {
         testbed: &Testbed,
         console: &Console,
     ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
-        let study = self.study.clone().unwrap_or_default();
+        let shared = self.study.as_ref().map_or(&[][..], |study| &study.vary);
         let (mut scenarios, mut wrong) = (Vec::new(), Vec::new());
         let mut names = BTreeMap::new();
         for file in &self.files {
-            let mut varied = study.varied();
-            if self.files.len() > 1 {
-                // An unreadable file gets its error below.
-                let mut own = varied_fields(testbed, file).unwrap_or_default();
-                own.retain(|field| self.set.iter().all(|(path, _)| *path != field.path));
-                own.retain(|field| varied.iter().all(|flag| flag.path != field.path));
-                varied.extend(own);
-            }
+            // An unreadable file gets its error below.
+            let mut own = varied_fields(testbed, file).unwrap_or_default();
+            own.retain(|field| !is_set(&self.set, field));
+            own.retain(|field| shared.iter().all(|other| other.path != field.path));
+            let varied = [shared, &own].concat();
             let points = grid_points(&self.set, &varied).map_err(CommandError::usage)?;
             let mut load = || {
-                let at = |point| testbed.load(file, &settings_at(point, &study.variants));
+                let at = |point| testbed.load(file, &settings_at(point));
                 let mut loaded = points.iter().map(at).collect::<Result<Vec<_>, Errors>>()?;
                 require_unique_name(&loaded[0], file, &mut names)?;
                 share_defaults(&testbed.files, &mut loaded, &testbed.runner.catalog)?;
@@ -127,33 +103,55 @@ fn varied_fields(testbed: &Testbed, file: &Path) -> Result<Vec<VariedField>, Err
     Ok(document.varied.into_iter().map(|written| written.field).collect())
 }
 
-/// The `vary` of a single file is that of the whole sweep.
-fn study_of_scenarios(testbed: &Testbed, files: &[PathBuf]) -> Result<Study, Errors> {
-    let vary = VariedFields(match files {
-        [file] => varied_fields(testbed, file)?,
-        _ => Vec::new(),
-    });
-    Ok(Study { format_version: FORMAT_VERSION, vary, table: true, ..Study::default() })
+/// Leaves out the studies in folders, because they can take hours. A study that the user has named
+/// must be the only file, because a sweep has only one set of plots.
+fn without_unnamed_studies(
+    testbed: &Testbed,
+    console: &Console,
+    Files { scenarios, named }: Files,
+) -> Result<Vec<PathBuf>, CommandError> {
+    let is_study = |file: &PathBuf| {
+        Document::read(&testbed.files, file, &[]).is_ok_and(|written| written.plots.is_some())
+    };
+    let (skipped, files): (Vec<PathBuf>, Vec<PathBuf>) =
+        scenarios.into_iter().partition(|file| !named.contains(file) && is_study(file));
+    report_skipped(console, "because a study runs only if you name it", &skipped);
+    if files.is_empty() {
+        let message = "found only studies, which are scenarios with `plots`: name one to run it";
+        return Err(CommandError::new(Exit::NothingRan, message));
+    }
+    if let Some(study) = named.iter().find(|file| files.len() > 1 && is_study(file)) {
+        let study = study.display();
+        return Err(CommandError::usage(format!("`{study}` has `plots`, so sweep it on its own")));
+    }
+    Ok(files)
 }
 
-/// Lets `--set` and `--vary` replace the file's values for their fields. Returns all settings.
+/// Lets `--set` and `--vary` replace the file's values of the paths that they name.
 fn apply_flags(
-    study: &mut Study,
-    set: Vec<(String, Value)>,
+    mut fields: Vec<VariedField>,
+    set: &[(String, Value)],
     vary: &[VariedField],
-) -> Vec<(String, Value)> {
-    let is_set = |path: &str| set.iter().any(|(other, _)| other == path);
+) -> Vec<VariedField> {
+    fields.retain(|field| !is_set(set, field));
     let mut added = vary.to_vec();
-    study.vary.0.retain(|field| !is_set(&field.path));
-    for field in &mut study.vary.0 {
-        if let Some(index) = added.iter().position(|flag| flag.path == field.path) {
-            *field = VariedField { title: field.title.take(), ..added.remove(index) };
-        }
+    for field in &mut fields {
+        let Some(index) = added.iter().position(|flag| flag.path == field.path) else { continue };
+        let values = added.remove(index).values;
+        // The file's labels stay if it has one for each of the new values.
+        let labels: Option<Vec<String>> =
+            values.iter().map(|value| field.label_of(value).cloned()).collect();
+        (field.values, field.labels) = (values, labels.unwrap_or_default());
     }
-    study.vary.0.extend(added);
-    let mut all = Vec::from_iter(study.set.clone());
-    all.retain(|(path, _)| !is_set(path) && vary.iter().all(|flag| flag.path != *path));
-    [all, set].concat()
+    [fields, added].concat()
+}
+
+fn is_set(set: &[(String, Value)], field: &VariedField) -> bool {
+    set.iter().any(|(path, _)| *path == field.path)
+}
+
+fn settings_at(point: &Point) -> Vec<String> {
+    point.iter().map(|(path, value)| format!("{path}={value}")).collect()
 }
 
 fn grid_of(points: &[Point], loaded: Vec<LoadedScenario>) -> ScenarioGrid {

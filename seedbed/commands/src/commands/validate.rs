@@ -1,4 +1,4 @@
-//! `validate`: reports errors in scenario and study files.
+//! `validate`: reports errors in scenario files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -7,7 +7,6 @@ use clap::Args;
 use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::format::{unusual_values, zone_warnings};
 use seedbed_scenarios::harness::testbed::{describe_skip, describe_warnings, require_unique_name};
-use seedbed_scenarios::sweep::study::load_study;
 use serde_json::{Value, json};
 
 use super::validate_hosts::HostTable;
@@ -19,7 +18,7 @@ use crate::{CommandError, Console, Exit, Testbed};
 /// The arguments of `validate`.
 #[derive(Debug, Args)]
 pub struct ValidateArgs {
-    /// Scenario and study files, folders of them, or built-in names. A scenario that is named
+    /// Scenario files, folders of them, or built-in names. A scenario that is named
     /// directly also gets a list of its hosts and a few short trial runs.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
@@ -33,9 +32,7 @@ pub struct ValidateArgs {
 impl ValidateArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let Selection { paths, settings } = self.overrides.select(&self.paths);
-        let files = find_files(testbed, &paths)?;
-        files.report_skipped(console);
-        let Files { scenarios, studies, named, .. } = files;
+        let Files { scenarios, named } = find_files(testbed, console, &paths)?;
         if self.print {
             return print_completed(testbed, console, &scenarios, &settings);
         }
@@ -44,7 +41,10 @@ impl ValidateArgs {
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
         let mut skipped = 0;
         for file in &scenarios {
-            match testbed.load_each_value(file, &settings).map(|mut all| all.swap_remove(0)) {
+            let points = testbed
+                .load_plots(file, &settings)
+                .and_then(|_| testbed.load_each_value(file, &settings));
+            match points.map(|mut all| all.swap_remove(0)) {
                 Err(errors) if errors.is_skip() => {
                     console.print_stderr(&describe_skip(file, &errors));
                     skipped += 1;
@@ -65,10 +65,7 @@ impl ValidateArgs {
         // Several files may extend the same base file. Report its errors only once.
         let mut seen = BTreeSet::new();
         warnings.retain(|warning| seen.insert(warning.to_string()));
-        let of_studies =
-            studies.iter().map(|file| load_study(&testbed.files, file, &testbed.runner.catalog));
-        wrong.extend(of_studies.filter_map(Result::err));
-        let (bad, all) = (wrong.len(), scenarios.len() + studies.len() - skipped);
+        let (bad, all) = (wrong.len(), scenarios.len() - skipped);
         let fine = all - bad;
         let text = || {
             console.print(&hosts.iter().map(HostTable::to_text).collect::<String>());
@@ -76,11 +73,10 @@ impl ValidateArgs {
                 console.print_stderr(&format!("warning: {warning}\n"));
             }
             console.print_stderr(&render(&wrong, console));
-            let sort = if studies.is_empty() { "scenario " } else { "" };
             let files = |count: usize| if count == 1 { "file" } else { "files" };
             match bad {
-                0 => format!("{fine} {sort}{} valid\n", files(fine)),
-                _ => format!("{bad} {sort}{} invalid, {fine} valid\n", files(bad)),
+                0 => format!("{fine} scenario {} valid\n", files(fine)),
+                _ => format!("{bad} scenario {} invalid, {fine} valid\n", files(bad)),
             }
         };
         let errors = list(&wrong);
@@ -120,8 +116,15 @@ fn print_completed(
         let note =
             format!("note: this is one point, because the default `{key}` depends on `vary`\n");
         console.print_stderr(&note);
-    } else if !document.varied.is_empty() {
-        scenario["vary"] = document.varied.iter().map(|varied| json!(varied.field)).collect();
+    } else if let Some(label) = document.variant() {
+        console.print_stderr(&format!("note: this is one point, with the variant `{label}`\n"));
+    } else {
+        if !document.varied.is_empty() {
+            scenario["vary"] = document.varied.iter().map(|varied| json!(varied.field)).collect();
+        }
+        if let Some(plots) = &document.plots {
+            scenario["plots"] = json!(plots);
+        }
     }
     console.print(&text_of(&scenario));
     Ok(Exit::Success)

@@ -68,7 +68,9 @@ fn a_time_after_the_heal_counts_from_the_end_of_the_last_fault() {
 fn the_flag_the_field_and_a_study_give_the_same_table() {
     let folder = folder_with(r#"{ "protocol": "raft" }"#);
     let vary = r#""vary": { "nodes": [3, 5], "network.loss": ["0%", "5%"] }"#;
-    for (file, field) in [("own", r#""protocol": "raft""#), ("study", r#""scenario": "a.json""#)] {
+    for (file, field) in
+        [("own", r#""protocol": "raft""#), ("study", r#""extends": "a.json", "plots": {}"#)]
+    {
         fs::write(folder.path().join(format!("{file}.json")), format!("{{ {field}, {vary} }}"))
             .unwrap();
     }

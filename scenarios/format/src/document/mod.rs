@@ -1,12 +1,12 @@
 //! A scenario file as JSON, merged with its base files and `--set` options. Tracks the origin of
 //! each part.
 
+mod grid;
+
 use std::path::Path as FilePath;
 
-use schemars::Schema;
 use seedbed_interface::{DecodeError, DecodeErrorKind, OptionsError};
 use seedbed_sim::VecMap;
-use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::decode::{Problem, decode, explain, find_problems};
@@ -14,12 +14,12 @@ use crate::error::{Error, ErrorKind, Errors};
 use crate::extends::{MergedFiles, read_with_bases};
 use crate::files::Files;
 use crate::path::{Path, Segment};
-use crate::schema::{SCENARIO, STUDY};
+use crate::schema::SCENARIO;
 use crate::set::Setting;
 use crate::source::Source;
 use crate::spec::{FORMAT_VERSION, Scenario};
-use crate::study::Study;
-use crate::vary::{VariedFields, WrittenField};
+use crate::study::Plots;
+use crate::vary::{Variant, WrittenField};
 
 /// A scenario file as JSON, with `extends` merged, comments removed and `--set` applied.
 #[derive(Clone, Debug)]
@@ -30,8 +30,12 @@ pub struct Document {
     /// Which source each top-level field is from.
     pub(super) origins: VecMap<String, usize>,
     pub(super) settings: Vec<Setting>,
-    /// The entries of `vary`, in the order of the file.
+    /// The fields that a sweep varies: the variants, and then `vary` in the order of the file.
     pub varied: Vec<WrittenField>,
+    /// The variant whose settings are applied, with its place in the file.
+    variant: Option<(Variant, Path)>,
+    /// The value of `plots`. It makes the scenario a study.
+    pub plots: Option<Plots>,
     /// The value of `protocol` in the file, if a setting has replaced it.
     pub(super) replaced_protocol: Option<Value>,
 }
@@ -70,16 +74,22 @@ impl Document {
             origins,
             settings: Vec::new(),
             varied: Vec::new(),
+            variant: None,
+            plots: None,
             replaced_protocol: None,
         };
         add_heading(&mut document);
-        document.varied = read_vary(&document)?;
+        let variants = document.read_sweep_fields()?;
         let own_protocol = document.value["protocol"].clone();
-        let mut errors = Vec::new();
+        let (mut parsed, mut errors) = (Vec::new(), Vec::new());
         for text in settings {
-            if let Err(error) = Setting::parse(text).and_then(|setting| document.apply(setting)) {
-                errors.push(error);
+            match Setting::parse(text) {
+                Ok(setting) => parsed.push(setting),
+                Err(error) => errors.push(error),
             }
+        }
+        for setting in document.choose_variant(variants, parsed)? {
+            errors.extend(document.apply(setting).err());
         }
         Errors::check(errors)?;
         document.replaced_protocol =
@@ -89,7 +99,7 @@ impl Document {
 
     pub(super) fn apply(&mut self, setting: Setting) -> Result<(), Error> {
         if let Err(problem) = setting.apply(&mut self.value) {
-            return Err(self.locate_in_vary(&setting, &problem).unwrap_or_else(|| {
+            return Err(self.locate_in_grid(&setting, &problem).unwrap_or_else(|| {
                 let message = format!("in `--set {}`: {}", setting.text, problem.message);
                 Error::new(ErrorKind::CommandLine, problem.path, message).help(problem.help)
             }));
@@ -103,17 +113,6 @@ impl Document {
         let varied = self.varied.iter().map(|varied| &varied.target);
         let mut chosen = self.settings.iter().map(|setting| &setting.path).chain(varied);
         chosen.any(|field| path.holds(field))
-    }
-
-    /// Locates the problem of a setting, if the file's `vary` has that setting.
-    fn locate_in_vary(&self, setting: &Setting, problem: &Problem) -> Option<Error> {
-        let varied = self.varied.iter().find(|varied| varied.target == setting.path)?;
-        let index = varied.field.values.iter().position(|value| *value == setting.value)?;
-        let is_in_path = problem.in_key && problem.path.holds(&setting.path);
-        let path = if is_in_path { varied.place.clone() } else { varied.place.index(index) };
-        let place = self.source_of("vary").place(&path, is_in_path);
-        let error = Error::new(ErrorKind::Meaning, path, &problem.message);
-        Some(error.at(place).help(problem.help.clone()))
     }
 
     /// The JSON after merging and applying settings.
@@ -137,20 +136,7 @@ impl Document {
     /// # Errors
     /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode(&self) -> Result<Scenario, Errors> {
-        self.read_as(&SCENARIO)
-    }
-
-    /// Reads the JSON as a study.
-    ///
-    /// # Errors
-    /// Returns the unknown keys, missing keys and values of the wrong type.
-    pub fn decode_study(&self) -> Result<Study, Errors> {
-        let vary = VariedFields(self.varied.iter().map(|varied| varied.field.clone()).collect());
-        Ok(Study { vary, ..self.read_as(&STUDY)? })
-    }
-
-    fn read_as<T: DeserializeOwned>(&self, schema: &Schema) -> Result<T, Errors> {
-        decode(&self.value, schema.as_value()).map_err(|problems| {
+        decode(&self.value, SCENARIO.as_value()).map_err(|problems| {
             let errors = problems.into_iter().map(|problem| self.locate(ErrorKind::Shape, problem));
             Errors::check(errors.collect()).expect_err("a failed decode has at least one error")
         })
@@ -181,7 +167,7 @@ impl Document {
         let setting = self.settings.iter().rev().find(|setting| {
             setting.path.holds(&path) || (problem.in_key && path.holds(&setting.path))
         });
-        if let Some(error) = setting.and_then(|setting| self.locate_in_vary(setting, &problem)) {
+        if let Some(error) = setting.and_then(|setting| self.locate_in_grid(setting, &problem)) {
             return error;
         }
         if let Some(setting) = setting.filter(|setting| setting.path.holds(&path)) {
@@ -213,31 +199,11 @@ impl Document {
     }
 }
 
-/// Adds `format_version` and `name`, which scenarios and studies share.
+/// Adds `format_version` and `name`, unless the file has them.
 fn add_heading(document: &mut Document) {
     let stem = document.sources[0].path.file_stem().unwrap_or_default().to_string_lossy();
     let name = stem.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
     let fields = document.value.as_object_mut().expect("a document is an object");
     fields.entry("format_version").or_insert(FORMAT_VERSION.into());
     fields.entry("name").or_insert(name.into());
-}
-
-/// Reads `vary`, in the order of the file.
-fn read_vary(document: &Document) -> Result<Vec<WrittenField>, Errors> {
-    let Some(written) = document.value.get("vary") else { return Ok(Vec::new()) };
-    let root = Path::root().key("vary");
-    Errors::check(document.errors_at(&root, written, &|value| {
-        seedbed_interface::decode::<VariedFields>(value).err()
-    }))?;
-    let VariedFields(fields) = seedbed_interface::decode(written).unwrap_or_default();
-    let mut all = Vec::new();
-    for (index, field) in fields.into_iter().enumerate() {
-        let entry = if written.is_array() { root.index(index) } else { root.key(&field.path) };
-        let target = field.check().map_err(|why| document.error(&entry, why, None))?;
-        let place = if written.is_array() { entry.key("values") } else { entry };
-        all.push(WrittenField { field, place, target });
-    }
-    // A JSON object does not keep the order of its keys.
-    all.sort_by_key(|one| document.source_of("vary").place(&one.place, false).span.start);
-    Ok(all)
 }
