@@ -9,7 +9,8 @@ use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
-use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
+use nix::fcntl::{FallocateFlags, fallocate};
+use nix::unistd::{Whence, lseek};
 
 use super::file_calls::{FileDescription, Operation, Transfer, pages_of, round_to_pages};
 use super::requests::{DiskReply, DiskRequest};
@@ -100,11 +101,11 @@ impl Mirror {
         let Some(copy) = &mut self.copy else { return changes };
         let range = round_to_pages(range);
         let (mut next, mut holes) = (range.start, Vec::new());
-        while let Ok(start) = seek(&self.file, SeekFrom::Data(next))
+        while let Ok(start) = seek(&self.file, next, Whence::SeekData)
             && start < range.end
         {
             holes.push(next..start);
-            let hole = seek(&self.file, SeekFrom::Hole(start)).expect(IN_MEMORY);
+            let hole = seek(&self.file, start, Whence::SeekHole).expect(IN_MEMORY);
             next = hole.min(range.end).min(start + CHUNK_BYTES);
             let mut data = vec![0; (next - start) as usize];
             self.file.read_exact_at(&mut data, start).expect(IN_MEMORY);
@@ -178,10 +179,16 @@ impl Mirror {
     }
 }
 
+/// The offset of the next data or hole at or after `from`.
+fn seek(mirror: &File, from: u64, what: Whence) -> nix::Result<u64> {
+    lseek(mirror, from as i64, what).map(|offset| offset as u64)
+}
+
 fn punch_hole(mirror: &File, range: Range<u64>) {
     if !range.is_empty() {
-        let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-        fallocate(mirror, mode, range.start, range.end - range.start).expect(IN_MEMORY);
+        let mode = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+        fallocate(mirror, mode, range.start as i64, (range.end - range.start) as i64)
+            .expect(IN_MEMORY);
     }
 }
 

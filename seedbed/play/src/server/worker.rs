@@ -23,11 +23,11 @@ const ANSWER_MARK: &str = "\u{1e}answer ";
 /// Keeps a run that grows without end from taking all the memory of the machine.
 #[cfg(target_os = "linux")]
 fn limit_memory() {
-    use rustix::process::{Resource, Rlimit, setrlimit};
+    use nix::sys::resource::{Resource, setrlimit};
 
-    let bytes = Some(4 << 30);
+    let bytes = 4 << 30;
     // This fails only if the limit is already lower.
-    let _ = setrlimit(Resource::Data, Rlimit { current: bytes, maximum: bytes });
+    let _ = setrlimit(Resource::RLIMIT_DATA, bytes, bytes);
 }
 
 /// The body of the worker process.

@@ -6,11 +6,10 @@ use std::{fs, io};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl, open};
 use nix::mount::{MsFlags, mount};
+use nix::pty::Winsize;
 use nix::sys::stat::{FileStat, Mode, fstat};
+use nix::sys::termios::{SetArg, SpecialCharacterIndices, tcgetattr, tcsetattr};
 use nix::unistd::{pipe2, read, write};
-use rustix::termios::{
-    OptionalActions, SpecialCodeIndex, Winsize, tcgetattr, tcsetattr, tcsetwinsize,
-};
 
 use super::{TerminalSize, UserInput, UserQuery};
 use crate::linux::calls::OutputPipe;
@@ -45,13 +44,13 @@ impl SessionStreams {
             open(&*format!("{TERMINALS_FOLDER}/{name}"), flags, Mode::empty())
         };
         let master = open_end("ptmx", OFlag::O_NONBLOCK)?;
-        rustix::pty::unlockpt(&master)?;
+        kernel::unlock_terminal(&master)?;
         resize(&master, size);
         // The simulation cannot stop a process, so Ctrl-Z has no meaning. Ctrl-S would lose output.
         let mut settings = tcgetattr(&master)?;
-        settings.special_codes[SpecialCodeIndex::VSUSP] = 0;
-        settings.special_codes[SpecialCodeIndex::VSTOP] = 0;
-        tcsetattr(&master, OptionalActions::Now, &settings)?;
+        settings.control_chars[SpecialCharacterIndices::VSUSP as usize] = 0;
+        settings.control_chars[SpecialCharacterIndices::VSTOP as usize] = 0;
+        tcsetattr(&master, SetArg::TCSANOW, &settings)?;
 
         let theirs = open_end("0", OFlag::empty())?;
         let ends = OwnEnds::Terminal { master, slave: open_end("0", OFlag::O_NONBLOCK)? };
@@ -140,5 +139,5 @@ impl SessionStreams {
 
 fn resize(master: &OwnedFd, TerminalSize { rows, columns }: TerminalSize) {
     let size = Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
-    tcsetwinsize(master, size).expect("it is a terminal");
+    kernel::set_terminal_size(master, size).expect("it is a terminal");
 }

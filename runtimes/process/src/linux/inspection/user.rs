@@ -8,11 +8,12 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
+use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
 use seedbed_sim::runtime::{HostRequest, Inspection, RunView};
 use seedbed_sim::{Context, Node, NodeId};
 
 use super::{InspectionTask, TerminalInfo, TerminalSize, UserInput, UserQuery};
+use crate::linux::native::kernel;
 
 const READ_BYTES: usize = 64 << 10;
 
@@ -56,8 +57,8 @@ impl UserLink {
     fn take_terminal(&mut self) -> Option<TerminalInfo> {
         let size = terminal_size().filter(|_| io::stdout().is_terminal())?;
         let mut raw = self.cooked.insert(tcgetattr(io::stdin()).ok()?).clone();
-        raw.make_raw();
-        tcsetattr(io::stdin(), OptionalActions::Now, &raw).ok()?;
+        cfmakeraw(&mut raw);
+        tcsetattr(io::stdin(), SetArg::TCSANOW, &raw).ok()?;
         Some(TerminalInfo { kind: env::var("TERM").unwrap_or_else(|_| "xterm".to_owned()), size })
     }
 
@@ -87,7 +88,7 @@ impl UserLink {
     fn finish(&mut self, outcome: Result<(), String>) {
         if let Some(cooked) = self.cooked.take() {
             // This fails only if the terminal is gone.
-            let _ = tcsetattr(io::stdin(), OptionalActions::Drain, &cooked);
+            let _ = tcsetattr(io::stdin(), SetArg::TCSADRAIN, &cooked);
         }
         if std::mem::take(&mut self.has_open_task) {
             self.inspection.borrow_mut().outcome = Some(outcome);
@@ -102,7 +103,7 @@ impl Drop for UserLink {
 }
 
 fn terminal_size() -> Option<TerminalSize> {
-    tcgetwinsize(io::stdin())
+    kernel::input_terminal_size()
         .ok()
         .map(|size| TerminalSize { rows: size.ws_row, columns: size.ws_col })
 }

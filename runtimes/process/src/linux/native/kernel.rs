@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::pty::Winsize;
 use nix::sys::epoll::EpollEvent;
 use nix::sys::resource::Resource;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
@@ -231,4 +232,23 @@ pub(in crate::linux) fn tee(from: &OwnedFd, to: &OwnedFd, length: usize) -> nix:
     // SAFETY: The call takes only numbers.
     let count = unsafe { libc::tee(from, to, length, libc::SPLICE_F_NONBLOCK) };
     Ok(Errno::result(count)? as usize)
+}
+
+/// Allows the other end of a new pseudo-terminal to be opened.
+pub(in crate::linux) fn unlock_terminal(master: &OwnedFd) -> nix::Result<()> {
+    // SAFETY: The call takes only a number.
+    Errno::result(unsafe { libc::unlockpt(master.as_raw_fd()) }).map(drop)
+}
+
+/// The size of the terminal on the standard input.
+pub(in crate::linux) fn input_terminal_size() -> nix::Result<Winsize> {
+    let mut size = Winsize { ws_row: 0, ws_col: 0, ws_xpixel: 0, ws_ypixel: 0 };
+    // SAFETY: The request writes one `Winsize`.
+    Errno::result(unsafe { libc::ioctl(libc::STDIN_FILENO, libc::TIOCGWINSZ, &mut size) })?;
+    Ok(size)
+}
+
+pub(in crate::linux) fn set_terminal_size(terminal: &OwnedFd, size: Winsize) -> nix::Result<()> {
+    // SAFETY: The request reads one `Winsize`.
+    Errno::result(unsafe { libc::ioctl(terminal.as_raw_fd(), libc::TIOCSWINSZ, &size) }).map(drop)
 }

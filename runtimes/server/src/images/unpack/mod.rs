@@ -116,5 +116,5 @@ fn apply(image: &Image, layer: &Layer, tree: &mut Tree, files: LayerFiles<'_>) -
 }
 
 fn sync(folder: &Path) -> io::Result<()> {
-    Ok(rustix::fs::syncfs(File::open(folder)?)?)
+    Ok(nix::unistd::syncfs(File::open(folder)?)?)
 }

@@ -12,7 +12,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps};
+use nix::fcntl::{AT_FDCWD, AtFlags};
+use nix::sys::stat::{Mode, SFlag, UtimensatFlags, utimensat};
+use nix::sys::time::TimeSpec;
+use nix::unistd::{linkat, mkfifo};
 use seedbed_linux::owners::{FileOwners, Ownership};
 use seedbed_sim::disk::FileOwner;
 use tar::{Entry, EntryType, Header};
@@ -31,7 +34,7 @@ const NAME_BYTES: u64 = 16 << 10;
 
 #[derive(Clone, Debug)]
 struct TreeNode {
-    kind: FileType,
+    kind: SFlag,
     permissions: u32,
     owner: FileOwner,
     modified_s: i64,
@@ -44,7 +47,7 @@ struct TreeNode {
 impl TreeNode {
     /// A folder for which no layer has an entry.
     const IMPLIED_FOLDER: TreeNode = TreeNode {
-        kind: FileType::Directory,
+        kind: SFlag::S_IFDIR,
         permissions: 0o755,
         owner: FileOwner::ROOT,
         modified_s: 0,
@@ -52,7 +55,7 @@ impl TreeNode {
         layer: 0,
     };
 
-    fn new(kind: FileType, header: &Header) -> TreeNode {
+    fn new(kind: SFlag, header: &Header) -> TreeNode {
         // Some tools leave these fields blank.
         let id = |field: io::Result<u64>| field.unwrap_or(0) as u32;
         TreeNode {
@@ -64,9 +67,13 @@ impl TreeNode {
         }
     }
 
+    fn is_folder(&self) -> bool {
+        self.kind == SFlag::S_IFDIR
+    }
+
     /// The unpacked copy has no set-ID bit, and the user of seedbed can read and remove it.
     fn real_permissions(&self) -> u32 {
-        self.permissions & 0o1777 | if self.kind.is_dir() { 0o700 } else { 0o400 }
+        self.permissions & 0o1777 | if self.is_folder() { 0o700 } else { 0o400 }
     }
 }
 
@@ -107,7 +114,7 @@ impl Tree {
         let path = self.locate(name)?;
         let is_folder = entry.header().entry_type().is_dir();
         if is_folder && self.is_folder(&path) {
-            self.record(path, TreeNode::new(FileType::Directory, entry.header()));
+            self.record(path, TreeNode::new(SFlag::S_IFDIR, entry.header()));
             return Ok(());
         }
         let (Some(folder), Some(last)) = (path.parent(), path.file_name()) else {
@@ -140,15 +147,15 @@ impl Tree {
         let node = match header.entry_type() {
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
                 fs::hard_link(files.store(entry)?, real)?;
-                TreeNode::new(FileType::RegularFile, &header)
+                TreeNode::new(SFlag::S_IFREG, &header)
             }
             EntryType::Directory => {
                 fs::create_dir(real)?;
-                TreeNode::new(FileType::Directory, &header)
+                TreeNode::new(SFlag::S_IFDIR, &header)
             }
             EntryType::Symlink => {
                 symlink(&target, real)?;
-                let link = TreeNode::new(FileType::Symlink, &header);
+                let link = TreeNode::new(SFlag::S_IFLNK, &header);
                 TreeNode { permissions: 0o777, target: Some(target), ..link }
             }
             EntryType::Link => {
@@ -156,12 +163,12 @@ impl Tree {
                 let Some(node) = self.nodes.get(&original) else {
                     return invalid(format!("the image lacks {target:?}, the target of this link"));
                 };
-                rustix::fs::linkat(CWD, self.real(&original), CWD, real, AtFlags::empty())?;
+                linkat(AT_FDCWD, &self.real(&original), AT_FDCWD, &real, AtFlags::empty())?;
                 node.clone()
             }
             EntryType::Fifo => {
-                rustix::fs::mknodat(CWD, real, FileType::Fifo, Mode::empty(), 0)?;
-                TreeNode::new(FileType::Fifo, &header)
+                mkfifo(&real, Mode::empty())?;
+                TreeNode::new(SFlag::S_IFIFO, &header)
             }
             // Each host has its own `/dev`.
             EntryType::Char | EntryType::Block => return Ok(()),
@@ -172,7 +179,7 @@ impl Tree {
     }
 
     pub(super) fn count_folders(&self) -> u64 {
-        self.nodes.values().filter(|node| node.kind.is_dir()).count() as u64
+        self.nodes.values().filter(|node| node.is_folder()).count() as u64
     }
 
     /// Sets the modes and the times of the unpacked files.
@@ -184,11 +191,10 @@ impl Tree {
                 fs::set_permissions(&real, Permissions::from_mode(node.real_permissions()))?;
             }
             // Python compares this time with the one in a compiled module.
-            let time = Timespec { tv_sec: node.modified_s, tv_nsec: 0 };
-            let times = Timestamps { last_access: time, last_modification: time };
-            rustix::fs::utimensat(CWD, real, &times, AtFlags::SYMLINK_NOFOLLOW)?;
+            let time = TimeSpec::new(node.modified_s, 0);
+            utimensat(AT_FDCWD, &real, &time, &time, UtimensatFlags::NoFollowSymlink)?;
 
-            let kind = node.kind.as_raw_mode();
+            let kind = node.kind.bits();
             let ownership = Ownership { owner: node.owner, mode: kind | node.permissions };
             owners.insert(path, kind | node.real_permissions(), ownership);
         }
@@ -212,7 +218,7 @@ impl Tree {
     }
 
     fn is_folder(&self, path: &Path) -> bool {
-        self.nodes.get(path).is_some_and(|node| node.kind.is_dir())
+        self.nodes.get(path).is_some_and(|node| node.is_folder())
     }
 
     /// The key for the name of an entry. Only its last part may be a symbolic link.

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
-use rustix::fs::{MemfdFlags, memfd_create};
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use seedbed_linux::files::{FileDescription, Mappings, MappingsHost};
 
 use super::disk::wait_for_syncs;
@@ -57,7 +57,7 @@ pub(super) fn map(process: &Process, all: [Word; 6]) -> CallResult {
 }
 
 fn file_in_memory() -> std::io::Result<File> {
-    Ok(memfd_create("mirror", MemfdFlags::CLOEXEC)?.into())
+    Ok(memfd_create("mirror", MFdFlags::MFD_CLOEXEC)?.into())
 }
 
 fn map_real_file(

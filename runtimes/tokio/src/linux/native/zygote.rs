@@ -18,7 +18,7 @@ use std::process::{Child, Command};
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
-use rustix::fs::{MemfdFlags, memfd_create};
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use seedbed_linux::external::SETUP_STORE_VARIABLE;
 use seedbed_sim::runtime::{IsolatedJob, IsolationError};
 
@@ -74,7 +74,7 @@ pub(crate) fn isolate(job: IsolatedJob<'_>) -> Result<Vec<u8>, IsolationError> {
 
 /// A debugger follows `execve`, but it would not find a grandchild.
 fn become_run(job: &IsolatedJob<'_>) -> io::Result<Infallible> {
-    let mut file = File::from(memfd_create("job", MemfdFlags::CLOEXEC)?);
+    let mut file = File::from(memfd_create("job", MFdFlags::MFD_CLOEXEC)?);
     write_job(&mut file, job)?;
     file.rewind()?;
     Err(zygote_command(file.into()).env(ONE_JOB_VARIABLE, "1").exec())
@@ -101,7 +101,7 @@ fn zygote_command(jobs: OwnedFd) -> Command {
 /// The path of a file in the memory of this process, or else an empty one.
 fn setup_store() -> String {
     static STORE: LazyLock<Option<OwnedFd>> =
-        LazyLock::new(|| memfd_create("setups", MemfdFlags::CLOEXEC).ok());
+        LazyLock::new(|| memfd_create("setups", MFdFlags::MFD_CLOEXEC).ok());
     // Its length must not vary, because the environment moves the addresses of the stack.
     let path_of =
         |file: &OwnedFd| format!("/proc/{:/>8}/fd/{:/>8}", std::process::id(), file.as_raw_fd());
