@@ -17,6 +17,7 @@ pub struct End {
     pub heal_at: Option<Nanos>,
     /// A milestone that ends all faults before `heal_at`. A fault that has not fired by then
     /// makes the run vacuous.
+    #[schemars(extend("written_by" = "test"))]
     pub heal_when: Option<String>,
     /// The least time that the run continues after `heal_at`. The default is the time that the
     /// protocol expects to need. This is not a deadline: the run waits for slower clients.

@@ -1,10 +1,11 @@
 //! Generates the JSON schema of scenario files from the types and their doc comments.
 
+use std::mem::take;
 use std::sync::LazyLock;
 
 use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{Schema, schema_for};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::spec::Scenario;
 
@@ -37,11 +38,14 @@ pub fn schema() -> Value {
     schema
 }
 
-/// The schema as it is committed: indented, with a newline at its end.
+/// The schema for editors: indented, and without suggestions of the fields that only seedbed
+/// writes.
 #[must_use]
 pub fn schema_text() -> String {
+    let mut schema = Schema::try_from(schema()).expect("the schema is an object");
+    RecursiveTransform(hide_written_fields).transform(&mut schema);
     // Formatting a `Value` cannot fail, and sorts its keys.
-    format!("{:#}\n", schema())
+    format!("{:#}\n", schema.as_value())
 }
 
 /// Adapts a derived schema, and every schema in it, for editors and reference pages.
@@ -56,6 +60,19 @@ fn for_editors(derived: &Schema) -> Value {
 fn unwrap_description(schema: &mut Schema) {
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = description.replace('\n', " ");
+    }
+}
+
+/// Moves each field that is marked `written_by` a command from `properties` to `patternProperties`.
+/// Editors still validate and describe it there, but they do not suggest it.
+fn hide_written_fields(schema: &mut Schema) {
+    let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
+    let (hidden, shown): (Map<String, Value>, Map<String, Value>) =
+        take(properties).into_iter().partition(|(_, field)| field.get("written_by").is_some());
+    *properties = shown;
+    if !hidden.is_empty() {
+        let patterns = hidden.into_iter().map(|(key, field)| (format!("^{key}$"), field));
+        schema.insert("patternProperties".to_owned(), patterns.collect());
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::sync::LazyLock;
 
-use seedbed_scenarios::format::schema;
+use seedbed_scenarios::format::{schema, schema_text};
 use seedbed_scenarios::load::reference::words::{SchemaDescriber, definition_words};
+use serde_json::Value;
 
 use crate::format::assert_golden;
 use crate::format::faults_page::{Page, faults_page, heading_of, link_to};
@@ -45,8 +46,6 @@ fn link(definition: &str) -> String {
     static FAULTS: LazyLock<String> = LazyLock::new(faults_page);
     if definition == "Step" {
         "[step](scripts.md)".to_owned()
-    } else if definition == "TimedAction" {
-        "[action](actions.md)".to_owned()
     } else if FAULTS.contains(&format!("\n### {}\n", heading_of(definition))) {
         link_to(definition).replace("(#", "(faults.md#")
     } else {
@@ -128,8 +127,27 @@ fn the_scenario_page_is_current() {
     let (others, common) = fields.split_at(fields.len() - COMMON_FIELDS.len());
     page.line("## Top-level fields");
     page.table(common);
-    page.line("Fewer scenarios need the other fields. Any object can also have a `$comment`.");
+    page.line(
+        "Fewer scenarios need the other fields. Any object can also have a `$comment`, and a file \
+         that a command has written may contain [a few more fields](written-fields.md).",
+    );
     page.table(others);
     value_types(&mut page);
     assert_golden("../docs/reference/scenario.md", &format!("{}\n", page.text.trim_end()));
+}
+
+#[test]
+fn the_fields_that_editors_do_not_suggest_have_their_own_page() {
+    let page = include_str!("../../../docs/reference/written-fields.md");
+    let schema: Value = schema_text().parse().unwrap();
+    let mut hidden = 0;
+    for object in schema["$defs"].as_object().unwrap().values().chain([&schema]) {
+        for (pattern, _) in object["patternProperties"].as_object().into_iter().flatten() {
+            let key = pattern.trim_matches(['^', '$']);
+            assert!(object["properties"].get(key).is_none(), "{key} is suggested");
+            assert!(page.contains(&format!("\n| `{key}`")), "the page lacks {key}");
+            hidden += 1;
+        }
+    }
+    assert_eq!(hidden, page.matches("\n| `").count());
 }

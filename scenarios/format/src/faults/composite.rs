@@ -94,6 +94,7 @@ pub struct RandomFaults {
     /// Injects only the faults with these numbers, counted from 1. The run still generates the
     /// others, so the listed faults keep their times and targets. `shrink` writes this field.
     #[schemars(extend("range" = Ranges { valid: "1..10000", usual: "1..1000" }))]
+    #[schemars(extend("written_by" = "shrink"))]
     pub only: Option<Vec<u32>>,
     /// A name for reports. It also selects the fault's random stream.
     pub name: Option<String>,

@@ -43,10 +43,12 @@ fault! {
             valid: "0..1000000000000",
             usual: "0..1000000000000",
         }))]
+        #[schemars(extend("written_by" = "run --crash-points"))]
         pub point: Option<u64>,
         /// For `"lose": "reorder"`: loses only these unsynced operations, in place of a random
         /// subset. The latest operation has the number 0. `run --crash-points` writes this field.
         #[schemars(extend("range" = Ranges { valid: "0..1000000000", usual: "0..15" }))]
+        #[schemars(extend("written_by" = "run --crash-points"))]
         pub only: Option<Vec<u32>>,
         /// The IP address after the restart. Defaults to `kept`.
         #[serde(default, skip_serializing_if = "is_default")]

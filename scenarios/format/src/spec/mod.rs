@@ -102,6 +102,7 @@ pub struct Scenario {
     /// The variables and secrets that each run reads from this machine, with `--allow-env`.
     /// `params` refers to them as `${env.NAME}`.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(extend("written_by" = "test"))]
     pub imports: BTreeMap<String, Import>,
     /// The hosts: a number, a list of names, or an object that maps roles to hosts. If the protocol
     /// needs roles, it divides a number among them.
@@ -152,6 +153,7 @@ pub struct Scenario {
     pub faults: Vec<FaultSpec>,
     /// A milestone before which no entry of `faults` fires. Their times and `end.heal_at` then
     /// count from that milestone, and not from the start of the run.
+    #[schemars(extend("written_by" = "test"))]
     pub faults_after: Option<String>,
     /// Periods without faults, in which each client must get an answer.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -166,6 +168,7 @@ pub struct Scenario {
     /// Actions by hand, in order of time. The playground writes one for each click. An action never
     /// changes an earlier event, and the run lasts at least 5 s beyond the last one.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(extend("written_by" = "play"))]
     pub actions: Vec<TimedAction>,
     /// How a run ends. By default, it ends with its script or search. Without those, the heal
     /// follows the last fault by the time that the protocol needs to recover.

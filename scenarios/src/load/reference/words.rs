@@ -52,7 +52,9 @@ impl<'s> SchemaDescriber<'s> {
         let required: Vec<&str> =
             schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         let properties = schema["properties"].as_object().into_iter().flatten();
-        let properties = properties.filter(|(key, _)| *key != "$comment");
+        // The fields that only seedbed writes have a page of their own.
+        let properties =
+            properties.filter(|(key, field)| *key != "$comment" && field["written_by"].is_null());
         let mut fields: Vec<Field> = properties
             .map(|(key, schema)| Field {
                 name: key.clone(),
