@@ -23,12 +23,6 @@ pub fn exact_time(time_ns: u64) -> String {
     format!("{} {unit}", decimal(time_ns, decimals))
 }
 
-/// A time truncated to three significant digits: `2.85 s`.
-pub fn short_time(time_ns: u64) -> String {
-    let step = 10_u64.pow(time_ns.max(1).ilog10().saturating_sub(2));
-    exact_time(time_ns - time_ns % step)
-}
-
 /// A memory size, rounded to whole MiB if it is at least 1 MiB.
 pub fn size(bytes: u64) -> String {
     match bytes >> 20 {
@@ -44,7 +38,6 @@ mod tests {
     #[test]
     fn numbers_are_readable() {
         assert_eq!([0, 10, 20_000_000].map(exact_time), ["0 ns", "10 ns", "20 ms"]);
-        assert_eq!([0, 2_852_980_745].map(short_time), ["0 ns", "2.85 s"]);
         assert_eq!([100, (64 << 20) - 1].map(size), ["100 B", "64 MiB"]);
         assert_eq!([1, 2].map(|count| counted(count, "time")), ["1 time", "2 times"]);
     }
