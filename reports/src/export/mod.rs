@@ -20,7 +20,7 @@ fn event_name<'a>(graph: &'a EventGraph, event: &Event) -> &'a str {
         Trigger::Restart => "restart",
         Trigger::PowerFailure => "power failure",
         Trigger::Reboot => "reboot",
-        Trigger::ProcessCrash => "process crash",
+        Trigger::ProcessCrash => "killed",
         Trigger::Stop => "stop",
         Trigger::Pause => "pause",
         Trigger::Resume => "resume",

@@ -66,7 +66,7 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
     let scene = Scene::new(explained);
     let mut sheet = Sheet::default();
     let height = still::draw(&scene, &mut sheet, 4.0);
-    let diagram = sheet.finish("Space-time diagram of the steps", still::WIDTH, height);
+    let diagram = sheet.finish("Space-time diagram of the key events", still::WIDTH, height);
     let name = format!("{label} ({})", count_of(record.events, "event"));
     html! {
         article.document data-anchor=(label.to_lowercase().replace(' ', "-")) data-name=(name) {

@@ -248,7 +248,7 @@ impl Still<'_> {
             self.sheet.text("note", x + 38.0, y, name);
             x += width + 14.0;
         }
-        let mut note = "Time is stretched around the steps.".to_owned();
+        let mut note = "Time is stretched around the key events.".to_owned();
         let hidden = self.centres.len() - self.scene.lanes.len();
         for (count, noun) in [(hidden, "other lane"), (omitted, "other message")] {
             if count > 0 {

@@ -239,7 +239,7 @@ impl<'a> Scene<'a> {
         }
         let is_outline = self.explanation.is_outline;
         if !is_outline {
-            legend.push((arrow("faint", HEAD), "no effect on the steps"));
+            legend.push((arrow("faint", HEAD), "no effect on the key events"));
         }
         let other = if is_outline { "fault" } else { "other fault" };
         for (class, name) in [("needed", "needed fault"), ("unneeded", other)] {
@@ -328,7 +328,7 @@ pub(super) fn phases(graph: &EventGraph, lane: usize) -> Vec<HostPhase<'_>> {
             Trigger::Boot | Trigger::Restart => (status, outage) = (None, None),
             Trigger::PowerFailure => outage = Some(("down", "no power")),
             Trigger::Reboot => outage = Some(("down", "rebooting")),
-            Trigger::ProcessCrash => outage = Some(("down", "process crashed")),
+            Trigger::ProcessCrash => outage = Some(("down", "killed")),
             Trigger::Stop => outage = Some(("down", "stopped")),
             Trigger::Pause => outage = Some(("paused", "paused")),
             Trigger::Resume => outage = None,

@@ -52,12 +52,12 @@ pub struct HostSettings {
     /// The total bandwidth of each host over all its links, per direction. Defaults to
     /// `network.port`.
     pub port: Option<Bandwidth>,
-    /// The relative CPU speed. At 0.5, both `step` and the CPU time that handlers report
+    /// The relative CPU speed. At 0.5, both `handler_time` and the CPU time that handlers report
     /// double. Disk and network latencies do not change. Most protocols, including Raft, report
-    /// no CPU time, so also set `step` for them.
+    /// no CPU time, so also set `handler_time` for them.
     pub cpu: Option<Speed>,
     /// The time per handler call at full speed, in addition to `ctx.busy`. Defaults to 0.
-    pub step: Option<Nanos>,
+    pub handler_time: Option<Nanos>,
     /// Overrides fields of `params` on these hosts.
     pub params: Option<Value>,
 }

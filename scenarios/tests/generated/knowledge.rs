@@ -42,7 +42,7 @@ const ONE_OF: &[(&str, &[&str])] = &[
 
 /// Keys of which at least one is required.
 const ANY_OF: &[(&str, &[&str])] = &[
-    ("Slow", &["factor", "step"]),
+    ("Slow", &["factor", "handler_time"]),
     ("DiskSlow", &["factor", "by"]),
     ("DiskSettings", &["latency", "throughput", "capacity"]),
 ];

@@ -127,7 +127,7 @@ fn search_stage(draw: &mut Draw) -> Value {
         ("duplicates", json!(draw.once_in(2))),
         (*draw.one(&["until", "never"]), draw.one(&goals).clone()),
         ("draws", json!(draw.between(2, 3))),
-        ("step", json!("2ms")),
+        ("handler_time", json!("2ms")),
     ];
     if order != "adversary" {
         optional.extend([("among", json!(["n1", "n2"])), ("restarts", json!(1))]);

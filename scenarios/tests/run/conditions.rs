@@ -43,9 +43,9 @@ fn heterogeneous_links_and_hosts_are_named() {
         { "from": "n3", "to": "n1", "latency": "10ms" }]);
     let lines = conditions(json!({ "network": { "latency": "1ms", "links": links },
         "zones": { "far": ["n1"] },
-        "hosts": [{ "select": "all", "step": "1us" }, { "select": "n2", "step": "1ms" }] }));
+        "hosts": [{ "select": "all", "handler_time": "1us" }, { "select": "n2", "handler_time": "1ms" }] }));
     let expected = [
-        "heterogeneous hosts: 1ms per step on n2 only",
+        "heterogeneous hosts: 1ms per handler call on n2 only",
         "heterogeneous links: round trips between hosts range from 2ms to 31ms",
         "n1 leads, but is not the best-connected host: the median round trip is 11ms from n1 \
          (far), and 2ms from n2",

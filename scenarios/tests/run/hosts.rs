@@ -33,7 +33,7 @@ fn ok_operations(output: &RunOutput) -> u64 {
 fn a_slow_host_ticks_late_and_answers_late() {
     let quick = with(json!([]));
     let slow = with_one(json!({ "slow":
-        { "at": "500ms", "select": "n1", "step": "4ms", "factor": 0.5, "for": "1s" } }));
+        { "at": "500ms", "select": "n1", "handler_time": "4ms", "factor": 0.5, "for": "1s" } }));
     // Each timer and each message takes 8 ms, so n1 cannot send 100 ticks per second.
     assert_eq!(ticks(&quick, "n1", "n2", 600..1400), 80);
     assert!(ticks(&slow, "n1", "n2", 600..1400) < 50);
@@ -47,14 +47,14 @@ fn a_slowdown_factor_needs_a_nonzero_step_time() {
     let fault = json!([{ "slow": { "at": "500ms", "select": "n1", "factor": 0.1, "for": "1s" } }]);
     let record = run(json!({ "faults": fault.clone() }));
     assert_eq!(record.verdict, Verdict::Vacuous, "{:?}", record.message);
-    let hosts = json!([{ "select": "n1", "step": "100us" }]);
+    let hosts = json!([{ "select": "n1", "handler_time": "100us" }]);
     let record = run(json!({ "faults": fault, "hosts": hosts }));
     assert_eq!((record.verdict, record.faults["slow"]), (Verdict::Pass, 1));
 }
 
 #[test]
 fn cpu_settings_slow_a_host_down() {
-    let hosts = json!([{ "select": "n2", "cpu": "50%", "step": "20ms" }]);
+    let hosts = json!([{ "select": "n2", "cpu": "50%", "handler_time": "20ms" }]);
     let output = traced(json!({ "hosts": hosts }));
     // A step takes 40 ms, so n2 runs at most 50 steps in 2 s.
     assert!(ticks(&output, "n2", "n1", 0..2000) <= 50);
@@ -209,7 +209,7 @@ fn a_crash_can_wait_for_a_write_send_or_step() {
     assert_eq!(added(&sent, at), 1, "the crash must interrupt the broadcast");
 
     let stepped = with_one(json!({ "crash":
-        { "at": "500ms", "select": "n2", "in": "step", "for": "100ms" } }));
+        { "at": "500ms", "select": "n2", "in": "handler", "for": "100ms" } }));
     assert_eq!(times_of(&stepped, TraceKind::Crash, "n2"), [500], "n2 must crash at its next tick");
 }
 
@@ -294,7 +294,7 @@ fn a_heal_ends_clock_and_cpu_faults() {
     for fault in [
         json!({ "clock_drift": { "at": "500ms", "select": "n1", "drift": "-900000ppm" } }),
         json!({ "clock_freeze": { "at": "500ms", "select": "n1" } }),
-        json!({ "slow": { "at": "500ms", "select": "n1", "step": "30ms" } }),
+        json!({ "slow": { "at": "500ms", "select": "n1", "handler_time": "30ms" } }),
     ] {
         for faults in [
             json!([fault.clone(), { "heal": { "at": "1s", "select": "n1" } }]),

@@ -126,7 +126,7 @@ fn a_bad_environment_is_too_slow_and_the_verdict_names_its_setting() {
         (json!({ "network": { "loss": "98%" } }), "`loss`"),
         (json!({ "network": { "bandwidth": "200bit" } }), "`bandwidth`"),
         (on_all("disk", json!({ "latency": "2s" })), "`disk`"),
-        (on_all("step", json!("400ms")), "a processor"),
+        (on_all("handler_time", json!("400ms")), "a processor"),
     ] {
         let output = raft(changes);
         assert_too_slow(&output.record, cause);

@@ -95,7 +95,7 @@ static RAFT_RUNS: LazyLock<[RunOutput; 2]> = LazyLock::new(|| {
             "nodes": 3, "network": network, "contract": "beyond",
             "workloads": [{ "log": { "clients": 2, "rate": "40/s" } }],
             "end": { "heal_at": "5s", "settle": "3s" }, "faults": [
-            { "slow": { "at": "500ms", "select": "all", "step": "1ms", "for": "2s" } },
+            { "slow": { "at": "500ms", "select": "all", "handler_time": "1ms", "for": "2s" } },
             { "failed_sync": { "at": "1s", "select": "all", "chance": "20%", "for": "500ms" } },
             { "rolling_restart": { "at": "50ms", "select": "n1" } },
             { "pause": { "at": "2s", "select": "leader", "for": "100ms" } },
@@ -203,7 +203,7 @@ fn a_message_is_caused_by_its_handler_after_a_sync_or_a_slow_step() {
     // A failed sync discards the messages that wait for it. Later messages reuse their ids.
     let output = traced(json!({ "workloads": [{ "adds": { "clients": 3 } }],
         "script": [{ "submit": { "to": "n1", "op": 1 } }], "faults": [
-        { "slow": { "at": "100ms", "select": "n1", "step": "1ms", "for": "1s" } },
+        { "slow": { "at": "100ms", "select": "n1", "handler_time": "1ms", "for": "1s" } },
         { "failed_sync": { "at": "500ms", "select": "n1", "chance": "20%", "for": "1s" } }] }));
     let own = || lines(&output).iter().filter(|line| is_named(line.host, "n1"));
     let mut waited = 0;

@@ -102,7 +102,7 @@ fn a_partition_or_clog_blocks_either_direction_of_a_link() {
 #[test]
 fn a_crash_can_interrupt_the_broadcast_that_triggers_it() {
     let mut scenario = scenario("crash", "message", "host");
-    random(&mut scenario)["in"] = json!(["step"]);
+    random(&mut scenario)["in"] = json!(["handler"]);
     let mut runs = struck_runs(scenario);
     runs.retain(|output| strikes(output)[0].1.contains("after a send"));
     assert!(!runs.is_empty());

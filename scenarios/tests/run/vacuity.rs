@@ -127,7 +127,7 @@ fn a_fault_that_took_effect_once_or_was_never_due_is_not_vacuous() {
 fn a_host_fault_before_the_first_boot_takes_effect() {
     let faults = [
         json!({ "crash": { "at": "0s", "select": "n2", "for": "1s" } }),
-        json!({ "crash": { "at": "0s", "select": "n2", "for": "1s", "in": "step" } }),
+        json!({ "crash": { "at": "0s", "select": "n2", "for": "1s", "in": "handler" } }),
         json!({ "pause": { "at": "0s", "select": "n2", "for": "1s" } }),
         json!({ "leave": { "at": "0s", "select": "n2" } }),
         json!({ "rolling_restart": { "at": "0s", "select": "n2", "down": "1s", "gap": "1ms" } }),

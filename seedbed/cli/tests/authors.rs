@@ -86,7 +86,7 @@ fn page_field(draw_page: Option<fn(TraceFile) -> String>) -> Vec<String> {
         require_reached: false,
     };
     let message = sweep.expect_pass().unwrap_err();
-    assert!(message.contains("\nsteps:\n"), "{message}");
+    assert!(message.contains("\nkey events:\n"), "{message}");
     let field = message.lines().find_map(|line| line.strip_prefix("  page "));
     shlex::split(field.unwrap()).unwrap()
 }

@@ -41,7 +41,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("check-history history.edn --model list-append", "isolation, as with Elle"),
     ("replay failures/raft-calm-0.json", "after a fix: does it still fail?"),
     ("replay raft/bugs/stale-vote-counted --seed 409", "runs twice, and compares the digests"),
-    ("explain failures/raft-calm-0.json", "the steps to the violation"),
+    ("explain failures/raft-calm-0.json", "the events that led to the violation"),
     ("explain raft/bugs/commit-by-half --seed 0", "one seed of a scenario"),
     ("inspect raft/quickstart --at 3s --host n2", "the hosts, and the state of one"),
     ("inspect failures/raft-calm-0.json --files disks", "all disks at the failure"),

@@ -111,7 +111,8 @@ fn layout_cases(hosts: u32) -> Value {
     let mut latencies = Map::new();
     for (index, (zone, rack)) in racks.iter().enumerate() {
         let cycle = format!("{}us", 90_000 + index);
-        settings.push(json!({ "select": rack, "params": { "cycle": cycle }, "step": "1us" }));
+        settings
+            .push(json!({ "select": rack, "params": { "cycle": cycle }, "handler_time": "1us" }));
         links.push(json!({ "from": rack, "to": "all", "latency": "2ms" }));
         latencies.insert(zone.clone(), json!({ zone: "1ms" }));
     }
@@ -123,7 +124,7 @@ fn layout_cases(hosts: u32) -> Value {
         },
         "series": { "params": { "direct_mail": true } },
         "hosts": { "hosts": settings },
-        "names": { "nodes": names, "hosts": [{ "select": every_other_name, "step": "1us" }] },
+        "names": { "nodes": names, "hosts": [{ "select": every_other_name, "handler_time": "1us" }] },
         "zones": {
             "zones": racks,
             "network": { "zones": latencies, "uplink": "1gbit", "links": [everywhere] },
@@ -154,7 +155,7 @@ fn host_fault_cases(hosts: u32) -> Value {
             { "restart": { "at": "50ms", "select": SHARE } },
         ] },
         "machines": { "faults": [
-            fault("slow", json!({ "select": SHARE, "step": "1us" })),
+            fault("slow", json!({ "select": SHARE, "handler_time": "1us" })),
             fault("clock_freeze", json!({ "select": SHARE })),
             fault("disk_stuck", json!({ "select": SHARE })),
         ] },

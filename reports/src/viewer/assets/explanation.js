@@ -93,7 +93,7 @@ export function Steps(props) {
         How it happened
         ${alarming && html`
           <button class="plain trailing" onClick=${() => show(alarming)}>
-            Go to step ${alarming.index + 1}
+            Go to event ${alarming.index + 1}
           </button>`}
       </h2>
       <ol ref=${panel}>${steps.map((one) => html`<${Step} step=${one} ...${props} />`)}</ol>

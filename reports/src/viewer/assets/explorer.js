@@ -11,7 +11,7 @@ const EVEN_KNOTS = { times: [0, 1], positions: [0, 1] };
 const STAGE_HEIGHT_MAX = 560;
 const SWITCHES = {
   past: "Colour only the causal past",
-  stretch: "Stretch time at steps",
+  stretch: "Stretch time at key events",
   lanes: "All lanes",
 };
 
@@ -79,7 +79,7 @@ function Tools({ run, event, view, change, camera, matches, select, show }) {
   return html`
     <div class="row tools" onKeyDown=${({ key, target }) => key === "Escape" && target.blur()}>
       <button data-action="decisive" onClick=${keys[0]}>
-        ${run.violationTime === null ? "Start" : "Decisive stretch"}
+        ${run.violationTime === null ? "Start" : "Key events"}
       </button>
       <button onClick=${keys[9]}>Whole run</button>
       <button aria-label="Zoom out" onClick=${keys["-"]}>−</button>
@@ -158,7 +158,7 @@ function Legend({ run, diagram, view: { stretch: isStretched } }) {
         <span>
           <svg class="diagram" width="36" height="14">${legendSymbol(symbol)}</svg>${name}
         </span>`)}
-      <span>${isStretched && "Time is stretched around the steps."}</span>
+      <span>${isStretched && "Time is stretched around the key events."}</span>
       <span id="omitted">${omitted && `Hidden: ${omitted}`}</span>
     </div>`;
 }

@@ -38,7 +38,7 @@ function Filters({ run, filter, setFilter, lines }) {
       </select>
       <select aria-label="Traffic" ...${bind("traffic")}>
         <option value="steps" hidden=${run.violationTime === null}>
-          ${clue ? `Traffic about ${clue}` : "Traffic of the steps"}
+          ${clue ? `Traffic about ${clue}` : "Traffic of the key events"}
         </option>
         <option value="all">All traffic</option>
         <option value="none">No traffic</option>

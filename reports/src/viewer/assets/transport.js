@@ -10,11 +10,11 @@ const KEYS = [
   ["Space", "Play or pause"],
   ["← →", "Previous or next event; with Shift, of the same host"],
   ["[ ]", "Previous or next change, such as a new role or a reply to a client"],
-  ["↑ ↓", "Previous or next step of an explanation"],
+  ["↑ ↓", "Previous or next key event"],
   ["c", "Go to the cause of the event"],
   ["Tab, Enter", "Go to a host, message or link, and open its menu"],
   ["+ − , .", "Diagram: zoom and pan (or Ctrl and the wheel, and drag)"],
-  ["0 9", "Diagram: decisive stretch, whole run"],
+  ["0 9", "Diagram: key events, whole run"],
   ["p t a", "Diagram: switch causal past, stretched time, all lanes"],
   ["/", "Diagram: search; Enter finds the next match"],
 ];

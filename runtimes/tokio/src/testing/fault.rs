@@ -316,9 +316,9 @@ impl Fault {
     /// Makes the hosts take this long for each packet, timer or other event. Computing takes no
     /// simulated time, so a scenario's `factor` would only scale this value.
     #[track_caller]
-    pub fn slow(hosts: impl Hosts, per_step: Duration) -> Fault {
+    pub fn slow(hosts: impl Hosts, per_event: Duration) -> Fault {
         let select = victims(&hosts);
-        Fault::new(Slow { select, step: positive(per_step), ..Default::default() })
+        Fault::new(Slow { select, handler_time: positive(per_event), ..Default::default() })
     }
 
     /// Stops one host after the other with SIGTERM, in the order in which the test has added them.

@@ -72,8 +72,15 @@ fn assert_in_order(message: &str, parts: &[&str]) {
 #[test]
 fn a_failure_is_shrunk_described_and_replayed() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- forgetful_counter"));
-    let parts =
-        ["left: 1", "right: 2", "messages.rs:", "steps:", "server", "the counter listens", "seed"];
+    let parts = [
+        "left: 1",
+        "right: 2",
+        "messages.rs:",
+        "key events:",
+        "server",
+        "the counter listens",
+        "seed",
+    ];
     assert_in_order(&message, &parts);
     assert_in_order(field(&message, "shrunk"), &["from 12 random faults to 1,"]);
     let page = std::fs::read_to_string(field(&message, "page").trim_matches('\'')).unwrap();

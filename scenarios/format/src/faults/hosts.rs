@@ -36,7 +36,7 @@ fault! {
         /// The message kind for `"in": "send"`. Defaults to any kind.
         pub kind: Option<String>,
         /// Delays the crash until the host's crash point with this number. Each output, blocking
-        /// sync and disk operation has a point before it, and each step has one at its end. The
+        /// sync and disk operation has a point before it, and each handler call has one at its end. The
         /// count starts at 0 when the first such crash fires. `run --crash-points` writes this
         /// field.
         #[schemars(extend("range" = Ranges {
@@ -154,17 +154,18 @@ fault! {
         /// The affected hosts.
         pub select: Targets,
         /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
-        /// protocol reports no CPU time, also set `step`, here or in `hosts`. Otherwise there is
+        /// protocol reports no CPU time, also set `handler_time`, here or in `hosts`. Otherwise there is
         /// nothing to slow down.
         #[serde(default, skip_serializing_if = "is_default")]
         pub factor: Speed,
         /// Extra time per handler call, added before `factor` is applied. Defaults to 0.
         #[serde(default, skip_serializing_if = "is_default")]
-        pub step: Nanos,
+        pub handler_time: Nanos,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A throttled, overcommitted or busy CPU. The host works but cannot keep up.",
-    example: r#"{ "slow": { "at": "2s", "select": "leader", "step": "5ms", "factor": 0.5, "for":
+    example: r#"{ "slow": { "at": "2s", "select": "leader", "handler_time": "5ms",
+        "factor": 0.5, "for":
         "1s" } }"#,
     evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
     fault_class: None,
@@ -175,9 +176,9 @@ fault! {
         must_meet_work: true,
     },
     neutral: |fault| NeutralValue::hosts(&fault.select).or(NeutralValue::when(
-        fault.factor == Speed::FULL && fault.step == Nanos::ZERO,
-        &["factor", "step"],
-        "this fault does not slow the host: set `factor` below 1, or `step` above 0",
+        fault.factor == Speed::FULL && fault.handler_time == Nanos::ZERO,
+        &["factor", "handler_time"],
+        "this fault does not slow the host: set `factor` below 1, or `handler_time` above 0",
     )),
 }
 
@@ -350,8 +351,8 @@ pub enum CrashLoss {
 pub enum CrashMoment {
     /// During the next handler call that sends a message or uses the disk. Only a random prefix
     /// of its effects is applied.
-    Step,
-    /// Like `step`, but during the next handler call that changes the disk. The crash can fall
+    Handler,
+    /// Like `handler`, but during the next handler call that changes the disk. The crash can fall
     /// between any two of its disk calls.
     Disk,
     /// While the next sync is in flight.

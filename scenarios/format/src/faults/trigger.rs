@@ -46,7 +46,7 @@ pub enum TriggerEvent {
 pub enum TriggerTarget {
     /// The host at which the event occurs.
     Host,
-    /// The receiver of the message. For other events, a receiver of the same step, or else any
+    /// The receiver of the message. For other events, a receiver of the same handler call, or else any
     /// other host.
     Peer,
     /// The link between those two. A `partition` or `clog` blocks one direction. A `loss`, `delay`

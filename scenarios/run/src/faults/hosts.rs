@@ -39,7 +39,7 @@ fn model_losing(operations: &[u32]) -> CrashModel {
 /// The kernel's timing for an `in`, and its description.
 pub(super) fn crash_timing(moment: CrashMoment) -> (CrashTiming, &'static str) {
     match moment {
-        CrashMoment::Step => (CrashTiming::Step, "in a step"),
+        CrashMoment::Handler => (CrashTiming::Step, "in a handler"),
         CrashMoment::Disk => (CrashTiming::Disk, "between disk calls"),
         CrashMoment::Write => (CrashTiming::Write, "in a write"),
         CrashMoment::Send => (CrashTiming::Send(None), "after a send"),
@@ -232,11 +232,11 @@ pub(super) fn target_pause(hosts: &[NodeId]) -> FaultTarget {
 }
 
 pub(super) fn target_slow(hosts: &[NodeId], slow: &Slow) -> FaultTarget {
-    let cpu = cpu(Some(slow.factor), Some(slow.step));
+    let cpu = cpu(Some(slow.factor), Some(slow.handler_time));
     let mut target = FaultTarget::of_hosts("slow", hosts, |host| KernelFault::Slow(host, cpu));
     target.text.push_str(&format!(" to {}", slow.factor));
-    if slow.step > Nanos::ZERO {
-        target.text.push_str(&format!(", {} per step", slow.step));
+    if slow.handler_time > Nanos::ZERO {
+        target.text.push_str(&format!(", {} per handler call", slow.handler_time));
     }
     target
 }

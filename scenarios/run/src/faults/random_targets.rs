@@ -98,14 +98,14 @@ impl Resolver<'_> {
     fn draw_slow(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let up: Vec<_> = pool.iter().copied().filter(|host| self.world.is_up(*host)).collect();
         let host = *self.rng.pick(&up)?;
-        // A step takes 1 to 32 ms. The minimum barely affects a quiet protocol, and the maximum
+        // A handler takes 1 to 32 ms. The minimum barely affects a quiet protocol, and the maximum
         // overloads most protocols.
-        let step = Nanos::from_millis(1 << self.rng.below(6));
-        let cpu = Cpu { step: duration(step), ..Cpu::PLAIN };
+        let time = Nanos::from_millis(1 << self.rng.below(6));
+        let cpu = Cpu { step: duration(time), ..Cpu::PLAIN };
         let mut target =
             FaultTarget::of_hosts("slow", &[host], |host| KernelFault::Slow(host, cpu));
-        target.text.push_str(&format!(", {step} per step"));
-        Some(ChosenFault::on_host(target, host, json!({ "step": step })))
+        target.text.push_str(&format!(", {time} per handler call"));
+        Some(ChosenFault::on_host(target, host, json!({ "handler_time": time })))
     }
 
     fn draw_clock(

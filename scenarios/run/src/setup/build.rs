@@ -264,8 +264,8 @@ fn apply_settings(host: &mut HostConfig, settings: &format::HostSettings) {
             error: duration(given.error),
         });
     }
-    if settings.cpu.is_some() || settings.step.is_some() {
-        host.cpu = cpu(settings.cpu, settings.step);
+    if settings.cpu.is_some() || settings.handler_time.is_some() {
+        host.cpu = cpu(settings.cpu, settings.handler_time);
     }
     if let Some(disk) = &settings.disk {
         if let Some(latency) = &disk.latency {

@@ -70,9 +70,9 @@ impl FailedRun<'_> {
     /// Describes the `hosts` entries that set the CPU of only some hosts.
     fn slow_hosts(&self) -> impl Iterator<Item = String> {
         self.scenario.hosts.iter().filter_map(|entry| {
-            let step = entry.step.map(|step| format!("{step} per step"));
+            let time = entry.handler_time.map(|time| format!("{time} per handler call"));
             let speed = entry.cpu.map(|speed| format!("a CPU speed of {speed}"));
-            let cpu = step.into_iter().chain(speed).collect::<Vec<String>>().join(" and ");
+            let cpu = time.into_iter().chain(speed).collect::<Vec<String>>().join(" and ");
             let hosts = self.topology.fixed_targets(&entry.select);
             (!cpu.is_empty() && hosts.len() < self.topology.members.len())
                 .then(|| format!("heterogeneous hosts: {cpu} on {} only", list(&hosts)))

@@ -29,7 +29,7 @@ pub fn outline(unit: &Unit, output: RunOutput, states: Range<u64>) -> ExplainedR
     let time_ns = events().next_back().map_or(graph.end_ns, |event| event.time_ns);
     let explanation = Explanation {
         title: title_of(&output.record),
-        how: "The steps show how the run begins.".to_owned(),
+        how: "These events show how the run begins.".to_owned(),
         is_outline: true,
         time_ns,
         lanes,

@@ -224,7 +224,7 @@ impl EventGraph {
             Trigger::Restart => "restarts".to_owned(),
             Trigger::PowerFailure => with_details("loses power", &text),
             Trigger::Reboot => with_details("reboots its machine", &text),
-            Trigger::ProcessCrash => with_details("crashes without losing power", &text),
+            Trigger::ProcessCrash => with_details("is killed", &text),
             Trigger::Stop => "stops".to_owned(),
             Trigger::Pause => "is paused".to_owned(),
             Trigger::Resume => "resumes".to_owned(),
@@ -240,7 +240,7 @@ impl EventGraph {
             Trigger::Connection => text.to_string(),
             Trigger::Invoke => format!("invokes {text}"),
             Trigger::Continue if self.lanes[event.lane].is_client => "sends a request".to_owned(),
-            Trigger::Continue => "finishes a slow step".to_owned(),
+            Trigger::Continue => "finishes a slow handler".to_owned(),
         }
     }
 

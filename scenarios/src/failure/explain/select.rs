@@ -357,7 +357,7 @@ impl<'a> Selection<'a> {
         if let Some(lane) = (0..graph.lanes.len()).max_by_key(count) {
             self.last_notes(lane, 0);
             let name = &graph.lanes[lane].name;
-            let text = format!("The steps are a sample from {name}, the busiest host.");
+            let text = format!("These events are a sample from {name}, the busiest host.");
             self.findings.extend(self.proposals.first().map(|_| text));
             self.follow(&[lane], self.last, PATTERN_STEPS_MAX / 2);
             self.explanation.hosts = self.host_states(&[lane]);

@@ -60,7 +60,7 @@ pub(super) fn follow(
         if !replies.is_empty() {
             places += &format!(" and {}", count_of(replies.len() as u64, "answer"));
         }
-        trail.explanation.how = format!("The steps follow '{clue}', which is in {places}.");
+        trail.explanation.how = format!("These events follow '{clue}', which is in {places}.");
         let mut readers = trail.add_log_lines(&topic, lane);
         readers.extend(replies.iter().map(|reply| graph.messages[reply.requests[0]].from));
         trail.explanation.clue = Some(clue.to_owned());

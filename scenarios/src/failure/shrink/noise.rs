@@ -22,7 +22,7 @@ const NOISE: &[&[&str]] = &[
     &["misdirect"],
     &["priorities"],
     &["bandwidth", "queue", "cost", "port", "uplink"],
-    &["cpu", "step"],
+    &["cpu", "handler_time"],
     &["clock.offset", "clock.drift"],
     &["disk.throughput", "disk.capacity"],
 ];

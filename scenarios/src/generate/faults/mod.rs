@@ -309,7 +309,7 @@ fn random_faults(
         times: (times as u32, times as u32),
         duration: (Nanos(longest / 10), Nanos(longest)),
         lose: has_crashes.then(|| some_of(rng, &CRASH_MODELS)),
-        moments: has_crashes.then(|| some_of(rng, &[M::Write, M::Disk, M::Send, M::Step])),
+        moments: has_crashes.then(|| some_of(rng, &[M::Write, M::Disk, M::Send, M::Handler])),
         ..RandomFaults::default()
     }
 }

@@ -24,8 +24,8 @@ pub enum Moment {
     At(Nanos),
     /// This long before [`Moment::End`].
     Before(Nanos),
-    /// After this step of the explanation, from 1.
-    Step(usize),
+    /// After this key event of the explanation, from 1.
+    KeyEvent(usize),
     /// After this event, from 1.
     Event(u64),
 }
@@ -36,14 +36,14 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Moment, String> {
         let moment = match text.split_once(':') {
             Some((_, "0")) => None,
-            Some(("step", number)) => number.parse().ok().map(Moment::Step),
+            Some(("key", number)) => number.parse().ok().map(Moment::KeyEvent),
             Some(("event", number)) => number.parse().ok().map(Moment::Event),
             _ => match text.strip_prefix('-') {
                 Some(time) => Nanos::parse(time).ok().map(Moment::Before),
                 None => Nanos::parse(text).ok().map(Moment::At),
             },
         };
-        let forms = "a time (`3.2s`), a time before the failure (`-10ms`), `step:4` or `event:120`";
+        let forms = "a time (`3.2s`), a time before the failure (`-10ms`), `key:4` or `event:120`";
         moment.ok_or_else(|| format!("expected {forms}"))
     }
 }
@@ -80,7 +80,7 @@ impl<'a> InspectedRun<'a> {
             Moment::End => (None, None),
             Moment::At(time) => (Some(time.0), None),
             Moment::Before(time) => (Some(self.end_ns().saturating_sub(time.0)), None),
-            Moment::Step(number) => (None, Some(self.event_of_step(number)?)),
+            Moment::KeyEvent(number) => (None, Some(self.number_in_trace(number)?)),
             Moment::Event(number) => (None, Some(number)),
         };
         let options = RunOptions {
@@ -120,10 +120,10 @@ impl<'a> InspectedRun<'a> {
         output.violation.map_or(output.record.virtual_time_ns, |at| at.time_ns)
     }
 
-    fn event_of_step(self, number: usize) -> Result<u64, CommandError> {
+    fn number_in_trace(self, number: usize) -> Result<u64, CommandError> {
         let Some(explained) = explain(self.testbed, self.unit, self.seed) else {
             return Err(CommandError::usage(
-                "this run has no failure, and so no steps: give --at a time",
+                "this run has no failure, and so no key events: give --at a time",
             ));
         };
         let steps = &explained.explanation.steps;
@@ -131,7 +131,7 @@ impl<'a> InspectedRun<'a> {
             Some(step) => Ok(explained.graph.events[step.event].number),
             None => Err(CommandError::usage(format!(
                 "the explanation has only {}",
-                count_of(steps.len() as u64, "step")
+                count_of(steps.len() as u64, "key event")
             ))),
         }
     }

@@ -129,7 +129,7 @@ fn steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> String {
         let time = seconds(graph.events[step.event].time_ns);
         lines.push(format!("{time} {}", abridge(&step.text, STEP_CHARS_MAX)));
     }
-    section("steps", &lines)
+    section("key events", &lines)
 }
 
 fn latest_faults(graph: &EventGraph) -> String {

@@ -132,9 +132,9 @@ fn a_node_has_its_state_and_its_files_at_a_step() {
     let folder = TestDir::new();
     let inspect =
         |options: &str| folder.run(&format!("inspect raft/bugs/commit-by-half {options}"));
-    assert_says(&inspect("--at step:2 --host n1"), 0, &["state of n1", "term"]);
+    assert_says(&inspect("--at key:2 --host n1"), 0, &["state of n1", "term"]);
     assert_says(&inspect("--files out"), 0, &["failure"]);
     assert_ne!(fs::read_dir(folder.path("out/n1")).unwrap().count(), 0);
-    assert_says(&inspect("--at step:999"), 2, &["the explanation has only"]);
+    assert_says(&inspect("--at key:999"), 2, &["the explanation has only"]);
     assert_says(&inspect("-- sh"), 2, &["not external programs"]);
 }

@@ -13,7 +13,7 @@ fn a_double_payment_is_explained_and_shrunk_by_name() {
     let run = |command: &str| folder.run(&format!("{command} --allow-run {PYTHON}"));
     let parts = [
         "1.000s pause bank for 700ms: all its processes freeze",
-        "The steps follow 'bill-4', which is in 2 requests.",
+        "These events follow 'bill-4', which is in 2 requests.",
         "driver -> bank: POST /bill-4 no reply: driver closes its connection to bank:80 after",
         "bank still answers after",
         "sent 2 times",

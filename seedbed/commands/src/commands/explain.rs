@@ -14,7 +14,7 @@ use crate::reruns::Reruns;
 use crate::text::{describe_other_result, indented, seconds};
 use crate::{CommandError, Console, Exit, Testbed};
 
-const STEPS_LEGEND: &str = "\n* marks a decisive step. Each step lists only its main changes of \
+const LEGEND: &str = "\n* marks a decisive event. Each event lists only its main changes of \
     state.\nc1#7 is operation 7 of client c1. The clients of a script are o1, o2 and so on.\n";
 
 /// The arguments of `explain`.
@@ -86,7 +86,7 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
     if !explanation.script.is_empty() {
         text += &format!("\nScript\n{}", indented(&explanation.script.join("\n"), 2));
     }
-    text += &format!("\nSteps{}\n", graph.host_names.substitute(&roles(nodes)));
+    text += &format!("\nKey events{}\n", graph.host_names.substitute(&roles(nodes)));
     for (number, step) in (1..).zip(&explanation.steps) {
         let time = seconds(graph.events[step.event].time_ns);
         let mark = if step.is_decisive { '*' } else { ' ' };
@@ -96,7 +96,7 @@ fn describe(explained: &ExplainedRun, nodes: &Nodes, console: &Console) -> Strin
         }
         text += &indented(&step.details.join("\n"), 18);
     }
-    text += STEPS_LEGEND;
+    text += LEGEND;
     if !explanation.hosts.is_empty() {
         text += &format!("\nState at {}\n", seconds(explanation.time_ns));
         for host in &explanation.hosts {

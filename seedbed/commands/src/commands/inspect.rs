@@ -15,7 +15,7 @@ use crate::{CommandError, Console, Exit, Testbed};
 
 const COMMON_HELP: &str = "
 Add to this command:
-  --at -10ms                   # another moment: also 3.2s, step:4 or event:120
+  --at -10ms                   # another moment: also 3.2s, key:4 or event:120
   --files DIR                  # the disks; with --power-failure, only what is synced
 ";
 const PROGRAM_HELP: &str = "  --host NAME --cores DIR      # core files for gdb
@@ -30,8 +30,8 @@ const NODE_HELP: &str = "  --host NAME                  # the state of a node
 pub struct InspectArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,
-    /// The moment: a time (`3.2s`), a time before the failure (`-10ms`), a step of `explain`
-    /// (`step:4`), or `event:120`. Defaults to the failure, or else the end.
+    /// The moment: a time (`3.2s`), a time before the failure (`-10ms`), a key event of `explain`
+    /// (`key:4`), or `event:120`. Defaults to the failure, or else the end.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     at: Option<Moment>,
     /// Chooses a host by its name. The report lists the hosts and services.

@@ -69,7 +69,7 @@ fn query_shop(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
     )?;
     let failure = find_files(out, "failures/*.json")?.pop().context("no failure file")?;
     let query = "SELECT count(*) > count(DISTINCT cart) FROM charges";
-    for (moment, expected) in [(Some("--at=step:1"), "f"), (Some("--at=-1ms"), "t"), (None, "t")] {
+    for (moment, expected) in [(Some("--at=key:1"), "f"), (Some("--at=-1ms"), "t"), (None, "t")] {
         let inspect =
             cmd!(shell, "{seedbed} inspect {failure} --trust {moment...} --host db --heal");
         let script = "until pg_isready -qh db; do sleep .1; done; psql -h db -U shop postgres -At";

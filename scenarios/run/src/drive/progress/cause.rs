@@ -185,7 +185,8 @@ fn longest_delay(world: &World, least: Duration) -> Option<Cause> {
         }
         if host.cpu != Cpu::PLAIN {
             let time = host.cpu.takes(Duration::from_millis(1));
-            let evidence = format!("a step with 1ms of work takes {} on {id}", approximate(time));
+            let evidence =
+                format!("a handler with 1ms of work takes {} on {id}", approximate(time));
             delays.push((time, Cause { setting: "the speed of a processor", evidence }));
         }
     }
