@@ -24,7 +24,7 @@ use crate::wording::debug_output;
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/library");
 
 /// These folders take too long for every `cargo test`. The audit sweeps them.
-const SLOW_FOLDERS: [&str; 3] = ["labs", "papers", "studies"];
+const SLOW_FOLDERS: [&str; 2] = ["labs", "papers"];
 
 /// Each of these takes seconds in a dev build and plants no bug, so only the full extent runs it.
 const SLOW_SCENARIOS: [&str; 6] = [
@@ -167,7 +167,7 @@ struct ScenarioFile {
     content: Value,
 }
 
-/// All scenarios outside the slow folders, in order.
+/// All scenarios outside the slow folders, in order, except for the studies.
 fn scenario_files() -> Vec<ScenarioFile> {
     let mut files = Vec::new();
     for entry in WalkDir::new(LIBRARY).sort_by_file_name() {
@@ -177,8 +177,11 @@ fn scenario_files() -> Vec<ScenarioFile> {
         let is_json = path.extension().is_some_and(|extension| extension == "json");
         if !is_slow && is_json && FileKind::of_file(&path) == Some(FileKind::Scenario) {
             let document = Document::read(&DiskFiles::default(), &path, &[]);
-            let content = document.unwrap_or_else(|errors| panic!("{errors}")).value().clone();
-            files.push(ScenarioFile { name: name.to_string_lossy().replace('\\', "/"), content });
+            let document = document.unwrap_or_else(|errors| panic!("{errors}"));
+            if document.plots.is_none() {
+                let name = name.to_string_lossy().replace('\\', "/");
+                files.push(ScenarioFile { name, content: document.value().clone() });
+            }
         }
     }
     files
