@@ -27,6 +27,10 @@ pub fn units() -> Vec<Unit> {
             .built_by(&[])
             .needs(&[CARGO_DENY])
             .about(MANIFESTS),
+        Unit::new("packages/advisories", 0.1, check_advisories)
+            .built_by(&[])
+            .needs(&[CARGO_DENY])
+            .about(MANIFESTS),
         Unit::new("packages/minimum-rust", 5.0, check_minimum_rust)
             .on(Turn::new(4, 4))
             .built_by(&[])
@@ -111,6 +115,11 @@ fn check_workflows(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 
 fn check_licences(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     Ok(cmd!(shell, "cargo deny --log-level error check licenses bans sources").run()?)
+}
+
+/// Unlike the other checks of dependencies, this one downloads RustSec's database from GitHub.
+fn check_advisories(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
+    Ok(cmd!(shell, "cargo deny --log-level error check advisories").run()?)
 }
 
 fn check_minimum_rust(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
