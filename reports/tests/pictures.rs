@@ -332,7 +332,10 @@ fn degenerate_plots_show_a_message() {
         rows.push(row);
     }
     rows[0]["series"]["host_milestones"]["rare"] = json!({ "n1": 77 });
-    let figures = TempResults::new(json!([]), &rows).figures();
+    let elected = ["leader-elected"];
+    let convergence = json!({ "first": elected, "after_heal": elected, "measures": [] });
+    let header = json!({ "reachable": { "raft": { "convergence": convergence } } });
+    let figures = TempResults::headed(header, &rows).figures();
     let at_once = named(&figures, "convergence-after-heal");
     assert!(at_once.is_empty() && at_once.if_empty.contains("immediately"), "{at_once:?}");
     let one_bin = named(&figures, "messages-over-time");

@@ -42,7 +42,7 @@ pub fn to_csv(figure: &Figure) -> String {
     String::from_utf8(bytes).expect("all fields are text")
 }
 
-/// Makes a field safe to print and to open in a spreadsheet, because labels come from scenario files.
+/// Makes a field safe to print and to open in a spreadsheet, because labels come from scenarios.
 /// Control characters become question marks, and a formula gets a leading apostrophe.
 fn inert(field: &str) -> String {
     let text = field.replace(char::is_control, "?");

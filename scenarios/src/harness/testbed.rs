@@ -203,7 +203,7 @@ impl Testbed {
         file: &Path,
         settings: &[String],
     ) -> Result<Vec<LoadedScenario>, Errors> {
-        let mut all = vec![self.load(file, settings)?];
+        let (mut all, mut wrong) = (vec![self.load(file, settings)?], Vec::new());
         for WrittenField { field, place, .. } in all[0].document.varied.clone() {
             let VariedField { path, values, .. } = field;
             let is_set = settings.iter().any(|setting| setting.starts_with(&format!("{path}=")));
@@ -213,15 +213,19 @@ impl Testbed {
                     // The other settings need to suit only the value that is set.
                     Err(_) if is_set => {}
                     // The value conflicts with another field. The file has chosen it, not the user.
-                    Err(errors) if settings.is_empty() && errors.is_command_line() => {
+                    Err(errors)
+                        if settings.is_empty()
+                            && (errors.is_command_line() || errors.is_skip()) =>
+                    {
                         let ErrorReport { message, help, .. } = errors.list()[0].report();
                         let written = Document::read(&self.files, file, &[])?;
-                        return Err(written.error(&place.index(index), message, help).into());
+                        wrong.push(written.error(&place.index(index), message, help));
                     }
-                    Err(errors) => return Err(errors),
+                    Err(errors) => wrong.extend_from_slice(errors.list()),
                 }
             }
         }
+        Errors::check(wrong)?;
         share_defaults(&self.files, &mut all, &self.runner.catalog)?;
         Ok(all)
     }

@@ -3,9 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use seedbed_scenarios::format::{
-    DiskFiles, Document, ErrorKind, Errors, FileKind, LoadedScenario, load, load_text,
-};
+use seedbed_scenarios::format::{ErrorKind, Errors, FileKind, LoadedScenario, load, load_text};
 
 use crate::format::catalog::catalog;
 

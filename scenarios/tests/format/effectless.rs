@@ -29,7 +29,8 @@ pub const CASES: &[(&str, &str, &str)] = &[
     (
         "zero delay of one message",
         CRASH,
-        "\"message\": { \"at\": \"6s\", \"from\": \"n1\", \"to\": \"n2\", \"kind\": \"vote\", \
+        "\"message\": { \"at\": \"6s\", \"from\": \"n1\", \"to\": \"n2\", \
+         \"kind\": \"request-vote\", \
          \"do\": { \"delay\": \"0s\" } }",
     ),
     (

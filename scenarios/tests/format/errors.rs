@@ -109,7 +109,7 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "invalid message kinds in a client partition",
         "\"groups\": [[\"leader\"], [\"rest\"]]",
-        "\"clients\": { \"from\": \"all\" }, \"kinds\": [\"vote\"]",
+        "\"clients\": { \"from\": \"all\" }, \"kinds\": [\"request-vote\"]",
     ),
     ("empty kinds", "\"groups\": [[\"leader\"], [\"rest\"]]", "\"isolate\": \"n1\", \"kinds\": []"),
     (
@@ -221,7 +221,7 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "unknown kinds in a fault",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
-        "\"loss\": { \"at\": \"6s\", \"chance\": 1, \"kinds\": [\"vote\", \"votes\"], \
+        "\"loss\": { \"at\": \"6s\", \"chance\": 1, \"kinds\": [\"request-vote\", \"votes\"], \
          \"correlation\": 1 }",
     ),
     (
@@ -308,7 +308,7 @@ const CASES: &[(&str, &str, &str)] = &[
     { \"random\": { \"from\": \"1s\", \"until\": \"5s\", \"times\": [1, 2], \
              \"for\": [\"1s\", \"2s\"],
       \"kinds\": [\"crash\", \"duplicate\"] } },
-    { \"message\": { \"from\": \"n1\", \"to\": \"n2\", \"kind\": \"vote\", \
+    { \"message\": { \"from\": \"n1\", \"to\": \"n2\", \"kind\": \"request-vote\", \
              \"do\": \"duplicate\" } },",
     ),
     (
@@ -438,12 +438,12 @@ const CASES: &[(&str, &str, &str)] = &[
     (
         "unknown crash point",
         "\"select\": \"n1\",",
-        "\"select\": \"n1\", \"in\": \"setp\",",
+        "\"select\": \"n1\", \"in\": \"hnadler\",",
     ),
     (
         "crash with a message kind but no crash point",
         "\"select\": \"n1\",",
-        "\"select\": \"n1\", \"kind\": \"vote\",",
+        "\"select\": \"n1\", \"kind\": \"request-vote\",",
     ),
     (
         "crash after an unknown message kind",
@@ -466,7 +466,7 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"restart\": { \"at\": \"6s\", \"select\": \"n1\", \"params\": { \"heart\": \"1ms\" } }",
     ),
     (
-        "slow without step or factor",
+        "slow without handler time or factor",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"slow\": { \"at\": \"6s\", \"select\": \"n1\" }",
     ),

@@ -28,8 +28,17 @@ pub fn fits(value: &Value, schema: &Value, root: &Value) -> bool {
                 .iter()
                 .all(|(key, inner)| wanted.get(key).is_none_or(|schema| fits(inner, schema, root)))
         }),
+        // Each of our patterns matches exactly one key.
+        "patternProperties" => value.as_object().is_none_or(|fields| {
+            fields.iter().all(|(key, inner)| {
+                wanted.get(format!("^{key}$")).is_none_or(|schema| fits(inner, schema, root))
+            })
+        }),
         "additionalProperties" => value.as_object().is_none_or(|fields| {
-            let known = |key: &String| schema["properties"].get(key).is_some();
+            let known = |key: &String| {
+                schema["properties"].get(key).is_some()
+                    || schema["patternProperties"].get(format!("^{key}$")).is_some()
+            };
             fields.iter().filter(|(key, _)| !known(key)).all(|(_, v)| fits(v, wanted, root))
         }),
         "propertyNames" => value.as_object().is_none_or(|fields| {
@@ -52,7 +61,7 @@ pub fn fits(value: &Value, schema: &Value, root: &Value) -> bool {
         "minimum" => value.as_f64().is_none_or(|n| n >= wanted.as_f64().expect("a number")),
         "maximum" => value.as_f64().is_none_or(|n| n <= wanted.as_f64().expect("a number")),
         "pattern" | "uniqueItems" | "$defs" | "$schema" | "title" | "description" | "default"
-        | "format" | "range" => true,
+        | "format" | "range" | "written_by" => true,
         unknown => panic!("unsupported keyword `{unknown}`"),
     })
 }

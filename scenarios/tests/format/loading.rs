@@ -46,6 +46,8 @@ fn the_sample_uses_every_top_level_field_fault_and_verb() {
         "generate_without",
         "known",
         "vary",
+        "variants",
+        "plots",
         "optional_workloads",
         "faults_after",
         "quiet_periods",

@@ -264,6 +264,10 @@ fn a_typo_in_a_library_scenario_is_reported() {
             continue;
         }
         let text = std::fs::read_to_string(&path).expect("a readable scenario");
+        // The keys of a study include whole paths. The tests of the commands misspell those.
+        if text.contains("\"plots\":") {
+            continue;
+        }
         let mut free = BTreeSet::new();
         free_names(&serde_json::from_str(&text).expect("the library is JSON"), &mut free);
         // A misspelled choice gets a list of all three in place of a suggestion.

@@ -139,15 +139,16 @@ fn the_scenario_page_is_current() {
 #[test]
 fn the_fields_that_editors_do_not_suggest_have_their_own_page() {
     let page = include_str!("../../../docs/reference/written-fields.md");
+    let (table, _) = page.split_once("\n## ").unwrap();
     let schema: Value = schema_text().parse().unwrap();
     let mut hidden = 0;
     for object in schema["$defs"].as_object().unwrap().values().chain([&schema]) {
         for (pattern, _) in object["patternProperties"].as_object().into_iter().flatten() {
             let key = pattern.trim_matches(['^', '$']);
             assert!(object["properties"].get(key).is_none(), "{key} is suggested");
-            assert!(page.contains(&format!("\n| `{key}`")), "the page lacks {key}");
+            assert!(table.contains(&format!("\n| `{key}`")), "the page lacks {key}");
             hidden += 1;
         }
     }
-    assert_eq!(hidden, page.matches("\n| `").count());
+    assert_eq!(hidden, table.matches("\n| `").count());
 }

@@ -35,7 +35,7 @@ fn every_property_is_described() {
 
 #[test]
 fn the_schema_accepts_the_sample_and_rejects_invalid_variants() {
-    let schema = seedbed_scenarios::format::schema();
+    let schema: serde_json::Value = schema_text().parse().expect("the schema is JSON");
     let text = std::fs::read_to_string(sample_path()).expect("the sample exists");
     let sample: Value = serde_json::from_str(&text).expect("the sample is JSON");
     assert!(fits(&sample, &schema, &schema), "the schema rejects the sample");

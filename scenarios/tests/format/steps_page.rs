@@ -101,7 +101,7 @@ vote, and expects `n1` to win:
 - In a `repeat` without `times`, a step waits for its message until the script finishes.
 - After the final heal, these steps have no effect, and the run cannot pass.
 
-The steps that take no time can also be [actions](written-fields.md#actions), which have fixed times.
+The steps that take no time can also be [actions](written-fields.md#actions), with fixed times.
 [The playground](../guides/playground.md#keep-it) saves its clicks as a script.
 
 "#;

@@ -30,7 +30,7 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 20] = [
+const FIXED: [&str; 22] = [
     "$schema",
     "$comment",
     "actions",
@@ -39,6 +39,8 @@ const FIXED: [&str; 20] = [
     "generate_without",
     "known",
     "vary",
+    "variants",
+    "plots",
     "optional_workloads",
     "faults_after",
     "quiet_periods",
@@ -127,7 +129,7 @@ fn search_stage(draw: &mut Draw) -> Value {
         ("duplicates", json!(draw.once_in(2))),
         (*draw.one(&["until", "never"]), draw.one(&goals).clone()),
         ("draws", json!(draw.between(2, 3))),
-        ("handler_time", json!("2ms")),
+        ("step", json!("2ms")),
     ];
     if order != "adversary" {
         optional.extend([("among", json!(["n1", "n2"])), ("restarts", json!(1))]);

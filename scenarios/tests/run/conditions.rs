@@ -43,7 +43,8 @@ fn heterogeneous_links_and_hosts_are_named() {
         { "from": "n3", "to": "n1", "latency": "10ms" }]);
     let lines = conditions(json!({ "network": { "latency": "1ms", "links": links },
         "zones": { "far": ["n1"] },
-        "hosts": [{ "select": "all", "handler_time": "1us" }, { "select": "n2", "handler_time": "1ms" }] }));
+        "hosts": [{ "select": "all", "handler_time": "1us" },
+            { "select": "n2", "handler_time": "1ms" }] }));
     let expected = [
         "heterogeneous hosts: 1ms per handler call on n2 only",
         "heterogeneous links: round trips between hosts range from 2ms to 31ms",

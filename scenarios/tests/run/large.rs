@@ -41,7 +41,8 @@ fn settings_and_faults_take_linear_time() {
         "hosts": [{ "select": "all", "params": { "cycle": "90ms" } }],
         "network": { "links": [{ "from": "all", "to": "all", "latency": "2ms" }] },
         "faults": [
-            { "slow": { "at": "15ms", "select": "random:30%", "handler_time": "1us", "for": "50ms" } },
+            { "slow": { "at": "15ms", "select": "random:30%", "handler_time": "1us",
+                "for": "50ms" } },
             { "crash": { "at": "20ms", "select": "random:30%", "for": "10ms" } },
             { "partition": { "at": "20ms", "isolate": "random:20%", "for": "40ms" } },
             { "loss": { "at": "20ms", "chance": "10%" } },

@@ -60,7 +60,7 @@ fn each_command_has_all_flags_of_its_groups() {
     for (flags, names) in [
         ("seed protocol program set", "run,play,replay,explain,shrink,export,report"),
         ("seeds campaign for jobs fail-fast junit out overwrite", many_runs),
-        ("jobs", "run,replay,explain,shrink"),
+        ("jobs", "run,replay,shrink"),
         ("junit", "merge,check-history"),
         ("out overwrite", "run,shrink,export,report,merge,check-history,copy"),
     ] {

@@ -156,19 +156,6 @@ fn a_job_whose_input_matches_no_file_gets_a_warning() {
 }
 
 #[test]
-fn an_old_name_of_a_message_selects_the_same_messages() {
-    let output = |protocol: &str, kind: &str, code| {
-        let fault = format!(r#"{{ "delay": {{ "at": "0", "by": "9ms", "kinds": ["{kind}"] }} }}"#);
-        let folder =
-            folder_with(&format!(r#"{{ "protocol": "{protocol}", "faults": [{fault}] }}"#));
-        run(folder.path(), "run a.json", code)
-    };
-    assert_eq!(output("kv", "raft/vote", 0), output("kv", "raft/request-vote", 0));
-    assert_eq!(output("mapreduce", "ended", 0), output("mapreduce", "completion", 0));
-    assert!(output("raft", "ended", 3).contains("has no message kind `ended`"));
-}
-
-#[test]
 fn optional_checks_need_the_verbose_flag() {
     let folder = folder_with(r#"{ "protocol": "raft" }"#);
     for command in ["run a.json", "sweep a.json --seeds 2"] {

@@ -124,7 +124,9 @@ fn layout_cases(hosts: u32) -> Value {
         },
         "series": { "params": { "direct_mail": true } },
         "hosts": { "hosts": settings },
-        "names": { "nodes": names, "hosts": [{ "select": every_other_name, "handler_time": "1us" }] },
+        "names": {
+            "nodes": names, "hosts": [{ "select": every_other_name, "handler_time": "1us" }],
+        },
         "zones": {
             "zones": racks,
             "network": { "zones": latencies, "uplink": "1gbit", "links": [everywhere] },

@@ -36,8 +36,8 @@ fault! {
         /// The message kind for `"in": "send"`. Defaults to any kind.
         pub kind: Option<String>,
         /// Delays the crash until the host's crash point with this number. Each output, blocking
-        /// sync and disk operation has a point before it, and each handler call has one at its end. The
-        /// count starts at 0 when the first such crash fires. `run --crash-points` writes this
+        /// sync and disk operation has a point before it, and each handler call has one at its end.
+        /// The count starts at 0 when the first such crash fires. `run --crash-points` writes this
         /// field.
         #[schemars(extend("range" = Ranges {
             valid: "0..1000000000000",
@@ -154,8 +154,8 @@ fault! {
         /// The affected hosts.
         pub select: Targets,
         /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
-        /// protocol reports no CPU time, also set `handler_time`, here or in `hosts`. Otherwise there is
-        /// nothing to slow down.
+        /// protocol reports no CPU time, also set `handler_time`, here or in `hosts`. Otherwise
+        /// there is nothing to slow down.
         #[serde(default, skip_serializing_if = "is_default")]
         pub factor: Speed,
         /// Extra time per handler call, added before `factor` is applied. Defaults to 0.

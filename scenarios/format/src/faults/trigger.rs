@@ -46,8 +46,8 @@ pub enum TriggerEvent {
 pub enum TriggerTarget {
     /// The host at which the event occurs.
     Host,
-    /// The receiver of the message. For other events, a receiver of the same handler call, or else any
-    /// other host.
+    /// The receiver of the message. For other events, a receiver of the same handler call, or else
+    /// any other host.
     Peer,
     /// The link between those two. A `partition` or `clog` blocks one direction. A `loss`, `delay`
     /// or `reorder` affects only the kind of the message. All other kinds hit the host.

@@ -205,8 +205,8 @@ pub struct Scenario {
     /// act as a varied field called `variant`, so `--set variant=LABEL` chooses one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub variants: Vec<Variant>,
-    /// The plots and the table of a sweep. A scenario with this field is a *study*. Studies can take
-    /// long, so a sweep runs one only if you name it, and skips those in a folder.
+    /// The plots and the table of a sweep. A scenario with this field is a *study*. Studies can
+    /// take hours, so a sweep runs one only if you name it, and skips those in a folder.
     pub plots: Option<Plots>,
     /// The seed that `run`, `explain` and `export` use without `--seed`. `shrink` writes this
     /// field. `sweep` ignores it.

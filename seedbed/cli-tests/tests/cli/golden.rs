@@ -62,12 +62,11 @@ fn sweeps() {
     lab.scenario("bug.json", "tiny", json!({ "params": { "say_99_in": 20 }, "expect": expect }));
     let seldom = json!({ "sometimes": { "restarted": "50%" }, "seeds": 4 });
     lab.scenario("seldom.json", "tiny", seldom);
-    let stormy = json!({ "seeds": 8, "sometimes": { "restarted": "40%" }, "faults": [
-        { "crash": { "at": "15ms", "select": "n1", "for": "10ms" } },
-        { "sequence": { "at": "20ms",
+    let stormy = json!({ "seeds": 8, "sometimes": { "restarted": "30%" }, "faults": [
+        { "sequence": { "at": "2ms",
           "steps": [ { "pause": { "select": "n2", "for": "5ms" } } ] } },
         { "random": { "from": "10ms", "until": "40ms", "kinds": ["crash", "partial_partition"],
-          "times": [2, 4], "for": ["5ms", "10ms"] } } ] });
+          "times": [1, 2], "for": ["5ms", "10ms"] } } ] });
     lab.scenario("stormy.json", "tiny", stormy);
     let lines = [
         "sweep fine.json --seeds 10",

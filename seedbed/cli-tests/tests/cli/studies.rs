@@ -93,7 +93,7 @@ fn a_flag_replaces_the_values_of_its_path_and_the_other_paths_still_vary() {
     assert_eq!(points("--vary nodes=3,4"), ["lossy 3", "lossy 4", "plain 3", "plain 4"]);
     assert_eq!(points("--vary variant=plain,lossy")[..2], ["plain 2", "plain 13"]);
     assert_eq!(points("--set variant=plain"), ["2 10", "13 780"]);
-    lab.expect_words(2, "sweep study.json --set variant=plane", "did you mean `plain`?");
+    lab.expect_words(2, "sweep study.json --set variant=plian", "did you mean `plain`?");
     lab.expect_words(2, "sweep study.json --set vary={}", "use `--vary`");
 }
 

@@ -72,7 +72,7 @@ fn answers() {
         "check-history back.edn --model register",
         "check-history good.edn --model register --initial 1",
         "check-history good.edn --model kv",
-        "check-history stale.edn --model register --html page.html",
+        "check-history stale.edn --model register --out page.html",
     ];
     assert_golden("seedbed/cli/tests/check_history/golden/answers.txt", &page(&lab, &lines));
     let drawn = fs::read_to_string(lab.path("page.html")).expect("the page");

@@ -23,7 +23,7 @@ pub fn units() -> Vec<Unit> {
             .built_by(&[])
             .needs(&[ACTIONLINT])
             .about(&[".github", "docs/guides/ci"]),
-        Unit::new("packages/licences", 0.2, check_licences)
+        Unit::new("packages/licences", 0.1, check_licences)
             .built_by(&[])
             .needs(&[CARGO_DENY])
             .about(MANIFESTS),
