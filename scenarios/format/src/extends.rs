@@ -33,7 +33,8 @@ pub(super) fn read_with_bases(
     let first = parse(path, bytes)?;
     if !first.source.may_be_quoted() {
         let message = "this file is not a scenario";
-        let help = "a scenario has `protocol` and `nodes`, or `extends`";
+        let help =
+            "if it is one, add `\"format_version\": 1`, and the error will quote its mistake";
         let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
         let cause = decode::<Scenario>(&Value::Object(first.fields)).err();
         let path = cause.map(|cause| cause.path).unwrap_or_default();

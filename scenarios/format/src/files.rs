@@ -259,9 +259,11 @@ pub(super) fn may_be_quoted(text: &str) -> bool {
     };
     let foreign = fields.keys().filter(is_foreign).count();
     let has = |key: &str| fields.contains_key(key);
+    let base = fields.get("extends").and_then(Value::as_str);
+    let extends_library = base.is_some_and(|base| base.starts_with("builtin:"));
     match fields.get("format_version") {
         Some(Value::Number(_)) => foreign * 2 < fields.len(),
-        _ if has_main_keys(&has) => foreign * 2 < fields.len(),
+        _ if has_main_keys(&has) || extends_library => foreign * 2 < fields.len(),
         _ => {
             foreign == 0
                 && ["extends", "protocol", "faults", "vary", "variants"].into_iter().any(has)
@@ -271,5 +273,7 @@ pub(super) fn may_be_quoted(text: &str) -> bool {
 
 /// Whether a file has the keys of the shortest scenarios.
 fn has_main_keys(has: &dyn Fn(&str) -> bool) -> bool {
-    has("protocol") && (has("workloads") || has("faults") || has("vary"))
+    let is_varied = has("vary") || has("variants");
+    (has("protocol") && (has("workloads") || has("faults") || is_varied))
+        || (has("extends") && is_varied)
 }

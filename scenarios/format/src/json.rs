@@ -1,4 +1,4 @@
-//! Converts scenarios and studies from and to JSON, for other packages.
+//! Converts scenarios and their plots from and to JSON, for other packages.
 //!
 //! serde compiles a type's reader again in each package that calls it, and for each deserializer.
 //! These readers are large. Functions without type parameters keep them in this package.

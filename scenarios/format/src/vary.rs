@@ -28,7 +28,8 @@ const CRITERIA_FIELDS: [&str; 5] = ["name", "seeds", "expect", "sometimes", "mea
 pub struct Variant {
     /// Its name in tables and plots.
     pub label: String,
-    /// The fields in which it differs from the scenario, by path, as with `--set`.
+    /// The fields in which it differs from the scenario, by path, as with `--set`. If one path
+    /// lies inside another, the inner one wins.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "BTreeMap<String, Value>")]
     pub set: VecMap<String, Value>,

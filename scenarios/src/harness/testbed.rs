@@ -315,6 +315,12 @@ pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     for warning in input_warnings(loaded).iter().chain(&workload_warnings(loaded)) {
         text += &format!("warning: {warning}\n");
     }
+    if let Some(label) = loaded.document.variant() {
+        for path in loaded.document.overridden_in_variant() {
+            text +=
+                &format!("warning: the command line overrides `{path}` of the variant `{label}`\n");
+        }
+    }
     if !loaded.dropped.is_empty() {
         let (name, protocol) = (&loaded.scenario.name, loaded.scenario.protocol.0.join(", "));
         let dropped = loaded.dropped.join(", ");

@@ -67,16 +67,18 @@ impl Library {
         files.find(|file| self.name_inside(file).as_deref() == Some(name))
     }
 
-    /// The scenarios whose `name` begins with `prefix`, in order.
+    /// The scenarios whose `name` or path in the library begins with `prefix`, in order.
     #[must_use]
     pub fn files_named(&self, prefix: &str) -> Vec<PathBuf> {
+        let start = format!("{ROOT}/{prefix}");
+        let has_path = |file: &Path| file.to_string_lossy().replace('\\', "/").starts_with(&start);
+        // Parsing all files takes a second in a development build, and few contain the prefix.
+        let has_name = |file: &Path| {
+            String::from_utf8_lossy(self.0[file]).contains(prefix)
+                && self.name_inside(file).is_some_and(|name| name.starts_with(prefix))
+        };
         let mut files = self.files_below(Path::new(ROOT));
-        if !prefix.is_empty() {
-            // Parsing all files takes a second in a development build, and few contain the prefix.
-            files.retain(|file| String::from_utf8_lossy(self.0[file]).contains(prefix));
-            files
-                .retain(|file| self.name_inside(file).is_some_and(|name| name.starts_with(prefix)));
-        }
+        files.retain(|file| has_path(file) || has_name(file));
         files
     }
 

@@ -71,6 +71,7 @@ fn a_study_runs_by_its_name() {
     let text = seedbed(&folder, "sweep flp/ben-or-rounds --seeds 1 --out out", 0);
     assert!(text.contains("page of the sweep"), "{text}");
     assert!(seedbed(&folder, "list scenarios flp/ben-or-r", 0).contains("[study]"));
+    assert!(seedbed(&folder, "list scenarios studies/ben", 0).starts_with("flp/ben-or-rounds"));
 }
 
 #[test]
@@ -261,4 +262,12 @@ fn a_plot_says_whose_bytes_it_shows() {
             std::fs::read_to_string(folder.path().join(format!("plots/{name}.svg"))).unwrap();
         assert!(plot.contains("the simulated raft, plus 28 B"), "{name}");
     }
+}
+
+#[test]
+fn an_unknown_key_is_named_in_a_short_file_that_extends_the_library() {
+    let folder = folder();
+    let scenario = r#"{ "extends": "builtin:/raft/calm.json", "name": "a", "swarm": true }"#;
+    fs::write(folder.path().join("a.json"), scenario).unwrap();
+    assert!(seedbed(&folder, "validate a.json", 3).contains("unknown key `swarm`"));
 }

@@ -18,11 +18,25 @@ impl Document {
         self.variant.as_ref().map(|(variant, _)| variant.label.as_str())
     }
 
+    /// The paths that the applied variant sets, and to which the command line gives other values.
+    #[must_use]
+    pub fn overridden_in_variant(&self) -> Vec<&str> {
+        let Some((variant, _)) = &self.variant else { return Vec::new() };
+        // The settings of the variant come first.
+        let (own, flags) = self.settings.split_at(variant.set.len());
+        let is_overridden = |own: &Setting| {
+            flags.iter().any(|flag| flag.path.holds(&own.path) && flag.value != own.value)
+        };
+        let paths = variant.set.keys().zip(own).filter(|(_, own)| is_overridden(own));
+        paths.map(|(path, _)| path.as_str()).collect()
+    }
+
     /// Fills `varied` and `plots`, and returns the variants.
     pub(super) fn read_sweep_fields(&mut self) -> Result<Vec<Variant>, Errors> {
         let variants: Vec<Variant> = self.read_field("variants")?;
         self.varied.extend(self.field_of_variants(&variants)?);
         self.varied.extend(self.read_vary()?);
+        self.check_settings_of(&variants)?;
         self.plots = self.read_field("plots")?;
         Ok(variants)
     }
@@ -57,14 +71,12 @@ impl Document {
         Ok(all)
     }
 
-    /// Checks the variants, and returns the varied field whose values are their labels.
+    /// The varied field whose values are the labels of the variants.
     fn field_of_variants(&self, variants: &[Variant]) -> Result<Option<WrittenField>, Errors> {
         let place = Path::root().key("variants");
-        for (index, variant) in variants.iter().enumerate() {
-            for (path, value) in &variant.set {
-                let entry = place.index(index).key("set").key(path);
-                self.check_field(&VariedField::new(path, vec![value.clone()]), "variants", &entry)?;
-            }
+        if let Some(index) = variants.iter().position(|variant| variant.label.trim().is_empty()) {
+            let entry = place.index(index).key("label");
+            return Err(self.error(&entry, "`label` must not be empty", None).into());
         }
         if variants.is_empty() {
             return Ok(None);
@@ -74,6 +86,23 @@ impl Document {
         let field = VariedField { labels, ..VariedField::new(VARIANT, values) };
         let target = self.check_field(&field, "variants", &place)?;
         Ok(Some(WrittenField { field, place, target }))
+    }
+
+    fn check_settings_of(&self, variants: &[Variant]) -> Result<(), Errors> {
+        for (index, variant) in variants.iter().enumerate() {
+            for (path, value) in &variant.set {
+                let entry = Path::root().key("variants").index(index).key("set").key(path);
+                let field = VariedField::new(path, vec![value.clone()]);
+                let target = self.check_field(&field, "variants", &entry)?;
+                if let Some(varied) = self.varied.iter().find(|varied| varied.target.holds(&target))
+                {
+                    let message =
+                        format!("this has no effect, because `{}` is varied", varied.target);
+                    return Err(self.error(&entry, message, None).into());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Checks a field at `entry`, which is inside the top-level field `key`. Returns its path.
@@ -97,13 +126,13 @@ impl Document {
         mut variants: Vec<Variant>,
         mut settings: Vec<Setting>,
     ) -> Result<Vec<Setting>, Errors> {
+        let mut index = 0;
+        let is_choice = |setting: &mut Setting| setting.path == Path::root().key(VARIANT);
+        for setting in settings.extract_if(.., is_choice) {
+            index = self.index_of(&variants, &setting.value)?;
+        }
         if variants.is_empty() {
             return Ok(settings);
-        }
-        let mut index = 0;
-        for setting in settings.extract_if(.., |setting| setting.path == Path::root().key(VARIANT))
-        {
-            index = index_of(&variants, &setting)?;
         }
         let variant = variants.swap_remove(index);
         let own =
@@ -113,11 +142,25 @@ impl Document {
         Ok([own, settings].concat())
     }
 
+    /// The position of the variant that the command line names.
+    fn index_of(&self, variants: &[Variant], label: &Value) -> Result<usize, Error> {
+        // A label such as `3` arrives as a number.
+        let label = label.as_str().map_or_else(|| label.to_string(), str::to_owned);
+        variants.iter().position(|variant| variant.label == label).ok_or_else(|| {
+            let help = suggest(&label, variants.iter().map(|variant| variant.label.as_str()));
+            let help = help.or(Some("this scenario has no `variants`".to_owned()));
+            let message = format!("`{}` has no variant `{label}`", self.sources[0].path.display());
+            Error::new(ErrorKind::CommandLine, Path::root(), message).help(help)
+        })
+    }
+
     /// Locates the problem of a setting, if it is from the file's `vary` or `variants`.
     pub(super) fn locate_in_grid(&self, setting: &Setting, problem: &Problem) -> Option<Error> {
         let WrittenSetting { field, key, value } = self.find_in_grid(setting)?;
         let (path, in_key) = match problem.path.0.strip_prefix(&setting.path.0[..]) {
-            Some(inside @ [_, ..]) => (value.join(&Path(inside.to_vec())), problem.in_key),
+            Some(inside @ [_, ..]) => {
+                (value.join(&Path(inside.to_vec()).existing(&setting.value)), problem.in_key)
+            }
             _ if problem.in_key => (key, true),
             _ => (value, false),
         };
@@ -150,17 +193,6 @@ struct WrittenSetting {
     field: &'static str,
     key: Path,
     value: Path,
-}
-
-/// The position of the variant that `variant=LABEL` names.
-fn index_of(variants: &[Variant], setting: &Setting) -> Result<usize, Error> {
-    // A label such as `3` arrives as a number.
-    let label = setting.value.as_str().map_or_else(|| setting.value.to_string(), str::to_owned);
-    variants.iter().position(|variant| variant.label == label).ok_or_else(|| {
-        let help = suggest(&label, variants.iter().map(|variant| variant.label.as_str()));
-        let message = format!("unknown variant `{label}` (from `--set {}`)", setting.text);
-        Error::new(ErrorKind::CommandLine, Path::root(), message).help(help)
-    })
 }
 
 /// Whether this value of a field is, or contains, the path of some input files.

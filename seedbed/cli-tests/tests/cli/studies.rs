@@ -94,6 +94,8 @@ fn a_flag_replaces_the_values_of_its_path_and_the_other_paths_still_vary() {
     assert_eq!(points("--vary variant=plain,lossy")[..2], ["plain 2", "plain 13"]);
     assert_eq!(points("--set variant=plain"), ["2 10", "13 780"]);
     lab.expect_words(2, "sweep study.json --set variant=plian", "did you mean `plain`?");
+    lab.expect_words(2, "sweep fine.json --set variant=plain", "this scenario has no `variants`");
+    lab.expect_words(0, "sweep study.json --set network.loss=1%", "of the variant `lossy`");
     lab.expect_words(2, "sweep study.json --set vary={}", "use `--vary`");
 }
 
@@ -115,6 +117,7 @@ fn a_mistake_in_a_variant_is_an_error_in_the_file() {
         (json!({ "network": { "los": "1%" } }), "variants[1].set.network.los"),
         (json!({ "protocol": "tinny" }), "did you mean `tiny`?"),
         (json!({ "seeds": 3 }), "cannot be varied"),
+        (json!({ "nodes": 3 }), "no effect, because `nodes` is varied"),
     ] {
         let lab = with_variants(json!([{ "label": "a" }, { "label": "b", "set": set }]));
         lab.expect_words(3, "validate study.json", words);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{Entry, LoadedScenario, measure_name};
+use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
 use serde_json::{Value, json};
@@ -137,6 +138,7 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
         ("list protocols", "one line about each protocol"),
         ("list scenarios", "the built-in scenarios"),
         ("list scenarios raft/bugs", "only names with this prefix"),
+        ("list scenarios studies", "experiments that draw a plot"),
         ("list faults", "the faults that scenarios inject"),
         ("list faults --about crash", "one item in detail"),
         ("list checks", "invariants and history checkers"),
@@ -151,8 +153,13 @@ fn overview(testbed: &Testbed, console: &Console) -> String {
 
 /// The built-in scenarios. Omits those that need a protocol that this program lacks.
 fn built_in(testbed: &Testbed, prefix: &str) -> Vec<Value> {
+    let mut paths = testbed.files.library.files_named(prefix);
+    if paths.is_empty() {
+        // The error about the prefix suggests one of all names.
+        paths = testbed.files.library.files_named("");
+    }
     let mut items = Vec::new();
-    for path in testbed.files.library.files_named(prefix) {
+    for path in paths {
         if let Ok(points) = testbed.load_each_value(&path, &[]) {
             let LoadedScenario { scenario, document, .. } = &points[0];
             let (name, about, is_study) =
@@ -249,17 +256,21 @@ fn bugs(testbed: &Testbed) -> Vec<Value> {
     items
 }
 
-/// Keeps only the items whose name begins with `prefix`.
+/// Keeps only the items whose name, or whose path in the library, begins with `prefix`.
 fn keep_prefix(items: &mut Vec<Value>, prefix: &str) -> Result<(), CommandError> {
-    let names = items.iter().map(|item| text_of(item, "name"));
-    if !names.clone().any(|name| name.starts_with(prefix)) {
+    let path = format!("{ROOT}/{prefix}");
+    let has_prefix = |item: &Value| {
+        text_of(item, "name").starts_with(prefix) || text_of(item, "path").starts_with(&path)
+    };
+    if !items.iter().any(has_prefix) {
+        let names = items.iter().map(|item| text_of(item, "name"));
         let first_parts: BTreeSet<&str> =
             names.filter_map(|name| name.split(['/', ':']).next()).collect();
         let help = suggest(prefix, first_parts).unwrap_or_else(|| "the list is empty".to_owned());
         let message = format!("no name begins with `{prefix}`; {help}");
         return Err(CommandError::usage(message));
     }
-    items.retain(|item| text_of(item, "name").starts_with(prefix));
+    items.retain(has_prefix);
     Ok(())
 }
 

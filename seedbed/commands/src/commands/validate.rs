@@ -117,7 +117,9 @@ fn print_completed(
             format!("note: this is one point, because the default `{key}` depends on `vary`\n");
         console.print_stderr(&note);
     } else if let Some(label) = document.variant() {
-        console.print_stderr(&format!("note: this is one point, with the variant `{label}`\n"));
+        console.print_stderr(&format!(
+            "note: this is one point of the grid, with the variant `{label}`\n"
+        ));
     } else {
         if !document.varied.is_empty() {
             scenario["vary"] = document.varied.iter().map(|varied| json!(varied.field)).collect();
