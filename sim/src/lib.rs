@@ -80,7 +80,7 @@
 //! # Concepts
 //!
 //! - A [`Node`] is the state machine on a *host*. It does all I/O through its [`Context`]. One
-//!   handler call is an atomic *step*. The kernel applies the step's *effects* when the handler
+//!   handler call is atomic. The kernel applies its *effects* when the handler
 //!   returns.
 //! - A [`Message`] travels between nodes as a datagram or over an ordered stream.
 //! - A node may also open its own connections: [`Context::connections`].

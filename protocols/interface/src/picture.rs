@@ -15,8 +15,8 @@ const MARKS_MAX: usize = 16;
 /// The state of one node, as named shapes. A page draws the shapes of one name together, so that
 /// readers can compare the hosts.
 ///
-/// A trace draws a picture after every step. Each shape therefore has a limited number of tiles,
-/// and never computes the others.
+/// A trace draws a picture after every handler call. Each shape therefore has a limited number of
+/// tiles, and never computes the others.
 ///
 /// ```
 /// # use seedbed_interface::{Picture, Tile};
@@ -62,7 +62,7 @@ impl Picture {
 
     /// Like [`Picture::table`], for the work that the host is doing. The timeline also draws a bar
     /// for each task, from its first pending tile until that is done or gone. Call this from the
-    /// host's first step on, even without any task.
+    /// host's first handler call on, even without any task.
     pub fn tasks(&mut self, name: &str, tiles: impl IntoIterator<Item = (impl Display, Tile)>) {
         let mut keyed = tiles.into_iter().map(|(key, tile)| (key.to_string(), tile));
         self.empty_shape(name, ShapeKind::Tasks).fill(&mut keyed);

@@ -158,7 +158,7 @@ pub fn invariant<N: Node>(
     Box::new(FromClosure { name, about, watches, check })
 }
 
-/// Creates an invariant from a closure that checks a node's state after each of its steps.
+/// Creates an invariant from a closure that checks a node's state after each call of its handlers.
 ///
 /// ```
 /// # use seedbed_sim::*;
@@ -257,7 +257,7 @@ pub enum Observation<'a, N: Node> {
     Handled {
         /// The host that ran the handler.
         host: NodeId,
-        /// The node's state after the step.
+        /// The node's state after the handler call.
         node: &'a N,
     },
     /// A message leaves its host, after any preceding sync. Other hosts may now rely on it.

@@ -87,7 +87,7 @@ impl<N: Node> Milestone<N> {
     }
 
     /// Holds when at least one host satisfies the condition. The condition is evaluated after each
-    /// step of a host.
+    /// event at a host.
     pub fn anywhere(
         name: &'static str,
         about: &'static str,
@@ -97,7 +97,7 @@ impl<N: Node> Milestone<N> {
     }
 
     /// Holds when all running members satisfy the condition. At least one member must be running.
-    /// The kernel evaluates the condition after each step of a host. At the start and at the heal,
+    /// The kernel evaluates the condition after each event at a host. At the start and at the heal,
     /// the milestone also waits for members that are about to boot.
     pub fn everywhere(
         name: &'static str,
@@ -108,7 +108,8 @@ impl<N: Node> Milestone<N> {
     }
 
     /// Holds while `value_of` returns the same digest for all running members. That digest must
-    /// also satisfy the predicate `holds`. `value_of` runs after every step, so it must be cheap.
+    /// also satisfy the predicate `holds`. `value_of` runs after every handler call, so it must be
+    /// cheap.
     pub fn converged<H: Into<HostValue>>(
         name: &'static str,
         about: &'static str,
@@ -121,7 +122,7 @@ impl<N: Node> Milestone<N> {
     }
 
     /// Records when each host first satisfies the condition. The run as a whole never reaches this
-    /// milestone. The condition is evaluated after each step, but only in runs that call
+    /// milestone. The condition is evaluated after each handler call, but only in runs that call
     /// [`keep_host_times`](crate::control::Simulation::keep_host_times).
     pub fn each_host(
         name: &'static str,

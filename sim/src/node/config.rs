@@ -74,7 +74,7 @@ impl Cpu {
         Duration::from_nanos(u64::try_from(taken).unwrap_or(u64::MAX))
     }
 
-    /// Combines two slowdowns: speeds multiply, and step costs add up.
+    /// Combines two slowdowns: speeds multiply, and the costs of a handler call add up.
     #[must_use]
     pub fn slowed_by(self, other: Cpu) -> Cpu {
         let speed = u64::from(self.speed_ppm) * u64::from(other.speed_ppm);
@@ -142,7 +142,7 @@ impl HostConfig {
 /// The latency and capacity of a disk.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DiskConfig {
-    /// The latency of one read. It counts as busy time of the step.
+    /// The latency of one read. It counts as busy time of the handler call.
     pub read: Distribution,
     /// The latency of one sync once the device is free. Syncs complete in order.
     pub sync: Distribution,

@@ -49,8 +49,8 @@ impl<N: Node> Context<'_, N> {
         result
     }
 
-    /// The effects of the step so far. Every new effect must go through here, so that it follows
-    /// the earlier calls of owned handles.
+    /// The effects of the handler call so far. Every new effect must go through here, so that it
+    /// follows the earlier calls of owned handles.
     #[inline(always)]
     pub(crate) fn effects(&mut self) -> &mut Effects<N> {
         if self.machine.side_channels.is_some() {
@@ -144,9 +144,9 @@ impl<N: Node> Context<'_, N> {
         }
     }
 
-    /// Makes all earlier writes durable, including those of earlier steps. This covers file data
-    /// and file names. The later sends, broadcasts and replies of this step wait until the sync
-    /// completes.
+    /// Makes all earlier writes durable, including those of earlier handler calls. This covers file
+    /// data and file names. The later sends, broadcasts and replies of this handler call wait until
+    /// the sync completes.
     ///
     /// The call is free if no writes are pending, so call it before every acknowledgement.
     pub fn sync(&mut self) {
@@ -320,8 +320,8 @@ impl<N: Node> Context<'_, N> {
         self.effects().deliver(item);
     }
 
-    /// Adds `time` to the duration of this step. Until the step ends, its outputs wait and the host
-    /// handles no other event.
+    /// Adds `time` to the duration of this handler call. Until it ends, its outputs wait and the
+    /// host handles no other event.
     pub fn busy(&mut self, time: Duration) {
         self.machine.is_slow = true;
         self.machine.busy += time;
@@ -363,9 +363,9 @@ impl<N: Node> Context<'_, N> {
 
     /// Adds a log line to the trace. `text` is called only if tracing is on.
     ///
-    /// A [note](Context::note) is a step of the protocol, and an explanation quotes it. A log line
-    /// is only shown beside the explanation. Lines that a handler writes through the crates `log`
-    /// and `tracing` become log lines without this call.
+    /// A [note](Context::note) is a decision of the protocol, and an explanation quotes it. A log
+    /// line is only shown beside the explanation. Lines that a handler writes through the crates
+    /// `log` and `tracing` become log lines without this call.
     ///
     /// ```
     /// # use seedbed_sim::*;
@@ -408,7 +408,7 @@ impl<N: Node> Context<'_, N> {
             && self.machine.buggify(self.shared, self.me, site, buggify)
     }
 
-    /// Ends the process when the step ends, like `abort`. A supervisor restarts it after
+    /// Ends the process when the handler call ends, like `abort`. A supervisor restarts it after
     /// `restart_after`. Unsynced writes stay in the page cache, and connections end.
     ///
     /// The handler goes on, and its messages still leave. So return at once after a failed write.

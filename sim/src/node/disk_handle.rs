@@ -97,12 +97,13 @@ impl DiskHandle<'_> {
         self.machine.with_disk(|disk| disk.remove(&path))
     }
 
-    /// Reads a whole file. The read latency adds to the duration of the step.
+    /// Reads a whole file. The read latency adds to the duration of the handler call.
     pub fn read(&mut self, path: &str) -> Result<Cow<'_, [u8]>, DiskError> {
         self.read_at(path, 0, u64::MAX)
     }
 
-    /// Reads up to `len` bytes at `offset`. The read latency adds to the duration of the step.
+    /// Reads up to `len` bytes at `offset`. The read latency adds to the duration of the handler
+    /// call.
     pub fn read_at(
         &mut self,
         path: &str,
@@ -125,12 +126,12 @@ impl DiskHandle<'_> {
     /// process crash they may be only in the page cache, and a power failure could take them away
     /// later. `journal::open` calls it for you.
     ///
-    /// The rest of the step waits for the sync, as after [`File::sync`](crate::File::sync). The
-    /// call is free if the previous process has left no unsynced writes.
+    /// The rest of the handler call waits for the sync, as after [`File::sync`](crate::File::sync).
+    /// The call is free if the previous process has left no unsynced writes.
     ///
     /// # Errors
-    /// If the sync fails, the host reboots when the step ends. The page cache would otherwise keep
-    /// showing the lost data. Stop the recovery.
+    /// If the sync fails, the host reboots when the handler call ends. The page cache would
+    /// otherwise keep showing the lost data. Stop the recovery.
     pub fn sync_before_recovery(&mut self) -> DiskResult {
         if !self.machine.with_disk(|disk| disk.take_inherited_writes()) {
             return Ok(());

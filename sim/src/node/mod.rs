@@ -42,8 +42,8 @@ use crate::util::id::{NodeId, OpId};
 
 /// The state machine of one host: a value with a few handlers.
 ///
-/// A node does all I/O and reads all clocks through its [`Context`]. Each handler call is an atomic
-/// *step*, whose effects apply when the handler returns. Disk writes reach the host's cache
+/// A node does all I/O and reads all clocks through its [`Context`]. Each handler call is atomic,
+/// and its effects apply when the handler returns. Disk writes reach the host's cache
 /// immediately. Reports show the node's serialized state.
 ///
 /// The smallest node has no clients, timers or options. [`Context`] shows how to add behaviour.
@@ -112,7 +112,7 @@ pub trait Node: Sized + Serialize + 'static {
         panic!("timer {timer:?} fired: implement `Node::on_timer`");
     }
 
-    /// Handles a client request. Call [`Context::reply`] now, in a later step, or never.
+    /// Handles a client request. Call [`Context::reply`] now, in a later call, or never.
     /// The default suits a protocol without clients.
     fn on_request(&mut self, _ctx: &mut Context<'_, Self>, id: OpId, op: Op<Self>) {
         panic!("request {id} {op:?} arrived: implement `Node::on_request`");
@@ -124,8 +124,8 @@ pub trait Node: Sized + Serialize + 'static {
         format!("{timer:?}")
     }
 
-    /// A fingerprint of all state that invariants read. If a step does not change the fingerprint,
-    /// invariants skip that step, so idle hosts are cheap. The default, `None`, skips no step.
+    /// A fingerprint of all state that invariants read. If a call does not change the fingerprint,
+    /// invariants skip that call, so idle hosts are cheap. The default, `None`, skips none.
     fn state_fingerprint(&self) -> Option<u64> {
         None
     }

@@ -114,7 +114,7 @@ pub enum Effect<M, T, R, I> {
         /// Whether any writes were not yet durable.
         waits: bool,
     },
-    /// Delay the rest of the step until a sync completes; see [`crate::File::sync`].
+    /// Delay the rest of the handler call until a sync completes; see [`crate::File::sync`].
     Block,
     /// Start a sync that delays nothing. [`NodeHarness::synced`] reports its end.
     StartSync(SyncToken),
@@ -130,7 +130,7 @@ pub enum Effect<M, T, R, I> {
     Reboot,
     /// Let a graceful stop go on.
     ReadyToStop,
-    /// The duration of the step. Always the last effect.
+    /// The duration of the handler call. Always the last effect.
     Busy(Duration),
 }
 
@@ -174,7 +174,7 @@ pub struct NodeHarness<N: Node> {
     effects: Effects<N>,
     params: N::Params,
     node: Option<N>,
-    /// The last sync that a step asked for.
+    /// The last sync that a handler call asked for.
     sync: Option<SyncId>,
 }
 
@@ -267,7 +267,7 @@ impl<N: Node> NodeHarness<N> {
         self.step(|node, ctx| node.on_synced(ctx, token, result))
     }
 
-    /// Runs `handle` as a step of the node. Panics if the node is down.
+    /// Runs `handle` like a handler of the node. Panics if the node is down.
     pub fn step(&mut self, handle: impl FnOnce(&mut N, &mut Context<'_, N>)) -> Vec<EffectOf<N>> {
         let NodeHarness { me, now, shared, machine, effects, node, .. } = self;
         let node = node.as_mut().expect("the node is down: boot it first");
@@ -292,7 +292,8 @@ impl<N: Node> NodeHarness<N> {
         &mut self.machine.disk
     }
 
-    /// Completes all requested syncs. A blocking sync completes by itself, when its step ends.
+    /// Completes all requested syncs. A blocking sync completes by itself, when its handler call
+    /// ends.
     pub fn complete_syncs(&mut self) {
         if let Some(sync) = self.sync.take() {
             self.machine.disk.complete_sync(sync);

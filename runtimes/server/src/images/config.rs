@@ -1,4 +1,4 @@
-//! The configuration of an image. The types of `oci-spec` lack Docker's health check.
+//! The configuration of an image.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -33,7 +33,7 @@ enum ExportFormat {
     Perfetto,
     /// A log with vector clocks.
     Shiviz,
-    /// A sequence diagram of the steps that `explain` shows.
+    /// A sequence diagram of the key events that `explain` shows.
     Mermaid,
     /// The trace that `run --trace` writes.
     Jsonl,

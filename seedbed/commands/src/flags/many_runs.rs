@@ -116,8 +116,8 @@ impl JobsFlag {
 /// The flag `--require-reached`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ReachedFlag {
-    /// Exits with 5 if a protocol has a milestone, marked place, message kind or operation that no
-    /// seed reached. For shards, pass it to `merge`.
+    /// Exits with 5 if a protocol has a milestone, call of `ctx.reached`, message kind or operation
+    /// that no seed reached. For shards, pass it to `merge`.
     #[arg(id = "require-reached", long)]
     pub is_required: bool,
 }

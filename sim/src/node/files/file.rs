@@ -55,7 +55,8 @@ impl File {
     }
 
     /// Reads at `offset`, and returns the number of bytes read. The number is below the length of
-    /// `buffer` only at the end of the file. The read latency adds to the duration of the step.
+    /// `buffer` only at the end of the file. The read latency adds to the duration of the handler
+    /// call.
     pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> DiskResult<usize> {
         let result = self.mount.call(DiskOperation::Read, &self.path, |contents| {
             if !self.flags.contains(OpenFlags::READ) {
@@ -120,9 +121,9 @@ impl File {
     /// Makes the data and the length durable, like `fsync`, and blocks the host meanwhile. The
     /// file's name needs a sync of its directory.
     ///
-    /// The call returns at once, but the rest of the step happens only when the disk has finished.
-    /// Later outputs wait, and the host handles no other event. A crash during the wait discards
-    /// the later disk calls. Clocks show the start of the step throughout.
+    /// The call returns at once, but the rest of the handler call happens only when the disk has
+    /// finished. Later outputs wait, and the host handles no other event. A crash during the wait
+    /// discards the later disk calls. Clocks show the start of the handler call throughout.
     ///
     /// # Errors
     /// After an I/O error, the data stays readable but never becomes durable, even if a later sync
