@@ -24,7 +24,7 @@ use crate::lab::{Lab, LabName};
 use crate::runner::Solution;
 
 /// The protocol of [`command_scenario`].
-const APPLICATION: &str = "application";
+const PROTOCOL: &str = "server";
 /// The place at which such a command sees its folder. The tests of 2026 look for the name `src`.
 const MOUNT_POINT: &str = "/lab/src";
 
@@ -53,7 +53,7 @@ fn command_scenario(folder: &Path, working_dir: &str, command: &[&str], limit: &
         "mounts": [{ "bind": folder, "target": MOUNT_POINT }, { "tmpfs": true, "target": "/tmp" }],
     });
     json!({
-        "format_version": 1, "name": "go", "protocol": APPLICATION, "nodes": 1, "names": ["go"],
+        "format_version": 1, "name": "go", "protocol": PROTOCOL, "nodes": 1, "names": ["go"],
         "params": {
             "services": { "go": service },
             "driver_timeout": limit,

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::build::{GoBuild, build_folder};
 use super::folder::{CourseFolder, sources_in, unknown_layout};
-use super::{APPLICATION, MOUNT_POINT, command_scenario, output_of};
+use super::{MOUNT_POINT, PROTOCOL, command_scenario, output_of};
 use crate::lab::{Lab, LabName, LabPart, LabTest};
 use crate::runner::{SEEDS_PER_PROGRAM_SEED, Solution};
 
@@ -69,7 +69,7 @@ pub(super) fn prepare(
     }
     let solution = Solution {
         lab,
-        protocol: APPLICATION.to_owned(),
+        protocol: PROTOCOL.to_owned(),
         program: Some(program),
         params: Value::Null,
     };
