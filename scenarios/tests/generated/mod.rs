@@ -116,6 +116,8 @@ const EXEMPT_FORMS: &[(&str, &str)] = &[
     ("Scenario.actions", "the tests of the playground cover it"),
     ("Scenario.known", "the tests of the command line cover it"),
     ("Scenario.vary", "the tests of the command line cover it"),
+    ("Scenario.variants", "the tests of the command line cover it"),
+    ("Scenario.plots", "the tests of the command line cover it"),
     ("Scenario.imports", "the tests of the command line cover it"),
     ("Scenario.preset", "the tests of the command line cover it"),
     ("Scenario.names", "`tests/run/names.rs` covers it"),
@@ -144,6 +146,8 @@ fn is_exempt(form: &str) -> bool {
         || ["MeasurePart", "GeneratedFields", "GeneratedField", "KnownBug", "NamedHost"]
             .contains(&owner)
         || ["VariedFields", "VariedField", "Import", "ImportOrigin"].contains(&owner)
+        || ["Variant", "Plots", "PlotSpec", "PlotStatistic"].contains(&owner)
+        || ["Published", "PublishedCurve", "PublishedPoint"].contains(&owner)
         || ACTION_DEFINITIONS.contains(&owner)
         || (owner == "Step" && knowledge::TARGETED_STEPS.contains(&rest.trim()))
         || INPUT_DEFINITIONS.contains(&owner)
