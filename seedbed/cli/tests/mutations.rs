@@ -37,10 +37,13 @@ fn run(folder: &Path, arguments: &str) -> Result<i32, String> {
         .output()
         .unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    // Some planted bugs are caught by an assertion of the node, and their scenarios expect that.
+    let input = fs::read(folder.join("x.json")).unwrap_or_default();
+    let expects_panic = String::from_utf8_lossy(&input).contains(r#""property":"node-panicked""#);
     let is_bad = |line: &&str| {
-        ["panicked at", " panicked:", "panicked outside", "\u{1b}"]
-            .iter()
-            .any(|sign| line.contains(sign))
+        let signs = ["panicked at", " panicked:", "panicked outside", "\u{1b}"];
+        let is_expected = expects_panic && line.trim_start().starts_with("a handler of");
+        signs.iter().any(|sign| line.contains(sign)) && !is_expected
     };
     match (output.status.code(), text.lines().find(is_bad)) {
         (Some(code @ (0..=5 | 100 | 110)), None) => Ok(code),
