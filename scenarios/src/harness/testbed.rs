@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use crate::failure::{Build, Failure};
 use crate::format::{
-    Document, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots, Setting,
-    VARIANT, VariedField, WrittenField, input_warnings, load_document, load_from, nearest_path,
-    share_defaults, validate_plots, workload_warnings,
+    Document, Error, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots,
+    Setting, VARIANT, VariedField, WrittenField, input_warnings, load_document, load_from,
+    nearest_path, share_defaults, validate_plots, workload_warnings,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
@@ -212,14 +212,8 @@ impl Testbed {
                     Ok(loaded) => all.push(loaded),
                     // The other settings need to suit only the value that is set.
                     Err(_) if is_set => {}
-                    // The value conflicts with another field. The file has chosen it, not the user.
-                    Err(errors)
-                        if settings.is_empty()
-                            && (errors.is_command_line() || errors.is_skip()) =>
-                    {
-                        let ErrorReport { message, help, .. } = errors.list()[0].report();
-                        let written = Document::read(&self.files, file, &[])?;
-                        wrong.push(written.error(&place.index(index), message, help));
+                    Err(errors) if settings.is_empty() => {
+                        wrong.extend(self.blame_value(file, &place.index(index), &errors)?);
                     }
                     Err(errors) => wrong.extend_from_slice(errors.list()),
                 }
@@ -228,6 +222,22 @@ impl Testbed {
         Errors::check(wrong)?;
         share_defaults(&self.files, &mut all, &self.runner.catalog)?;
         Ok(all)
+    }
+
+    /// The errors that a value of the file's own grid has caused. The loader blames a conflict with
+    /// another field on the command line, so this reports it at the `place` of the value instead.
+    fn blame_value(
+        &self,
+        file: &Path,
+        place: &ScenarioPath,
+        errors: &Errors,
+    ) -> Result<Vec<Error>, Errors> {
+        if !errors.is_command_line() && !errors.is_skip() {
+            return Ok(errors.list().to_vec());
+        }
+        let ErrorReport { message, help, .. } = errors.list()[0].report();
+        let written = Document::read(&self.files, file, &[])?;
+        Ok(vec![written.error(place, message, help)])
     }
 
     /// The validated `plots` of a scenario file. Empty if it has none.

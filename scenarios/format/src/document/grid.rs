@@ -88,16 +88,16 @@ impl Document {
         Ok(Some(WrittenField { field, place, target }))
     }
 
+    /// Rejects a setting that `vary` would replace, as the variant's label would then be false.
     fn check_settings_of(&self, variants: &[Variant]) -> Result<(), Errors> {
         for (index, variant) in variants.iter().enumerate() {
             for (path, value) in &variant.set {
                 let entry = Path::root().key("variants").index(index).key("set").key(path);
                 let field = VariedField::new(path, vec![value.clone()]);
                 let target = self.check_field(&field, "variants", &entry)?;
-                if let Some(varied) = self.varied.iter().find(|varied| varied.target.holds(&target))
-                {
-                    let message =
-                        format!("this has no effect, because `{}` is varied", varied.target);
+                let mut varied_paths = self.varied.iter().map(|varied| &varied.target);
+                if let Some(varied) = varied_paths.find(|varied| varied.holds(&target)) {
+                    let message = format!("this has no effect, because `{varied}` is varied");
                     return Err(self.error(&entry, message, None).into());
                 }
             }
