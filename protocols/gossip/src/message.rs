@@ -43,8 +43,11 @@ pub enum GossipMessage {
         updates: Vec<Update>,
         /// Whether the receiver should send its own hot rumors in return, as in push-pull.
         wants_reply: bool,
+        /// Whether the sender waits for `Feedback`. The receiver's own options cannot tell, because
+        /// they may differ during an upgrade.
+        wants_feedback: bool,
     },
-    /// The reply to `Rumors`, unless the hosts are *blind*.
+    /// The reply to `Rumors`, unless their sender is *blind*.
     Feedback(Vec<RumorFeedback>),
     /// Pulls the receiver's hot rumors.
     Pull,

@@ -84,8 +84,8 @@ impl Node for Gossip {
             GossipMessage::Mail(update) => self.learn_and_spread(ctx, update),
 
             // Rumor mongering.
-            GossipMessage::Rumors { updates, wants_reply } => {
-                self.on_rumors(ctx, from, &updates, wants_reply);
+            GossipMessage::Rumors { updates, wants_reply, wants_feedback } => {
+                self.on_rumors(ctx, from, &updates, wants_reply, wants_feedback);
             }
             GossipMessage::Feedback(verdicts) => self.on_feedback(&verdicts),
             GossipMessage::Pull => self.on_ask(ctx, from),

@@ -168,7 +168,7 @@ impl Gossip {
         if self.rumor_options.lost_by == StopRule::Copies {
             self.count_copies(ctx, &updates);
         }
-        ctx.send(to, GossipMessage::Rumors { updates, wants_reply });
+        ctx.send(to, GossipMessage::Rumors { updates, wants_reply, wants_feedback: !is_blind });
         true
     }
 
@@ -223,10 +223,10 @@ impl Gossip {
         from: NodeId,
         updates: &[Update],
         wants_reply: bool,
+        wants_feedback: bool,
     ) {
         // The reply to this host's own pull is not an incoming contact.
-        let options = self.rumor_options;
-        let is_reply = options.exchange.pulls() && !wants_reply;
+        let is_reply = self.rumor_options.exchange.pulls() && !wants_reply;
         if !is_reply && !self.admit_contact(ctx) {
             return ctx.send(from, GossipMessage::PushRefusal);
         }
@@ -243,7 +243,7 @@ impl Gossip {
         for &update in updates {
             self.learn_and_spread(ctx, update);
         }
-        if options.feedback {
+        if wants_feedback {
             ctx.send(from, GossipMessage::Feedback(verdicts));
         }
     }
