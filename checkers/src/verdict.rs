@@ -31,7 +31,7 @@ pub struct UnknownReason {
     pub is_out_of_budget: bool,
     /// Whether the history has no operation that the check is about.
     #[serde(skip)]
-    pub is_vacuous: bool,
+    pub has_nothing_to_check: bool,
 }
 
 impl fmt::Display for UnknownReason {
@@ -43,23 +43,37 @@ impl fmt::Display for UnknownReason {
 impl Verdict {
     /// An unknown verdict that a larger budget would not change.
     pub fn unknown(message: String) -> Verdict {
-        Verdict::Unknown(UnknownReason { message, is_out_of_budget: false, is_vacuous: false })
+        Verdict::Unknown(UnknownReason {
+            message,
+            is_out_of_budget: false,
+            has_nothing_to_check: false,
+        })
     }
 
     /// The unknown verdict of a check that has nothing to examine. A run skips such a check, unless
     /// its scenario names it.
-    pub fn vacuous(message: String) -> Verdict {
-        Verdict::Unknown(UnknownReason { message, is_out_of_budget: false, is_vacuous: true })
+    pub fn nothing_to_check(message: String) -> Verdict {
+        Verdict::Unknown(UnknownReason {
+            message,
+            is_out_of_budget: false,
+            has_nothing_to_check: true,
+        })
     }
 
     /// The unknown verdict of `check` on a history in which no operation observed the state.
     pub fn unobserved(check: &str) -> Verdict {
-        Verdict::vacuous(format!("{check}: no read succeeded, so a lost update would not show"))
+        Verdict::nothing_to_check(format!(
+            "{check}: no read succeeded, so a lost update would not show"
+        ))
     }
 
     /// An unknown verdict of a search that ran out of budget.
     pub fn out_of_budget(message: String) -> Verdict {
-        Verdict::Unknown(UnknownReason { message, is_out_of_budget: true, is_vacuous: false })
+        Verdict::Unknown(UnknownReason {
+            message,
+            is_out_of_budget: true,
+            has_nothing_to_check: false,
+        })
     }
 
     /// Whether the property holds.
@@ -72,7 +86,9 @@ impl Verdict {
     pub fn merge(self, other: Verdict) -> Verdict {
         // A part without operations must not hide a part that is undecided.
         let is_undecided = match (&self, &other) {
-            (Verdict::Unknown(own), Verdict::Unknown(other)) => own.is_vacuous && !other.is_vacuous,
+            (Verdict::Unknown(own), Verdict::Unknown(other)) => {
+                own.has_nothing_to_check && !other.has_nothing_to_check
+            }
             _ => false,
         };
         if is_undecided || other.severity() > self.severity() { other } else { self }

@@ -74,7 +74,7 @@ fn judge(accesses: &Accesses, history: &dyn AnyHistory, quiet_ns: u64) -> Verdic
     }
     match is_judged {
         true => Verdict::Pass,
-        false => Verdict::vacuous(format!(
+        false => Verdict::nothing_to_check(format!(
             "{EVENTUAL_CONVERGENCE}: no successful read started after both the quiet point and \
              the last write of its key"
         )),

@@ -70,8 +70,6 @@ pub enum Msg {
         success: bool,
         index: u64,
     },
-    /// A follower asks the leader to append a read.
-    ForwardRead(OpId),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -201,10 +199,7 @@ impl Raft {
             Msg::AppendReply { term, success, index } if term == self.term => {
                 self.on_append_reply(ctx, from, success, index);
             }
-            Msg::ForwardRead(id) if matches!(self.role, Role::Leader { .. }) => {
-                self.append(ctx, Payload::Read(id))?;
-            }
-            Msg::Vote { .. } | Msg::AppendReply { .. } | Msg::ForwardRead(_) => {}
+            Msg::Vote { .. } | Msg::AppendReply { .. } => {}
         }
         Ok(())
     }
@@ -221,11 +216,10 @@ impl Raft {
                 self.reads.insert(id);
                 self.append(ctx, Payload::Read(id))?;
             }
-            (LogOp::Read, Role::Follower { leader: Some(leader) }) => {
-                ctx.send(*leader, Msg::ForwardRead(id));
-                self.reads.insert(id);
+            // Section 8: a follower sends its clients to the leader.
+            (LogOp::Append(_) | LogOp::Read, Role::Follower { leader }) => {
+                ctx.try_elsewhere(id, *leader);
             }
-            (LogOp::Append(_), Role::Follower { leader }) => ctx.try_elsewhere(id, *leader),
             (LogOp::Append(_) | LogOp::Read, _) => ctx.try_elsewhere(id, None),
             (LogOp::Barrier | LogOp::Members { .. } | LogOp::Lead(_), _) => ctx.reject(id),
         }

@@ -32,9 +32,8 @@ pub use seedbed_interface::{
     AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClientValue,
     ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,
     HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, Preset,
-    PropertySet, ProtocolInfo, RoleKind, STABLE_LEADER, STEADY_TRAFFIC, ScenarioDefaults,
-    ScenarioOutline, Shape, ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver,
-    filter, units,
+    PropertySet, ProtocolInfo, RoleKind, ScenarioDefaults, ScenarioOutline, Shape, ShapeKind,
+    ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver, WorkloadCheck, filter, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -67,7 +67,7 @@ use seedbed_common::parts::logarithm;
 use seedbed_common::{AnyProtocol, Picture, Protocol, Tolerance, entry};
 use seedbed_common::{
     BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
-    ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract, random_hosts,
+    ProtocolInfo, Waiver, default_contract, random_hosts,
 };
 use seedbed_services::FINAL_READ_TIME;
 use seedbed_sim::{Milestone, NodeId, Rng};
@@ -91,7 +91,7 @@ impl GossipNode for Gossip {
     }
 }
 
-/// Guarantees must not depend on the size of the cluster, so they assume this one.
+/// The list of guarantees must not depend on the size of the cluster, so it assumes this one.
 const ASSUMED_HOSTS: usize = 12;
 
 impl Protocol for Gossip {
@@ -116,13 +116,14 @@ impl Protocol for Gossip {
     }
 
     fn contract(params: &GossipParams, hosts: usize) -> Contract {
-        let mut guarantees = Guarantee::all(["reads-sound", STEADY_TRAFFIC]);
+        let mut guarantees = Guarantee::all(["reads-sound"]);
         // A crash loses the values that only one host knows, and rumors alone may miss a host.
         if params.anti_entropy.is_some() {
             guarantees.push(Guarantee::new("nothing-lost").without_crashes());
-            guarantees.push(Guarantee::new("nothing-revived").without_crashes());
+            let final_withdrawals = Guarantee::new("nothing-revived").without_crashes();
+            guarantees.push(final_withdrawals.if_healed_within(longest_outage(params, hosts)));
             // If certificates expire before they have spread, a value can come and go for ever.
-            if params.withdrawals.keep_for.duration() >= convergence_time(params, ASSUMED_HOSTS) {
+            if certificates_spread(params, ASSUMED_HOSTS) {
                 guarantees.push(Guarantee::new("replicas-equal"));
             }
         }
@@ -133,7 +134,7 @@ impl Protocol for Gossip {
                 ..Tolerance::of_memory(hosts)
             },
             guarantees,
-            waivers: waivers(params),
+            waivers: waivers(params, hosts),
             // Wrong clocks only slow gossip down.
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
@@ -169,16 +170,30 @@ impl Protocol for Gossip {
     }
 }
 
-fn waivers(params: &GossipParams) -> Vec<Waiver> {
-    let mut all = vec![
-        Waiver::new(
-            "delivered-once",
-            "a host that has dropped a withdrawn value can learn it again",
-        ),
-        // Section 2.1. The options alone cannot tell how long the outages will be, so a
-        // run lists this guarantee as skipped, unless its scenario names it.
-        Waiver::new("nothing-revived", "promised only if death certificates outlast every outage"),
-    ];
+/// Whether a death certificate stays active long enough to reach all hosts.
+fn certificates_spread(params: &GossipParams, hosts: usize) -> bool {
+    params.withdrawals.keep_for.duration() >= convergence_time(params, hosts)
+}
+
+/// Section 2.1: a withdrawal is final if some host keeps its certificate until the outages are over
+/// and the hosts have converged. A dormant certificate counts only if it can spread again.
+fn longest_outage(params: &GossipParams, hosts: usize) -> Duration {
+    let Withdrawals { keep_for, dormant_for, keepers } = params.withdrawals;
+    let mut lifetime = keep_for.duration();
+    if keepers > 0 && certificates_spread(params, hosts) {
+        lifetime += dormant_for.duration();
+    }
+    // A clock may run one and a half times as fast, and convergence may be far slower than usual.
+    (lifetime * 2 / 3).saturating_sub(10 * convergence_time(params, hosts))
+}
+
+fn waivers(params: &GossipParams, hosts: usize) -> Vec<Waiver> {
+    let reason = "a host that has dropped a withdrawn value can learn it again";
+    let mut all = vec![Waiver::new("delivered-once", reason)];
+    if !certificates_spread(params, hosts) {
+        let reason = "death certificates expire before they reach this many hosts";
+        all.push(Waiver::new("replicas-equal", reason));
+    }
     if params.nearness.is_some() {
         let reason = "with `nearness`, gossip rarely crosses the gaps that lost hosts leave";
         all.push(Waiver::new("replicas-equal", reason).when(Circumstance::Leave));

@@ -8,8 +8,8 @@ use crate::{CLIENTS_FINISHED, FaultClass, OptionsError, RandomKind, Tolerance};
 /// Validation, the generator of scenarios and the verdict all read it.
 ///
 /// Within the tolerance, a protocol guarantees its invariants, the progress of its clients, and
-/// its `guarantees`, except for its `waivers`. Only the tolerance and the two times may depend on
-/// the number of hosts. `Protocol::contract` has an example.
+/// its `guarantees`, except for its `waivers`. The names of the guarantees must not depend on the
+/// number of hosts. `Protocol::contract` has an example.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contract {
     /// The tolerated faults.
@@ -17,10 +17,8 @@ pub struct Contract {
     /// The history checks that the protocol passes, such as `linearizable`. A scenario without
     /// `checks` runs them, and so does the check `promised`.
     ///
-    /// The list may also have [`STABLE_LEADER`](crate::STABLE_LEADER),
-    /// [`STEADY_TRAFFIC`](crate::STEADY_TRAFFIC), [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME)
-    /// and `DURABLE_TERM` of the service `log`. Generated scenarios check those only for a protocol
-    /// that lists them.
+    /// The list may also have [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME), and `DURABLE_TERM`
+    /// of the service `log`. Generated scenarios check those only for a protocol that lists them.
     pub guarantees: Vec<Guarantee>,
     /// The properties that the protocol does not promise, each with its reason.
     pub waivers: Vec<Waiver>,
@@ -38,6 +36,10 @@ pub struct Contract {
     /// Whether a spare host becomes a replica as soon as it has joined. The final operations then
     /// ask it too. Otherwise they ask only the initial members.
     pub replicates_to_joined_hosts: bool,
+    /// Whether every host answers a read itself. The final reads then insist on each host, which
+    /// finds one that never catches up. Otherwise a host may redirect them, as a follower does in
+    /// section 8 of the Raft paper.
+    pub serves_reads_on_every_host: bool,
     /// For a protocol that tests itself after the heal: the milestone at which it has done so. A
     /// run goes on until then, and is unknown without it. The protocol must limit that time.
     pub final_milestone: Option<&'static str>,
@@ -86,12 +88,19 @@ pub struct Guarantee {
     pub needs_no_crashes: bool,
     /// See [`Guarantee::for_sticky_clients`].
     pub needs_sticky_clients: bool,
+    /// See [`Guarantee::if_healed_within`].
+    pub needs_heal_within: Option<Duration>,
 }
 
 impl Guarantee {
     /// A guarantee without conditions.
     pub fn new(name: &'static str) -> Guarantee {
-        Guarantee { name, needs_no_crashes: false, needs_sticky_clients: false }
+        Guarantee {
+            name,
+            needs_no_crashes: false,
+            needs_sticky_clients: false,
+            needs_heal_within: None,
+        }
     }
 
     /// A guarantee without conditions for each name.
@@ -102,6 +111,18 @@ impl Guarantee {
     /// It holds only if no host goes down, and the heal reaches all hosts.
     pub fn without_crashes(self) -> Guarantee {
         Guarantee { needs_no_crashes: true, ..self }
+    }
+
+    /// It holds only if the final heal comes within this time from the start of the run, for
+    /// example because tombstones expire.
+    pub fn if_healed_within(self, time: Duration) -> Guarantee {
+        Guarantee { needs_heal_within: Some(time), ..self }
+    }
+
+    /// Whether only the finished run can tell if the guarantee applies to it.
+    #[must_use]
+    pub fn depends_on_run(&self) -> bool {
+        self.needs_no_crashes || self.needs_heal_within.is_some()
     }
 
     /// It holds only for clients that stay with one host. With other clients, the check `promised`

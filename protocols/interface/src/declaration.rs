@@ -38,6 +38,8 @@ pub struct DeclaredFields {
     pub values: Vec<DeclaredValue>,
     /// See [`Declaration::without_faults`].
     pub without_faults: Vec<OmittedFaults>,
+    /// See [`Declaration::mixable_options`].
+    pub mixable_options: Vec<String>,
     /// See [`Declaration::warm_up`].
     pub warm_up: Option<Nanos>,
     /// See [`Declaration::work_time`].
@@ -129,6 +131,13 @@ impl Declaration {
     #[track_caller]
     pub fn params(self, options: Json) -> Self {
         self.set(JsonField::Params, options)
+    }
+
+    /// Names the options in which the hosts of one cluster may differ, such as `"window"` or
+    /// `"raft.heartbeat"`. Some seeds then change them on a few hosts, or in a rolling restart.
+    pub fn mixable_options(self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let names = Vec::from_iter(names.into_iter().map(Into::into));
+        self.edit(&|fields| fields.mixable_options.clone_from(&names))
     }
 
     /// Sets the number of hosts, or the hosts of each role. A role may have 0 hosts.

@@ -42,7 +42,7 @@ pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
     ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, Measurement, NameAndAbout,
     OPERATIONS_RESUME, OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind, STABLE_LEADER,
-    STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary,
+    STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary, WorkloadCheck,
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{ClientValue, Part, PartKey, Snapshot};

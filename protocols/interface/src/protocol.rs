@@ -167,11 +167,11 @@ pub struct BugInfo {
 /// operations.
 pub const CLIENTS_FINISHED: &str = "clients-finished";
 
-/// A guarantee: faults of followers alone do not replace the leader, as long as it keeps its
+/// An optional check: faults of followers alone do not replace the leader, as long as it keeps its
 /// majority.
 pub const STABLE_LEADER: &str = "stable-leader";
 
-/// A guarantee: the traffic of a healed and idle system does not keep growing.
+/// An optional check: the traffic of a healed and idle system does not keep growing.
 pub const STEADY_TRAFFIC: &str = "steady-traffic";
 
 /// A guarantee: after the heal, each kind of operation of the workloads succeeds again.
@@ -318,7 +318,10 @@ pub trait AnyService: Sync {
     /// The kinds that a healthy system may refuse for ever.
     fn refusable_operations(&self) -> &'static [&'static str];
     /// The outcomes of each kind that a history invokes.
-    fn tally_operations(&self, history: &ClientHistory) -> Vec<OperationTally>;
+    fn tally_operations(
+        &self,
+        history: &mut dyn Iterator<Item = &ClientRecord<Value, Value>>,
+    ) -> Vec<OperationTally>;
     /// The history checkers.
     fn checks(&self) -> Vec<NameAndAbout>;
     /// The checkers whose violation may go away if the final operations run later.
@@ -377,6 +380,23 @@ pub struct ClientPlan {
     pub final_operations: CleanupOps,
     /// Whether each client stays with one host.
     pub is_sticky: bool,
+    /// The checks that the workload adds to the default ones.
+    pub checks: Vec<WorkloadCheck>,
+}
+
+/// A history check that belongs to one workload, and the guarantee under which it must hold.
+///
+/// ```
+/// # use seedbed_interface::WorkloadCheck;
+/// // Transfers keep the total in every linearizable store.
+/// let check = WorkloadCheck { name: "bank", follows_from: "linearizable" };
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WorkloadCheck {
+    /// One of the service's checks.
+    pub name: &'static str,
+    /// A run makes the check by default wherever the protocol promises this one.
+    pub follows_from: &'static str,
 }
 
 /// The verdict of a history checker.
@@ -389,7 +409,7 @@ pub enum Verdict {
     /// The checker could not decide, with the reason.
     Unknown(String),
     /// The history has nothing for the checker to examine, with the reason.
-    Vacuous(String),
+    NothingToCheck(String),
 }
 
 /// An error in the options of a protocol or workload.

@@ -18,8 +18,10 @@ pub struct Tolerance {
     /// How many hosts may be down at once. More crashes affect only liveness, provided that the
     /// hosts keep their disks.
     pub crashes: usize,
-    /// Whether a host may come back with a blank disk.
+    /// Whether any host may come back with a blank disk.
     pub amnesia: bool,
+    /// The roles whose hosts may do so even without `amnesia`, such as workers that store nothing.
+    pub replaceable_roles: &'static [&'static str],
     /// How many hosts may silently lose data through lost, torn or misdirected writes.
     pub lost_copies: usize,
     /// How many hosts may have detectable corruption (bit rot) at once.
@@ -44,6 +46,12 @@ impl Tolerance {
     #[must_use]
     pub fn of_memory(hosts: usize) -> Tolerance {
         Tolerance { crashes: hosts.saturating_sub(1), amnesia: true, ..Tolerance::default() }
+    }
+
+    /// Whether a host with this role may come back with a blank disk.
+    #[must_use]
+    pub fn can_replace(&self, role: &str) -> bool {
+        self.amnesia || self.replaceable_roles.contains(&role)
     }
 
     /// Whether every message must arrive in time.

@@ -55,8 +55,7 @@ use seedbed_common::parts::failover;
 use seedbed_common::parts::leader;
 use seedbed_common::{
     AnyProtocol, Backlog, Contract, Exemption, FileRange, Guarantee, Measure, OPERATIONS_RESUME,
-    OptionsError, Picture, Properties, Protocol, ProtocolInfo, STABLE_LEADER, STEADY_TRAFFIC,
-    Status, entry,
+    OptionsError, Picture, Properties, Protocol, ProtocolInfo, Status, entry,
 };
 use seedbed_services::kv::with_all_operations;
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -99,9 +98,7 @@ impl Protocol for Kv {
     fn contract(params: &KvParams, hosts: usize) -> Contract {
         let raft = Raft::contract(&params.raft, hosts);
         let mut guarantees = vec![Guarantee::new("linearizable")];
-        for quality in [STEADY_TRAFFIC, STABLE_LEADER, OPERATIONS_RESUME] {
-            guarantees.extend(raft.guarantee(quality));
-        }
+        guarantees.extend(raft.guarantee(OPERATIONS_RESUME));
         let suitable_options = raft.suitable_options.map_err(|error| error.inside("raft"));
         Contract { guarantees, suitable_options, ..raft }
     }
@@ -148,13 +145,17 @@ impl Protocol for Kv {
         world.project(RAFT, Kv::raft, Raft::backlogs)
     }
 
-    fn generated_fields(_: &KvParams) -> Declaration {
+    fn generated_fields(params: &KvParams) -> Declaration {
         // Replies expire within a run only if the timeout is far below its usual range.
         let timeout = one_of([json!("60s"), json!("0s"), between("50ms", "2s")]);
         // Without `noop`, reads may wait for ever.
         let raft = generated::options(&json!(true));
         let options = json!({ "raft": raft, "session_timeout": timeout });
-        with_all_operations(Declaration::new().params(options))
+        let of_raft = generated::mixable_options(&params.raft).into_iter();
+        let mixable = of_raft
+            .map(|name| format!("raft.{name}"))
+            .chain(["reads", "session_timeout"].map(str::to_owned));
+        with_all_operations(Declaration::new().params(options).mixable_options(mixable))
     }
 }
 

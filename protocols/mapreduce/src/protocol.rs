@@ -23,6 +23,22 @@ use crate::params::MapReduceParams;
 use crate::worker::BytesTransferred;
 use crate::{generated, invariants, measures};
 
+/// The options in which the hosts of one cluster may differ.
+const MIXABLE_OPTIONS: [&str; 12] = [
+    "map_slots",
+    "reduce_slots",
+    "heartbeat",
+    "worker_timeout",
+    "backup_after",
+    "reduce_after",
+    "fetches",
+    "fetch_batch",
+    "fetch_timeout",
+    "map_rate",
+    "reduce_rate",
+    "piece",
+];
+
 impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: || {
@@ -187,6 +203,7 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
         let cluster = Declaration::new()
             .params(json!({ "map_rate": rate, "reduce_rate": rate }))
             .params(scheduling)
+            .mixable_options(MIXABLE_OPTIONS)
             // With few workers, no other slot hides one that is blocked.
             .nodes(json!({ COORDINATOR: 1, WORKER: one_of([1, 2, 3, 3, 4, 5]) }))
             .checks(["promised"]);

@@ -5,8 +5,7 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Guarantee,
-    OPERATIONS_RESUME, OptionsError, PropertySet, STABLE_LEADER, STEADY_TRAFFIC, Tolerance, Waiver,
-    default_contract,
+    OPERATIONS_RESUME, OptionsError, PropertySet, Tolerance, Waiver, default_contract,
 };
 use seedbed_services::log::DURABLE_TERM;
 
@@ -28,6 +27,7 @@ pub(crate) fn contract(params: &RaftParams, hosts: usize) -> Contract {
         beyond_tolerance: beyond_tolerance(),
         suitable_options: check_suitable_options(params),
         completion_time: params.election_timeout_max() * ELECTION_TIMEOUTS_UNTIL_LIVE,
+        serves_reads_on_every_host: true,
         ..default_contract::<Raft>(hosts)
     }
 }
@@ -46,12 +46,7 @@ fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
 }
 
 fn guarantees(params: &RaftParams) -> Vec<Guarantee> {
-    let mut all = Guarantee::all(["log-consistent", DURABLE_TERM, STEADY_TRAFFIC]);
-    // Without these two, a follower that was cut off deposes the leader when it returns (thesis,
-    // sections 9.6 and 4.2.3).
-    if params.pre_vote && params.check_quorum {
-        all.push(Guarantee::new(STABLE_LEADER));
-    }
+    let mut all = Guarantee::all(["log-consistent", DURABLE_TERM]);
     if params.noop {
         all.push(Guarantee::new(OPERATIONS_RESUME));
     }

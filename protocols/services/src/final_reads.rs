@@ -99,7 +99,7 @@ impl FinalReads {
         if is_checked {
             Verdict::Pass
         } else {
-            Verdict::vacuous(format!("{clause}: no final read completed"))
+            Verdict::nothing_to_check(format!("{clause}: no final read completed"))
         }
     }
 
@@ -140,7 +140,9 @@ impl FinalReads {
     pub fn nothing_lost(&self) -> Verdict {
         let added = self.kept();
         if added.is_empty() {
-            return Verdict::vacuous("nothing-lost: no value was added and kept".to_owned());
+            return Verdict::nothing_to_check(
+                "nothing-lost: no value was added and kept".to_owned(),
+            );
         }
         self.judge("nothing-lost", |read, members| {
             let mut missing = added.iter().filter(|(value, _)| !members.contains(value));
@@ -186,7 +188,7 @@ impl FinalReads {
         }
         removed.retain(|(value, _)| !added_again.contains(value));
         if removed.is_empty() {
-            return Verdict::vacuous("nothing-revived: no value was removed".to_owned());
+            return Verdict::nothing_to_check("nothing-revived: no value was removed".to_owned());
         }
         self.judge("nothing-revived", |read, members| {
             let mut present = removed.iter().filter(|(value, _)| members.contains(value));
@@ -198,7 +200,7 @@ impl FinalReads {
     /// All final reads return the same values, except for those that changed during the reads.
     pub fn replicas_equal(&self) -> Verdict {
         let Some((first, expected)) = self.reads().next() else {
-            return Verdict::vacuous("replicas-equal: no final read completed".into());
+            return Verdict::nothing_to_check("replicas-equal: no final read completed".into());
         };
         let mut changing = BTreeSet::new();
         for (id, operation) in self.history.iter() {

@@ -443,7 +443,7 @@ fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
     if has_job {
         Verdict::Pass
     } else {
-        Verdict::vacuous("jobs-over: no job was submitted".to_owned())
+        Verdict::nothing_to_check("jobs-over: no job was submitted".to_owned())
     }
 }
 

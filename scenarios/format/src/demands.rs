@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::faults::{FaultKind, FaultSpec, RandomKind};
 use crate::hosts::ClockSettings;
+use crate::selector::Targets;
 use crate::spec::Scenario;
 
 impl Scenario {
@@ -106,5 +107,18 @@ impl ClockSettings {
             found.push(("drift", FaultClass::WallClock));
         }
         found
+    }
+}
+
+impl FaultSpec {
+    /// The hosts whose disks this fault erases, if it does that.
+    #[must_use]
+    pub fn erased_hosts(&self) -> Option<&Targets> {
+        let select = match self {
+            FaultSpec::Crash(crash) => &crash.select,
+            FaultSpec::Restart(restart) => &restart.select,
+            _ => return None,
+        };
+        (self.fault_class() == Some(FaultClass::Amnesia)).then_some(select)
     }
 }

@@ -16,7 +16,7 @@ pub struct End {
     /// The time at which all faults end. No fault fires after it.
     pub heal_at: Option<Nanos>,
     /// A milestone that ends all faults before `heal_at`. A fault that has not fired by then
-    /// makes the run vacuous.
+    /// makes the run unknown.
     #[schemars(extend("written_by" = "test"))]
     pub heal_when: Option<String>,
     /// The least time that the run continues after `heal_at`. The default is the time that the

@@ -110,7 +110,7 @@ pub use units::*;
 pub use validate::{validate, validate_plots};
 pub use vary::{VARIANT, Variant, VariedField, VariedFields, WrittenField};
 pub use wan::Wan;
-pub use warnings::{input_warnings, unusual_values, workload_warnings};
+pub use warnings::{input_warnings, unusual_values};
 pub use zones::{HostGroup, host_groups, zone_warnings};
 
 /// The page that defines seedbed's own terms. Help texts that use those terms link to it.

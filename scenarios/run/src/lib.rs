@@ -25,7 +25,7 @@
 //! schedule.rs  follows the schedule that a search has planned
 //! prepare.rs   a request -> a simulation before its first event
 //! properties/  one type for each thing that a run must satisfy
-//! verdict/     the finished run -> pass, fail, unknown or vacuous
+//! verdict/     the finished run -> pass, fail or unknown
 //! record/      all of that -> a `RunOutput`
 //! execute/     calls the stages
 //! ```
@@ -63,9 +63,9 @@ pub use measure::counters::{Messages, Operations};
 pub use measure::main_measures::MainMeasure;
 pub use measure::received::{KindSet, Received, add_received};
 pub use measure::standard::{OPERATIONS_COMMITTED, measure_names};
+pub use measure::workloads::WorkloadSuccesses;
 pub use outcome::{
-    IDLE_WORKLOADS, INTERRUPTED, INVALID_SCENARIO, LIMITS, RUN_PANICKED, Reason, SCRIPT, Verdict,
-    Warning,
+    INTERRUPTED, INVALID_SCENARIO, LIMITS, RUN_PANICKED, Reason, SCRIPT, Verdict, Warning,
 };
 pub use panics::stable_location;
 pub use properties::bounds::describe_miss;

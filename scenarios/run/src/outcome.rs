@@ -12,9 +12,6 @@ pub const RUN_PANICKED: &str = "run-panicked";
 /// The property of a run whose seed has generated an invalid scenario. Its verdict is unknown.
 pub const INVALID_SCENARIO: &str = "invalid-scenario";
 
-/// The property of a vacuous run whose workloads completed no operation.
-pub const IDLE_WORKLOADS: &str = "workloads";
-
 /// The property of a run whose script has not reached its end.
 pub const SCRIPT: &str = "script";
 
@@ -24,17 +21,15 @@ pub const LIMITS: &str = "limits";
 /// The property of a run that an [`Interrupt`](crate::Interrupt) has ended.
 pub const INTERRUPTED: &str = "interrupted";
 
-/// The verdict of a run. In order of precedence: fail, unknown, vacuous, pass.
+/// The verdict of a run, from the best to the worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     /// Every property held, and every required fault that was due took effect.
     #[default]
     Pass,
-    /// Every property held, but a required fault never took effect, or the workloads completed
-    /// nothing.
-    Vacuous,
-    /// A limit or a budget ran out before a verdict, or the system is too slow for its world.
+    /// No property was violated, but the run cannot vouch for them. It has reached a limit, was too
+    /// slow for its world, or has tested nothing, for example because a crash never took effect.
     Unknown,
     /// A property was violated.
     Fail,

@@ -67,11 +67,10 @@ pub(super) fn prepare<'a>(
     // A scenario may name external programs, but only the command line can allow them.
     allowed.check(&setup.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
 
-    // Decide what to check. Some promises hold only for clients that stay with one host.
+    // Decide what to check.
     let RunRequest { protocol, scenario, seed, options } = request;
     let promises = Promises::new(scenario, protocol, &setup);
-    let clients_are_sticky = setup.workloads.iter().all(|workload| workload.is_sticky);
-    let plan = CheckPlan::new(&promises, protocol, clients_are_sticky);
+    let plan = CheckPlan::new(&promises, protocol, &setup.workloads);
     let checks_liveness = promises.why_unchecked(CLIENTS_FINISHED).is_none();
     // `setup.contract` is for the scenario's options. This one also covers hosts with other ones.
     let contract = promises.common_contract();

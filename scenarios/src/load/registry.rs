@@ -221,7 +221,7 @@ impl Registry {
                 .collect(),
             checks: [
                 bounds(measure_names()),
-                entries(&[(PROMISED, promised)]),
+                optional_checks(&[(PROMISED, promised)]),
                 optional_checks(QUALITY_CHECKS),
             ]
             .concat(),

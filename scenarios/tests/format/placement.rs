@@ -26,7 +26,7 @@ pub const PLACEMENTS: &[Section] = &[
     Section {
         title: "when and after",
         text: "The fault starts when a condition first holds, plus the optional delay `after`. \
-               If the condition never holds, the run is vacuous.",
+               If the condition never holds, the run is unknown.",
         definitions: &["Condition", "SentCondition"],
         example: r#""faults": [ { "partition": { "when": { "milestone": "leader-elected" },
             "after": "1s", "groups": [["leader"], ["rest"]], "for": "2s" } }, { "pause": { "when": {
@@ -80,7 +80,7 @@ pub const PLACEMENTS: &[Section] = &[
     },
     Section {
         title: "evidence",
-        text: "A fault that never takes effect makes the run vacuous, unless it is `optional`. \
+        text: "A fault that never takes effect makes the run unknown, unless it is `optional`. \
                Link faults (`loss`, `delay`, `partition`, `clog`, ..) take effect as soon as \
                they hold a link, even an idle one. Disk faults (`disk_full`, `disk_slow`, \
                `write_errors`, ..), `crash` with `in`, and `slow` take effect when they first \
@@ -104,7 +104,7 @@ pub const PLACEMENTS: &[Section] = &[
                or `expect` names.",
         definitions: &["Contract"],
         example: r#""contract": "beyond", "faults": [ { "crash": { "at": "2s", "select": "all",
-            "for": "500ms" } } ]"#,
+            "for": "500ms" } } ], "checks": ["log-consistent"]"#,
     },
     Section {
         title: "crashes",

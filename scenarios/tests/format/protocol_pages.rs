@@ -41,6 +41,8 @@ fn example_of(protocol: &str) -> String {
         "transfers" => r#""nodes": 2"#.to_owned(),
         // It does not tolerate crashes.
         "shared-memory" => r#""network": { "latency": "20ms" }"#.to_owned(),
+        // They promise nothing about the history of a run with a crash.
+        "last-writer-wins" | "primary-backup" => format!("{CRASH},\n  \"checks\": []"),
         _ => CRASH.to_owned(),
     };
     format!("{{\n  \"protocol\": \"{protocol}\",\n  {fields}\n}}")

@@ -229,7 +229,7 @@ fn the_contract_limits_permanent_crashes() {
 /// Three hosts of a standard protocol, healed at 5 s. `fields` add to that scenario.
 fn standard(protocol: &str, fields: Value) -> Result<RunPlan, String> {
     let mut scenario = json!({ "format_version": 1, "name": "x", "protocol": protocol, "nodes": 3,
-        "end": { "heal_at": "5s", "settle": "30s" } });
+        "workloads": [], "end": { "heal_at": "5s", "settle": "30s" } });
     for (key, value) in fields.as_object().expect("an object") {
         scenario[key] = value.clone();
     }

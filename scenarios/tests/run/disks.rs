@@ -91,7 +91,7 @@ fn write_errors_take_effect_only_if_a_write_fails() {
     };
     let (log, other) = (with("log"), with("other"));
     assert_eq!((log.verdict, log.faults["write_errors"]), (Verdict::Pass, 1));
-    assert_eq!((other.verdict, other.faults.get("write_errors")), (Verdict::Vacuous, None));
+    assert_eq!((other.verdict, other.faults.get("write_errors")), (Verdict::Unknown, None));
     assert!(has_milestone(&log, "restarted") && !has_milestone(&other, "restarted"));
 }
 

@@ -169,8 +169,8 @@ fn faults_and_the_heal_can_count_from_a_milestone() {
 }
 
 #[test]
-fn a_fault_after_an_early_heal_makes_the_run_vacuous() {
+fn a_fault_after_an_early_heal_makes_the_run_unknown() {
     let record = run(json!({ "faults": [{ "pause": { "at": "500ms", "select": "n1" } }],
         "end": { "heal_at": "1s", "heal_when": "heard", "settle": "2s" } }));
-    assert_eq!((record.verdict, record.virtual_time_ns), (Verdict::Vacuous, 2_011_000_000));
+    assert_eq!((record.verdict, record.virtual_time_ns), (Verdict::Unknown, 2_011_000_000));
 }

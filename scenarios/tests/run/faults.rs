@@ -147,9 +147,9 @@ fn a_message_fault_affects_one_message() {
     let output = traced(json!({ "faults": [losing(3)] }));
     assert_eq!((output.record.messages.lost, output.record.faults["message"]), (1, 1));
     assert_eq!(ticks(&output, "n1", "n2", 0..100), ticks(&output, "n1", "n3", 0..100) - 1);
-    // The run ends before this message is sent, so it is vacuous.
+    // The run ends before this message is sent, so it is unknown.
     let never = run(json!({ "faults": [losing(100_000)] }));
-    assert_eq!((never.verdict, never.messages.lost), (Verdict::Vacuous, 0));
+    assert_eq!((never.verdict, never.messages.lost), (Verdict::Unknown, 0));
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn a_slow_host_ticks_late_and_answers_late() {
 fn a_slowdown_factor_needs_a_nonzero_step_time() {
     let fault = json!([{ "slow": { "at": "500ms", "select": "n1", "factor": 0.1, "for": "1s" } }]);
     let record = run(json!({ "faults": fault.clone() }));
-    assert_eq!(record.verdict, Verdict::Vacuous, "{:?}", record.message);
+    assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
     let hosts = json!([{ "select": "n1", "handler_time": "100us" }]);
     let record = run(json!({ "faults": fault, "hosts": hosts }));
     assert_eq!((record.verdict, record.faults["slow"]), (Verdict::Pass, 1));
@@ -218,7 +218,7 @@ fn a_crash_in_a_write_has_no_effect_without_a_write() {
     let record = run(json!({ "faults": [
         { "crash": { "at": "500ms", "select": "n2", "in": "write", "for": "100ms" } } ],
         "end": { "heal_at": "7s", "settle": "2s" } }));
-    assert_eq!(record.verdict, Verdict::Vacuous, "{:?}", record.message);
+    assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
     assert_eq!(record.faults.get("crash"), None);
     // The same crash passes if it is `optional`, and no host goes down.
     let healed = run(json!({ "faults": [{ "crash":

@@ -77,7 +77,7 @@ fn healing_a_host_unthrottles_its_links() {
 fn a_throttle_at_the_existing_bandwidth_has_no_effect() {
     let record = run(json!({ "network": { "latency": "1ms", "bandwidth": "1mbit" },
         "faults": [ { "bandwidth": { "at": "500ms", "rate": "1mbit" } } ] }));
-    assert_eq!(record.verdict, Verdict::Vacuous);
+    assert_eq!(record.verdict, Verdict::Unknown);
 }
 
 #[test]

@@ -35,6 +35,7 @@ mod priorities;
 mod progress;
 mod qualities;
 mod quiet_periods;
+mod redirects;
 mod scripts;
 mod search;
 mod series;
@@ -47,7 +48,7 @@ mod tick;
 mod tracing;
 mod transport;
 mod triggers;
-mod vacuity;
+mod untested;
 
 use std::path::Path;
 
@@ -64,6 +65,7 @@ fn plan(overrides: Value) -> RunPlan {
     let mut scenario = json!({
         "format_version": 1, "name": "test", "protocol": "tick", "nodes": 3,
         "network": { "latency": "1ms" }, "boot_spread": "0", "contract": "beyond",
+        "workloads": [], "checks": [],
         "end": { "heal_at": "2s", "settle": "2s" },
     });
     let fields = scenario.as_object_mut().expect("an object");

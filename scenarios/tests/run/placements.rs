@@ -83,12 +83,12 @@ fn a_fault_waits_up_to_five_seconds_for_its_selector() {
     assert_eq!(output.record.verdict, Verdict::Pass);
     // Tick 1240 arrives at 6.2 s, but the fault waits only until 5.5 s.
     let (verdict, message) = verdict(waiting(1240, "500ms"));
-    assert_eq!(verdict, Verdict::Vacuous);
+    assert_eq!(verdict, Verdict::Unknown);
     assert_eq!(message.as_deref(), Some("faults[0].pause never took effect"));
 }
 
 #[test]
-fn a_fault_without_effect_makes_the_run_vacuous() {
+fn a_fault_without_effect_makes_the_run_unknown() {
     let crash_twice = |optional: Value| {
         let mut second = json!({ "at": "600ms", "select": "n1", "for": "50ms" });
         if !optional.is_null() {
@@ -98,13 +98,13 @@ fn a_fault_without_effect_makes_the_run_vacuous() {
             { "crash": { "at": "500ms", "select": "n1", "for": "500ms" } }, { "crash": second } ] })
     };
     let message = Some("faults[1].crash never took effect".to_owned());
-    assert_eq!(verdict(crash_twice(Value::Null)), (Verdict::Vacuous, message));
+    assert_eq!(verdict(crash_twice(Value::Null)), (Verdict::Unknown, message));
     assert_eq!(verdict(crash_twice(json!("it may be down"))).0, Verdict::Pass);
     let never = json!({ "faults": [
         { "crash": { "when": { "milestone": "never" }, "select": "n1", "for": "50ms" } }] });
     let message = "faults[0].crash waited for a condition that was never met".to_owned();
-    assert_eq!(verdict(never), (Verdict::Vacuous, Some(message)));
-    // The trigger fires, but the heal cancels the fault before it is due. That is not vacuous.
+    assert_eq!(verdict(never), (Verdict::Unknown, Some(message)));
+    // The trigger fires, but the heal cancels the fault before it is due. That is not unknown.
     let pending = json!({ "faults": [{ "crash": {
         "when": { "milestone": "heard" }, "after": "1995ms", "select": "n1", "for": "50ms" } }] });
     assert_eq!(verdict(pending).0, Verdict::Pass);
@@ -174,7 +174,7 @@ fn random_crashes_stay_within_the_tolerance() {
     assert_eq!(most, 2);
     assert_eq!(tolerant.record.faults["crash"], 8, "postponed crashes must still happen");
     let none = run(storm(0));
-    assert_eq!((none.verdict, none.faults.get("crash")), (Verdict::Vacuous, None));
+    assert_eq!((none.verdict, none.faults.get("crash")), (Verdict::Unknown, None));
     assert_eq!(
         none.message.as_deref(),
         Some("faults[0].random generated no fault that took effect")

@@ -250,3 +250,14 @@ fn mistakes_in_a_search_are_explained() {
         assert!(errors.to_string().contains(message), "{errors}");
     }
 }
+
+#[test]
+fn a_search_without_anything_to_check_is_unknown() {
+    let stage = one_proposal(json!({ "among": ["n1", "n2"], "timeouts": 0, "duplicates": false }));
+    let blind = json!({
+        "search": [stage], "contract": "beyond", "network.corrupt": "1%", "checks": [],
+    });
+    let output = run("paxos/search", blind);
+    assert_eq!(outcome(&output), (Verdict::Unknown, Some("search")));
+    assert!(output.record.tested_nothing);
+}

@@ -94,7 +94,7 @@ fn a_step_without_a_target_ends_the_run_as_unknown() {
 #[test]
 fn a_step_must_have_an_effect_in_some_round() {
     let twice = json!({ "repeat": { "times": 2, "steps": [{ "release_timers": {} }] } });
-    assert_eq!(run(json!({ "script": [twice] })).verdict, Verdict::Vacuous);
+    assert_eq!(run(json!({ "script": [twice] })).verdict, Verdict::Unknown);
     assert_eq!(run(json!({ "script": [{ "hold_timers": {} }, twice] })).verdict, Verdict::Pass);
 }
 
@@ -119,7 +119,7 @@ fn a_late_step_and_a_misspelt_timer_do_not_pass() {
         (json!([{ "hold_timers": { "timer": "Tock" } }]), "check the name `Tock`"),
     ] {
         let record = run(json!({ "script": script, "end": end }));
-        assert!(matches!(record.verdict, Verdict::Unknown | Verdict::Vacuous));
+        assert!(record.verdict == Verdict::Unknown);
         assert!(record.message.unwrap().contains(cause));
     }
 }

@@ -18,6 +18,11 @@ fn scenario(protocol: &str, mut fields: Value) -> Value {
     fields["format_version"] = json!(1);
     fields["name"] = json!("test");
     fields["protocol"] = json!(protocol);
+    // These tests write their own clients, if they want any.
+    let has = |key: &str| fields.get(key).is_some();
+    if has("end") && !has("workloads") && !has("generate") {
+        fields["workloads"] = json!([]);
+    }
     fields
 }
 

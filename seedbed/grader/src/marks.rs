@@ -40,7 +40,7 @@ pub struct PartMarks {
 pub enum Grade {
     Pass,
     Fail,
-    /// The runs proved nothing. The test gives no points.
+    /// The runs are unknown. The test gives no points.
     Unknown,
     /// The grading has stopped before this test.
     NotRun,
@@ -265,7 +265,7 @@ impl Marks {
         let exit_of = |test: &TestMarks| match test.result {
             Grade::Pass | Grade::NotJudged => Exit::Success,
             Grade::Fail => Exit::Violated,
-            Grade::Unknown => Exit::Unproven,
+            Grade::Unknown => Exit::Unknown,
             Grade::NotRun => Exit::Interrupted,
         };
         self.tests().map(exit_of).fold(Exit::Success, Exit::or)

@@ -157,7 +157,7 @@ impl Grader<'_> {
         marks.skipped = tally.warnings.get(&Warning::SimulationGap).map(|gap| gap.message.clone());
         let failed = outcome.written.iter().filter(|written| !written.report.failure.is_too_slow());
         let shortest = failed.min_by_key(|written| written.report.failure.event);
-        let unproven = tally.first_unknown.as_ref().or(tally.first_vacuous.as_ref());
+        let unknown = tally.cut_short.first.as_ref().or(tally.untested.first.as_ref());
         if let Some(run) = &tally.first_panic {
             // No code of the student runs outside a handler.
             marks.result = Grade::Unknown;
@@ -173,7 +173,7 @@ impl Grader<'_> {
             let has_log = is_new && self.solution.program.is_some();
             let log = has_log.then(|| self.write_log(lab, test, written)).flatten();
             marks.problem = Some(TestProblem { log, ..self.problem_of(test, written, is_new) });
-        } else if let Some(run) = unproven.filter(|_| !outcome.verdicts[0].findings.is_empty()) {
+        } else if let Some(run) = unknown.filter(|_| !outcome.verdicts[0].findings.is_empty()) {
             marks.result = Grade::Unknown;
             marks.problem = Some(TestProblem::unknown(run.seed, &run.why));
         } else if outcome.ended == SweepEnd::TimeUp {

@@ -23,7 +23,7 @@ pub(crate) fn save(played: &PlayedRun, sandbox: &Sandbox) -> Result<Value, Strin
     let is_same = scripted.verdict == clicked.verdict
         && (clicked.verdict != Verdict::Fail || scripted.property == clicked.property);
     // Clicks excuse some misses, and a script does not. So an unknown run may now get a verdict.
-    if !is_same && clicked.verdict != Verdict::Unknown {
+    if !is_same && !clicked.is_cut_short() {
         let why = scripted.message.unwrap_or_else(|| "it passes".to_owned());
         return Err(format!("as a script, the run has another verdict: {why}"));
     }

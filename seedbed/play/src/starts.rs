@@ -60,7 +60,9 @@ pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, Stri
         "protocol": name,
         "nodes": 5,
         "network": { "latency": { "uniform": ["10ms", "15ms"] } },
+        "workloads": [],
         "end": { "heal_at": "20s" },
+        "checks": [{ "promised": { "optional": "a player may go beyond what is promised" } }],
     });
     let fields = match listed(name) {
         Some(start) => start.fields.clone(),
@@ -69,7 +71,7 @@ pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, Stri
     for (key, value) in fields {
         scenario[key] = value;
     }
-    let seed = if scenario["workloads"].is_null() { 0 } else { SEED_WITH_CLIENTS };
+    let seed = if scenario["workloads"] == json!([]) { 0 } else { SEED_WITH_CLIENTS };
     Ok(Session::new(scenario, seed))
 }
 

@@ -249,7 +249,7 @@ proptest! {
     }
 }
 
-/// Shows that the property test above is not vacuous.
+/// Shows that the property test above can fail.
 #[test]
 fn storms_produce_every_message_outcome() {
     let mut sum = MessageCounts::default();

@@ -175,7 +175,7 @@ fn require_success<S: Service>(name: &str, records: &[HistoryRecord<S>]) -> Verd
     if has_success {
         Verdict::Pass
     } else {
-        Verdict::vacuous(format!("{name}: no operation succeeded"))
+        Verdict::nothing_to_check(format!("{name}: no operation succeeded"))
     }
 }
 

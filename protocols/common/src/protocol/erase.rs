@@ -317,7 +317,9 @@ fn verdict(verdict: seedbed_checkers::Verdict, history: &ClientHistory) -> Verdi
         seedbed_checkers::Verdict::Fail(explanation) => {
             Verdict::Fail(explanation.to_string(), subject_of(&explanation, history))
         }
-        seedbed_checkers::Verdict::Unknown(why) if why.is_vacuous => Verdict::Vacuous(why.message),
+        seedbed_checkers::Verdict::Unknown(why) if why.has_nothing_to_check => {
+            Verdict::NothingToCheck(why.message)
+        }
         seedbed_checkers::Verdict::Unknown(why) => Verdict::Unknown(why.message),
     }
 }
@@ -353,6 +355,7 @@ impl<S: TestableService> AnyService for Typed<S> {
             clients: plan.clients,
             config: plan.config,
             is_sticky: plan.is_sticky,
+            checks: plan.checks,
             program: Box::new(move |number| Box::new((plan.program)(number))),
             cleanup: Box::new(move |members| erase_operations::<S>((plan.cleanup)(members))),
             final_operations: Box::new(move |members| {
@@ -377,7 +380,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::REFUSABLE_OPERATIONS
     }
 
-    fn tally_operations(&self, history: &ClientHistory) -> Vec<OperationTally> {
+    fn tally_operations(
+        &self,
+        history: &mut dyn Iterator<Item = &ClientRecord<Value, Value>>,
+    ) -> Vec<OperationTally> {
         tally_operations::<S>(history)
     }
 

@@ -198,6 +198,7 @@ pub fn default_contract<P: Protocol>(hosts: usize) -> Contract {
         convergence_time: Duration::ZERO,
         completion_time: Duration::from_secs(5),
         replicates_to_joined_hosts: false,
+        serves_reads_on_every_host: false,
         final_milestone: None,
     }
 }

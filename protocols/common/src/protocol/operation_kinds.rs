@@ -2,10 +2,9 @@
 
 use std::mem::discriminant;
 
-use seedbed_interface::{
-    ClientHistory, DecodeErrorKind, OTHER_OPERATIONS, OperationTally, decode, encode,
-};
-use seedbed_sim::{HistoryEvent, Service, VecMap};
+use seedbed_interface::{DecodeErrorKind, OTHER_OPERATIONS, OperationTally, decode, encode};
+use seedbed_sim::control::Value;
+use seedbed_sim::{ClientRecord, HistoryEvent, Service, VecMap};
 use serde_json::Value as Json;
 
 /// The decoder names the variants of an enum when it sees an unknown one. Other types have none.
@@ -17,7 +16,9 @@ pub(crate) fn operation_kinds<S: Service>() -> Vec<&'static str> {
 }
 
 /// Counts the outcomes of each kind that the history invokes.
-pub(crate) fn tally_operations<S: Service>(history: &ClientHistory) -> Vec<OperationTally> {
+pub(crate) fn tally_operations<S: Service>(
+    history: &mut dyn Iterator<Item = &ClientRecord<Value, Value>>,
+) -> Vec<OperationTally> {
     let kinds = operation_kinds::<S>();
     // Encoding is slow, so only the first operation of each variant is encoded.
     let mut variants = Vec::new();

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use seedbed_checkers::{HistoryError, Verdict};
-use seedbed_interface::{AnyService, Declaration, OptionsError, Picture};
+use seedbed_interface::{AnyService, Declaration, OptionsError, Picture, WorkloadCheck};
 use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
 use serde_json::Value;
 
@@ -305,6 +305,8 @@ pub struct WorkloadPlan<S: Service> {
     pub final_operations: FinalOps<S>,
     /// Whether each client stays with one host. Some protocols promise more to such clients.
     pub is_sticky: bool,
+    /// The checks that a scenario with this workload gets by default. Usually empty.
+    pub checks: Vec<WorkloadCheck>,
 }
 
 /// Returns the cleanup operations for the given members, in execution order.
@@ -326,6 +328,7 @@ impl<S: Service> WorkloadPlan<S> {
             cleanup: |_| Vec::new(),
             final_operations: Box::new(|_| Vec::new()),
             is_sticky: false,
+            checks: Vec::new(),
         }
     }
 }

@@ -84,6 +84,7 @@ impl Protocol for Kafka {
             convergence_time: convergence_time(params, hosts),
             completion_time: completion_time(params),
             replicates_to_joined_hosts: false,
+            serves_reads_on_every_host: false,
             final_milestone: None,
         }
     }

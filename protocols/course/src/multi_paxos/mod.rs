@@ -104,6 +104,7 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::failover::{self, LogProgress};
 use std::time::Duration;
 
+use seedbed_common::OPERATIONS_RESUME;
 use seedbed_common::parts;
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
@@ -113,7 +114,6 @@ use seedbed_common::{
     Guarantee, Measure, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
     Status, Tolerance, Waiver, default_contract, entry, options, random_hosts,
 };
-use seedbed_common::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
 use serde::{Deserialize, Serialize};
 
@@ -231,12 +231,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Workload("operator"));
         Contract {
             tolerance: Self::tolerance(params, hosts),
-            guarantees: Guarantee::all([
-                M::GUARANTEE,
-                STABLE_LEADER,
-                STEADY_TRAFFIC,
-                OPERATIONS_RESUME,
-            ]),
+            guarantees: Guarantee::all([M::GUARANTEE, OPERATIONS_RESUME]),
             waivers: vec![
                 Waiver::new("election-safety", "several hosts may lead in one round, in turn"),
                 Waiver::new(
@@ -250,6 +245,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             ],
             suitable_options: Self::check_suitable_options(params),
             completion_time: params.longest_timeout() * TIMEOUTS_UNTIL_LIVE,
+            serves_reads_on_every_host: true,
             ..default_contract::<Self>(hosts)
         }
     }

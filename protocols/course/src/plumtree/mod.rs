@@ -51,7 +51,7 @@ use seedbed_common::parts::logarithm;
 use seedbed_common::{AnyProtocol, Exemption, Protocol, Tolerance, entry};
 use seedbed_common::{
     BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
-    ProtocolInfo, STEADY_TRAFFIC, Waiver, default_contract,
+    ProtocolInfo, Waiver, default_contract,
 };
 use seedbed_gossip::properties::{GossipNode, first_value, scenario_defaults, state_converged};
 use seedbed_services::FINAL_READ_TIME;
@@ -95,7 +95,7 @@ impl Protocol for Plumtree {
     }
 
     fn contract(params: &PlumtreeParams, hosts: usize) -> Contract {
-        let mut guarantees = Guarantee::all(["reads-sound", STEADY_TRAFFIC]);
+        let mut guarantees = Guarantee::all(["reads-sound"]);
         let can_stay_split =
             matches!(&params.overlay, Overlay::Hyparview(view) if view.reconnect.is_none());
         // A crash loses the values that only one host knows, but the hosts still converge.

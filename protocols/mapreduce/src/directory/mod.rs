@@ -1,7 +1,8 @@
-//! A shared directory that the first host serves from its disk.
+//! A shared directory that one host serves from its disk: MapReduce's coordinator, or else the
+//! first host.
 //!
 //! This matches the MapReduce lab of MIT 6.5840, where all processes share one file system. There
-//! is no replication, so the directory is unavailable while the first host is down. Each operation
+//! is no replication, so the directory is unavailable while that host is down. Each operation
 //! is atomic and is synced before it is acknowledged.
 //!
 //! Hosts retry until they get a reply, and a late duplicate must not undo newer writes. The server
@@ -35,6 +36,7 @@ use serde::{Deserialize, Serialize};
 
 use self::server::{FILE_PREFIX, FileServer, path_of};
 use crate::directory::extents::{Extents, NO_VERSION};
+use crate::node::{COORDINATOR, WORKER};
 
 /// The protocols of this module, for the registry.
 #[must_use]
@@ -165,13 +167,15 @@ impl PendingRequest {
     }
 }
 
-/// A node that forwards file operations to the server on the first host.
+/// A node that forwards file operations to the server.
 #[derive(Debug, Serialize)]
 pub struct Directory {
     #[serde(skip)]
     params: DirectoryParams,
     pending: VecMap<OpId, PendingRequest>,
-    /// Only the first host runs the server.
+    #[serde(skip)]
+    server_host: NodeId,
+    /// Present only on `server_host`.
     server: Option<FileServer>,
 }
 
@@ -182,8 +186,11 @@ impl Node for Directory {
     type Params = DirectoryParams;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &DirectoryParams) -> Self {
-        let mut node = Directory { params: params.clone(), pending: VecMap::new(), server: None };
-        if ctx.me() == ctx.members()[0] {
+        let server_host =
+            server_among(ctx.members().iter().map(|host| (*host, ctx.role_of(*host))));
+        let mut node =
+            Directory { params: params.clone(), pending: VecMap::new(), server_host, server: None };
+        if ctx.me() == server_host {
             match FileServer::open(ctx) {
                 Ok(server) => node.server = Some(server),
                 Err(error) => {
@@ -226,7 +233,7 @@ impl Node for Directory {
                 if let Some(request) = self.pending.get_mut(&id)
                     && retry > request.last_sent
                 {
-                    ctx.send(ctx.members()[0], request.ask(id));
+                    ctx.send(self.server_host, request.ask(id));
                 }
             }
         }
@@ -253,10 +260,16 @@ impl Node for Directory {
     }
 }
 
+/// The host that serves the directory. `hosts` pairs each member with its role.
+fn server_among<'a>(hosts: impl Iterator<Item = (NodeId, &'a str)> + Clone) -> NodeId {
+    let coordinator = hosts.clone().find(|(_, role)| *role == COORDINATOR);
+    coordinator.or(hosts.clone().next()).expect("a cluster has a host").0
+}
+
 impl Directory {
     fn send_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId) {
         let Some(request) = self.pending.get_mut(&id) else { return };
-        ctx.send(ctx.members()[0], request.next_message(id));
+        ctx.send(self.server_host, request.next_message(id));
         let doublings = request.retries.saturating_sub(RETRIES_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
         let wait = self.params.retry.duration().saturating_mul(2_u32.pow(doublings));
         ctx.set_timer(Retry(id), wait);
@@ -274,6 +287,8 @@ impl Protocol for Directory {
         Contract {
             tolerance: Tolerance {
                 crashes: hosts,
+                // Section 3.3 of the MapReduce paper: the tasks of a lost worker just run again.
+                replaceable_roles: &[WORKER],
                 clocks: ClockTolerance::TIMEOUTS_ONLY,
                 ..Tolerance::default()
             },
@@ -289,7 +304,7 @@ impl Protocol for Directory {
         hosts: &[(NodeId, &str)],
         rng: &mut Rng,
     ) -> Option<Vec<NodeId>> {
-        let (server, _) = *hosts.first()?;
+        let server = server_among(hosts.iter().copied());
         let all = hosts.iter().map(|(host, _)| *host);
         Some(all.filter(|host| *host == server || rng.below(2) == 0).collect())
     }
@@ -299,9 +314,10 @@ impl Protocol for Directory {
         inputs: &[InputFile],
         hosts: &[HostInfo<'_>],
     ) -> Vec<InitialFile> {
+        let server = server_among(hosts.iter().map(|info| (info.host, info.role)));
         let place = |file: &InputFile| {
             let path = path_of(&[INPUT, &file.name].concat());
-            (hosts[0].host, path, extents::encode_file(&file.content, NO_VERSION).into())
+            (server, path, extents::encode_file(&file.content, NO_VERSION).into())
         };
         inputs.iter().map(place).collect()
     }
@@ -320,7 +336,8 @@ impl FileSystem for Directory {
         ("mapreduce", "MapReduce over a plain directory that all hosts share");
 
     fn collect_files(world: &View<'_, Self>, prefix: &str) -> Option<Vec<(String, Content)>> {
-        let disk = world.disk(world.members()[0]);
+        let hosts = world.members().iter().map(|host| (*host, world.role_of(*host)));
+        let disk = world.disk(server_among(hosts));
         let read = |path: &str| {
             let (extents, _) = Extents::inspect(&disk, path)?;
             let content = extents.peek(&disk, path, 0..u64::MAX).ok()?;

@@ -170,7 +170,9 @@ fn final_reads(
 fn all_counted(records: &[HistoryRecord<Counter>]) -> Verdict {
     let scan = seedbed_checkers_extra::counter(&final_reads(records), 0);
     if scan.report.acknowledged == 0 || scan.report.reads == 0 {
-        return Verdict::vacuous("all-counted: needs an addition and a final read".to_owned());
+        return Verdict::nothing_to_check(
+            "all-counted: needs an addition and a final read".to_owned(),
+        );
     }
     scan.verdict
 }
@@ -216,7 +218,7 @@ fn reads_sound(records: &[HistoryRecord<Counter>]) -> Verdict {
     if has_read {
         Verdict::Pass
     } else {
-        Verdict::vacuous("reads-sound: no read completed".to_owned())
+        Verdict::nothing_to_check("reads-sound: no read completed".to_owned())
     }
 }
 
@@ -238,6 +240,6 @@ fn replicas_equal(records: &[HistoryRecord<Counter>]) -> Verdict {
     }
     match first {
         Some(_) => Verdict::Pass,
-        None => Verdict::vacuous("replicas-equal: no final read completed".into()),
+        None => Verdict::nothing_to_check("replicas-equal: no final read completed".into()),
     }
 }

@@ -58,7 +58,7 @@ fn is_before(history: &FileHistory, id: OperationId, later: OperationId) -> bool
 }
 
 fn nothing_to_judge(check: &str, what: &str) -> Verdict {
-    Verdict::vacuous(format!("{check}: needs {what} followed by a read"))
+    Verdict::nothing_to_check(format!("{check}: needs {what} followed by a read"))
 }
 
 /// The bytes that an append or a write has put at an offset.

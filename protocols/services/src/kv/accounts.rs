@@ -13,7 +13,7 @@ use seedbed_common::{
 use seedbed_sim::Target;
 
 use super::history::accounts;
-use super::{Kv, KvOp, KvRet, Text};
+use super::{Kv, KvOp, KvRet, Text, if_linearizable};
 
 pub(super) fn workload() -> WorkloadKind<Kv> {
     WorkloadKind::new(
@@ -61,14 +61,15 @@ impl BankOptions {
             let [from, to] = [from, to].map(|index| accounts[index as usize].clone());
             KvOp::Transfer(from, to, 1 + client.rng.below(100))
         });
-        Ok(mix.plan(self.clients, eight_attempts(config)))
+        let checks = if_linearizable(&["bank"]);
+        Ok(WorkloadPlan { checks, ..mix.plan(self.clients, eight_attempts(config)) })
     }
 }
 
 fn total_is_kept(records: &[HistoryRecord<Kv>]) -> Verdict {
     let accounts = accounts(records);
     if accounts.is_empty() {
-        return Verdict::vacuous("bank: the history has no transfers".to_owned());
+        return Verdict::nothing_to_check("bank: the history has no transfers".to_owned());
     }
     let rules = BankRules { total: Some(0), may_be_negative: true };
     let ask = |_, op: &KvOp| match op {

@@ -8,12 +8,12 @@ use seedbed_checkers::{SetOp, SetRet};
 use seedbed_common::units::{Nanos, Probability, Rate};
 use seedbed_common::{
     CheckKind, ClientState, HistoryMeasure, HistoryRecord, OperationMix, OptionsError,
-    WorkloadKind, calls, client_config, eight_attempts, options,
+    WorkloadKind, WorkloadPlan, calls, client_config, eight_attempts, options,
 };
 use seedbed_sim::{ClientRecord, HistoryEvent, NodeId, OpId, Outcome, Target, VecMap};
 use serde::{Deserialize, Serialize};
 
-use super::{Kv, KvOp, KvRet, Text};
+use super::{Kv, KvOp, KvRet, Text, if_linearizable};
 use crate::final_reads::FinalReads;
 
 const CART: &str = "cart";
@@ -62,12 +62,17 @@ pub(super) fn workload() -> WorkloadKind<Kv> {
         }
         let config = eight_attempts(client_config(options.clients, options.rate, options.timeout));
         let CartOptions { clients, sticky, .. } = options;
+        let checks = match options.by {
+            // Without siblings, the last of two concurrent rewrites wins.
+            CartMethod::Rewrite => Vec::new(),
+            _ => if_linearizable(&["nothing-lost", "reads-sound"]),
+        };
         let mix = OperationMix::new().rest(Target::Leader, move |client| options.next(client));
         let added = |op: &KvOp, _: &KvRet| match op {
             KvOp::Put(key, _) => column(key),
             _ => None,
         };
-        Ok(mix.sticky(sticky).keep(added).plan(clients, config))
+        Ok(WorkloadPlan { checks, ..mix.sticky(sticky).keep(added).plan(clients, config) })
     })
 }
 

@@ -69,7 +69,7 @@ pub fn with_all_operations(declaration: Declaration) -> Declaration {
 fn linearizable_loads(base: &Declaration, load: Json) -> Vec<Declaration> {
     let mut alternatives = vec![base.clone().workloads([load]).checks(["promised"]); 7];
     let cart = json!([{ "cart": { "by": one_of(["compare-and-set", "append"]) } }]);
-    let checks = ["promised", "nothing-lost", "reads-sound"];
-    alternatives.push(base.clone().workloads(cart).checks(checks));
+    // A named check makes the heal reach all hosts, so that each one shows its cart.
+    alternatives.push(base.clone().workloads(cart).checks(["promised", "nothing-lost"]));
     alternatives
 }

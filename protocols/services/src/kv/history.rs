@@ -257,8 +257,8 @@ impl KeyUsage {
     /// Returns `Unknown` if a key fits no single-key model, and `Pass` otherwise.
     fn not_judged(&self) -> Verdict {
         if let Some(key) = self.accounts.first() {
-            return Verdict::unknown(format!(
-                "the key `{key}` is used in transfers; use the check `bank`"
+            return Verdict::nothing_to_check(format!(
+                "the key `{key}` is used in transfers, which only the check `bank` can judge"
             ));
         }
         if let Some(key) = self.unmodelled.first() {

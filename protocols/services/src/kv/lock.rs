@@ -16,7 +16,7 @@ use seedbed_common::{
 use seedbed_sim::{ClientView, Next, OpId, Outcome, Rng, Target, Workload};
 use serde::{Deserialize, Serialize};
 
-use super::{Kv, KvOp, KvRet, Text};
+use super::{Kv, KvOp, KvRet, Text, if_linearizable};
 
 const LOCK: &str = "lock";
 
@@ -68,7 +68,8 @@ impl LockOptions {
             let prefix = format!("c{}-", number + 1);
             Box::new(Locker { prefix, by, hold, attempts: 0, version: 0, next: LockStep::Acquire })
         };
-        Ok(WorkloadPlan::new(self.clients, config, program))
+        let checks = if_linearizable(&["mutual-exclusion"]);
+        Ok(WorkloadPlan { checks, ..WorkloadPlan::new(self.clients, config, program) })
     }
 }
 
@@ -203,7 +204,9 @@ fn one_holder(records: &[HistoryRecord<Kv>]) -> Verdict {
     };
     let history = translate_history(records, ask, answer);
     if history.operations().is_empty() {
-        return Verdict::vacuous("mutual-exclusion: no client requested the lock".to_owned());
+        return Verdict::nothing_to_check(
+            "mutual-exclusion: no client requested the lock".to_owned(),
+        );
     }
     mutual_exclusion(&history, CrashedHolders::KeepIt).verdict
 }

@@ -59,7 +59,8 @@
 //! # Final operations
 //!
 //! Every client sends `ReadAll` to every host. Each reply must reflect all writes that were
-//! acknowledged before.
+//! acknowledged before. A host may redirect the read, unless the protocol's contract has
+//! `serves_reads_on_every_host`.
 //!
 //! # Checks
 //!
@@ -82,7 +83,8 @@
 //! | `eventual-convergence` | Reads after the last write of their key agree. |
 //! | `no-stale-reads` | No `Get` misses a newer `Put` or `Delete`, acknowledged before it began. |
 //!
-//! The other checks each belong to one workload.
+//! The other checks each belong to one workload, which brings them to any linearizable store. A
+//! cart that is rewritten needs siblings instead, and `nothing-revived` must be named.
 //!
 //! | name | workload | demands |
 //! |---|---|---|
@@ -134,7 +136,7 @@ use seedbed_common::parts::causality::CausalContext;
 use seedbed_common::words::bracketed;
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, Picture, Properties, Protocol,
-    ShapeKind, TestableService, Tile, WorkloadKind,
+    ShapeKind, TestableService, Tile, WorkloadCheck, WorkloadKind,
 };
 
 /// The `kv` service.
@@ -347,6 +349,11 @@ impl fmt::Display for KvRet {
     }
 }
 
+/// The checks of a workload that every linearizable store passes.
+fn if_linearizable(names: &[&'static str]) -> Vec<WorkloadCheck> {
+    names.iter().map(|name| WorkloadCheck { name, follows_from: "linearizable" }).collect()
+}
+
 impl Service for Kv {
     const NAME: &'static str = "kv";
     type Op = KvOp;
@@ -385,7 +392,7 @@ impl TestableService for Kv {
     }
 
     fn final_operations(members: &[NodeId]) -> Vec<(KvOp, Target)> {
-        members.iter().map(|host| (KvOp::ReadAll, Target::Host(*host))).collect()
+        members.iter().map(|host| (KvOp::ReadAll, Target::Preferred(*host))).collect()
     }
 
     fn is_observation(op: &KvOp, ret: &KvRet) -> bool {

@@ -112,7 +112,7 @@ pub(super) fn check() -> CheckKind<Kv> {
         let calls = calls::<Kv>(records);
         let is_get = |call: &&Call<Kv>| matches!(call.ret(), Some(KvRet::Value(_)));
         let coverage = match calls.iter().filter(is_get).count() {
-            0 => Verdict::vacuous(format!("{name}: no `get` succeeded")),
+            0 => Verdict::nothing_to_check(format!("{name}: no `get` succeeded")),
             gets if gets == reads(&calls).len() => Verdict::Pass,
             _ => Verdict::unknown(format!(
                 "{name} judges only keys whose writes are `put` or `delete`"

@@ -38,7 +38,8 @@
 //!
 //! # Final operations
 //!
-//! Every client sends `Read` to every host, so followers must serve reads too.
+//! Every client sends `Read` to every host. A follower may redirect it, unless the protocol's
+//! contract has `serves_reads_on_every_host`.
 //!
 //! # Checks
 //!
@@ -279,7 +280,7 @@ impl TestableService for Log {
     }
 
     fn final_operations(members: &[NodeId]) -> Vec<(LogOp, Target)> {
-        members.iter().map(|host| (LogOp::Read, Target::Host(*host))).collect()
+        members.iter().map(|host| (LogOp::Read, Target::Preferred(*host))).collect()
     }
 
     fn is_observation(_: &LogOp, ret: &LogRet) -> bool {

@@ -71,7 +71,7 @@ fn sweep(plan: &Plan, seeds: std::ops::Range<u64>) {
             *reached.entry(name).or_insert(0) += 1;
         }
     }
-    // Guard against a vacuous sweep.
+    // Guard against a sweep that tests nothing.
     assert!(ok >= 15 * count, "only {ok} operations in {count} runs");
     for name in ["leader-elected", "leader-deposed", "commit-after-restart", "logs-agree"] {
         let share = reached.get(name).copied().unwrap_or(0) * 100 / count;

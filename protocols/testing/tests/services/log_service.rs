@@ -82,7 +82,7 @@ fn every_command_is_unique_and_as_long_as_asked() {
 fn the_final_operations_read_every_member() {
     let members = [NodeId::host(0), NodeId::host(2)];
     let final_operations = Log::final_operations(&members);
-    let expected = members.map(|host| (LogOp::Read, Target::Host(host)));
+    let expected = members.map(|host| (LogOp::Read, Target::Preferred(host)));
     assert_eq!(final_operations, expected);
 }
 

@@ -30,7 +30,7 @@ async fn an_assertion_that_cannot_fail_is_unknown(sim: Sim) {
 }
 
 #[seedbed::test(seeds = 1)]
-#[should_panic(expected = "(unknown): shared-value")]
+#[should_panic(expected = "is unknown: shared-value")]
 async fn an_assertion_that_cannot_hold_is_unknown(sim: Sim) {
     sim.client("app", async { count(1) }).await;
     assert_eq!(errors(), 1);

@@ -61,7 +61,7 @@ async fn a_forgotten_client_fails(sim: Sim) {
 }
 
 #[seedbed::test(seeds = 1)]
-#[should_panic(expected = "(unknown): unread-result: at 0.000s, alice has a client whose")]
+#[should_panic(expected = "is unknown: unread-result: at 0.000s, alice has a client whose")]
 async fn an_opaque_result_is_unknown(sim: Sim) {
     sim.client("alice", async { "x".parse::<u8>() });
 }

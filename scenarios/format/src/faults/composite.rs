@@ -98,7 +98,7 @@ pub struct RandomFaults {
     pub only: Option<Vec<u32>>,
     /// A name for reports. It also selects the fault's random stream.
     pub name: Option<String>,
-    /// Allows this fault to have no effect without making the run vacuous. The text gives the
+    /// Allows this fault to have no effect without making the run unknown. The text gives the
     /// reason.
     pub optional: Option<String>,
 }

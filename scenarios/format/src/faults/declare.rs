@@ -138,7 +138,7 @@ pub struct CommonFields<'a> {
     pub duration: Option<Nanos>,
     /// A name for reports. It also selects the fault's random stream.
     pub name: Option<&'a str>,
-    /// If set, the fault may have no effect without making the run vacuous. The text gives the
+    /// If set, the fault may have no effect without making the run unknown. The text gives the
     /// reason.
     pub optional: Option<&'a str>,
 }
@@ -235,7 +235,7 @@ macro_rules! fault {
             pub every: Option<$crate::placement::Every>,
             /// A name for reports. It also selects the fault's random stream.
             pub name: Option<String>,
-            /// Allows this fault to have no effect without making the run vacuous. The text gives
+            /// Allows this fault to have no effect without making the run unknown. The text gives
             /// the reason.
             pub optional: Option<String>,
         }

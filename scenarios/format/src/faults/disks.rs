@@ -58,7 +58,7 @@ disk_operation_fault! {
          a cache without power-loss protection (Zheng et al., FAST 2013).",
     example: r#"{ "lost_writes": { "at": "2s", "select": "n1", "chance": "50%", "files": "log",
         "for": "2s" } }"#,
-    needs: r#""contract": "beyond""#,
+    needs: r#""contract": "beyond", "checks": []"#,
     evidence: "`faults.lost_writes` counts disks that lost a write. After a power failure, \
          acknowledged data is missing on the host.",
     fault_class: Some(FaultClass::Disks),
@@ -73,7 +73,7 @@ disk_operation_fault! {
     models: "A device that acknowledges a multi-sector write after persisting only part of it.",
     example: r#"{ "torn_writes": { "at": "1s", "select": "n1", "chance": "100%", "for": "3500ms" }
         }"#,
-    needs: r#""contract": "beyond""#,
+    needs: r#""contract": "beyond", "checks": []"#,
     evidence: "`faults.torn_writes` counts disks that tore a write of two sectors or more.",
     fault_class: Some(FaultClass::Disks),
     traits: { shrinkable_lists: &["select"], random: Some(RandomKind::TornWrites), weight: 2 },
@@ -88,7 +88,7 @@ disk_operation_fault! {
              FAST 2008; TigerBeetle's simulator found two bugs with it).",
     example: r#"{ "misdirected_writes": { "at": "2s", "select": "n1", "chance": "50%", "times": 1,
         "for": "2s" } }"#,
-    needs: r#""contract": "beyond""#,
+    needs: r#""contract": "beyond", "checks": []"#,
     evidence: "`faults.misdirected_writes` counts disks on which a write landed elsewhere.",
     fault_class: Some(FaultClass::Disks),
     traits: {

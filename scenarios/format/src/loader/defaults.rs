@@ -14,7 +14,6 @@ use crate::error::Errors;
 use crate::faults::{FaultSpec, SequenceStep};
 use crate::hosts::{HostSet, Nodes};
 use crate::measure_names::measure_name;
-use crate::path::Path;
 use crate::placement::Placement;
 use crate::spec::Scenario;
 use crate::units::Nanos;
@@ -68,11 +67,7 @@ fn missing_fields(
     } else if document.value.get("nodes").is_none() {
         fields.push(("nodes", scenario.nodes.count().into()));
     }
-    // To set or vary the end must not take the workload away.
-    let is_end_chosen =
-        !document.origins.contains_key("end") && document.chooses(&Path::root().key("end"));
-    let has_own_end = scenario.end.is_some() && !is_end_chosen;
-    if has_own_end || !scenario.script.is_empty() || !scenario.search.is_empty() {
+    if !scenario.script.is_empty() || !scenario.search.is_empty() {
         return fields;
     }
     let end = Some(default_end(scenario, document.value(), &defaults, &period));

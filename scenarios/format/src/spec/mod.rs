@@ -19,7 +19,6 @@
 //! - A *selector* chooses hosts, such as `n2` or `leader`.
 //! - A *milestone* is a named state that a run may reach, such as `leader-elected`.
 //! - The *heal* ends all faults. The cluster must then recover.
-//! - A run is *vacuous* if it proves nothing, for example because a fault never took effect.
 
 mod params;
 mod protocols;
@@ -137,13 +136,13 @@ pub struct Scenario {
     #[serde(default, skip_serializing_if = "is_default")]
     pub inputs: Vec<Input>,
     /// The client workloads. Each entry maps a workload name to its options. A scenario without
-    /// `script`, `search` and `end` gets a light workload by default.
+    /// `script` or `search` gets a light workload by default, and `[]` means no clients.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workloads: Vec<Named>,
     /// Periods in which no workload starts an operation. A burst follows each of them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub silences: Vec<Silence>,
-    /// Allows the workloads to complete no operation without making the run vacuous. The text gives
+    /// Allows the workloads to complete no operation without making the run unknown. The text gives
     /// the reason.
     pub optional_workloads: Option<String>,
 

@@ -61,6 +61,15 @@ impl Scenario {
         self.has_check(PROMISED) || (only_disables && !checks.is_empty())
     }
 
+    /// Whether `checks` names this check with a reason why it may have nothing to examine.
+    #[must_use]
+    pub fn has_optional_check(&self, name: &str) -> bool {
+        self.named_checks().iter().any(|check| match check {
+            Check::Checker(named) => named.name == name && named.options["optional"].is_string(),
+            _ => false,
+        })
+    }
+
     /// Whether `checks` names this history checker, bound or invariant.
     #[must_use]
     pub fn has_check(&self, name: &str) -> bool {

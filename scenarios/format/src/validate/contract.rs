@@ -53,6 +53,18 @@ pub(super) fn check_tolerated(
     }
 }
 
+/// Whether the fault erases disks, but only those of roles that every protocol can replace.
+pub(super) fn erases_only_replaceable_hosts(fault: &FaultSpec, at: &Cursor<'_>) -> bool {
+    let Some(targets) = fault.erased_hosts() else { return false };
+    let members = at.scenario.nodes.hosts();
+    let is_replaceable = |host: &usize| {
+        let role = members.get(*host).and_then(|member| member.role.as_deref());
+        role.is_some_and(|role| tolerances(at).iter().all(|(_, own)| own.can_replace(role)))
+    };
+    let mut selected = targets.0.iter().map(|selector| static_hosts(selector, at));
+    selected.all(|hosts| hosts.is_some_and(|hosts| hosts.iter().all(is_replaceable)))
+}
+
 /// A step that moves timers breaks every assumption about time. Most protocols make none, but a new
 /// one has not said so yet. Beyond the contract, its invariants would go unchecked.
 pub(super) fn check_moved_timers(help: &str, at: &Cursor<'_>) {
@@ -140,6 +152,12 @@ fn longest_delays<'a>(root: &Cursor<'a>) -> Vec<(Option<u64>, Cursor<'a>)> {
 fn describe(fault_class: FaultClass, tolerance: &Tolerance) -> String {
     let text = match fault_class {
         FaultClass::Crashes => "hosts that are down",
+        FaultClass::Amnesia if !tolerance.replaceable_roles.is_empty() => {
+            let roles = tolerance.replaceable_roles.join("` or `");
+            return format!(
+                "blank disks, unless `select` names only hosts with the role `{roles}`"
+            );
+        }
         FaultClass::Amnesia => "hosts that restart with blank disks",
         FaultClass::Disks => "disks that lose acknowledged writes",
         FaultClass::Rot => "bit rot on disks",

@@ -82,7 +82,11 @@ pub(super) fn check_fault(fault: &FaultSpec, at: &Cursor<'_>, place: FaultContex
     // A graceful restart loses no data, but the protocol must be able to recover.
     let restarts = matches!(fault, FaultSpec::RollingRestart(_)).then_some(FaultClass::Crashes);
     if place != FaultContext::Manual {
-        contract::check_tolerated(at.scenario.classes_of(fault).into_iter().chain(restarts), at);
+        let mut classes = at.scenario.classes_of(fault);
+        if contract::erases_only_replaceable_hosts(fault, at) {
+            classes = vec![FaultClass::Crashes];
+        }
+        contract::check_tolerated(classes.into_iter().chain(restarts), at);
         contract::check_not_excluded(fault.kind(), at);
     }
     for (index, inner) in fault.inner() {

@@ -41,19 +41,3 @@ pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorRe
     }
     Errors::check(warnings).err().map(|warnings| warnings.reports()).unwrap_or_default()
 }
-
-/// Warns of a short file that has lost its default workload, because it has an `end`.
-#[must_use]
-pub fn workload_warnings(loaded: &LoadedScenario) -> Vec<ErrorReport> {
-    let LoadedScenario { document, scenario, .. } = loaded;
-    let has_field = |key: &&str| document.value.get(key).is_some();
-    let has_work = ["workloads", "script", "search"].iter().any(has_field);
-    let is_short = !document.origins.contains_key("format_version");
-    if has_work || !is_short || !document.origins.contains_key("end") || scenario.template.is_some()
-    {
-        return Vec::new();
-    }
-    let message = "a scenario with an `end` gets no default workload, so this one has no clients";
-    let help = "add `workloads`, which may be `[]`, or remove `end`".to_owned();
-    Errors::from(document.error(&Path::root().key("end"), message, Some(help))).reports()
-}

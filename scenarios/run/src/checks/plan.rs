@@ -2,7 +2,7 @@
 
 use seedbed_format::{Check, Named, PROMISED, Scenario};
 use seedbed_interface::{
-    AnyProtocol, CLIENTS_FINISHED, Circumstance, Contract, Guarantee, NameAndAbout,
+    AnyProtocol, CLIENTS_FINISHED, Circumstance, ClientPlan, Contract, Guarantee, NameAndAbout,
     OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC, Vocabulary,
 };
 use seedbed_sim::VecMap;
@@ -38,10 +38,9 @@ pub(crate) enum Origin {
     Requested,
     /// Like `Requested`, but the scenario asks for it through `promised`.
     Promised,
-    /// The scenario has no `checks`. With nothing to examine, the check is skipped.
-    Default,
-    /// Like `Default`, but it is also skipped once a host has gone down.
-    WithoutCrashes,
+    /// The protocol guarantees it. The check is skipped if it has nothing to examine, or if the run
+    /// does not meet the conditions of the guarantee.
+    Default(Guarantee),
     /// The scenario asks for it, but the run cannot check it. The text says why.
     Impossible(&'static str),
 }
@@ -67,14 +66,14 @@ pub(crate) struct CheckPlan {
 }
 
 impl CheckPlan {
-    /// `has_sticky_clients` says whether each client stays with one host.
     pub(crate) fn new(
         promises: &Promises<'_>,
         protocol: &dyn AnyProtocol,
-        has_sticky_clients: bool,
+        workloads: &[ClientPlan],
     ) -> CheckPlan {
         let (scenario, contract) = (promises.scenario, &promises.contract);
         let guarantees = history_guarantees(protocol, contract);
+        let has_sticky_clients = workloads.iter().all(|workload| workload.is_sticky);
         let needs_sticky_clients = guarantees.iter().any(|promise| promise.needs_sticky_clients);
 
         let mut plan = CheckPlan { needs_sticky_clients, ..CheckPlan::default() };
@@ -82,6 +81,8 @@ impl CheckPlan {
             let Check::Checker(check) = check else { continue };
             if check.name != PROMISED {
                 plan.checks.push(PlannedCheck { check: check.clone(), origin: Origin::Requested });
+            } else if scenario.has_optional_check(PROMISED) {
+                // Whatever the protocol promises is checked by default, below.
             } else if needs_sticky_clients && !has_sticky_clients {
                 plan.add(PROMISED, Origin::Impossible(NOT_STICKY));
             } else {
@@ -90,35 +91,46 @@ impl CheckPlan {
         }
 
         // Each remaining promise is either checked by default, or listed as skipped.
-        let wants_promises = scenario.checks_promises();
-        let is_core_only = scenario.has_circumstance(Circumstance::CoreOnly);
-        for Guarantee { name, needs_no_crashes, needs_sticky_clients } in guarantees {
-            if plan.has(name) {
-                continue;
-            }
-            if !wants_promises {
-                plan.skip(name, NOT_NAMED);
-            } else if needs_sticky_clients && !has_sticky_clients {
-                plan.skip(name, NOT_STICKY);
-            } else if let Some(reason) = promises.why_unpromised(name) {
-                plan.skip(name, reason);
-            } else if !needs_no_crashes {
-                plan.add(name, Origin::Default);
-            } else if is_core_only {
-                plan.skip(name, "promised only if the heal reaches all hosts");
-            } else {
-                plan.add(name, Origin::WithoutCrashes);
+        for &guarantee in &guarantees {
+            plan.add_default(guarantee.name, guarantee, promises, has_sticky_clients);
+        }
+        for check in workloads.iter().flat_map(|workload| &workload.checks) {
+            if let Some(&guarantee) = contract.guarantee(check.follows_from) {
+                plan.add_default(check.name, guarantee, promises, has_sticky_clients);
             }
         }
-        // One of these holds only for some faults, and the others make the run longer.
-        for Guarantee { name, .. } in &contract.guarantees {
-            if QUALITY_CHECKS.iter().any(|(quality, _)| quality == name) && !plan.has(name) {
-                plan.skip(name, OPTIONAL);
-            }
+        // This check makes the run longer.
+        if contract.guarantee(OPERATIONS_RESUME).is_some() && !plan.has(OPERATIONS_RESUME) {
+            plan.skip(OPERATIONS_RESUME, OPTIONAL);
         }
         plan.skip_forfeited_promises(protocol, scenario.nodes.count() as usize);
         plan.skip_sweep_criteria(scenario);
         plan
+    }
+
+    /// Adds a check that holds whenever `guarantee` does, or notes why the run leaves it out.
+    fn add_default(
+        &mut self,
+        name: &str,
+        guarantee: Guarantee,
+        promises: &Promises<'_>,
+        has_sticky_clients: bool,
+    ) {
+        let scenario = promises.scenario;
+        if self.has(name) {
+            return;
+        }
+        if !scenario.checks_promises() {
+            self.skip(name, NOT_NAMED);
+        } else if guarantee.needs_sticky_clients && !has_sticky_clients {
+            self.skip(name, NOT_STICKY);
+        } else if let Some(reason) = promises.why_unpromised(guarantee.name) {
+            self.skip(name, reason);
+        } else if guarantee.needs_no_crashes && scenario.has_circumstance(Circumstance::CoreOnly) {
+            self.skip(name, "promised only if the heal reaches all hosts");
+        } else {
+            self.add(name, Origin::Default(guarantee));
+        }
     }
 
     /// Adds the checks that `promised` stands for.
@@ -130,7 +142,7 @@ impl CheckPlan {
                 continue;
             }
             why_none = None;
-            if !guarantee.needs_no_crashes {
+            if !guarantee.depends_on_run() {
                 self.add(guarantee.name, Origin::Promised);
             }
         }
@@ -188,7 +200,10 @@ impl CheckPlan {
 
     /// The checks that a search can make in each state.
     pub(crate) fn unconditional_names(&self) -> Vec<&str> {
-        let checks = self.checks.iter().filter(|planned| planned.origin != Origin::WithoutCrashes);
+        let checks = self.checks.iter().filter(|planned| match planned.origin {
+            Origin::Default(guarantee) => !guarantee.depends_on_run(),
+            Origin::Requested | Origin::Promised | Origin::Impossible(_) => true,
+        });
         checks.map(|planned| planned.check.name.as_str()).collect()
     }
 
@@ -217,5 +232,5 @@ fn history_guarantees(protocol: &dyn AnyProtocol, contract: &Contract) -> Vec<Gu
 /// The checks that `promised` stands for in every run.
 pub fn promised_checks(protocol: &dyn AnyProtocol, contract: &Contract) -> Vec<&'static str> {
     let guarantees = history_guarantees(protocol, contract).into_iter();
-    guarantees.filter(|promise| !promise.needs_no_crashes).map(|promise| promise.name).collect()
+    guarantees.filter(|promise| !promise.depends_on_run()).map(|promise| promise.name).collect()
 }

@@ -76,9 +76,9 @@ pub(crate) enum Judgement {
     Held,
     /// The run has not checked the property, and may still pass.
     Skipped(String),
-    /// The run has not tested what its scenario describes.
-    Vacuous(String),
-    /// The run should have checked the property, but could not.
+    /// The run was complete, but has not tested what its scenario describes.
+    Untested(String),
+    /// The run should have checked the property, but could not, for example because of a limit.
     Undecided(String),
     Violated(Box<Violation>),
 }

@@ -30,8 +30,8 @@ pub(super) struct FaultState {
 }
 
 impl FaultState {
-    /// The reason why this fault makes the run vacuous, if it does.
-    fn vacuous(&self) -> Option<&'static str> {
+    /// The reason why this fault leaves the run untested, if it does.
+    fn why_ineffective(&self) -> Option<&'static str> {
         if self.optional || self.fault.is_neutral() {
             return None;
         }
@@ -110,9 +110,10 @@ impl FaultInjector {
     }
 
     /// Finds the first required fault that never took effect. The property is its path.
-    pub(crate) fn vacuous(&self) -> Option<Reason> {
+    pub(crate) fn first_ineffective(&self) -> Option<Reason> {
         self.faults.iter().find_map(|fault| {
-            let why = self.why_too_late(fault).or_else(|| fault.vacuous().map(str::to_owned))?;
+            let why =
+                self.why_too_late(fault).or_else(|| fault.why_ineffective().map(str::to_owned))?;
             Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
         })
     }

@@ -115,7 +115,7 @@ impl FaultInjector {
     /// An operation may be bound to a host that cannot run, or be of a kind that need not succeed.
     fn is_answer_promised(&self, world: &World) -> bool {
         let can_run = |host: &NodeId| !world.has_left(*host) && !world.disk(*host).has_bit_rot();
-        let used = world.service.tally_operations(world.records());
+        let used = world.service.tally_operations(&mut world.records().iter());
         let refusable = world.service.refusable_operations();
         self.quiet.is_progress_promised
             && self.topology.hosts.iter().all(can_run)

@@ -2,10 +2,10 @@
 
 pub(super) mod growing;
 
-use seedbed_format::Named;
-use seedbed_interface::{ClientHistory, Verdict};
+use seedbed_format::{Named, Nanos};
+use seedbed_interface::{ClientHistory, Guarantee, Verdict};
 use seedbed_sim::control::Value;
-use seedbed_sim::{ClientRecord, HistoryEvent, Subject};
+use seedbed_sim::{ClientRecord, HistoryEvent, SimTime, Subject};
 
 use crate::checks::plan::{Origin, PlannedCheck};
 use crate::outcome::Reason;
@@ -28,6 +28,11 @@ impl CheckResult {
         matches!(self.verdict, Some(Verdict::Fail(..)))
     }
 
+    /// Whether the checker has looked at any operation.
+    pub(crate) fn has_examined(&self) -> bool {
+        !matches!(self.verdict, None | Some(Verdict::NothingToCheck(_)))
+    }
+
     pub(crate) fn name(&self) -> &str {
         &self.check.name
     }
@@ -47,7 +52,7 @@ pub(crate) fn history_checks(world: &World) -> impl Iterator<Item = &PlannedChec
 fn planned_results(world: &World) -> Vec<CheckResult> {
     let mut results = Vec::new();
     for PlannedCheck { check, origin } in history_checks(world).cloned() {
-        let skipped = |why: &str| Some(Verdict::Vacuous(why.to_owned()));
+        let skipped = |why: &str| Some(Verdict::NothingToCheck(why.to_owned()));
         let verdict = match origin {
             Origin::Requested => None,
             Origin::Impossible(why) => Some(Verdict::Unknown(why.to_owned())),
@@ -56,10 +61,9 @@ fn planned_results(world: &World) -> Vec<CheckResult> {
             }
             Origin::Promised => None,
             _ if world.records().is_empty() => skipped("the run has no client operations"),
-            Origin::WithoutCrashes if has_lost_a_host(world) => {
-                skipped("promised only if no host goes down")
+            Origin::Default(guarantee) => {
+                unmet_condition(guarantee, world).and_then(|why| skipped(&why))
             }
-            Origin::WithoutCrashes | Origin::Default => None,
         };
         results.push(CheckResult {
             check,
@@ -93,7 +97,8 @@ pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
     }
     if world.operator.has_acted_after_heal {
         for result in results.iter_mut().filter(|result| result.is_eventual) {
-            result.verdict = Some(Verdict::Vacuous("an action followed the final heal".to_owned()));
+            result.verdict =
+                Some(Verdict::NothingToCheck("an action followed the final heal".to_owned()));
         }
         run_checkers(world, &without_finals(world.records()), results.iter_mut().collect());
         return results;
@@ -109,6 +114,21 @@ pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
     run_checkers(world, &kept.cloned().collect::<Vec<_>>(), eventual);
     run_checkers(world, world.records(), others);
     results
+}
+
+/// The condition of a guarantee that the run has not met, if there is one.
+fn unmet_condition(guarantee: Guarantee, world: &World) -> Option<String> {
+    if guarantee.needs_no_crashes && has_lost_a_host(world) {
+        return Some("promised only if no host goes down".to_owned());
+    }
+    let latest = guarantee.needs_heal_within?;
+    let healed = world.finals.begun_at.unwrap_or(world.now()) - SimTime::ZERO;
+    (healed > latest).then(|| {
+        format!(
+            "promised only if the heal comes within {}",
+            Nanos(latest.as_nanos() as u64).approximate()
+        )
+    })
 }
 
 /// Whether a host that has booted is down, or has restarted.
@@ -127,7 +147,7 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
     let verdicts = world.service.check_history(history, &names);
     assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
     for (result, verdict) in results.into_iter().zip(verdicts) {
-        result.has_found_nothing = matches!(verdict, Some(Verdict::Vacuous(_)));
+        result.has_found_nothing = matches!(verdict, Some(Verdict::NothingToCheck(_)));
         result.verdict = verdict;
         if result.has_failed() && !world.operator.submissions.is_empty() {
             recheck_with_submissions(world, history, result);
@@ -162,7 +182,7 @@ fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut
     complete.sort_by_key(|record| record.time);
     match world.service.check_history(&complete, &[result.name()]).pop().flatten() {
         Some(Verdict::Fail(..)) | None => {}
-        Some(Verdict::Vacuous(why)) => result.verdict = Some(Verdict::Unknown(why)),
+        Some(Verdict::NothingToCheck(why)) => result.verdict = Some(Verdict::Unknown(why)),
         verdict => result.verdict = verdict,
     }
 }

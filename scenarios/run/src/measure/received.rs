@@ -53,7 +53,7 @@ pub(crate) fn received_in(sim: &Kernel) -> Received {
 
 /// The kinds of operation that have succeeded in a run.
 pub(crate) fn succeeded_in(world: &World) -> KindSet {
-    let tallies = world.service.tally_operations(world.records());
+    let tallies = world.service.tally_operations(&mut world.records().iter());
     let mut succeeded = KindSet::default();
     for (index, kind) in world.service.operation_kinds().into_iter().enumerate() {
         if tallies.iter().any(|tally| tally.kind == kind && tally.ok > 0) {

@@ -74,7 +74,7 @@ impl MeasureBound {
             )));
         }
         let Some(&value) = measured.measures.get(key) else {
-            return Ok(Judgement::Undecided(format!("this run did not measure `{name}`")));
+            return Ok(Judgement::Untested(format!("this run did not measure `{name}`")));
         };
         // A time that is too long even with the help of the fast world has missed its deadline.
         let is_late = self.longest_ns().is_some_and(|longest_ns| value > longest_ns);

@@ -52,6 +52,10 @@ impl ClientsFinished {
             let after = approximate(now - heal_time(run));
             let mut message = format!("{after} after the heal, {}", client.description);
             message.extend(run.describe_fast_world());
+            if client.was_refused && run.world.finals.ignores_redirects() {
+                message += "\nthe client follows no redirect, because the protocol's contract has \
+                            `serves_reads_on_every_host`";
+            }
             return run.miss(Claim::Recovery, CLIENTS_FINISHED, message);
         };
 

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
+use seedbed_format::PROMISED;
 use seedbed_interface::Verdict;
 use seedbed_sim::control::Limit;
 use seedbed_sim::{NodeId, Target};
@@ -53,11 +54,39 @@ impl Property for HistoryChecks {
         }
 
         let results = self.results.take().unwrap_or_else(|| check_history(&run.world));
-        // A default check may be meant for another workload. But one must judge this workload.
-        let is_unjudged =
-            run.world.operations().ok > 0 && results.iter().all(|result| result.has_found_nothing);
-        results.into_iter().map(|result| finding_of(result, is_unjudged, run)).collect()
+        let mut findings = Vec::new();
+        if !results.iter().any(CheckResult::has_examined) {
+            findings.extend(unexamined_history(&results, run));
+        }
+        findings.extend(results.into_iter().map(|result| finding_of(result, run)));
+        findings
     }
+}
+
+/// The finding about a history that no check has examined. The user may have chosen that.
+fn unexamined_history(results: &[CheckResult], run: &FinishedRun<'_>) -> Option<Finding> {
+    let (scenario, world) = (run.request.scenario, &run.world);
+    let is_chosen = !scenario.checks_promises() || scenario.has_optional_check(PROMISED);
+    if is_chosen || scenario.workloads.is_empty() || world.operations().ok == 0 {
+        return None;
+    }
+    // A check that has run says best what it lacked.
+    for result in results {
+        if let Some(Verdict::NothingToCheck(why)) = &result.verdict {
+            return Some(Finding::of_run(result.name(), Judgement::Untested(why.clone())));
+        }
+    }
+    let checks = world.service.checks();
+    let skipped = checks.iter().find_map(|(name, _)| {
+        let why = world.check_plan.skipped.get(*name)?;
+        Some(format!(" (`{name}`: {why})"))
+    });
+    let message = format!(
+        "no check has examined the clients' history{}. Name the checks in `checks`, or write \
+         `\"checks\": []` to rely on the invariants alone",
+        skipped.unwrap_or_default()
+    );
+    Some(Finding::of_run("checks", Judgement::Untested(message)))
 }
 
 /// A check of convergence has nothing to compare if all other members have left.
@@ -73,7 +102,7 @@ fn warn_of_single_replica(run: &mut Driver<'_>) {
 /// Whether the service's final operations go to these hosts one by one.
 fn reads_each(world: &World, hosts: &[NodeId]) -> bool {
     let reads = world.service.final_operations(hosts);
-    reads.iter().any(|(_, target)| matches!(target, Target::Host(_)))
+    reads.iter().any(|(_, target)| matches!(target, Target::Host(_) | Target::Preferred(_)))
 }
 
 /// No final read asks a spare host, unless the contract says that it becomes a replica.
@@ -109,23 +138,23 @@ fn judges_prefixes(run: &FinishedRun<'_>) -> bool {
     cannot_go_on || options.checks_growing_history
 }
 
-fn finding_of(result: CheckResult, is_unjudged: bool, run: &FinishedRun<'_>) -> Finding {
+fn finding_of(result: CheckResult, run: &FinishedRun<'_>) -> Finding {
     let name = result.name().to_owned();
-    let is_default = matches!(result.origin, Origin::Default | Origin::WithoutCrashes);
+    let is_default = matches!(result.origin, Origin::Default(_));
     let lacks_final_reads =
         result.is_eventual && result.has_found_nothing && !run.world.clients().have_finished();
-    let is_needed = run.request.scenario.expects_work() && (is_unjudged || lacks_final_reads);
+    let is_needed = run.request.scenario.expects_work() && lacks_final_reads;
     let judgement = match result.verdict.expect("each history check has run") {
         Verdict::Pass => Judgement::Held,
         Verdict::Fail(message, subject) => {
             return Finding::violation(&name, message, subject, &run.world);
         }
-        Verdict::Vacuous(why) if is_default && is_needed => Judgement::Vacuous(why),
-        Verdict::Vacuous(why) if is_default => Judgement::Skipped(why),
+        Verdict::NothingToCheck(why) if is_default && !is_needed => Judgement::Skipped(why),
+        Verdict::NothingToCheck(why) => Judgement::Untested(why),
         Verdict::Unknown(why) if is_default => {
             Judgement::Undecided(format!("{why}\nthis check runs by default; `checks` replaces it"))
         }
-        Verdict::Vacuous(why) | Verdict::Unknown(why) => Judgement::Undecided(why),
+        Verdict::Unknown(why) => Judgement::Undecided(why),
     };
     Finding::of_check(&name, judgement)
 }

@@ -49,10 +49,9 @@ fn judge(run: &FinishedRun<'_>, name: &str) -> Judgement {
     let Some(missing) = describe_if_missing(premise, world) else { return Judgement::Held };
 
     let why = format!("{NOTHING_TO_COMPARE}, because {missing}");
-    if scenario.has_check(name) {
-        Judgement::Undecided(why)
-    } else if matches!(premise, Premise::Result(_)) && scenario.expects_work() {
-        Judgement::Vacuous(why)
+    let is_about_work = matches!(premise, Premise::Result(_)) && scenario.expects_work();
+    if scenario.has_check(name) || is_about_work {
+        Judgement::Untested(why)
     } else {
         Judgement::skipped(NOTHING_TO_COMPARE)
     }

@@ -21,11 +21,11 @@ mod steady_traffic;
 mod steps;
 mod too_slow;
 
-use seedbed_format::{Check, Scenario};
+use seedbed_format::Scenario;
 
 use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
 use self::clients_finished::ClientsFinished;
-use self::evidence::{FaultsTookEffect, WorkloadsSucceeded};
+use self::evidence::{FaultsTookEffect, SearchHadChecks, WorkloadsSucceeded};
 use self::final_milestone::FinalMilestone;
 use self::history::HistoryChecks;
 use self::invariants::Invariants;
@@ -66,6 +66,7 @@ pub(super) fn properties_of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
     list.add([LeftOut]);
     list.add([FaultsTookEffect]);
     list.add(WorkloadsSucceeded::of(scenario));
+    list.add(SearchHadChecks::of(scenario));
     list.0
 }
 
@@ -82,11 +83,8 @@ impl PropertyList {
 
 /// The judgement of a check that the scenario names, and that had nothing to watch.
 fn unwatched(scenario: &Scenario, name: &str, why: &str) -> Judgement {
-    let is_optional = scenario.named_checks().iter().any(|check| match check {
-        Check::Checker(named) => named.name == name && named.options["optional"].is_string(),
-        _ => false,
-    });
-    if is_optional { Judgement::skipped(why) } else { Judgement::Undecided(why.to_owned()) }
+    let is_optional = scenario.has_optional_check(name);
+    if is_optional { Judgement::skipped(why) } else { Judgement::Untested(why.to_owned()) }
 }
 
 /// Whether no fault can still keep a hosted program from working.

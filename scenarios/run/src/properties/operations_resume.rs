@@ -67,7 +67,7 @@ fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
     for round in 1.. {
         run_round(run, growth, timeout)?;
         let service = run.world.service;
-        let mut tallies = service.tally_operations(&run.world.records()[start..]);
+        let mut tallies = service.tally_operations(&mut run.world.records()[start..].iter());
         tallies.retain(|tally| !service.refusable_operations().contains(&tally.kind));
         if tallies.is_empty() {
             return Ok(unjudged("the workloads have no further operations"));

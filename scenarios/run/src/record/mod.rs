@@ -30,6 +30,7 @@ use self::run_record::{RECORD_VERSION, RunRecord};
 use crate::drive::FinishedRun;
 use crate::measure::Measurements;
 use crate::measure::received::{received_in, succeeded_in};
+use crate::measure::workloads::WorkloadSuccesses;
 use crate::outcome::{Verdict, Warning};
 use crate::programs::hash_program_files;
 use crate::verdict::Conclusion;
@@ -80,6 +81,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         verdict: conclusion.verdict,
         property,
         message,
+        tested_nothing: conclusion.tested_nothing,
         also: further_properties(&conclusion.violations),
         checks: Some(conclusion.checks),
         warnings,
@@ -99,6 +101,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         messages: measured.messages,
         received: received_in(world),
         succeeded: succeeded_in(world),
+        workloads: WorkloadSuccesses::of(request.scenario, world),
         operations: measured.operations,
         services: services.collect(),
 

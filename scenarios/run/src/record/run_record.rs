@@ -11,6 +11,7 @@ use crate::checks::report::CheckReport;
 use crate::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
 use crate::measure::counters::{Messages, Operations};
 use crate::measure::received::{KindSet, Received};
+use crate::measure::workloads::WorkloadSuccesses;
 use crate::outcome::{Verdict, Warning};
 use crate::series::Series;
 
@@ -32,10 +33,14 @@ pub struct RunRecord {
     pub seed: u64,
     /// The verdict.
     pub verdict: Verdict,
-    /// The property that was violated, or what made the run unknown or vacuous.
+    /// The property that was violated, or what made the run unknown.
     pub property: Option<String>,
-    /// The explanation of the verdict.
+    /// The explanation of the verdict. Every run that has not passed has one.
     pub message: Option<String>,
+    /// Whether an unknown run was complete, and only lacked something to test: a fault never took
+    /// effect, or a check had nothing to examine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tested_nothing: bool,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
     /// The properties that were checked and skipped. `None` for an aborted run.
@@ -76,6 +81,9 @@ pub struct RunRecord {
     /// The kinds of operation that have succeeded.
     #[serde(default, skip_serializing_if = "KindSet::is_empty")]
     pub succeeded: KindSet,
+    /// The same for each workload.
+    #[serde(default, skip_serializing_if = "WorkloadSuccesses::is_empty")]
+    pub workloads: WorkloadSuccesses,
     /// Operation counters.
     pub operations: Operations,
     /// How often each kind of fault took effect.
@@ -132,6 +140,13 @@ impl RunRecord {
             digest: RunDigest::ABORTED,
             ..RunRecord::default()
         }
+    }
+
+    /// Whether the run is unknown because something kept it from a verdict, such as a limit. A run
+    /// that has only tested nothing is complete, so its measures and its digest can be trusted.
+    #[must_use]
+    pub fn is_cut_short(&self) -> bool {
+        self.verdict == Verdict::Unknown && !self.tested_nothing
     }
 
     /// Whether an [`Interrupt`](crate::Interrupt) has ended the run.

@@ -1,12 +1,13 @@
 //! The `actions` of a scenario: their results, and the misses that they excuse.
 
-use seedbed_format::{FaultKind, Step, StepKind, TimedAction};
+use seedbed_format::{FaultKind, Selector, Step, StepKind, TimedAction};
 use seedbed_interface::{Contract, Tolerance};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Performer, StepOrigin};
 use crate::faults::FaultInjector;
+use crate::setup::topology::Topology;
 use crate::world::World;
 
 /// The result of one entry of `actions`.
@@ -83,7 +84,9 @@ impl ActionLog {
             Err(failure) => Err(failure.reason().to_owned()),
         };
         let down = injector.topology.members.iter().filter(|host| !world.is_up(**host)).count();
-        let exceeds_contract = result.is_ok() && self.exceeds_contract(step, down);
+        let exceeds_contract = result.is_ok()
+            && self.exceeds_contract(step, down)
+            && !self.replaces_hosts(step, &injector.topology);
         world.operator.has_interfered |= !matches!(step, Step::Wait(_));
         world.operator.has_exceeded_contract |= exceeds_contract;
         self.reports.push(ActionReport { result, reply: None, exceeds_contract });
@@ -101,6 +104,17 @@ impl ActionLog {
             || is_excluded
             || (tolerance.needs_synchrony() && !step.keeps_synchrony())
             || (is_crash && down > tolerance.crashes && may_lose_state)
+    }
+
+    /// Whether the step erases the disks of hosts that the protocol can replace, and no others.
+    fn replaces_hosts(&self, step: &Step, topology: &Topology) -> bool {
+        let Step::Fault(fault) = step else { return false };
+        let mut replaceable = topology.with_roles();
+        replaceable.retain(|(_, role)| self.tolerance.replaceable_roles.contains(role));
+        let is_replaceable = |selector: &Selector| {
+            replaceable.iter().any(|(host, _)| *selector == Selector::Host(host.number()))
+        };
+        fault.erased_hosts().is_some_and(|hosts| hosts.0.iter().all(is_replaceable))
     }
 
     /// Describes the first action that the protocol does not claim to tolerate.

@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | `Violated` | two leaders in one term | fail |
 //! | `Undecided` | a checker has used up its budget | unknown |
-//! | `Vacuous` | the crash never took effect | vacuous |
+//! | `Untested` | the crash never took effect | unknown |
 //! | `Held` or `Skipped` | the history is linearizable | pass |
 //!
 //! A finding's [`Scope`] only says how the list of checked properties shows it.
@@ -29,6 +29,8 @@ pub(super) struct Conclusion {
     pub(super) verdict: Verdict,
     /// Invariant: only a pass has no reason.
     pub(super) reason: Option<Reason>,
+    /// Whether an unknown run was complete, and only lacked something to test.
+    pub(super) tested_nothing: bool,
     /// In order. Invariant: only a failure has any.
     pub(super) violations: Vec<Violation>,
     pub(super) checks: CheckReport,
@@ -50,11 +52,13 @@ pub(super) fn decide(
 
     let mut violations = Vec::new();
     let mut undecided = None;
-    let mut vacuous = None;
+    let mut untested = None;
     for Finding { property, judgement, .. } in findings {
         match judgement {
             Judgement::Held | Judgement::Skipped(_) => {}
-            Judgement::Vacuous(message) => vacuous = vacuous.or(Some(Reason { property, message })),
+            Judgement::Untested(message) => {
+                untested = untested.or(Some(Reason { property, message }));
+            }
             Judgement::Undecided(message) => {
                 undecided = undecided.or(Some(Reason { property, message }));
             }
@@ -67,18 +71,17 @@ pub(super) fn decide(
 
     // A violation counts even in an incomplete run. Only a complete run shows that it has tested
     // nothing.
+    let tested_nothing = violations.is_empty() && undecided.is_none() && untested.is_some();
     let (verdict, reason) = if let Some(first) = violations.first() {
         (Verdict::Fail, Some(Reason::new(&first.property, first.message.clone())))
-    } else if undecided.is_some() {
-        (Verdict::Unknown, undecided)
-    } else if vacuous.is_some() {
-        (Verdict::Vacuous, vacuous)
+    } else if let Some(reason) = undecided.or(untested) {
+        (Verdict::Unknown, Some(reason))
     } else {
         assert_eq!(run.end, RunEnd::End, "only a complete run can pass");
         (Verdict::Pass, None)
     };
     let warnings = warnings_of(run, measured, verdict);
-    Conclusion { verdict, reason, violations, checks, warnings }
+    Conclusion { verdict, reason, tested_nothing, violations, checks, warnings }
 }
 
 /// A pass says little if the clients got little done.
@@ -125,7 +128,7 @@ fn report_of(findings: &[Finding]) -> CheckReport {
     // First collect the properties without a verdict.
     let mut report = CheckReport::default();
     for Finding { property, judgement, .. } in listed.clone() {
-        let (Judgement::Skipped(why) | Judgement::Vacuous(why) | Judgement::Undecided(why)) =
+        let (Judgement::Skipped(why) | Judgement::Untested(why) | Judgement::Undecided(why)) =
             judgement
         else {
             continue;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use seedbed_interface::{AnyService, ClientPlan, Contract};
-use seedbed_sim::NodeId;
 use seedbed_sim::control::Kernel;
+use seedbed_sim::{NodeId, SimTime, Target};
 
 pub(crate) struct FinalOperations {
     service: &'static dyn AnyService,
@@ -13,7 +13,11 @@ pub(crate) struct FinalOperations {
     pub(crate) convergence: Duration,
     /// See [`Contract::replicates_to_joined_hosts`].
     pub(crate) asks_joined_hosts: bool,
+    /// See [`Contract::serves_reads_on_every_host`].
+    insists_on_each_host: bool,
     workloads: Vec<ClientPlan>,
+    /// The time of the heal, once it has come.
+    pub(crate) begun_at: Option<SimTime>,
     /// The hosts that get the final operations.
     hosts: Vec<NodeId>,
     /// The length of the history when the clients last began to repeat their final operations.
@@ -30,7 +34,9 @@ impl FinalOperations {
             service,
             convergence: contract.convergence_time,
             asks_joined_hosts: contract.replicates_to_joined_hosts,
+            insists_on_each_host: contract.serves_reads_on_every_host,
             workloads,
+            begun_at: None,
             hosts: Vec::new(),
             last_round: None,
         }
@@ -42,6 +48,7 @@ impl FinalOperations {
         let mut asked = hosts.to_vec();
         asked.retain(|host| !kernel.has_left(*host) && !kernel.disk(*host).has_bit_rot());
         self.hosts = asked;
+        self.begun_at = Some(kernel.now());
         self.begin_round(self.convergence, kernel);
     }
 
@@ -55,8 +62,25 @@ impl FinalOperations {
         let hosts = &self.hosts;
         let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
         let mut finals = self.service.final_operations(hosts);
+        for (_, target) in &mut finals {
+            if let (Target::Preferred(host), true) = (*target, self.insists_on_each_host) {
+                *target = Target::Host(host);
+            }
+        }
         finals.extend(self.workloads.iter().flat_map(|plan| (plan.final_operations)(hosts)));
         kernel.clients_mut().finish(cleanup, wait, finals);
+    }
+
+    /// Whether the final reads would follow a redirect, if the contract allowed it.
+    pub(crate) fn ignores_redirects(&self) -> bool {
+        let reads = self.service.final_operations(&self.hosts);
+        let may_follow = reads.iter().any(|(_, target)| matches!(target, Target::Preferred(_)));
+        may_follow && self.insists_on_each_host
+    }
+
+    /// The number of clients in each workload.
+    pub(crate) fn client_counts(&self) -> impl Iterator<Item = u32> {
+        self.workloads.iter().map(|plan| plan.clients)
     }
 
     pub(crate) fn hosts(&self) -> &[NodeId] {

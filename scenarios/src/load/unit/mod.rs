@@ -4,6 +4,7 @@
 mod criteria;
 mod reachable;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use seedbed_sim::{VecMap, VecSet};
@@ -35,6 +36,8 @@ pub struct Unit {
     pub criteria: Arc<Criteria>,
     /// The name of its failure files, without seed and extension.
     pub file_stem: String,
+    /// The scenario file, if a sweep has loaded one. Commands that repeat a seed name it.
+    pub source: Option<PathBuf>,
 }
 
 impl Unit {
@@ -113,6 +116,7 @@ fn units_of(points: ScenarioGrid) -> Vec<Unit> {
                 point: point.clone(),
                 criteria: Arc::clone(&criteria),
                 file_stem,
+                source: None,
             });
         }
     }

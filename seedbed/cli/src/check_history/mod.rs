@@ -75,7 +75,7 @@ impl CheckHistoryArgs {
                 // Continue with the other files.
                 Err(error) => {
                     let name = path.display().to_string();
-                    tests.push(TestResult::new(&name, TestStatus::Unproven, error.to_text()));
+                    tests.push(TestResult::new(&name, TestStatus::Unknown, error.to_text()));
                     exit = exit.or(console.report(error));
                 }
             }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use seedbed_checkers::Verdict as Answer;
 use seedbed_commands::junit::{TestResult, TestStatus};
-use seedbed_commands::text::{glossary_hint, indented, push_field, shell_path};
+use seedbed_commands::text::{indented, push_field, shell_path};
 use seedbed_commands::{Console, ModelList};
 use seedbed_histories::check::{CheckConfig, CheckResult, Level, MODELS, ModelKind};
 use seedbed_histories::formats::{Format as HistoryFormat, Locations};
@@ -39,7 +39,7 @@ impl CheckedHistory {
         match &self.result.verdict {
             Answer::Fail(_) => Verdict::Fail,
             Answer::Unknown(_) => Verdict::Unknown,
-            Answer::Pass if self.result.counts.ok == 0 => Verdict::Vacuous,
+            Answer::Pass if self.result.counts.ok == 0 => Verdict::Unknown,
             Answer::Pass => Verdict::Pass,
         }
     }
@@ -53,9 +53,9 @@ impl CheckedHistory {
     pub fn to_test(&self) -> TestResult {
         let (status, findings) = match &self.result.verdict {
             Answer::Fail(why) => (TestStatus::Violated, format!("{}: {}", why.clause, why.summary)),
-            Answer::Unknown(reason) => (TestStatus::Unproven, reason.to_string()),
-            Answer::Pass if self.verdict() == Verdict::Vacuous => {
-                (TestStatus::Unproven, "no operation succeeded".to_owned())
+            Answer::Unknown(reason) => (TestStatus::Unknown, reason.to_string()),
+            Answer::Pass if self.verdict() == Verdict::Unknown => {
+                (TestStatus::Unknown, "no operation succeeded".to_owned())
             }
             Answer::Pass => (TestStatus::AsExpected, String::new()),
         };
@@ -69,7 +69,6 @@ impl CheckedHistory {
         let word = console.verdict(self.verdict());
         let mut text = format!("{word} {}   {model} {level}\n", self.title());
         text += &self.describe_verdict();
-        text += &glossary_hint(self.verdict() == Verdict::Vacuous);
         let mut line = |name: &str, content: String| push_field(&mut text, name, &content);
         let (ok, fail, info, format) = (counts.ok, counts.fail, counts.info, self.format);
         line("operations", format!("{ok} ok, {fail} fail, {info} info ({format})"));

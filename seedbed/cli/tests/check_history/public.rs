@@ -18,11 +18,11 @@ fn files() -> Vec<(String, String, &'static str)> {
             continue;
         }
         let model = if entry["model"] == "kv" { "kv" } else { "cas-register" };
-        // An empty history has no recorded verdict and is vacuous.
+        // An empty history has no recorded verdict and is unknown.
         let verdict = match entry["verdict"].as_str() {
             Some("ok") => "pass",
             Some("bad") => "fail",
-            Some(_) | None => "vacuous",
+            Some(_) | None => "unknown",
         };
         files.push((path.display().to_string(), verdict.to_owned(), model));
     }

@@ -214,7 +214,7 @@ fn faults_lie_between_the_setup_and_the_end_of_the_driver() {
     };
     let early = format!("set -e; sleep 1; {CONNECT}; {REPORT_SETUP}");
     assert_says(&drive(format!("{early}; sleep 1"), "run"), 0, &["PASS"]);
-    assert_says(&drive(early.clone(), "run"), 5, &["VACUOUS", "drivers-done ended the faults"]);
+    assert_says(&drive(early.clone(), "run"), 5, &["UNKNOWN", "drivers-done ended the faults"]);
     let late = format!("{early}; sleep 1; {CONNECT}");
     assert_says(&drive(late, "run"), 100, &["drivers-succeed", "refused"]);
 }

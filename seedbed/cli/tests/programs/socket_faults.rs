@@ -74,7 +74,7 @@ print("BAD: all is found", flush=True)"#;
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
-fn each_example_of_the_reference_takes_effect_or_is_vacuous() {
+fn each_example_of_the_reference_takes_effect_or_has_nothing_to_check() {
     assert_says(&run(FRAGILE, json!([])), 0, &[]);
     let mut symptoms = ["Temporary failure", "a slow lookup", "ConnectionResetError"].into_iter();
     for (_, manual) in FaultSpec::MANUALS.iter().filter(|(_, manual)| manual.area == Area::Sockets)

@@ -41,7 +41,7 @@ fn shrinking_removes_needless_clicks_and_keeps_repairs() {
         executable: String::new(),
     };
     let (_, report) = trace_failure(&*RUNNER, &played.unit, played.session.seed, &build);
-    let options = ShrinkOptions { seconds: 600.0, runs: 200, jobs: 1 };
+    let options = ShrinkOptions { seconds: 600.0, runs: 200, jobs: 1, stop: None };
     let shrunk = shrink(&RUNNER, &report.failure, None, options, &mut |_| {}).unwrap().after;
     let needed = [1, 2, 4, 5].map(|index| &played.session.scenario["actions"][index]);
     assert_eq!(shrunk.scenario["actions"], json!(needed));

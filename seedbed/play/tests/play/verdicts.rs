@@ -72,11 +72,11 @@ fn a_click_beyond_the_contract_gets_a_note() {
 }
 
 #[test]
-fn an_action_without_effect_makes_a_file_vacuous() {
+fn an_action_without_effect_makes_a_file_unknown() {
     let mut file = Page::of_protocol("raft").0.session.scenario;
     file["actions"] = json!([{ "at": "1s", "do": { "release_timers": {} } }]);
     let page = Page::play(json!({ "file": file.to_string() }), Value::Null).unwrap();
-    assert_eq!(page.plain_run().verdict, Verdict::Vacuous);
+    assert_eq!(page.plain_run().verdict, Verdict::Unknown);
 }
 
 #[test]

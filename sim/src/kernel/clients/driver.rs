@@ -226,6 +226,10 @@ impl ClientDriver<'_> {
         });
         let timeout = InternalEvent::Client(ClientEvent::Timeout { client: number, op: id.number });
         self.core.push_internal(deadline, timeout);
+        if last && matches!(target, Target::Preferred(_)) {
+            // Only a redirect may take a final read away from its host, and silence must not.
+            self.pool.clients[number as usize].believed_leader = None;
+        }
         let first = self.first_target(number, target);
         self.attempt(number, first);
     }

@@ -47,6 +47,7 @@ impl<'a> ClientProgress<'a> {
         Some(UnfinishedClient {
             since: self.pool.waiting_since(client, self.core.now),
             description,
+            was_refused: client.attempts.refused > client.attempts.sent / 2,
         })
     }
 
@@ -96,6 +97,8 @@ pub struct UnfinishedClient {
     pub since: SimTime,
     /// Names the client, its pending operation and the attempts so far.
     pub description: String,
+    /// Whether hosts have refused most of its attempts.
+    pub was_refused: bool,
 }
 
 /// An operation that waited in the backlog of its client, and was never sent.

@@ -96,6 +96,7 @@ impl Protocol for PrimaryBackup {
             waivers: waivers(),
             beyond_tolerance: BeyondTolerance::always(PropertySet::NONE),
             completion_time: params.timeout.duration() * 10,
+            serves_reads_on_every_host: true,
             ..default_contract::<Self>(hosts)
         }
     }

@@ -53,7 +53,7 @@ fn needing_final_read(
     let judge = CheckKind::<Messages>::from_calls(name, about, check).checker;
     CheckKind::new(name, about, move |records| match final_read(&calls(records)) {
         Some(_) => judge(records),
-        None => Verdict::vacuous(format!("{name}: no `read-all` succeeded")),
+        None => Verdict::nothing_to_check(format!("{name}: no `read-all` succeeded")),
     })
 }
 

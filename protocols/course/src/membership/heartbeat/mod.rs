@@ -40,7 +40,6 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
     BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
-    STEADY_TRAFFIC,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -81,7 +80,7 @@ impl Protocol for Heartbeat {
                 clocks: ClockTolerance::TIMEOUTS_ONLY,
                 ..Tolerance::of_memory(hosts)
             },
-            guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
+            guarantees: Guarantee::all(["rolls-agree"]),
             waivers: crate::membership::waivers(params.period, params.forget_after, recovery_time),
             beyond_tolerance: BeyondTolerance {
                 clocks: PropertySet::ALL,
@@ -91,6 +90,7 @@ impl Protocol for Heartbeat {
             convergence_time: convergence_time(params, hosts),
             completion_time: completion_time(hosts),
             replicates_to_joined_hosts: false,
+            serves_reads_on_every_host: false,
             final_milestone: None,
         }
     }

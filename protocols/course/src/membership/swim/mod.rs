@@ -79,7 +79,7 @@ use seedbed_common::generate::{Declaration, between, json};
 use seedbed_common::parts::logarithm;
 use seedbed_common::{
     BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
-    STEADY_TRAFFIC, default_contract,
+    default_contract,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
 use seedbed_services::FINAL_READ_TIME;
@@ -122,7 +122,7 @@ impl Protocol for Swim {
                 clocks: ClockTolerance::TIMEOUTS_ONLY,
                 ..Tolerance::of_memory(hosts)
             },
-            guarantees: Guarantee::all(["rolls-agree", STEADY_TRAFFIC]),
+            guarantees: Guarantee::all(["rolls-agree"]),
             waivers: crate::membership::waivers(params.period, params.forget_after, recovery_time),
             beyond_tolerance: BeyondTolerance {
                 // A period that ends before its ping times out leaves no time for indirect probes.

@@ -341,7 +341,9 @@ fn rolls_agree(records: &[HistoryRecord<Membership>]) -> Verdict {
     let active = owners(true);
     let gone = owners(false);
     if active.is_empty() {
-        return Verdict::vacuous("rolls-agree: no final read of an active member completed".into());
+        return Verdict::nothing_to_check(
+            "rolls-agree: no final read of an active member completed".into(),
+        );
     }
     for (id, list) in lists.iter().filter(|(_, list)| list.is_live()) {
         let missing: Vec<&NodeId> = active.difference(&list.alive).collect();

@@ -146,7 +146,7 @@ fn check_of_joined(
     CheckKind::new(name, about, move |records| {
         let history = transactions(records);
         if !history.operations().iter().any(is_committed) {
-            return Verdict::vacuous(format!("{name}: no transaction committed"));
+            return Verdict::nothing_to_check(format!("{name}: no transaction committed"));
         }
         checker(&history)
     })
@@ -175,7 +175,7 @@ fn total_kept(records: &[HistoryRecord<Transactions>]) -> Verdict {
     if has_audit {
         Verdict::Pass
     } else {
-        Verdict::vacuous("total-kept: no audit succeeded".to_owned())
+        Verdict::nothing_to_check("total-kept: no audit succeeded".to_owned())
     }
 }
 

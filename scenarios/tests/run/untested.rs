@@ -1,4 +1,4 @@
-//! Each condition that makes a run vacuous, and the message that reports it.
+//! Each condition that leaves a complete run with nothing tested, and the message that reports it.
 
 use seedbed_scenarios::run::{TraceKind, Verdict};
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ fn verdict(faults: Value) -> (Verdict, Option<String>) {
 }
 
 #[test]
-fn each_cause_of_vacuity_is_reported() {
+fn each_reason_is_reported() {
     let never = json!({ "milestone": "never" });
     let cases: [(&str, Value, &str); 10] = [
         (
@@ -92,7 +92,7 @@ fn each_cause_of_vacuity_is_reported() {
     ];
     for (title, faults, expected) in cases {
         let (found, message) = verdict(faults.clone());
-        assert_eq!(found, Verdict::Vacuous, "{title}");
+        assert_eq!(found, Verdict::Unknown, "{title}");
         assert_eq!(message.as_deref(), Some(expected), "{title}");
         // The same fault passes if it is `optional`.
         let mut optional = faults;
@@ -105,7 +105,7 @@ fn each_cause_of_vacuity_is_reported() {
 }
 
 #[test]
-fn a_fault_that_took_effect_once_or_was_never_due_is_not_vacuous() {
+fn a_fault_that_took_effect_once_or_was_never_due_is_no_reason() {
     let cases = [
         // The crash fires at 200 ms and at 1.1 s. Only the second firing takes effect.
         json!([idle(json!({ "every": { "period": "900ms", "from": "200ms", "times": 2 } }))]),
@@ -141,19 +141,19 @@ fn a_host_fault_before_the_first_boot_takes_effect() {
     }
 }
 
-/// Precedence: fail > unknown > vacuous > pass.
 #[test]
-fn violations_and_limits_take_precedence_over_vacuity() {
+fn violations_and_limits_take_precedence_over_an_idle_fault() {
     let with = |over: Value| {
         let mut scenario = json!({ "faults": [idle(json!({ "when": { "milestone": "never" } }))] });
         for (key, value) in over.as_object().expect("an object") {
             scenario[key] = value.clone();
         }
-        run(scenario).verdict
+        let record = run(scenario);
+        (record.verdict, record.tested_nothing)
     };
-    assert_eq!(with(json!({})), Verdict::Vacuous);
-    assert_eq!(with(json!({ "limits": { "events": 500 } })), Verdict::Unknown);
-    assert_eq!(with(json!({ "params": { "calm": 50 } })), Verdict::Fail);
+    assert_eq!(with(json!({})), (Verdict::Unknown, true));
+    assert_eq!(with(json!({ "limits": { "events": 500 } })), (Verdict::Unknown, false));
+    assert_eq!(with(json!({ "params": { "calm": 50 } })), (Verdict::Fail, false));
 }
 
 /// Each case gives a fault's timing fields and its expected start times in milliseconds.

@@ -1,0 +1,70 @@
+//! Which operations of each workload have ever succeeded. Every safety check holds for an operation
+//! that the system always refuses, so a pass must say so.
+
+use seedbed_format::Scenario;
+use seedbed_sim::{ClientRecord, VecMap};
+use serde::{Deserialize, Serialize};
+
+use crate::world::World;
+
+/// For each workload, the kinds of operation that its clients have sent, and whether any of them
+/// succeeded: `{"workloads[0].kv": {"get": true, "scan": false}}`. Final operations do not count.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct WorkloadSuccesses(VecMap<String, VecMap<String, bool>>);
+
+impl WorkloadSuccesses {
+    pub(crate) fn of(scenario: &Scenario, world: &World) -> WorkloadSuccesses {
+        let mut successes = WorkloadSuccesses::default();
+        if !scenario.expects_work() {
+            return successes;
+        }
+        let mut clients = 0..0;
+        for (index, count) in world.finals.client_counts().enumerate() {
+            clients = clients.end..clients.end + count as usize;
+            let is_own = |record: &&ClientRecord<_, _>| {
+                let client = record.op.client;
+                !record.last && !client.is_operator() && clients.contains(&client.index())
+            };
+            let tallies =
+                world.service.tally_operations(&mut world.records().iter().filter(is_own));
+            let may_refuse = world.service.refusable_operations();
+            let kinds = tallies.iter().map(|tally| {
+                (tally.kind.to_owned(), tally.ok > 0 || may_refuse.contains(&tally.kind))
+            });
+            let path = format!("workloads[{index}].{}", scenario.workloads[index].name);
+            successes.0.insert(path, kinds.collect());
+        }
+        successes
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Adds the successes of another run.
+    pub fn add(&mut self, other: &WorkloadSuccesses) {
+        for (workload, kinds) in &other.0 {
+            let own = self.0.entry(workload.clone()).or_default();
+            for (kind, has_succeeded) in kinds {
+                *own.entry(kind.clone()).or_default() |= has_succeeded;
+            }
+        }
+    }
+
+    /// One sentence for each workload that has never succeeded, in all or in part.
+    #[must_use]
+    pub fn describe_gaps(&self) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for (workload, kinds) in &self.0 {
+            let failed = kinds.iter().filter(|(_, has_succeeded)| !**has_succeeded);
+            let failed = Vec::from_iter(failed.map(|(kind, _)| format!("`{kind}`")));
+            if failed.len() == kinds.len() {
+                sentences.push(format!("no operation of {workload} succeeded"));
+            } else if !failed.is_empty() {
+                sentences.push(format!("no {} of {workload} succeeded", failed.join(" or ")));
+            }
+        }
+        sentences
+    }
+}
