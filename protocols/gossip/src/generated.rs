@@ -1,15 +1,24 @@
 //! The fields of generated scenarios.
 
-use seedbed_common::Protocol;
-use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
+use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 
-use super::{Gossip, GossipParams, RUMORS_STOPPED};
+use super::{GossipParams, RUMORS_STOPPED, certificates_spread};
 
 /// Distances on the ring differ much only in the larger clusters.
-const HOST_COUNTS: [usize; 10] = [1, 2, 3, 3, 3, 4, 5, 6, 9, HOSTS_MAX];
-const HOSTS_MAX: usize = 12;
-/// No generated run lasts this many times the protocol's bounds.
-const RUN_BOUNDS_MAX: u32 = 100;
+const HOST_COUNTS: [usize; 10] = [1, 2, 3, 3, 3, 4, 5, 6, 9, 12];
+const HOSTS_MAX: usize = 60;
+
+/// Hosts that exchange in different directions might never hear from each other.
+const MIXABLE_OPTIONS: [&str; 8] = [
+    "cycle",
+    "synchronous",
+    "direct_mail",
+    "rumors.feedback",
+    "rumors.lost_by",
+    "rumors.k",
+    "anti_entropy.checksum",
+    "anti_entropy.recent",
+];
 
 pub(super) fn fields(params: &GossipParams) -> Declaration {
     let keepers = between(0, 4);
@@ -35,7 +44,16 @@ pub(super) fn fields(params: &GossipParams) -> Declaration {
     // The scenario `gossip/fan-out` generates the higher fan-outs.
     Declaration::one_of(alternatives)
         .params(json!({ "fanout": 1, "withdrawals": withdrawals }))
-        .nodes(one_of(HOST_COUNTS))
+        .mixable_options(MIXABLE_OPTIONS)
+        .nodes(host_count())
+}
+
+/// In a small cluster, every host soon meets every other by chance, which hides a value that has
+/// stopped spreading. Large clusters are slow, so only about one seed in thirty gets one.
+fn host_count() -> Json {
+    let mut counts = Vec::from_iter(HOST_COUNTS.repeat(3).into_iter().map(Json::from));
+    counts.push(between(30, HOSTS_MAX));
+    one_of(counts)
 }
 
 fn load_and_checks(params: &GossipParams, withdraws: bool) -> Declaration {
@@ -52,27 +70,13 @@ fn load_and_checks(params: &GossipParams, withdraws: bool) -> Declaration {
         return load.checks(checks);
     }
     // Without withdrawals, the hosts converge even if certificates would expire too soon.
-    if !withdraws && Gossip::contract(params, HOSTS_MAX).guarantee("replicas-equal").is_none() {
+    if !withdraws && !certificates_spread(params, HOSTS_MAX) {
         checks.push("replicas-equal");
     }
     let any_faults = load.clone().checks(checks.clone());
     checks.push("nothing-lost");
-    if withdraws && are_withdrawals_final(params) {
-        checks.push("nothing-revived");
-    }
     Declaration::one_of([
         any_faults,
         load.without_faults([RandomKind::Crash], "a crash can lose a value").checks(checks),
     ])
-}
-
-/// Section 2.1: some host must keep each certificate for longer than any outage, and a reactivated
-/// certificate must have the time to reach all hosts.
-fn are_withdrawals_final(params: &GossipParams) -> bool {
-    let options = params.withdrawals;
-    let contract = Gossip::contract(params, HOSTS_MAX);
-    let spread_time = contract.convergence_time;
-    let run_time = contract.recovery_time() * RUN_BOUNDS_MAX;
-    let has_keepers = options.keepers > 0 && options.dormant_for.duration() >= run_time;
-    options.keep_for.duration() >= if has_keepers { spread_time } else { run_time }
 }

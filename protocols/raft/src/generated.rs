@@ -3,7 +3,7 @@
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
 use seedbed_services::log::{generated_clients, generated_operator, with_some_readers};
 
-use crate::params::RaftParams;
+use crate::params::{RaftParams, Reads};
 
 /// A snapshot of the `log` service has all commands. With smaller chunks than this, large commands
 /// would make its transfer longer than all the rest of a run.
@@ -37,6 +37,7 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
     let usual = Declaration::new()
         .params(options(&noop))
+        .mixable_options(mixable_options(params))
         .workloads(with_some_readers(clients.clone()))
         .checks(["promised"]);
     let with_operator = usual
@@ -48,6 +49,28 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
         alternatives.push(with_operator);
     }
     Declaration::one_of(alternatives)
+}
+
+/// The options in which the hosts of one cluster may differ.
+pub fn mixable_options(params: &RaftParams) -> Vec<&'static str> {
+    let mut names = vec![
+        "heartbeat",
+        "announce_commits",
+        "batch_max",
+        "batch_size",
+        "window",
+        "parallel_write",
+        "pre_vote",
+        "check_quorum",
+        "snapshot_entries",
+        "snapshot_size",
+        "snapshot_chunk",
+    ];
+    // A leader computes its lease from its own timeout, and trusts the followers to wait as long.
+    if params.reads == Reads::Index {
+        names.extend(["election_timeout", "ticks"]);
+    }
+    names
 }
 
 /// Raft's options. Most of them take snapshots often enough for a short run.

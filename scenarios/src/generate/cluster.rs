@@ -116,6 +116,7 @@ impl Draft<'_> {
         if let Some(scope) = scope {
             settings.extend(self.wrong_clocks(scope));
             settings.extend(self.slow_disks(scope));
+            settings.extend(self.hosts_with_other_options());
         }
         settings.extend_from_slice(&self.declared.hosts);
         Value::from(settings)

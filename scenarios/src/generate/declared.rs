@@ -22,6 +22,7 @@ pub(super) struct ChosenFields {
     pub(super) workloads: Option<Vec<Value>>,
     pub(super) checks: Option<Vec<Value>>,
     pub(super) without_faults: Vec<OmittedFaults>,
+    pub(super) mixable_options: Vec<String>,
     pub(super) warm_up: Option<Nanos>,
     pub(super) work_time: Option<Nanos>,
     pub(super) core_only: bool,
@@ -60,6 +61,7 @@ impl ChosenFields {
                     self.set(*field, value);
                 }
                 self.without_faults.extend_from_slice(&fields.without_faults);
+                self.mixable_options.extend_from_slice(&fields.mixable_options);
                 self.warm_up = fields.warm_up.or(self.warm_up);
                 self.work_time = fields.work_time.or(self.work_time);
                 self.core_only |= fields.core_only;

@@ -8,6 +8,7 @@
 //! cluster.rs    hosts, zones, disks, clocks and the network
 //! scope.rs      the kinds of faults that the seed may use
 //! hardware.rs   wrong clocks, slow disks and thin links
+//! mixed.rs      other options for some hosts
 //! workloads.rs  the clients and the checks
 //! silences.rs   the silences and bursts of the clients
 //! faults/       the faults, and the quiet periods between them
@@ -21,6 +22,7 @@ mod cluster;
 mod declared;
 mod faults;
 mod hardware;
+mod mixed;
 mod options;
 mod pace;
 mod scope;
@@ -139,6 +141,8 @@ struct Draft<'a> {
     /// The role of each of them.
     roles: Vec<String>,
     pace: Pace,
+    /// An override of `params` that some hosts get, from their first boot or from a restart on.
+    other_options: Option<Value>,
 }
 
 impl Generator {
@@ -168,6 +172,7 @@ impl Generator {
         let streams = request.streams;
         let wants = |field| request.fields.contains(&field);
         self.read_params(&scenario["params"])?;
+        let fixed_params = scenario["params"].clone();
         if wants(GeneratedField::Params) {
             scenario["params"] = self.generate_params(&scenario["params"], request)?;
         }
@@ -214,8 +219,20 @@ impl Generator {
         }
 
         let contract = params.contract(hosts.len());
-        let draft =
-            Draft { generator: self, streams, params, contract, declared, hosts, roles, pace };
+        let mut draft = Draft {
+            generator: self,
+            streams,
+            params,
+            contract,
+            declared,
+            hosts,
+            roles,
+            pace,
+            other_options: None,
+        };
+        if wants(GeneratedField::Params) && draft.wants_other_options() {
+            draft.other_options = draft.other_options(&scenario["params"], &fixed_params);
+        }
         let (fields, scope) = draft.remaining_fields(&given, request);
         merge_missing(scenario, fields);
         let omissions = scope.describe_omissions();
@@ -331,15 +348,12 @@ impl Draft<'_> {
         let wants = |field| request.fields.contains(&field);
         let GivenFields { has_own_faults, has_own_workloads, has_own_settings, .. } = *given;
         let mut scope = self.fault_scope(&request.without);
-        // Any field of the scenario's own could give a leader a good reason to step down.
         let may_generate_all = !has_own_faults && !has_own_workloads && !has_own_settings;
-        let allows_all_faults = scope.omits_nothing() && !self.declared.is_calm;
-        let tests_leader = may_generate_all && allows_all_faults && self.tests_stable_leader();
-        let has_storm = !has_own_faults && !tests_leader && !self.declared.is_calm;
+        let has_storm = !has_own_faults && !self.declared.is_calm;
 
         let mut generated = json!({ "limits": { "events": EVENTS_MAX } });
         if !has_own_workloads {
-            generated["workloads"] = self.workloads(tests_leader);
+            generated["workloads"] = self.workloads();
         }
         let value_bytes = hardware::largest_size(&generated["workloads"]);
         if wants(GeneratedField::End) {
@@ -356,7 +370,7 @@ impl Draft<'_> {
             generated["hosts"] = self.host_settings(has_storm.then_some(&scope));
         }
         if wants(GeneratedField::Network) {
-            generated["network"] = self.network(tests_leader || has_own_faults);
+            generated["network"] = self.network(has_own_faults);
             if has_storm && let Some(links) = self.thin_links(&scope, value_bytes) {
                 merge_missing(&mut generated["network"], json!({ "links": links }));
             }
@@ -365,7 +379,7 @@ impl Draft<'_> {
             }
         }
         if wants(GeneratedField::Checks) {
-            generated["checks"] = self.checks(self.has_declared_world(given), tests_leader, &scope);
+            generated["checks"] = self.checks(self.has_declared_world(given), &scope);
         }
         if has_storm {
             let periods = if given.has_free_timeline { self.quiet_periods() } else { Vec::new() };
@@ -377,7 +391,7 @@ impl Draft<'_> {
                 generated["buggify"] = json!(true);
             }
         } else if !has_own_faults {
-            generated["faults"] = if tests_leader { self.follower_faults() } else { json!([]) };
+            generated["faults"] = json!([]);
         }
         (generated, scope)
     }

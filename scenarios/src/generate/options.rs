@@ -94,6 +94,56 @@ impl OptionTree {
         fields.iter().find(|field| field.path.last_key() == Some(name))
     }
 
+    /// The option with a name such as `raft.heartbeat`.
+    pub(super) fn nested(&self, name: &str) -> Option<&OptionTree> {
+        name.split('.').try_fold(self, OptionTree::field)
+    }
+
+    /// The full names of all options in this group.
+    pub(super) fn names(&self) -> Vec<String> {
+        match &self.shape {
+            OptionShape::Group(fields) => fields.iter().flat_map(OptionTree::names).collect(),
+            _ => vec![self.path.to_string()],
+        }
+    }
+
+    /// An override that gives the option `name` another value than it has in `options`. A time, a
+    /// size or a rate is halved or doubled, so that the run keeps its pace. What is off stays off.
+    pub(super) fn other_value(&self, name: &str, options: &Value, rng: &mut Rng) -> Option<Value> {
+        let (mut option, mut current) = (self, options);
+        for key in name.split('.') {
+            option = option.field(key)?;
+            current = option.path.find(options).unwrap_or(&option.default);
+            if current.is_null() && option.is_optional {
+                return None;
+            }
+        }
+        let value = match &option.shape {
+            OptionShape::Flag => Value::from(current != &Value::Bool(true)),
+            OptionShape::Number(low, high) if current.is_number() => {
+                option.draw_numbers(*low, *high, false, rng)
+            }
+            OptionShape::Number(low, high) => {
+                let halves = pick(rng, &[1, 4]);
+                let scaled = |amount: u64| {
+                    let amount = (amount.saturating_mul(halves) / 2).clamp(low.amount, high.amount);
+                    Magnitude { amount, ..*low }.to_json()
+                };
+                let mut values = amounts_of(current).into_iter().map(scaled);
+                if current.is_array() { values.collect() } else { values.next()? }
+            }
+            OptionShape::Variants(variants) => {
+                let plain =
+                    variants.iter().filter(|(name, content)| content.is_none() && current != name);
+                json!(rng.pick(&Vec::from_iter(plain))?.0)
+            }
+            OptionShape::Group(_) | OptionShape::Opaque => return None,
+        };
+        let mut change = json!({});
+        set(&mut change, &option.path, value);
+        Some(change)
+    }
+
     /// The nearest value to `amount` in the usual range of this option.
     pub(super) fn nearest(&self, amount: u64) -> Option<Value> {
         let OptionShape::Number(low, high) = self.shape else { return None };

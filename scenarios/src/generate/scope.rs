@@ -27,10 +27,6 @@ impl FaultScope {
             || self.tolerance.excluded.contains(&kind)
     }
 
-    pub(super) fn omits_nothing(&self) -> bool {
-        self.omitted.is_empty() && self.unwanted.is_empty() && self.tolerance.excluded.is_empty()
-    }
-
     /// Whether the seed may generate random faults of this kind, and settings with their effect.
     pub(super) fn allows(&self, random: RandomKind) -> bool {
         let (kind, tolerance) = (FaultKind::from(random), self.tolerance);

@@ -39,7 +39,10 @@ impl Generator {
         catalog: &Catalog,
     ) -> Result<(), GenerateError> {
         let values = match declaration {
-            Declaration::Fields(fields) => &fields.values,
+            Declaration::Fields(fields) => {
+                self.check_mixable(&fields.mixable_options)?;
+                &fields.values
+            }
             Declaration::OneOf(alternatives) => {
                 for alternative in alternatives {
                     self.validate(alternative, declarer, catalog)?;
@@ -60,6 +63,17 @@ impl Generator {
             validated.insert(text);
         }
         Ok(())
+    }
+
+    fn check_mixable(&self, names: &[String]) -> Result<(), GenerateError> {
+        let Some(name) = names.iter().find(|name| self.params.nested(name).is_none()) else {
+            return Ok(());
+        };
+        let protocol = self.protocol.name();
+        let message =
+            format!("protocol `{protocol}` declares the unknown option `{name}` as mixable");
+        let help = suggest(name, self.params.names().iter().map(String::as_str));
+        Err(GenerateError::Declaration { message, help })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Generates the clients and the checks.
 
-use seedbed_interface::{OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC};
+use seedbed_interface::OPERATIONS_RESUME;
 use serde_json::{Value, json};
 
 use super::options::OptionTree;
@@ -13,17 +13,16 @@ use crate::run::promised_checks;
 /// The least and the most operations of a workload. With the fewest, clients are mostly silent.
 const OPERATIONS: (u64, u64) = (25, 400);
 const DENSE_OPERATIONS: (u64, u64) = (400, 1_500);
+/// In a cluster of more hosts than this, each operation is expensive, so there are only a few.
+const SMALL_CLUSTER_MAX: usize = 20;
+const SPARSE_OPERATIONS: (u64, u64) = (8, 40);
 
 impl Draft<'_> {
-    /// The value of `workloads`. With `only_first`, it omits further workloads, such as an
-    /// operator.
-    pub(super) fn workloads(&self, only_first: bool) -> Value {
+    /// The value of `workloads`.
+    pub(super) fn workloads(&self) -> Value {
         let declared = self.declared.workloads.clone();
         let is_declared = declared.is_some();
         let mut workloads = declared.unwrap_or_else(|| self.some_workloads());
-        if only_first {
-            workloads.truncate(1);
-        }
         for (index, workload) in workloads.iter_mut().enumerate() {
             for (name, tree) in &self.generator.workloads {
                 let Some(options) = workload.get_mut(name) else { continue };
@@ -59,7 +58,10 @@ impl Draft<'_> {
         let mut rng = self.streams.open(&format!("{stream} load"));
         // Races need operations that overlap, which is rare at a low rate.
         let is_dense = chance(&mut rng, 1, 6);
-        let clients = if is_dense {
+        let is_large = self.hosts.len() > SMALL_CLUSTER_MAX;
+        let clients = if is_large {
+            rng.range(1..3)
+        } else if is_dense {
             rng.range(3..7)
         } else if chance(&mut rng, 1, 12) {
             // A client has one operation in flight, so only many clients fill a batch or a queue.
@@ -67,7 +69,13 @@ impl Draft<'_> {
         } else {
             draw_between(&mut rng, 1, 5)
         };
-        let (least, most) = if is_dense { DENSE_OPERATIONS } else { OPERATIONS };
+        let (least, most) = if is_large {
+            SPARSE_OPERATIONS
+        } else if is_dense {
+            DENSE_OPERATIONS
+        } else {
+            OPERATIONS
+        };
         let operations = draw_between(&mut rng, least, most);
         let rate = Magnitude::rate(operations, pace.heal_at).amount;
         // Without further attempts, one lost request blocks a client for its whole timeout. With
@@ -84,12 +92,7 @@ impl Draft<'_> {
     }
 
     /// The value of `checks`. The declared checks apply only if `has_declared_world`.
-    pub(super) fn checks(
-        &self,
-        has_declared_world: bool,
-        tests_leader: bool,
-        scope: &FaultScope,
-    ) -> Value {
+    pub(super) fn checks(&self, has_declared_world: bool, scope: &FaultScope) -> Value {
         let declared = self.declared.checks.as_ref().filter(|_| has_declared_world);
         let mut checks = declared.cloned().unwrap_or_else(|| vec![json!(PROMISED)]);
         if promised_checks(self.generator.protocol, &self.contract).is_empty() {
@@ -103,32 +106,14 @@ impl Draft<'_> {
                 *check = json!({ "milestone": { "name": check, "after": "heal" } });
             }
         }
-        // A seed may leave these checks nothing to watch. Its other checks still count.
-        let optional = |name: &str| json!({ name: { "optional": "generated" } });
-        if tests_leader {
-            checks.push(optional(STABLE_LEADER));
-        }
-        // These checks make a run longer.
-        if self.guarantees(STEADY_TRAFFIC) && chance(&mut self.streams.open("traffic"), 1, 8) {
-            checks.push(json!(STEADY_TRAFFIC));
-        }
-        let may_resume =
-            self.guarantees(OPERATIONS_RESUME) && has_declared_world && !scope.is_core_only;
+        // This check makes a run longer. A seed may leave it nothing to watch.
+        let may_resume = self.contract.guarantee(OPERATIONS_RESUME).is_some()
+            && has_declared_world
+            && !scope.is_core_only;
         if may_resume && chance(&mut self.streams.open(OPERATIONS_RESUME), 1, 3) {
-            checks.push(optional(OPERATIONS_RESUME));
+            checks.push(json!({ OPERATIONS_RESUME: { "optional": "generated" } }));
         }
         Value::from(checks)
-    }
-
-    /// Whether this scenario has only faults of followers, which must not replace the leader.
-    pub(super) fn tests_stable_leader(&self) -> bool {
-        let has_selectors = self.has_selector("leader") && self.has_selector("follower");
-        let is_possible = self.guarantees(STABLE_LEADER) && has_selectors && self.hosts.len() >= 3;
-        is_possible && chance(&mut self.streams.open(STABLE_LEADER), 1, 16)
-    }
-
-    fn guarantees(&self, property: &str) -> bool {
-        self.contract.guarantee(property).is_some()
     }
 
     pub(super) fn has_selector(&self, selector: &str) -> bool {

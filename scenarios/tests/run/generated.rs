@@ -14,23 +14,20 @@ fn passing_saved(protocol: &str, seed: u64) {
     passing(&format!("../tests/samples/generated/{protocol}-{seed}"), json!({}), seed);
 }
 
-/// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may be vacuous.
+/// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may test nothing.
 fn assert_generated_seeds_pass(settings: &Value) {
     let plan = try_plan("suites/generated.base", settings);
     let plan = plan.unwrap_or_else(|errors| panic!("{errors}"));
-    let mut vacuous = 0;
+    let mut untested = 0;
     for seed in 0..extent(2, 30) {
         let record = plan.run(seed, &RunOptions::default()).record;
-        // Without `noop`, Raft promises no read, so its check may have nothing to judge.
-        let has_no_read = record.verdict == Verdict::Unknown
-            && record.message.as_ref().is_some_and(|text| text.contains("no read succeeded"));
-        if record.verdict == Verdict::Vacuous || has_no_read {
-            vacuous += 1;
+        if record.tested_nothing {
+            untested += 1;
         } else {
             assert_eq!(record.verdict, Verdict::Pass, "seed {seed}: {:?}", record.message);
         }
     }
-    assert!(vacuous <= extent(1, 7), "{vacuous} runs are vacuous");
+    assert!(untested <= extent(1, 7), "{untested} runs have tested nothing");
 }
 
 /// On a stream, a message may leave after its host's next step, and a break is a step of its own.
@@ -466,4 +463,22 @@ fn a_clock_that_is_set_far_back_does_not_freeze_a_rumor() {
 #[test]
 fn a_failed_write_does_not_tear_the_only_durable_vote() {
     passing_saved("raft", 1_426_665_577_278_528);
+}
+
+#[test]
+fn some_seeds_mix_options_spare_the_leader_or_have_a_large_cluster() {
+    let texts = |protocol: &str| {
+        let template = unit(runner(), protocol, json!({ "generate": true }));
+        (0..150).map(move |seed| Value::clone(&template.for_seed(seed).json))
+    };
+    let raft = Vec::from_iter(texts("raft"));
+    let has = |list: &Value, pointer: &str| {
+        list.as_array().unwrap().iter().any(|entry| entry.pointer(pointer).is_some())
+    };
+    assert!(raft.iter().any(|scenario| has(&scenario["hosts"], "/params")));
+    assert!(raft.iter().any(|scenario| has(&scenario["faults"], "/rolling_restart/params")));
+    assert!(
+        raft.iter().any(|scenario| scenario["faults"][0]["random"]["name"] == "follower storm")
+    );
+    assert!(texts("gossip").any(|scenario| scenario["nodes"].as_u64() >= Some(30)));
 }

@@ -4,7 +4,7 @@
 //! at once, frequent faults would mask the rare combinations (Groce et al., *Swarm testing*, ISSTA
 //! 2012). A seed mixes about seven patterns.
 
-mod combined;
+mod coincidence;
 mod quiet;
 mod timed;
 mod triggered;
@@ -20,8 +20,8 @@ use super::scope::FaultScope;
 use super::{Draft, GivenFields, chance, pick};
 use crate::format::generate::draw_between;
 use crate::format::{
-    Clog, CrashLoss, CrashMoment, FaultKind, FaultSpec, Join, Latency, Nanos, Partition, Pause,
-    Probability, QuietPeriod, RandomFaults, RandomKind, Selector, Targets,
+    CrashLoss, CrashMoment, FaultKind, FaultSpec, Join, Latency, Nanos, Probability, QuietPeriod,
+    RandomFaults, RandomKind, Selector, Targets,
 };
 
 /// The value of `optional`. A sweep counts the faults that took effect, over all seeds.
@@ -34,7 +34,7 @@ const CRASH_MODELS: [CrashLoss; 4] =
 /// A pattern of faults: its name, its chance in 24, and the function that generates it.
 type FaultPattern = (&'static str, u64, fn(&FaultDraft<'_>, &mut Rng) -> Vec<FaultSpec>);
 
-const PATTERNS: [FaultPattern; 25] = [
+const PATTERNS: [FaultPattern; 24] = [
     ("storm", 22, timed::storm),
     ("aimed storm", 8, timed::aimed_storm),
     ("quick restarts", 8, timed::quick_restarts),
@@ -57,8 +57,7 @@ const PATTERNS: [FaultPattern; 25] = [
     ("triggered outage", 4, triggered::outage),
     ("damaged restart", 4, timed::damaged_restart),
     ("long outage", 24, timed::long_outage),
-    ("coincidence", 8, combined::coincidence),
-    ("unreliable kinds", 5, combined::unreliable_kinds),
+    ("coincidence", 8, coincidence::coincidence),
     ("lasting", 24, timed::lasting_faults),
 ];
 
@@ -104,8 +103,8 @@ impl Draft<'_> {
             && (tolerance.crashes > 0 || of_larger_cluster.crashes > 0)
             && survives_any_crashes
             && !scope.omits(RandomKind::Crash);
-        let has_rolling_restart = (survives_outage || kinds.contains(&RandomKind::Crash))
-            && chance(&mut self.streams.open("graceful stops"), 1, 6);
+        let has_rolling_restart =
+            (survives_outage || kinds.contains(&RandomKind::Crash)) && self.has_rolling_restart();
         // A rolling restart does not wait for crashed hosts, so both could exceed the tolerance.
         if has_rolling_restart && !survives_outage {
             kinds.retain(|kind| !FaultKind::from(*kind).traits().may_crash_host);
@@ -123,13 +122,9 @@ impl Draft<'_> {
         };
 
         let mut faults = Vec::new();
-        for (name, cases, generate) in PATTERNS {
-            let mut rng = self.streams.open(name);
-            if chance(&mut rng, cases, 24) {
-                let whole = generate(&limits, &mut rng).into_iter();
-                let parts = whole.flat_map(|fault| quiet::split_at(quiet_periods, fault));
-                faults.extend(named(name, parts.collect()));
-            }
+        for (name, pattern) in limits.choose_patterns() {
+            let parts = pattern.into_iter().flat_map(|fault| quiet::split_at(quiet_periods, fault));
+            faults.extend(named(name, parts.collect()));
         }
         if !survives_any_crashes && !tolerance.amnesia && tolerance.crashes > 0 {
             self.limit_power_failures(&mut faults, tolerance.crashes);
@@ -168,23 +163,6 @@ impl Draft<'_> {
                 random.lose = Some(vec![CrashLoss::Nothing]);
             }
         }
-    }
-
-    /// Faults that hit one follower at a time, and so leave the leader its majority.
-    pub(super) fn follower_faults(&self) -> Value {
-        let mut rng = self.streams.open("follower faults");
-        // The first election has time to end before the first fault.
-        let pace = self.pace;
-        let length = draw_between(&mut rng, pace.scale / 2, 6 * pace.scale).min(pace.heal_at / 2);
-        let select = targets("follower");
-        let mut fault: FaultSpec = match rng.below(3) {
-            0 => Partition { isolate: Some(select), ..Partition::default() }.into(),
-            1 => Pause { select, ..Pause::default() }.into(),
-            _ => Clog { select: Some(select), ..Clog::default() }.into(),
-        };
-        fault.set_time(Nanos(pace.heal_at / 2));
-        fault.set_duration(Nanos(length));
-        named("follower", vec![fault]).iter().map(FaultSpec::to_json).collect()
     }
 }
 
@@ -226,6 +204,37 @@ fn up_to(longest: u64) -> Latency {
 }
 
 impl FaultDraft<'_> {
+    /// The faults of each pattern that the seed uses.
+    ///
+    /// Among seven patterns, one soon ends a leader's term, so a path that is rare within one term
+    /// hardly ever runs. One seed in ten therefore keeps a single pattern, or spares the leader.
+    fn choose_patterns(&self) -> Vec<(&'static str, Vec<FaultSpec>)> {
+        let mut chosen = Vec::new();
+        for (name, cases, generate) in PATTERNS {
+            let mut rng = self.draft.streams.open(name);
+            if chance(&mut rng, cases, 24) {
+                chosen.push((name, generate(self, &mut rng)));
+            }
+        }
+        chosen.retain(|(_, faults)| !faults.is_empty());
+
+        let mut rng = self.draft.streams.open("lone pattern");
+        // A heal of only a core has nothing to test without its lasting faults.
+        if self.is_core_only || !chance(&mut rng, 1, 10) {
+            return chosen;
+        }
+        if self.draft.has_selector("follower")
+            && self.draft.hosts.len() >= 3
+            && chance(&mut rng, 2, 3)
+        {
+            let late_copies = chosen.into_iter().filter(|(name, _)| *name == "late copies");
+            return late_copies
+                .chain([("follower storm", timed::follower_storm(self, &mut rng))])
+                .collect();
+        }
+        Vec::from_iter(rng.pick(&chosen).cloned())
+    }
+
     fn allows(&self, kind: RandomKind) -> bool {
         self.kinds.contains(&kind)
     }

@@ -11,7 +11,7 @@ use crate::format::{
 };
 use crate::generate::hardware::{bandwidth_for, with_any_sign};
 use crate::generate::pace::{LongPeriod, Pace};
-use crate::generate::{chance, pick};
+use crate::generate::{Draft, chance, pick};
 
 /// In nanoseconds.
 const YEAR: u64 = 365 * 24 * 60 * 60 * 1_000_000_000;
@@ -25,6 +25,12 @@ pub(super) fn storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
 pub(super) fn aimed_storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
     let select = Some(limits.any_target(rng));
     limits.random(rng, 4).map(|storm| RandomFaults { select, ..storm }.into()).into_iter().collect()
+}
+
+/// Faults that hit only followers, so that one leader sees them fall behind and return many times.
+pub(super) fn follower_storm(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
+    let select = Some(targets("follower"));
+    limits.random(rng, 2).map(|storm| RandomFaults { select, ..storm }.into()).into_iter().collect()
 }
 
 /// Restarts that are faster than any timeout. In a burst, a crash follows right after a restart.
@@ -64,12 +70,21 @@ pub(super) fn outage(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
 
 /// A host comes back with an empty disk.
 pub(super) fn blank_disks(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    if !limits.tolerance.amnesia || !limits.allows(RandomKind::Crash) {
+    let Draft { hosts, roles, .. } = limits.draft;
+    let replaceable =
+        hosts.iter().zip(roles).filter(|(_, role)| limits.tolerance.can_replace(role));
+    let replaceable = Vec::from_iter(replaceable.map(|(host, _)| host.as_str()));
+    if replaceable.is_empty() || !limits.allows(RandomKind::Crash) {
         return Vec::new();
     }
+    let select = if limits.tolerance.amnesia {
+        Targets(vec![Selector::Random])
+    } else {
+        targets(pick(rng, &replaceable))
+    };
     vec![FaultSpec::Crash(Crash {
         at: Some(limits.any_time(rng)),
-        select: Targets(vec![Selector::Random]),
+        select,
         lose: CrashLoss::Everything,
         duration: Some(Nanos(limits.near_scale(rng))),
         ..Crash::default()
@@ -120,6 +135,7 @@ pub(super) fn rolling_restart(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<Fau
     vec![FaultSpec::RollingRestart(RollingRestart {
         at: Some(at),
         select: host_list(&hosts),
+        params: limits.draft.other_options.clone(),
         down: Nanos(limits.near_scale(rng).min(turn)),
         gap: Nanos(limits.near_scale(rng).min(turn)),
         ..RollingRestart::default()

@@ -1,16 +1,15 @@
-//! The patterns that make rare faults coincide.
+//! The pattern that makes rare faults coincide.
 //!
 //! A storm chooses each fault by itself, so two given kinds seldom meet at one host or message.
-//! Each of these patterns picks one combination for its seed, and repeats it throughout the run.
+//! This pattern picks one combination for its seed, and repeats it throughout the run.
 
 use seedbed_sim::Rng;
 
 use super::{CRASH_MODELS, FaultDraft, percent, targets, up_to};
 use crate::format::generate::draw_between;
 use crate::format::{
-    ClockStep, Crash, Delay, Direction, DiskSlow, Duplicate, Every, FailedSync, FaultKind,
-    FaultSpec, Loss, Nanos, Partition, Pause, RandomKind, ReadErrors, Reorder, Selector,
-    SignedNanos, Targets, WriteErrors,
+    ClockStep, Crash, Delay, Direction, DiskSlow, Every, FailedSync, FaultKind, FaultSpec, Nanos,
+    Partition, Pause, RandomKind, ReadErrors, Selector, SignedNanos, Targets, WriteErrors,
 };
 use crate::generate::hardware::with_any_sign;
 use crate::generate::pace::Pace;
@@ -119,36 +118,4 @@ fn repeated(
         }
         other => unreachable!("no coincidence has {other:?}"),
     }
-}
-
-/// A quarter of the kinds of messages come late, and may also come twice or never. The other kinds
-/// let the protocol move on meanwhile.
-pub(super) fn unreliable_kinds(limits: &FaultDraft<'_>, rng: &mut Rng) -> Vec<FaultSpec> {
-    let mut kinds = limits.draft.generator.words.kinds.clone();
-    kinds.retain(|_| chance(rng, 1, 4));
-    if kinds.is_empty() || !limits.allows(RandomKind::Reorder) {
-        return Vec::new();
-    }
-    let Pace { bound, faults_from, heal_at, .. } = limits.pace;
-    // All of them arrive before the heal. A later write could fall between two final reads.
-    let span = heal_at - faults_from;
-    let longest = draw_between(rng, bound / 20, bound / 2).min(span / 3).max(1);
-    let (at, kinds) = (Some(Nanos(faults_from)), Some(kinds));
-    let mut faults = vec![FaultSpec::Reorder(Reorder {
-        at,
-        duration: Some(Nanos((span - longest).max(1))),
-        kinds: kinds.clone(),
-        chance: percent(draw_between(rng, 30, 80)),
-        by: Some(up_to(longest)),
-        ..Reorder::default()
-    })];
-    if limits.allows(RandomKind::Duplicate) && chance(rng, 2, 3) {
-        let (kinds, chance) = (kinds.clone(), percent(draw_between(rng, 50, 100)));
-        faults.push(Duplicate { at, kinds, chance, ..Duplicate::default() }.into());
-    }
-    if limits.allows(RandomKind::Loss) && chance(rng, 1, 2) {
-        let chance = percent(draw_between(rng, 20, 50));
-        faults.push(Loss { at, kinds, chance, ..Loss::default() }.into());
-    }
-    faults
 }
