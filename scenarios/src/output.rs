@@ -4,13 +4,14 @@
 //! that the user has typed. Below that path, it replaces a link that has a file's name, and refuses
 //! one that has a folder's name. This does not stop a process that adds links at the same time.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::ops::Deref;
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// A folder for results, which need not exist yet. It dereferences to its path.
 ///
@@ -103,9 +104,42 @@ impl OutputFolder {
         Ok(self)
     }
 
+    /// Removes the drafts that killed commands have left. A living writer holds a lock on its own.
+    pub fn remove_abandoned_drafts(&self) {
+        for draft in self.files().into_iter().filter(OutputFile::is_draft) {
+            if let Ok(file) = File::open(&*draft)
+                && file.try_lock().is_ok()
+            {
+                _ = draft.remove();
+            }
+        }
+    }
+
+    /// Creates a locked file with a name that [`OutputFile::is_draft`] accepts.
+    fn create_draft(&self) -> io::Result<(OutputFile, File)> {
+        /// Threads and processes may share a folder for failures.
+        static DRAFTS: AtomicU64 = AtomicU64::new(0);
+        static TIDIED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+        if TIDIED.lock().unwrap_or_else(PoisonError::into_inner).insert(self.path.clone()) {
+            self.remove_abandoned_drafts();
+        }
+        loop {
+            let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
+            let draft = self.file(format!(".{}-{number}.new", std::process::id()));
+            let file = draft.create()?;
+            // Where locks do not work, no other command can take one either.
+            _ = file.lock();
+            // Another command may have removed the draft just before it was locked.
+            if draft.exists() {
+                return Ok((draft, file));
+            }
+        }
+    }
+
     /// Its entries, in the order of their names. A missing folder or a link has none.
     pub fn files(&self) -> Vec<OutputFile> {
-        let entries = self.check().and_then(|()| fs::read_dir(&self.path));
+        let entries = self.check().and_then(|()| fs::read_dir(Path::new(".").join(&self.path)));
         let entries = entries.into_iter().flatten().flatten();
         let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
         names.sort();
@@ -142,13 +176,19 @@ impl OutputFile {
 
     /// Like [`OutputFile::write`], with the content that `fill` writes.
     pub fn write_with(&self, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-        /// Threads and processes may share a folder for failures.
-        static DRAFTS: AtomicU64 = AtomicU64::new(0);
-
-        let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
-        let draft = self.folder.file(format!(".{}-{number}.new", std::process::id()));
-        let filled = fill(&mut draft.create()?).map_err(named(&self.path));
+        let (draft, mut file) = self.folder.create_draft()?;
+        let filled = fill(&mut file).map_err(named(&self.path));
         filled.and_then(|()| draft.rename(self)).inspect_err(|_| _ = draft.remove())
+    }
+
+    /// Whether this is a regular file with a name like `.5335-10.new`.
+    fn is_draft(&self) -> bool {
+        let name = self.file_name().and_then(OsStr::to_str).unwrap_or_default();
+        let numbers =
+            name.strip_prefix('.').and_then(|name| name.strip_suffix(".new")?.split_once('-'));
+        let is_number = |text: &str| text.parse::<u64>().is_ok();
+        numbers.is_some_and(|(process, count)| is_number(process) && is_number(count))
+            && self.symlink_metadata().is_ok_and(|metadata| metadata.is_file())
     }
 
     /// Replaces the file with an empty one, and opens that for reading and writing.
@@ -218,6 +258,20 @@ mod tests {
         assert!(out.folder("folder").files().is_empty());
         assert_eq!(fs::read_to_string(path("real/soft")).unwrap(), "new");
         assert_eq!(fs::read_to_string(path("marker")).unwrap(), "kept");
+    }
+
+    #[test]
+    fn a_write_removes_the_drafts_of_dead_commands_only() {
+        let top = tempfile::tempdir().unwrap();
+        let folder = OutputFolder::typed(top.path());
+        for name in [".1-0.new", ".2-0.new", ".mine.new"] {
+            fs::write(top.path().join(name), "").unwrap();
+        }
+        let living = File::open(top.path().join(".2-0.new")).unwrap();
+        living.lock().unwrap();
+        folder.file("result").write("done").unwrap();
+        let names = folder.files().into_iter().map(|file| file.file_name().unwrap().to_owned());
+        assert_eq!(Vec::from_iter(names), [".2-0.new", ".mine.new", "result"]);
     }
 
     #[test]

@@ -84,8 +84,8 @@ pub mod advanced {
     pub use seedbed_common::{
         Backlog, CLIENTS_FINISHED, CleanupOps, Content, Exemption, ExemptionKind, FileRange, Flow,
         HistoryMeasure, HistoryMeasureFn, HistoryRecord, HostInfo, InitialFile, InputFile,
-        OPERATIONS_RESUME, Preset, Properties, RunTotals, STABLE_LEADER, STEADY_TRAFFIC, calls,
-        checker_history, client_config, parse_options, translate_history,
+        OPERATIONS_RESUME, Preset, Properties, RunTotals, WorkloadCheck, calls, checker_history,
+        client_config, parse_options, translate_history,
     };
 }
 

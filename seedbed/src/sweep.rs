@@ -104,7 +104,7 @@ impl Sweep {
     ///
     /// # Panics
     /// If the command `sweep` would fail: the scenario is invalid, a property is violated, or a
-    /// verdict is unknown or vacuous. A violation leaves a failure file and its trace or page in
+    /// verdict is unknown. A violation leaves a failure file and its trace or page in
     /// `failures/TEST/`, and the message tells its explanation and the command to replay it.
     #[track_caller]
     pub fn assert_passes(self) {

@@ -15,8 +15,8 @@ use xshell::{Cmd, Shell, cmd};
 #[derive(Clone, Copy)]
 pub enum Exit {
     Success = 0,
-    /// A run was vacuous or unknown, or the time ended before a planted bug showed.
-    Unproven = 5,
+    /// A run was unknown, or the time ended before a planted bug showed.
+    Unknown = 5,
     Violated = 100,
 }
 
@@ -26,7 +26,6 @@ pub enum Verdict {
     Pass,
     Fail,
     Unknown,
-    Vacuous,
 }
 
 /// The result of one run.
@@ -36,6 +35,8 @@ pub struct RunRecord {
     pub seed: u64,
     pub verdict: Verdict,
     pub property: Option<String>,
+    #[serde(default)]
+    pub tested_nothing: bool,
     pub digest: String,
     #[serde(default)]
     pub events: u64,
@@ -137,8 +138,8 @@ pub fn check_sweep_into(command: Cmd<'_>, out: &Path) -> Result<()> {
 pub fn sweep_briefly(sweep: Cmd<'_>, out: &Path) -> Result<Summary> {
     eprintln!("$ {sweep}");
     let status = Command::from(sweep.arg("--out").arg(out)).status()?;
-    let is_unproven = status.code() == Some(Exit::Unproven as i32);
-    ensure!(status.success() || is_unproven, "the sweep failed with {status}: see {out:?}");
+    let is_unknown = status.code() == Some(Exit::Unknown as i32);
+    ensure!(status.success() || is_unknown, "the sweep failed with {status}: see {out:?}");
     read_json(&out.join("summary.json"))
 }
 

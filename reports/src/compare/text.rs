@@ -91,7 +91,6 @@ fn describe_change(change: &Change) -> String {
 pub fn verdict_name(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Pass => "pass",
-        Verdict::Vacuous => "vacuous",
         Verdict::Unknown => "unknown",
         Verdict::Fail => "fail",
     }

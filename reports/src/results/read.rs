@@ -61,7 +61,7 @@ pub struct Source {
 pub struct SweepProblem {
     /// A phrase in lower case, such as `some runs are missing`.
     pub text: String,
-    /// Whether something is wrong, rather than only unproven.
+    /// Whether something is wrong, rather than only unknown.
     pub is_error: bool,
 }
 

@@ -24,14 +24,14 @@ const MESSAGE_MAX: usize = 400;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Standing {
     Violated,
-    Unproven,
+    Unknown,
     Open,
     Expected,
 }
 
 impl Standing {
     const WORST_FIRST: [Standing; 4] =
-        [Standing::Violated, Standing::Unproven, Standing::Open, Standing::Expected];
+        [Standing::Violated, Standing::Unknown, Standing::Open, Standing::Expected];
 
     fn of(verdict: &UnitVerdict) -> Standing {
         match verdict.as_expected {
@@ -39,7 +39,7 @@ impl Standing {
             Some(false) if verdict.findings.iter().any(|finding| finding.is_violation) => {
                 Standing::Violated
             }
-            Some(false) => Standing::Unproven,
+            Some(false) => Standing::Unknown,
             None => Standing::Open,
         }
     }
@@ -54,11 +54,11 @@ impl Standing {
     fn state(self, subject: &str, verdicts: &[UnitVerdict]) -> Markup {
         let (class, sign) = match self {
             Standing::Violated => ("bad", '✗'),
-            Standing::Unproven => ("open", '⚠'),
+            Standing::Unknown => ("open", '⚠'),
             Standing::Open => ("open", '○'),
             Standing::Expected => ("good", '✓'),
         };
-        let doubt = if self == Standing::Unproven { " not proven" } else { "" };
+        let doubt = if self == Standing::Unknown { " unknown" } else { "" };
         html! { b class=(class) { (sign) " " (subject) (doubt) ": " (describe_result(verdicts)) } }
     }
 }
@@ -97,7 +97,7 @@ pub(super) fn urgent_sections(
             (fold(summary, !is_comparison, &cards(source, overview, &too_slow, links)))
         }
         (scenarios(overview, Standing::Violated, usize::MAX))
-        (scenarios(overview, Standing::Unproven, if is_comparison { 1 } else { usize::MAX }))
+        (scenarios(overview, Standing::Unknown, if is_comparison { 1 } else { usize::MAX }))
         @if !expected.is_empty() {
             @let groups = count_of(expected.len() as u64, "group");
             @let summary = format!("{groups} from scenarios that must fail, such as planted bugs");
@@ -190,8 +190,7 @@ pub(super) fn counts(overview: Overview<'_>) -> Markup {
             (item(sum(|tally| tally.pass), "good", "passed"))
             (item(sum(|tally| tally.fail).saturating_sub(expected), "bad", "failed unexpectedly"))
             (item(expected, "all", "failed as expected"))
-            (item(sum(|tally| tally.unknown), "open", "unknown (no verdict)"))
-            (item(sum(|tally| tally.vacuous), "open", "vacuous (proved nothing)"))
+            (item(sum(UnitTally::unknown), "open", "unknown"))
         }
         (checks(all_checks.to_report().as_ref()))
     }
@@ -249,12 +248,7 @@ fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Mar
 /// faults and milestones.
 fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
     let (verdict, tally) = (&overview.verdicts[unit], &overview.tallies[unit]);
-    let verdicts = [
-        (tally.pass, "passed"),
-        (tally.fail, "failed"),
-        (tally.unknown, "unknown"),
-        (tally.vacuous, "vacuous"),
-    ];
+    let verdicts = [(tally.pass, "passed"), (tally.fail, "failed"), (tally.unknown(), "unknown")];
     let line = html! {
         span { (unit_name(&verdict.unit)) } " "
         span.muted {

@@ -222,8 +222,9 @@ pub(super) fn without(scenario: &Value, places: &[Path]) -> Value {
 pub(super) fn remove_empty_fields(scenario: &mut Value) {
     if let Some(fields) = scenario.as_object_mut() {
         fields.retain(|key, value| match value {
-            // Without `checks`, the default checks would run.
-            Value::Array(list) => !list.is_empty() || key == <&str>::from(Section::Checks),
+            // Without one of these fields, the scenario would get its default.
+            Value::Array(_) if ["checks", "inputs", "workloads"].contains(&key.as_str()) => true,
+            Value::Array(list) => !list.is_empty(),
             Value::Object(inner) => !inner.is_empty(),
             _ => true,
         });

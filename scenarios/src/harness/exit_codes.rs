@@ -18,8 +18,8 @@ pub enum Exit {
     BadFile = 3,
     /// Nothing ran: an empty range, an empty shard, a folder without scenarios.
     NothingRan = 4,
-    /// The verdict is unknown or vacuous.
-    Unproven = 5,
+    /// The verdict is unknown.
+    Unknown = 5,
     /// A property was violated.
     Violated = 100,
     /// A second run of the same seed gave a different digest.
@@ -39,7 +39,7 @@ const PRECEDENCE: [Exit; 10] = [
     Exit::BadFile,
     Exit::Internal,
     Exit::Violated,
-    Exit::Unproven,
+    Exit::Unknown,
     Exit::NothingRan,
     Exit::Success,
 ];

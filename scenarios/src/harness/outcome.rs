@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use crate::sweep::{DigestMismatch, SweepOutcome, SweepPlan, WrittenFailure};
+use crate::run::RunRecord;
+use crate::sweep::{DigestMismatch, SweepOutcome, SweepPlan, WrittenFailure, first_sentence};
 use crate::util::text::count_of;
 
 /// Whether the scenario neither expects this failure nor lists it as known.
@@ -19,6 +20,13 @@ pub fn representative<'a>(
     let mut same =
         outcome.written.iter().filter(|written| written.report.failure.signature == signature);
     same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
+}
+
+/// Says how a run has failed: `seed 3 violates one-vote: n1 has voted twice`.
+pub fn describe_violation(record: &RunRecord) -> String {
+    let property = record.property.as_deref().unwrap_or_default();
+    let sentence = first_sentence(property, record.message.as_deref().unwrap_or_default());
+    format!("seed {} violates {property}: {sentence}", record.seed)
 }
 
 /// The error for runs that gave two different digests. It describes the first, and counts the rest.

@@ -13,7 +13,7 @@ use crate::failure::{Build, Failure};
 use crate::format::{
     Document, Error, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots,
     Setting, VARIANT, VariedField, WrittenField, input_warnings, load_document, load_from,
-    nearest_path, share_defaults, validate_plots, workload_warnings,
+    nearest_path, share_defaults, validate_plots,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
@@ -204,6 +204,9 @@ impl Testbed {
         settings: &[String],
     ) -> Result<Vec<LoadedScenario>, Errors> {
         let (mut all, mut wrong) = (vec![self.load(file, settings)?], Vec::new());
+        if settings.is_empty() && !all[0].document.varied.is_empty() {
+            self.check_grid(file)?;
+        }
         for WrittenField { field, place, .. } in all[0].document.varied.clone() {
             let VariedField { path, values, .. } = field;
             let is_set = settings.iter().any(|setting| setting.starts_with(&format!("{path}=")));
@@ -222,6 +225,43 @@ impl Testbed {
         Errors::check(wrong)?;
         share_defaults(&self.files, &mut all, &self.runner.catalog)?;
         Ok(all)
+    }
+
+    /// Checks that the file's own grid is not too large.
+    pub fn check_grid(&self, file: &Path) -> Result<(), Errors> {
+        let document = Document::read(&self.files, file, &[])?;
+        let fields = Vec::from_iter(document.varied.iter().map(|written| written.field.clone()));
+        match (grid_points(&[], &fields), document.varied.last()) {
+            (Err(problem), Some(last)) => Err(document.error(&last.place, problem, None).into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Loads a file at one point of a sweep. If the values that the file's own grid gives to this
+    /// point are wrong by themselves, the error is at the first such value.
+    pub fn load_point(&self, file: &Path, point: &Point) -> Result<LoadedScenario, Errors> {
+        let setting = |path: &str| format!("{path}={}", point[path]);
+        let errors = match self.load(file, &Vec::from_iter(point.keys().map(|path| setting(path))))
+        {
+            Err(errors) if errors.is_command_line() => errors,
+            result => return result,
+        };
+        let (mut settings, mut places) = (Vec::new(), Vec::new());
+        for WrittenField { field, place, .. } in Document::read(&self.files, file, &[])?.varied {
+            let chosen = point.get(&field.path);
+            if let Some(index) = field.values.iter().position(|value| Some(value) == chosen) {
+                settings.push(setting(&field.path));
+                places.push(place.index(index));
+            }
+        }
+        if self.load(file, &settings).is_err() {
+            for (count, place) in (1..).zip(&places) {
+                if let Err(errors) = self.load(file, &settings[..count]) {
+                    Errors::check(self.blame_value(file, place, &errors)?)?;
+                }
+            }
+        }
+        Err(errors)
     }
 
     /// The errors that a value of the file's own grid has caused. The loader blames a conflict with
@@ -322,7 +362,7 @@ fn needs_sandbox(plan: &RunPlan) -> bool {
 /// The warnings that every command prints about a scenario file. Empty if there are none.
 pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     let mut text = String::new();
-    for warning in input_warnings(loaded).iter().chain(&workload_warnings(loaded)) {
+    for warning in input_warnings(loaded) {
         text += &format!("warning: {warning}\n");
     }
     if let Some(label) = loaded.document.variant() {

@@ -55,9 +55,9 @@ pub struct CrashRound {
 pub struct RoundResult {
     /// The number of cases that ran.
     pub tried: u64,
-    /// The number of cases that passed, and were not vacuous.
+    /// The number of cases that passed.
     pub passed: u64,
-    /// The cases without a verdict, earliest point first.
+    /// The cases that were cut short, earliest point first.
     pub unknown: Vec<(CrashCase, RunRecord)>,
     /// The failing cases, earliest point first.
     pub failures: Vec<(CrashCase, RunRecord)>,
@@ -146,7 +146,7 @@ impl<'a> CrashPoints<'a> {
             lose: CrashLoss::Torn,
             only: None,
         }]);
-        if output.record.verdict >= Verdict::Unknown {
+        if output.record.verdict == Verdict::Fail || output.record.is_cut_short() {
             return Err(Box::new(output.record));
         }
         let mut round = CrashRound::default();
@@ -170,15 +170,17 @@ impl<'a> CrashPoints<'a> {
             result.passed += u64::from(output.record.verdict == Verdict::Pass);
             match (output.record.verdict, &case[..]) {
                 (Verdict::Fail, _) => result.failures.push((case.clone(), output.record)),
-                (Verdict::Unknown, _) => result.unknown.push((case.clone(), output.record)),
-                (Verdict::Pass | Verdict::Vacuous, [first]) => {
+                _ if output.record.is_cut_short() => {
+                    result.unknown.push((case.clone(), output.record))
+                }
+                (Verdict::Pass | Verdict::Unknown, [first]) => {
                     let later = output.crash_points.iter();
                     let later = later
                         .filter(|point| point.host == first.host && point.number > first.point);
                     let recovery = later.take_while(|point| point.is_recovery);
                     self.add_points(&mut result.recoveries, case, recovery);
                 }
-                (Verdict::Pass | Verdict::Vacuous, _) => {}
+                (Verdict::Pass | Verdict::Unknown, _) => {}
             }
             goes_on()
         });

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -18,8 +19,11 @@ use serde_json::Value;
 use crate::failure::difference::EventLog;
 use crate::load::{Runner, ScenarioLoader};
 use crate::run::{RunDigest, RunOptions};
-use crate::sweep::{DigestMismatch, Job, SweepPlan};
+use crate::sweep::{DigestMismatch, Job, SweepPlan, TimeLimit};
 use crate::util::threads::STACK_BYTES;
+
+/// How often the parent looks at its time limit while the child runs.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The runs that a child process must repeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -59,7 +63,16 @@ pub enum CheckError {
     Child(String),
 }
 
-/// Repeats every run of a sweep in another process, and returns the first that differs.
+/// The result of repeating the runs of a sweep.
+#[derive(Debug)]
+pub struct Repetition {
+    /// The first run that differs.
+    pub mismatch: Option<DigestMismatch>,
+    /// The number of runs for which no time was left.
+    pub omitted: usize,
+}
+
+/// Repeats every run of a sweep in another process, as far as `limit` allows.
 ///
 /// `command` must start the current executable, so that the child has the same protocols.
 ///
@@ -70,29 +83,32 @@ pub fn check(
     digests: &[(Job, RunDigest)],
     runs: &dyn Runner,
     threads: usize,
+    limit: TimeLimit<'_>,
     command: &dyn Fn() -> io::Result<Command>,
-) -> Result<Option<DigestMismatch>, CheckError> {
+) -> Result<Repetition, CheckError> {
     let repeat = |jobs: &[Job], threads: usize, every_event_of: Option<usize>| {
         let units = jobs.iter().map(|job| {
             let unit = &plan.units[job.unit];
             (job.unit, ((*unit.json).clone(), unit.protocol.clone()))
         });
         let runs = jobs.iter().map(|job| (job.unit, job.seed)).collect();
-        ask(command()?, &ChildTask { units: units.collect(), runs, threads, every_event_of })
+        ask(command()?, &ChildTask { units: units.collect(), runs, threads, every_event_of }, limit)
     };
     let mut digests = digests.to_vec();
     digests.sort();
     let forward: Vec<Job> = digests.iter().map(|(job, _)| *job).collect();
     let reversed: Vec<Job> = forward.iter().rev().copied().collect();
     let lines = repeat(&reversed, threads + 1, None)?;
-    if lines.len() != reversed.len() {
+    if lines.len() != reversed.len() && !limit.is_over() {
         let (made, wanted) = (lines.len(), reversed.len());
         return Err(CheckError::Child(format!("completed only {made} of {wanted} runs")));
     }
     let others: BTreeMap<Job, RunDigest> =
         lines.iter().map(|line| (reversed[line.run], line.digest)).collect();
-    let differs = digests.iter().find(|(job, digest)| others.get(job) != Some(digest));
-    let Some((job, digest)) = differs else { return Ok(None) };
+    let omitted = digests.len() - others.len();
+    let differs =
+        digests.iter().find(|(job, digest)| others.get(job).is_some_and(|other| other != digest));
+    let Some((job, digest)) = differs else { return Ok(Repetition { mismatch: None, omitted }) };
     // To find the first differing event, repeat the run with a trace, here and in two
     // child processes. The children use opposite orders, because earlier runs may leak state.
     let here = runs.run(&plan.units[job.unit], job.seed, &EventLog::options());
@@ -100,34 +116,52 @@ pub fn check(
     for (order, threads) in [(&forward, 1), (&reversed, threads + 1)] {
         let Some(place) = order.iter().position(|other| other == job) else { continue };
         let lines = repeat(&order[..=place], threads, Some(place))?;
-        all.push(lines.into_iter().find_map(|line| line.events).unwrap_or_default());
+        all.extend(lines.into_iter().find_map(|line| line.events));
     }
     let mut pairs = [(1, 2), (0, 2), (0, 1)].into_iter();
-    Ok(Some(DigestMismatch {
+    let mismatch = Some(DigestMismatch {
         unit: job.unit,
         seed: job.seed,
-        digests: (*digest, others.get(job).copied().unwrap_or(RunDigest::ABORTED)),
-        difference: pairs.find_map(|(one, other)| all[one].first_difference(&all[other])),
-    }))
+        digests: (*digest, others[job]),
+        difference: pairs.find_map(|(one, other)| all.get(one)?.first_difference(all.get(other)?)),
+    });
+    Ok(Repetition { mismatch, omitted })
 }
 
-/// Sends a task to a child process and collects its output.
-fn ask(mut command: Command, task: &ChildTask) -> Result<Vec<ChildLine>, CheckError> {
+/// Sends a task to a child process and collects its output. Ends the child when `limit` is over.
+fn ask(
+    mut command: Command,
+    task: &ChildTask,
+    limit: TimeLimit<'_>,
+) -> Result<Vec<ChildLine>, CheckError> {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     // This cannot deadlock: the child reads all its input before it writes.
     let written = child.stdin.take().map(|input| serde_json::to_writer(input, task));
-    let output = child.wait_with_output()?;
-    written.transpose().map_err(io::Error::from)?;
+    let stdout = child.stdout.take().expect("stdout is a pipe");
+    let text = std::thread::scope(|scope| {
+        let reader =
+            std::thread::Builder::new().spawn_scoped(scope, || io::read_to_string(stdout))?;
+        while !reader.is_finished() {
+            if limit.is_over() {
+                child.kill()?;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
+    let status = child.wait()?;
+    // Ctrl-C reaches the child too.
+    if !limit.is_over() {
+        written.transpose().map_err(io::Error::from)?;
+        if !status.success() {
+            return Err(CheckError::Child(format!("ended with {status}")));
+        }
+    }
     let read = |line: &str| {
         serde_json::from_str(line)
-            .map_err(|error| CheckError::Child(format!("wrote `{line}`: {error}")))
+            .map_err(|error| CheckError::Child(format!("wrote `{}`: {error}", line.trim_end())))
     };
-    let lines =
-        String::from_utf8_lossy(&output.stdout).lines().map(read).collect::<Result<_, _>>()?;
-    if !output.status.success() {
-        return Err(CheckError::Child(format!("ended with {}", output.status)));
-    }
-    Ok(lines)
+    text.split_inclusive('\n').filter(|line| line.ends_with('\n')).map(read).collect()
 }
 
 /// Executes a task in the child process, and writes one line per run to `output`.

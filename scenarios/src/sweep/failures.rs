@@ -10,15 +10,16 @@ use crate::load::{Runner, Unit};
 use crate::output::{OutputFile, OutputFolder};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
 
-/// The number of failure files per signature. A protocol without one of them gets one more.
+/// The number of failure files per signature. A unit without one of them gets one more.
 pub const FAILURES_PER_SIGNATURE: usize = 10;
 
 /// The shortest failures of each signature so far.
 #[derive(Debug, Default)]
 pub(super) struct ShortestFailures {
     by_signature: BTreeMap<String, BTreeMap<Priority, Candidate>>,
-    /// The shortest unexpected failure of each signature and protocol. A campaign needs them all.
-    of_protocols: BTreeMap<String, BTreeMap<String, Priority>>,
+    /// The shortest unexpected failure of each signature and unit. Each failing test of a report
+    /// needs a file for its replay command.
+    of_units: BTreeMap<String, BTreeMap<usize, Priority>>,
 }
 
 /// `(is_expected, events, seed, unit)`. Unexpected failures come first, so that planted bugs cannot
@@ -63,15 +64,15 @@ impl ShortestFailures {
         new: Candidate,
     ) {
         let best = self.by_signature.entry(signature.to_owned()).or_default();
-        let of_protocols = self.of_protocols.entry(signature.to_owned()).or_default();
+        let of_units = self.of_units.entry(signature.to_owned()).or_default();
         let priority = (is_expected, record.events, new.0.seed, new.0.unit);
         if !is_expected {
-            let shortest = of_protocols.entry(record.protocol.clone()).or_insert(priority);
+            let shortest = of_units.entry(new.0.unit).or_insert(priority);
             *shortest = priority.min(*shortest);
         }
         best.insert(priority, new);
         if let Some(&limit) = best.keys().nth(FAILURES_PER_SIGNATURE) {
-            best.retain(|key, _| *key < limit || of_protocols.values().any(|own| own == key));
+            best.retain(|key, (job, _)| *key < limit || of_units.get(&job.unit) == Some(key));
         }
     }
 
@@ -166,12 +167,12 @@ pub(super) fn remove_displaced(
 }
 
 #[test]
-fn shorter_failures_of_another_protocol_do_not_displace_the_only_one() {
+fn shorter_failures_of_another_unit_do_not_displace_the_only_one() {
     let mut failures = ShortestFailures::default();
     for seed in (0..30).rev() {
-        let protocol = if seed == 29 { "kv" } else { "raft" }.to_owned();
-        let record = RunRecord { protocol, events: seed, ..RunRecord::default() };
-        failures.offer("one-leader", false, &record, (Job { unit: 0, position: seed, seed }, None));
+        let job = Job { unit: usize::from(seed == 29), position: seed, seed };
+        let record = RunRecord { events: seed, ..RunRecord::default() };
+        failures.offer("one-leader", false, &record, (job, None));
     }
     let seeds: Vec<u64> = failures.best().map(|(job, _)| job.seed).collect();
     assert_eq!(seeds, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 29]);

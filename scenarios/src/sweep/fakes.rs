@@ -18,6 +18,9 @@ use crate::run::{
     ViolationPoint, Warning,
 };
 
+/// The property of a fake run that has tested nothing.
+pub(super) const UNTESTED: &str = "partition";
+
 /// Decides how a fake run ends.
 pub(super) type Ending = dyn Fn(&Unit, u64) -> (Verdict, &'static str) + Sync;
 
@@ -80,6 +83,7 @@ impl Runner for Fake {
             output.record.idle_faults.insert(path.to_owned(), format!("{path} is idle"));
             output.record.warnings.insert(Warning::IdleFault, format!("{path} is idle"));
         }
+        output.record.tested_nothing = property == UNTESTED;
         output.record.events = events;
         output.record.digest = RunDigest(digest);
         output.violation = failed.then(|| ViolationPoint {

@@ -6,8 +6,8 @@ use serde_json::Value;
 use crate::format::VariedField;
 use crate::load::Point;
 
-/// The greatest number of points. A sweep keeps a scenario for each.
-const POINTS_MAX: usize = 100_000;
+/// The greatest number of points. A sweep loads a scenario for each, and no plot could show more.
+const POINTS_MAX: usize = 2_000;
 
 /// Parses the argument of `--vary`: `network.loss=1%,2%`. Values are JSON, but strings need no
 /// quotes.

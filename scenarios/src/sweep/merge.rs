@@ -26,8 +26,8 @@ pub struct MergeOutcome {
     pub verdicts: Vec<UnitVerdict>,
     /// The counters of each unit.
     pub tallies: Vec<UnitTally>,
-    /// The failure files. Within each signature, the shortest run comes first.
-    pub failures: Vec<PathBuf>,
+    /// The failure files, each with its run. Within each signature, the shortest run comes first.
+    pub failures: Vec<(Job, PathBuf)>,
     /// The number of missing runs, with the unit and seed of the first.
     pub missing: Option<(u64, UnitInfo, u64)>,
     /// The unit and seed of each failure that has no file. A sweep writes failure files only when
@@ -114,7 +114,7 @@ pub fn holds_other_sweep(shards: &[PathBuf], out: &Path) -> Result<bool, StoreEr
 }
 
 /// The copied failure files, and the failures for which no shard has a file.
-type CopiedFailures = (Vec<PathBuf>, Vec<(UnitInfo, u64)>);
+type CopiedFailures = (Vec<(Job, PathBuf)>, Vec<(UnitInfo, u64)>);
 
 /// Copies the failure files that an unsharded sweep would have written. The shards have these
 /// files, because each shard keeps its own shortest failures.
@@ -127,8 +127,9 @@ fn copy_failures(
     let own = out.folder("failures");
     own.check()?;
     let with_page = failures.firsts();
+    let jobs: Vec<Job> = failures.best().map(|(job, _)| job).collect();
     let wanted: Vec<(&UnitInfo, u64)> =
-        failures.best().map(|(job, _)| (&units[job.unit], job.seed)).collect();
+        jobs.iter().map(|job| (&units[job.unit], job.seed)).collect();
     let mut found: Vec<Option<PathBuf>> = vec![None; wanted.len()];
     for folder in shards.iter().map(|shard| shard.join("failures")).filter(|folder| folder.is_dir())
     {
@@ -168,7 +169,8 @@ fn copy_failures(
     }
     let unfiled = wanted.iter().zip(&found).filter(|(_, path)| path.is_none());
     let unfiled = unfiled.map(|((unit, seed), _)| ((*unit).clone(), *seed)).collect();
-    Ok((found.into_iter().flatten().collect(), unfiled))
+    let filed = jobs.into_iter().zip(found).filter_map(|(job, path)| Some((job, path?)));
+    Ok((filed.collect(), unfiled))
 }
 
 /// Copies the page of a failure file, if it has one. Errors are ignored, because `report` can write

@@ -15,7 +15,10 @@
 //! checks.rs     the totals of checked and skipped properties
 //! assertions.rs the totals of the programs' own assertions
 //! services.rs   the starts, exits and requests of services
-//! verdict.rs    `expect`, `sometimes` and `measures`
+//! verdict.rs    the verdict of a scenario over all its runs
+//! bounds.rs     the bounds of `measures`
+//! shares.rs     how many unknown runs are too many
+//! time_limit.rs `--for` and signals, for all phases of a sweep
 //! unreached.rs  the milestones and message kinds that no run reached
 //! outcome.rs    the entry point, and summary.json
 //! merge.rs      merging of shards
@@ -28,6 +31,7 @@
 //! number of threads writes the same bytes.
 
 mod assertions;
+mod bounds;
 mod checks;
 pub mod crash_points;
 mod description;
@@ -43,10 +47,12 @@ mod program_files;
 mod seeds;
 mod services;
 mod shard;
+mod shares;
 mod spread;
 mod stopwatch;
 mod store;
 mod tally;
+mod time_limit;
 mod turns;
 mod unreached;
 mod verdict;
@@ -65,7 +71,7 @@ pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of
 pub use merge::{MergeOutcome, holds_other_sweep, merge};
 pub use outcome::{
     DigestMismatch, HostSummary, SignatureSummary, Summary, SweepEnd, SweepOutcome, UnitAssertions,
-    run_sweep,
+    run_seeds, run_sweep,
 };
 pub use overview::{Overview, recount};
 pub use plan::{Job, SweepPlan, UnitInfo};
@@ -77,10 +83,12 @@ pub use store::{
     Row, StoreError, discard_results, holds_results, peek_header, read_header, read_rows,
 };
 pub use tally::{
-    FailureGroup, FaultTally, InconclusiveRun, Tally, Totals, UnitTally, WarningTally,
+    FailureGroup, FaultTally, Tally, Totals, UnitTally, UnknownRun, UnknownRuns, WarningTally,
+    first_sentence,
 };
+pub use time_limit::TimeLimit;
 pub use unreached::{Unreached, UnreachedList, unreached};
-pub use verdict::{UnitVerdict, UnmetCriterion, describe_result, evaluate};
+pub use verdict::{UnitVerdict, UnmetCriterion, describe_result, evaluate, workload_gaps};
 pub use workers::{ActiveRun, Progress, SweepObserver, SweepOptions};
 
 #[cfg(test)]

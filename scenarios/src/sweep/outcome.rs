@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -13,13 +13,12 @@ use super::assertions::AssertionSummary;
 use super::checks::CheckTally;
 use super::failures::{WrittenFailure, remove_displaced};
 use super::header::Header;
+use super::overview::Overview;
 use super::plan::{Job, SweepPlan, UnitInfo};
 use super::program_files::require_unchanged_program;
 use super::spread::Spread;
-use super::stopwatch::Stopwatch;
 use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
 use super::tally::{FaultTally, Tally, UnitTally};
-use super::turns::Turns;
 use super::unreached::{Unreached, unreached};
 use super::verdict::{UnitVerdict, evaluate};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
@@ -111,24 +110,14 @@ pub fn run_sweep(
     collected.digests = keep_digests.then(Vec::new);
     // A failure must not get lost because its folder is refused afterwards.
     options.failures.check()?;
+    options.failures.remove_abandoned_drafts();
     let resumed = resume(plan, &units, header, options, &mut collected)?;
     let (events_before, runs_before) = (collected.tally.events, collected.tally.runs());
-    let begun = Stopwatch::start();
-    let collected = Mutex::new(collected);
-    let work = Work {
-        plan,
-        runs,
-        build,
-        options,
-        watch,
-        has_own_plots: header.study.as_ref().is_some_and(|study| !study.plots.measures.is_empty()),
-        turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
-        collected,
-        begun,
-        interrupt: Arc::default(),
-    };
+    let mut work = Work::new(plan, runs, build, options, watch, collected);
+    work.has_own_plots =
+        header.study.as_ref().is_some_and(|study| !study.plots.measures.is_empty());
     work.run_all()?;
-    let took = begun.seconds();
+    let took = work.begun.seconds();
     let collected = work.collected.into_inner().unwrap_or_else(PoisonError::into_inner);
     let ended = ending(plan, &collected, options);
     let SweepState { tally, failures, store, seconds, broken, digests, error, .. } = collected;
@@ -159,6 +148,20 @@ pub fn run_sweep(
         interrupted: collected.interrupted.into_values().collect(),
         fatal_run: collected.fatal_run,
     })
+}
+
+/// Executes a plan as a sweep does, but only shows the runs to `watch`, and writes no file.
+///
+/// # Errors
+/// Fails if a thread cannot be started.
+pub fn run_seeds(
+    plan: &SweepPlan,
+    runs: &dyn Runner,
+    options: &SweepOptions<'_>,
+    watch: &dyn SweepObserver,
+) -> std::io::Result<()> {
+    let collected = SweepState::new(&plan.unit_infos());
+    Work::new(plan, runs, &Build::default(), options, watch, collected).run_all()
 }
 
 fn finish_results(
@@ -269,11 +272,14 @@ pub struct Summary {
     pub fail: u64,
     /// Runs with an unknown verdict.
     pub unknown: u64,
-    /// Vacuous runs.
-    pub vacuous: u64,
+    /// How many of the unknown runs were complete, but have tested nothing.
+    pub tested_nothing: u64,
     /// The number of runs with each warning.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, u64>,
+    /// One sentence for each workload that has never succeeded, in all or in part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub never_succeeded: Vec<String>,
     /// The checked and the skipped properties of all runs.
     pub checks: CheckTally,
     /// The assertions in hosted code, for each unit that has any.
@@ -403,9 +409,10 @@ impl Summary {
             seeds: tally.runs(),
             pass: sum(|unit| unit.pass),
             fail: sum(|unit| unit.fail),
-            unknown: sum(|unit| unit.unknown),
-            vacuous: sum(|unit| unit.vacuous),
+            unknown: sum(UnitTally::unknown),
+            tested_nothing: sum(|unit| unit.untested.count),
             warnings,
+            never_succeeded: Overview { tallies: &tally.units, verdicts }.describe_workload_gaps(),
             checks: CheckTally::sum(verdicts.iter().map(|verdict| &verdict.checks)),
             assertions: verdicts.iter().filter_map(UnitAssertions::of).collect(),
             as_expected,

@@ -11,7 +11,7 @@ use super::plan::UnitInfo;
 use super::seeds::Seeds;
 use super::store::{Locator, StoreError, peek_header, read_rows};
 use super::tally::{FailureGroup, Tally, UnitTally, WarningTally};
-use super::verdict::{UnitVerdict, always_idle_faults, notable_warnings};
+use super::verdict::{UnitVerdict, always_idle_faults, notable_warnings, workload_gaps};
 use crate::load::file_stem;
 use crate::run::Warning;
 use crate::util::text::count_of;
@@ -65,7 +65,21 @@ impl Overview<'_> {
             let example = &found.iter().max_by_key(|one| one.runs)?.message;
             Some(format!("{warning} in {runs} of {all}; in one of them, {example}"))
         };
-        by_kind.into_iter().filter_map(describe).collect()
+        by_kind.into_iter().filter_map(describe).chain(self.describe_workload_gaps()).collect()
+    }
+
+    /// One line for each workload of a scenario that has never succeeded, in all or in part.
+    pub(super) fn describe_workload_gaps(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (tally, verdict) in self.tallies.iter().zip(self.verdicts) {
+            for gap in workload_gaps(tally) {
+                let line = format!("{}: {gap}", verdict.unit.scenario);
+                if !lines.contains(&line) {
+                    lines.push(line);
+                }
+            }
+        }
+        lines
     }
 
     /// The path of a run's failure file in the output folder `out`. The sweep may not have kept

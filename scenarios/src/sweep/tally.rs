@@ -15,10 +15,14 @@ use crate::format::Expect;
 use crate::load::Criteria;
 use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
-    IDLE_WORKLOADS, INVALID_SCENARIO, KindSet, OPERATIONS_COMMITTED, RUN_PANICKED, Received,
-    RunRecord, TOO_SLOW, Verdict, Warning, add_received,
+    INVALID_SCENARIO, KindSet, OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, TOO_SLOW,
+    Verdict, Warning, WorkloadSuccesses, add_received,
 };
 use crate::util::sample::{Precision, Sample};
+use crate::util::text::abridge;
+
+/// A summary quotes this many characters of a violation's message.
+const SENTENCE_CHARS_MAX: usize = 400;
 
 /// Counts over the runs of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,10 +31,10 @@ pub struct UnitTally {
     pub runs: u64,
     /// Runs that passed.
     pub pass: u64,
-    /// Vacuous runs.
-    pub vacuous: u64,
-    /// Runs with an unknown verdict.
-    pub unknown: u64,
+    /// The unknown runs that something kept from a verdict, such as a limit.
+    pub cut_short: UnknownRuns,
+    /// The unknown runs that were complete, but have tested nothing.
+    pub untested: UnknownRuns,
     /// Runs that failed.
     pub fail: u64,
     /// How many of the first `within_seeds` seeds have finished. Used only if a violation is
@@ -41,16 +45,10 @@ pub struct UnitTally {
     pub shown: Option<(u64, u64)>,
     /// How many of the first `within_seeds` seeds found the expected violation.
     pub shown_count: u64,
-    /// The first run without a verdict.
-    pub first_unknown: Option<InconclusiveRun>,
     /// The first unknown run that shows a defect: its scenario is invalid, or it never ends.
-    pub first_defect: Option<InconclusiveRun>,
+    pub first_defect: Option<UnknownRun>,
     /// The first run that panicked outside a handler.
-    pub first_panic: Option<InconclusiveRun>,
-    /// The first vacuous run.
-    pub first_vacuous: Option<InconclusiveRun>,
-    /// How many of the vacuous runs have workloads that completed nothing.
-    pub idle: u64,
+    pub first_panic: Option<UnknownRun>,
     /// The checked and the skipped properties.
     pub checks: CheckTally,
     /// The runs with each warning.
@@ -63,6 +61,10 @@ pub struct UnitTally {
     pub received: Received,
     /// The kinds of operation that have succeeded in any run.
     pub succeeded: KindSet,
+    /// The same for each workload.
+    pub workloads: WorkloadSuccesses,
+    /// The passing runs in which a workload has never succeeded, in all or in part.
+    pub workload_gaps: WarningTally,
     /// The system calls that were refused in any run.
     pub refused_calls: VecSet<String>,
     /// The outcomes of the assertions in hosted code.
@@ -71,8 +73,9 @@ pub struct UnitTally {
     pub services: VecMap<String, Activity>,
     /// The histograms.
     pub spread: Spread,
-    /// The values of each measure that is judged. An unfinished run has an infinite value.
-    pub values: VecMap<String, Vec<f64>>,
+    /// The values of each measure that is judged, each with its seed. An unfinished run has an
+    /// infinite value.
+    pub values: VecMap<String, Vec<(f64, u64)>>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
     /// The failing runs by signature.
@@ -117,6 +120,13 @@ pub struct FailureGroup {
     pub message: String,
 }
 
+/// The first line of a violation's message, without the name of its property in front.
+#[must_use]
+pub fn first_sentence(property: &str, message: &str) -> String {
+    let line = message.lines().next().unwrap_or_default();
+    abridge(line.strip_prefix(&format!("{property}: ")).unwrap_or(line), SENTENCE_CHARS_MAX)
+}
+
 impl FailureGroup {
     /// Whether these runs were too slow, and have not failed.
     #[must_use]
@@ -148,9 +158,18 @@ pub struct Totals {
     pub operations: u64,
 }
 
-/// An inconclusive run.
+/// The runs that are unknown for one kind of reason.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnknownRuns {
+    /// The number of runs.
+    pub count: u64,
+    /// The first of them.
+    pub first: Option<UnknownRun>,
+}
+
+/// A run that has not passed, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InconclusiveRun {
+pub struct UnknownRun {
     /// Its index among the unit's runs.
     pub position: u64,
     /// Its seed.
@@ -159,23 +178,21 @@ pub struct InconclusiveRun {
     pub why: String,
 }
 
-/// Keeps the inconclusive run with the lowest position.
-fn keep_first(first: &mut Option<InconclusiveRun>, position: u64, record: &RunRecord) {
+/// Keeps the run with the lowest position.
+fn keep_first(first: &mut Option<UnknownRun>, position: u64, record: &RunRecord) {
     if first.as_ref().is_none_or(|first| position < first.position) {
         let property = record.property.as_deref().unwrap_or_default();
         let prefix = format!("{property}: ");
         let why = match &record.message {
             None => property.to_owned(),
-            // The message of a history check or a vacuous fault may already begin with its name.
+            // The message of a history check or a fault may already begin with its name.
             Some(message) if message.starts_with(&prefix) => message.clone(),
-            Some(message)
-                if record.verdict == Verdict::Vacuous && message.starts_with(property) =>
-            {
+            Some(message) if record.tested_nothing && message.starts_with(property) => {
                 message.clone()
             }
             Some(message) => prefix + message,
         };
-        *first = Some(InconclusiveRun { position, seed: record.seed, why });
+        *first = Some(UnknownRun { position, seed: record.seed, why });
     }
 }
 
@@ -205,6 +222,12 @@ pub struct FaultTally {
 }
 
 impl UnitTally {
+    /// The number of unknown runs.
+    #[must_use]
+    pub fn unknown(&self) -> u64 {
+        self.cut_short.count + self.untested.count
+    }
+
     /// The number of runs that reached a milestone.
     #[must_use]
     pub fn reached(&self, milestone: &str) -> u64 {
@@ -225,6 +248,7 @@ impl UnitTally {
             .saturating_add(committed.map_or(record.operations.ok, |count| *count as u64));
         add_received(&mut self.received, &record.received);
         self.succeeded.add(&record.succeeded);
+        self.workloads.add(&record.workloads);
         self.refused_calls.extend(record.refused_calls.iter().cloned());
         self.assertions.add(&record.assertions);
         for (name, activity) in &record.services {
@@ -234,17 +258,17 @@ impl UnitTally {
             self.checks.add(report);
         }
         match record.verdict {
-            Verdict::Pass => self.pass += 1,
-            Verdict::Vacuous => {
-                self.vacuous += 1;
-                if record.property.as_deref() == Some(IDLE_WORKLOADS) {
-                    self.idle += 1;
+            Verdict::Pass => {
+                self.pass += 1;
+                if let Some(gap) = record.workloads.describe_gaps().first() {
+                    self.workload_gaps.add(record.seed, gap);
                 }
-                keep_first(&mut self.first_vacuous, position, record);
             }
             Verdict::Unknown => {
-                self.unknown += 1;
-                keep_first(&mut self.first_unknown, position, record);
+                let runs =
+                    if record.tested_nothing { &mut self.untested } else { &mut self.cut_short };
+                runs.count += 1;
+                keep_first(&mut runs.first, position, record);
                 if matches!(
                     record.property.as_deref(),
                     Some(INVALID_SCENARIO | NEVER_ENDS | NOT_ALLOWED)
@@ -274,10 +298,11 @@ impl UnitTally {
                 self.shown = Some(self.shown.map_or(here, |other| other.min(here)));
             }
         }
-        for measure in &criteria.measures {
+        // The measures of a run that was cut short are incomplete.
+        for measure in criteria.measures.iter().filter(|_| !record.is_cut_short()) {
             for value in record.values(&measure.name) {
                 let values = self.values.entry(measure.name.clone()).or_default();
-                values.push(value.unwrap_or(f64::INFINITY));
+                values.push((value.unwrap_or(f64::INFINITY), record.seed));
             }
         }
     }

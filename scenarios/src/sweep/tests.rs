@@ -1,11 +1,12 @@
 //! Tests of sweeps, with fake runs.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::fakes::{Fake, Folder, NoObserver, at_points, build, scenario};
+use super::fakes::{Fake, Folder, NoObserver, UNTESTED, at_points, build, scenario};
 use super::*;
 use crate::failure::Build;
 use crate::load::{Point, ScenarioGrid, plan_units};
@@ -339,7 +340,7 @@ fn a_missing_violation_is_a_failure_only_once_all_its_seeds_ran() {
     let found = |seed| match seed {
         7 => (Verdict::Fail, "safe"),
         3 => (Verdict::Fail, "live"),
-        _ => (Verdict::Vacuous, ""),
+        _ => (Verdict::Unknown, UNTESTED),
     };
     assert!(findings(bug(), 8, found).is_empty());
 }
@@ -395,7 +396,10 @@ fn measures_are_judged_by_mean_and_quantile() {
     assert!(findings(load(json!({"max": {"at_most": 3}})), 10, pass).is_empty());
     assert!(findings(load(json!({"p50": {"between": [1.3, 1.4]}})), 10, pass).is_empty());
     let missed = findings(load(json!({"mean": {"at_most": 1}})), 10, pass);
-    assert_eq!(missed, ["the mean of `load` is 1.5, but must be at most 1"]);
+    assert_eq!(
+        missed,
+        ["the mean of `load` is 1.5, but must be at most 1; seed 9 has the highest value, 3"]
+    );
     assert!(findings(load(json!({"mean": {"at_most": 1}})), 9, pass).is_empty());
     // Runs with even seeds reach the fake milestone after 5 ns.
     let reached = |time: u64| {
@@ -404,7 +408,11 @@ fn measures_are_judged_by_mean_and_quantile() {
     };
     assert!(findings(reached(5), 2, pass).is_empty());
     let missed = findings(reached(4), 2, pass);
-    assert_eq!(missed, ["the mean of `milestones.even` is 5ns, but must be at most 4ns"]);
+    assert_eq!(
+        missed,
+        ["the mean of `milestones.even` is 5ns, but must be at most 4ns; \
+             seed 0 has the highest value, 5ns"]
+    );
     let absent = json!({"measures": [{"name": "nothing", "max": {"at_most": 1}}], "seeds": 2});
     assert_eq!(findings(absent, 2, pass), ["no run measured `nothing`"]);
 }
@@ -437,16 +445,43 @@ fn a_sweep_warns_only_of_a_fault_that_is_idle_in_every_seed() {
 fn runs_without_a_verdict_are_findings_of_a_scenario_that_should_pass() {
     let mixed = |seed| match seed {
         0 => (Verdict::Unknown, "linearizable"),
-        1 | 2 => (Verdict::Vacuous, "partition"),
+        1 | 2 => (Verdict::Unknown, UNTESTED),
         _ => (Verdict::Pass, ""),
     };
     assert_eq!(
         findings(json!({}), 10, mixed),
         [
-            "1 run reached no verdict (unknown); seed 0: linearizable: linearizable in even 0",
-            "2 runs proved nothing (vacuous); seed 1: partition in odd 1"
+            "1 run is unknown (cut short); seed 0: linearizable: linearizable in even 0",
+            "2 runs are unknown (tested nothing); seed 1: partition in odd 1"
         ]
     );
+}
+
+/// Whether a generated sweep meets its criteria, if its first `count` seeds end like this.
+fn accepts_generated(seeds: u64, count: u64, ending: (Verdict, &'static str)) -> bool {
+    let fake = Fake::new(move |_, seed| if seed < count { ending } else { (Verdict::Pass, "") });
+    let mut plan = plan_of(vec![scenario("generated", json!({}))], seeds);
+    Arc::make_mut(&mut plan.units[0].criteria).is_generated = true;
+    let options = SweepOptions { out: None, ..options(&fake, &Folder::new(), 1) };
+    sweep(&plan, &fake, &options).unwrap().summary.as_expected["generated"]
+}
+
+#[test]
+fn a_generated_sweep_is_unknown_only_if_clearly_too_many_runs_are() {
+    let (cut_short, untested) = ((Verdict::Unknown, "limits"), (Verdict::Unknown, UNTESTED));
+    assert!(accepts_generated(10, 2, cut_short) && !accepts_generated(10, 3, cut_short));
+    assert!(accepts_generated(100, 6, cut_short) && !accepts_generated(100, 7, cut_short));
+    assert!(accepts_generated(100, 35, untested) && !accepts_generated(100, 36, untested));
+    assert!(!accepts_generated(1, 1, untested), "some run must pass");
+}
+
+#[test]
+fn a_run_that_has_tested_nothing_leaves_the_bounds_in_force() {
+    let fields = json!({"measures": [{"name": "load", "mean": {"at_least": 2}}], "seeds": 10});
+    let ending = |seed| if seed == 4 { (Verdict::Unknown, UNTESTED) } else { (Verdict::Pass, "") };
+    let missed =
+        "the mean of `load` is 1.5, but must be at least 2; seed 0 has the lowest value, 0";
+    assert_eq!(findings(fields, 10, ending)[1], missed);
 }
 
 #[test]

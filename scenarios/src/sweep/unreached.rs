@@ -196,7 +196,7 @@ impl Summary {
     pub fn require_reached(&self) -> Vec<UnmetCriterion> {
         let mut findings = Vec::new();
         for (protocol, unreached) in &self.unreached {
-            let mut add = |text| findings.push(UnmetCriterion { text, is_violation: false });
+            let mut add = |text| findings.push(UnmetCriterion::unknown(text));
             let Some(unreached) = unreached else {
                 add(format!("no run of `{protocol}` has recorded what it reached: sweep it again"));
                 continue;

@@ -1,20 +1,23 @@
 //! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
 
+use std::cmp::Reverse;
+
 use super::assertions::AssertionSummary;
+use super::bounds::{check_maxima, check_measures};
 use super::checks::CheckTally;
 use super::plan::UnitInfo;
-use super::tally::{InconclusiveRun, UnitTally, WarningTally};
-use crate::format::{Band, Expect, ExpectedViolation, Statistic, measure_name};
+use super::shares::is_clearly_above;
+use super::tally::{FailureGroup, UnitTally, UnknownRun, WarningTally, first_sentence};
+use crate::format::{Expect, ExpectedViolation};
 use crate::load::{Criteria, point_plants_bug};
-use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, Warning, describe_miss};
-use crate::util::quantile::percentile;
+use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, Warning};
 use crate::util::text::count_of;
 
-/// Some generated scenarios are too harsh for any operation to succeed, or too large for their
-/// limits. A sweep only warns of them while they stay below this share of its runs.
-const GENERATED_UNPROVEN_PERCENT: u64 = 2;
-/// The same for generated runs whose workloads complete nothing.
-const GENERATED_IDLE_PERCENT: u64 = 25;
+/// A few generated scenarios are too large for their limits, or too slow. A sweep accepts that
+/// unless their share is clearly above this.
+const CUT_SHORT_SHARE: f64 = 0.02;
+/// The same for generated runs that test nothing, because harsh faults have stopped all clients.
+const UNTESTED_SHARE: f64 = 0.25;
 
 /// The result of one unit of a sweep.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,6 +51,26 @@ pub struct UnmetCriterion {
     pub text: String,
     /// True for a violation, false for missing evidence.
     pub is_violation: bool,
+    /// The seed that shows it best, if a single run can.
+    pub seed: Option<u64>,
+}
+
+impl UnmetCriterion {
+    /// A criterion that the runs have violated.
+    #[must_use]
+    pub fn violated(text: String) -> UnmetCriterion {
+        UnmetCriterion { text, is_violation: true, seed: None }
+    }
+
+    /// A criterion for which the runs lack the evidence.
+    #[must_use]
+    pub fn unknown(text: String) -> UnmetCriterion {
+        UnmetCriterion { text, is_violation: false, seed: None }
+    }
+
+    pub(super) fn of_seed(self, seed: u64) -> UnmetCriterion {
+        UnmetCriterion { seed: Some(seed), ..self }
+    }
 }
 
 /// The result of one or more units, such as `100 of 100 seeds passed` or `1 of 100 seeds failed`.
@@ -70,7 +93,7 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
         let others = failed - unexpected;
         if others == 0 { counted } else { format!("{counted}, {others} of them as expected") }
     } else if unmet > 0 && undecided > 0 {
-        format!("{counted}, and {undecided} proved nothing")
+        format!("{counted}, {undecided} unknown")
     } else if unmet > 0 {
         format!("{counted}, with {}", count_of(unmet, "unmet requirement"))
     } else if verdicts.iter().any(|unit| unit.as_expected.is_none()) {
@@ -82,14 +105,6 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
     }
 }
 
-fn violated(text: String) -> UnmetCriterion {
-    UnmetCriterion { text, is_violation: true }
-}
-
-fn not_shown(text: String) -> UnmetCriterion {
-    UnmetCriterion { text, is_violation: false }
-}
-
 /// Checks one unit. Criteria that need all seeds are skipped unless `whole` is set.
 #[must_use]
 pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict {
@@ -99,6 +114,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     warnings.extend(describe_warnings(criteria, tally));
     if whole {
         warnings.extend(describe_idle_faults(tally));
+        warnings.extend(workload_gaps(tally).iter().map(|gap| format!("warning: {gap}")));
     }
     if !tally.refused_calls.is_empty() {
         let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
@@ -106,13 +122,17 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     }
     let mut shown = None;
     match &criteria.expect {
-        Expect::Pass => check_runs(criteria, tally, &mut findings, &mut warnings),
+        Expect::Pass => {
+            check_failures(criteria, tally, &mut findings);
+            check_unknown_runs(criteria, tally, &mut findings, &mut warnings);
+        }
         Expect::Violation(expected) => {
             shown = tally.shown.map(|(_, seed)| (tally.shown_count, seed));
             let panic = tally.first_panic.as_ref().filter(|_| expected.property != RUN_PANICKED);
-            findings.extend(
-                panic.map(|record| violated(format!("seed {}: {}", record.seed, record.why))),
-            );
+            if let Some(UnknownRun { seed, why, .. }) = panic {
+                findings
+                    .push(UnmetCriterion::violated(format!("seed {seed}: {why}")).of_seed(*seed));
+            }
             if whole && shown.is_none() {
                 findings.push(check_missing_violation(expected, tally));
             }
@@ -120,8 +140,11 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     }
     let mut checks = tally.checks.clone();
     let has_all_seeds = whole && tally.runs >= criteria.seeds;
-    // Skip the bounds if a run reached a limit, because its measures are incomplete.
-    if has_all_seeds && tally.unknown == 0 {
+    // A run that was cut short might have changed any statistic. But if a generated sweep tolerates
+    // such runs, the others must carry its bounds and assertions too.
+    let are_runs_whole =
+        tally.cut_short.count == 0 || (criteria.is_generated && findings.is_empty());
+    if has_all_seeds && are_runs_whole {
         check_measures(criteria, tally, &mut findings);
         checks.mark_checked(MEASURES);
     } else if whole && tally.runs > 0 {
@@ -142,7 +165,13 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         ));
     }
     let assertions = tally.assertions.summarize(tally.runs);
-    check_assertions(&assertions, tally, has_all_seeds, &mut findings, &mut warnings);
+    check_assertions(
+        &assertions,
+        tally,
+        has_all_seeds && are_runs_whole,
+        &mut findings,
+        &mut warnings,
+    );
     // A unit without runs and without findings stays undecided.
     let decided =
         !findings.is_empty() || (tally.runs > 0 && (whole || !criteria.expects_violation()));
@@ -163,14 +192,14 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
 fn check_assertions(
     assertions: &[AssertionSummary],
     tally: &UnitTally,
-    has_all_seeds: bool,
+    is_complete: bool,
     findings: &mut Vec<UnmetCriterion>,
     warnings: &mut Vec<String>,
 ) {
     let unmet = assertions.iter().filter_map(|assertion| assertion.describe_unmet(tally.runs));
     // A run that has ended early could still have reached an assertion.
-    if has_all_seeds && tally.fail + tally.unknown == 0 {
-        findings.extend(unmet.map(not_shown));
+    if is_complete && tally.fail == 0 {
+        findings.extend(unmet.map(UnmetCriterion::unknown));
     } else if findings.is_empty() {
         warnings.extend(unmet.map(|text| format!("warning: {text}")));
     }
@@ -183,12 +212,18 @@ fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> U
     };
     let seeds = count_of(expected.within_seeds, "seed");
     let ran = tally.early;
-    if let Some(InconclusiveRun { seed, why, .. }) = &tally.first_unknown {
-        not_shown(format!("{property} was not violated; seed {seed} is unknown: {why}"))
+    if let Some(UnknownRun { seed, why, .. }) = &tally.cut_short.first {
+        UnmetCriterion::unknown(format!(
+            "{property} was not violated; seed {seed} is unknown: {why}"
+        ))
     } else if ran >= expected.within_seeds {
-        violated(format!("expected-violation-missing: {property} was not violated within {seeds}"))
+        UnmetCriterion::violated(format!(
+            "expected-violation-missing: {property} was not violated within {seeds}"
+        ))
     } else {
-        not_shown(format!("{property} should be violated within {seeds}, but only {ran} ran"))
+        UnmetCriterion::unknown(format!(
+            "{property} should be violated within {seeds}, but only {ran} ran"
+        ))
     }
 }
 
@@ -196,7 +231,7 @@ fn describe_skipped_bounds(criteria: &Criteria) -> Option<String> {
     let has_bounds = criteria.measures.iter().any(|measure| measure.bounds().next().is_some());
     let seeds = count_of(criteria.seeds, "seed");
     has_bounds.then(|| {
-        format!("warning: `measures` was not checked; it needs {seeds}, and no unknown run")
+        format!("warning: `measures` was not checked; it needs {seeds}, each run to its end")
     })
 }
 
@@ -223,6 +258,24 @@ pub(super) fn notable_warnings<'a>(
 /// One seed in which a fault meets work is enough to test it.
 pub(super) fn always_idle_faults(tally: &UnitTally) -> impl Iterator<Item = &WarningTally> {
     tally.idle_faults.values().filter(|idle| idle.runs == tally.runs)
+}
+
+/// The workloads, and the kinds of operation in them, that have not succeeded in any run. If no run
+/// has passed, the user has heard of a worse problem.
+#[must_use]
+pub fn workload_gaps(tally: &UnitTally) -> Vec<String> {
+    if tally.pass == 0 {
+        return Vec::new();
+    }
+    let gaps = tally.workloads.describe_gaps();
+    // Two workloads may be in each other's way, with another winner in each seed.
+    let WarningTally { runs, seed, message } = &tally.workload_gaps;
+    if gaps.is_empty() && *runs == tally.pass {
+        return vec![format!(
+            "in every run, some operations never succeeded; seed {seed}: {message}"
+        )];
+    }
+    gaps.iter().map(|gap| format!("{gap} in any seed")).collect()
 }
 
 fn describe_idle_faults(tally: &UnitTally) -> Vec<String> {
@@ -254,105 +307,50 @@ fn describe_known(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
     lines
 }
 
-fn check_runs(
+/// Each kind of failure that is not known is a finding, the most frequent first.
+fn check_failures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
+    let mut groups = Vec::from_iter(tally.failures.values());
+    groups.retain(|group| !group.is_too_slow() && !criteria.is_known(&group.signature));
+    groups.sort_by_key(|group| Reverse(group.runs));
+    for FailureGroup { property, runs, seed, message, .. } in groups {
+        let verb = if *runs == 1 { "violates" } else { "violate" };
+        let (runs, sentence) = (count_of(*runs, "run"), first_sentence(property, message));
+        let text = format!("{runs} {verb} `{property}`; seed {seed}: {sentence}");
+        findings.push(UnmetCriterion::violated(text).of_seed(*seed));
+    }
+    if findings.is_empty() && tally.fail > 0 && tally.fail == tally.runs {
+        findings.push(UnmetCriterion::unknown("every run ended at a known failure".to_owned()));
+    }
+}
+
+/// Every run of a written scenario needs a verdict. Among generated ones, the others can carry it.
+fn check_unknown_runs(
     criteria: &Criteria,
     tally: &UnitTally,
     findings: &mut Vec<UnmetCriterion>,
     warnings: &mut Vec<String>,
 ) {
-    let known = count_failures(tally, &|signature| criteria.is_known(signature));
-    if tally.fail > known {
-        findings.push(violated(format!("{} failed", count_of(tally.fail - known, "run"))));
-    } else if known > 0 && known == tally.runs {
-        findings.push(not_shown("every run ended at a known failure".to_owned()));
-    }
+    // A run that has ended at a failure could still have become unknown.
+    let finished = tally.runs - tally.fail;
     let defect = tally.first_defect.as_ref().filter(|_| criteria.is_generated);
-    let unproven = [
-        ("reached no verdict (unknown)", tally.unknown, defect.or(tally.first_unknown.as_ref())),
-        ("proved nothing (vacuous)", tally.vacuous, tally.first_vacuous.as_ref()),
+    let kinds = [
+        (&tally.cut_short, "cut short", CUT_SHORT_SHARE, defect),
+        (&tally.untested, "tested nothing", UNTESTED_SHARE, None),
     ];
-    let allowance = (tally.runs - known) * GENERATED_UNPROVEN_PERCENT;
-    // Harsh faults stop all clients in some seeds. The other seeds then carry the verdict.
-    let idle_allowance = (tally.runs - known) * GENERATED_IDLE_PERCENT;
-    let is_rare = (tally.unknown + tally.vacuous - tally.idle) * 100 < allowance
-        && tally.idle * 100 <= idle_allowance
-        && defect.is_none();
-    for (what, runs, first) in unproven.into_iter().filter(|(_, runs, _)| *runs > 0) {
-        let first = first.map(|first| format!("; seed {}: {}", first.seed, first.why));
-        let text = format!("{} {what}{}", count_of(runs, "run"), first.unwrap_or_default());
-        if criteria.is_generated && is_rare {
-            warnings.push(format!("warning: {text}"));
+    for (runs, what, share, defect) in kinds {
+        let Some(UnknownRun { seed, why, .. }) = defect.or(runs.first.as_ref()) else { continue };
+        let is_frequent = criteria.is_generated && is_clearly_above(runs.count, finished, share);
+        let verb = if runs.count == 1 { "is" } else { "are" };
+        let mut text = format!("{} {verb} unknown ({what})", count_of(runs.count, "run"));
+        if is_frequent {
+            text += &format!(", which is clearly more than {} %", share * 100.0);
+        }
+        text += &format!("; seed {seed}: {why}");
+        if criteria.is_generated && !is_frequent && tally.pass > 0 && defect.is_none() {
+            warnings.push(format!("warning: {}", text.lines().next().unwrap_or_default()));
         } else {
-            findings.push(not_shown(text));
+            findings.push(UnmetCriterion::unknown(text).of_seed(*seed));
         }
-    }
-}
-
-fn check_measures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
-    for measure in &criteria.measures {
-        let name = &measure.name;
-        let Some(values) = tally.values.get(name).filter(|values| !values.is_empty()) else {
-            // Without a bound, "did not happen" is a result like any other.
-            if measure.bounds().next().is_some() {
-                findings.push(not_shown(format!("no run measured `{}`", measure_name(name))));
-            }
-            continue;
-        };
-        for (statistic, band) in measure.bounds() {
-            findings.extend(check_bound(name, values, statistic, band));
-        }
-    }
-}
-
-/// More seeds cannot lower a maximum, so a few are enough to exceed its bound.
-fn check_maxima(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
-    for measure in criteria.measures.iter().filter(|_| tally.unknown == 0) {
-        if let Some(Band::AtMost(most) | Band::Between((_, most))) = measure.max
-            && let Some(values) = tally.values.get(&measure.name)
-        {
-            findings.extend(check_bound(&measure.name, values, Statistic::Max, Band::AtMost(most)));
-        }
-    }
-}
-
-/// An unfinished run could have had any value. The bound must hold whatever that value is.
-fn check_bound(
-    name: &str,
-    values: &[f64],
-    statistic: Statistic,
-    band: Band,
-) -> Option<UnmetCriterion> {
-    let assuming = |unfinished: f64| {
-        let or_assumed = |value: &f64| if value.is_finite() { *value } else { unfinished };
-        let mut sorted: Vec<f64> = values.iter().map(or_assumed).collect();
-        // The mean also needs sorted values. Otherwise the float sum would depend on the order in
-        // which runs finish.
-        sorted.sort_by(f64::total_cmp);
-        statistic_of(statistic, &sorted)
-    };
-    let (title, lowest) = assuming(0.0);
-    let (_, highest) = assuming(f64::INFINITY);
-    if band.contains(lowest) && band.contains(highest) {
-        return None;
-    }
-    let is_too_high =
-        matches!(band, Band::AtMost(most) | Band::Between((_, most)) if lowest > most.0);
-    if is_too_high || lowest == highest {
-        return Some(violated(format!("the {title} of {}", describe_miss(name, lowest, band))));
-    }
-    let unfinished = values.iter().filter(|value| value.is_infinite()).count();
-    let (name, cases) = (measure_name(name), count_of(unfinished as u64, "case"));
-    Some(not_shown(format!("the {title} of `{name}` is unknown, because {cases} never finished")))
-}
-
-/// A statistic's title, and its value.
-fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
-    let rank = |percent: u64| percentile(sorted, percent).expect("a judged measure has values");
-    match statistic {
-        Statistic::Mean => ("mean", sorted.iter().sum::<f64>() / sorted.len() as f64),
-        Statistic::P50 => ("median", rank(50)),
-        Statistic::P99 => ("99th percentile", rank(99)),
-        Statistic::Max => ("maximum", rank(100)),
     }
 }
 
@@ -363,7 +361,7 @@ fn check_sometimes(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Un
         // would round up to 4.
         let needed = (wanted.ratio() * tally.runs as f64 - 1e-6).ceil();
         if (reached as f64) < needed {
-            findings.push(not_shown(format!(
+            findings.push(UnmetCriterion::unknown(format!(
                 "`{name}` was reached in {reached} of {} ({:.1} %), expected at least {:.1} %",
                 count_of(tally.runs, "seed"),
                 reached as f64 * 100.0 / tally.runs.max(1) as f64,

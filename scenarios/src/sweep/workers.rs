@@ -1,6 +1,7 @@
 //! The threads of a sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +18,7 @@ use super::tally::Tally;
 use super::turns::Turns;
 use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport};
-use crate::load::{Criteria, Runner};
+use crate::load::{Criteria, Runner, Unit};
 use crate::output::OutputFolder;
 use crate::run::{Interrupt, RunDigest, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::util::threads::STACK_BYTES;
@@ -80,6 +81,18 @@ pub trait SweepObserver: Sync {
     /// Called after each run.
     fn finished(&self, progress: Progress);
 
+    /// Called with the output of each run that was not interrupted. After a `Break`, no further run
+    /// begins.
+    fn examine(&self, job: Job, output: &RunOutput) -> ControlFlow<()> {
+        let _ = (job, output);
+        ControlFlow::Continue(())
+    }
+
+    /// Called as soon as a run fails unexpectedly with a signature that is new to this sweep.
+    fn found(&self, unit: &Unit, record: &RunRecord) {
+        let _ = (unit, record);
+    }
+
     /// Called several times per second with the runs in progress.
     fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
         let _ = (plan, runs);
@@ -119,26 +132,53 @@ pub(super) struct SweepState {
     pub(super) digests: Option<Vec<(Job, RunDigest)>>,
     /// The number of unexpected failures.
     pub(super) failed: u64,
+    /// The signatures of the unexpected failures.
+    announced: BTreeSet<String>,
+    /// Whether the observer has seen enough.
+    is_dismissed: bool,
     /// The first new run that has ended with one of the fatal properties.
     pub(super) fatal_run: Option<RunRecord>,
     pub(super) error: Option<StoreError>,
 }
 
 pub(super) struct Work<'a> {
-    pub(super) plan: &'a SweepPlan,
-    pub(super) runs: &'a dyn Runner,
-    pub(super) build: &'a Build,
-    pub(super) options: &'a SweepOptions<'a>,
-    pub(super) watch: &'a dyn SweepObserver,
+    plan: &'a SweepPlan,
+    runs: &'a dyn Runner,
+    build: &'a Build,
+    options: &'a SweepOptions<'a>,
+    watch: &'a dyn SweepObserver,
     pub(super) has_own_plots: bool,
-    pub(super) turns: Mutex<Turns>,
+    turns: Mutex<Turns>,
     pub(super) collected: Mutex<SweepState>,
     pub(super) begun: Stopwatch,
     /// The watchdog sets this flag to end the current runs.
-    pub(super) interrupt: Arc<AtomicBool>,
+    interrupt: Arc<AtomicBool>,
 }
 
-impl Work<'_> {
+impl<'a> Work<'a> {
+    /// Prepares the runs of `plan` that `collected` does not have yet. Their time begins now.
+    pub(super) fn new(
+        plan: &'a SweepPlan,
+        runs: &'a dyn Runner,
+        build: &'a Build,
+        options: &'a SweepOptions<'a>,
+        watch: &'a dyn SweepObserver,
+        collected: SweepState,
+    ) -> Work<'a> {
+        Work {
+            plan,
+            runs,
+            build,
+            options,
+            watch,
+            has_own_plots: false,
+            turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
+            collected: Mutex::new(collected),
+            begun: Stopwatch::start(),
+            interrupt: Arc::default(),
+        }
+    }
+
     /// Executes all runs on `options.jobs` threads.
     pub(super) fn run_all(&self) -> std::io::Result<()> {
         std::thread::scope(|scope| {
@@ -182,6 +222,7 @@ impl Work<'_> {
         self.must_stop() || {
             let collected = self.locked();
             collected.error.is_some()
+                || collected.is_dismissed
                 || collected.fatal_run.is_some()
                 || self.options.has_failed_enough(collected.failed)
         }
@@ -213,8 +254,12 @@ impl Work<'_> {
             RunOptions { series: self.series_of(job), interrupt, ..RunOptions::default() };
         self.begins(job);
         let watch = Stopwatch::start();
-        let RunOutput { record, programs, .. } = self.runs.run(unit, job.seed, &options);
+        let output = self.runs.run(unit, job.seed, &options);
         let seconds = watch.seconds();
+        if !output.record.is_interrupted() && self.watch.examine(job, &output).is_break() {
+            self.locked().is_dismissed = true;
+        }
+        let RunOutput { record, programs, .. } = output;
         if record.is_interrupted() {
             let mut collected = self.locked();
             collected.running.remove(&job);
@@ -239,6 +284,19 @@ impl Work<'_> {
         } else if !programs.is_empty() && self.plan.job(job.unit, 0) == Some(job) {
             broken = self.repeat_program_run(job, &record, &options);
         }
+        self.collect(job, record, seconds, failure_report, broken);
+    }
+
+    /// Counts a run that has taken `seconds`, and writes its row.
+    fn collect(
+        &self,
+        job: Job,
+        record: RunRecord,
+        seconds: f64,
+        failure_report: Option<Box<FailureReport>>,
+        broken: Option<DigestMismatch>,
+    ) {
+        let unit = &self.plan.units[job.unit];
         let signature = failure_report.as_ref().map(|report| report.failure.signature.clone());
         let row = Row { record, point: unit.point.clone(), signature };
         let line = self.options.out.is_some().then(|| row.line());
@@ -250,6 +308,12 @@ impl Work<'_> {
         }
         collected.take(&unit.criteria, job, &row, failure_report);
         collected.broken.extend(broken);
+        if let Some(signature) = row.signature.filter(|_| row.record.verdict == Verdict::Fail)
+            && !unit.criteria.tolerates(&signature)
+            && collected.announced.insert(signature)
+        {
+            self.watch.found(unit, &row.record);
+        }
         if let Some(property) = row.record.property.as_deref()
             && self.options.fatal_properties.contains(&property)
         {
@@ -267,13 +331,12 @@ impl Work<'_> {
         options: &RunOptions,
     ) -> Option<DigestMismatch> {
         // A signal, or the limit on a thread's CPU time, can end either run at any point.
-        if first.verdict == Verdict::Unknown {
+        if first.is_cut_short() {
             return None;
         }
         self.begins(job);
         let again = self.runs.run(&self.plan.units[job.unit], job.seed, options);
-        let differs =
-            again.record.digest != first.digest && again.record.verdict != Verdict::Unknown;
+        let differs = again.record.digest != first.digest && !again.record.is_cut_short();
         differs.then(|| self.locate_mismatch(job, first.digest, again))
     }
 

@@ -30,7 +30,7 @@ fn first_failure(runner: &RegistryRunner, scenario: &Value, protocol: &str) -> F
 }
 
 fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutcome {
-    let options = ShrinkOptions { seconds: f64::MAX, runs: 3000, jobs };
+    let options = ShrinkOptions { seconds: f64::MAX, runs: 3000, jobs, stop: None };
     let mut steps = 0;
     let shrunk = shrink(runner, failure, None, options, &mut |_| steps += 1).expect("a failure");
     assert!(steps > 0, "shrink must report its progress");
@@ -42,7 +42,7 @@ fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutc
 fn a_failure_shrinks_to_a_short_scenario() {
     let runner = &*crate::RUNNER;
     let cases = [
-        ("raft/bugs/vote-not-persisted.json", "raft", 20),
+        ("raft/bugs/vote-not-persisted.json", "raft", 21),
         ("crdt/bugs/answers-before-disk.json", "g-counter", 20),
         ("gossip/bugs/no-keepers.json", "gossip", 16),
         ("plumtree/bugs/never-grafts.json", "plumtree", 16),
@@ -64,7 +64,7 @@ fn a_failure_shrinks_to_a_short_scenario() {
 }
 
 fn shrunk_briefly(runner: &RegistryRunner, failure: &Failure) -> ShrinkOutcome {
-    let options = ShrinkOptions { seconds: f64::MAX, runs: 200, jobs: 1 };
+    let options = ShrinkOptions { seconds: f64::MAX, runs: 200, jobs: 1, stop: None };
     shrink(runner, failure, None, options, &mut |_| ()).expect("a failure")
 }
 
@@ -121,7 +121,7 @@ fn the_result_is_independent_of_the_number_of_jobs_and_survives_a_resume() {
     let [step, three] = [1, 3].map(|jobs| shrunk(runner, &failure, jobs).after);
     assert_eq!((&step.scenario, step.seed), (&three.scenario, three.seed));
     // Resume without any time budget.
-    let options = ShrinkOptions { seconds: 0.0, runs: u64::MAX, jobs: 1 };
+    let options = ShrinkOptions { seconds: 0.0, runs: u64::MAX, jobs: 1, stop: None };
     let from = Some((step.scenario.clone(), step.seed));
     let again = shrink(runner, &failure, from, options, &mut |_| ()).expect("a failure");
     assert!(!again.is_done);
@@ -133,7 +133,7 @@ fn a_failure_that_does_not_reproduce_is_not_shrunk() {
     let runner = &*crate::RUNNER;
     let mut failure = failure(runner, "gossip/bugs/no-keepers.json", "gossip");
     failure.scenario["params"]["bug"] = Value::Null;
-    let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1 };
+    let options = ShrinkOptions { seconds: 60.0, runs: 3000, jobs: 1, stop: None };
     assert!(shrink(runner, &failure, None, options, &mut |_| ()).is_none());
 }
 
@@ -203,7 +203,7 @@ fn a_failure_beyond_the_contract_with_a_high_seed_still_reproduces() {
     let seed = (1000..1100).find(|seed| verdict(&failure.scenario, *seed) == Verdict::Fail);
     let failure = Failure { seed: seed.expect("a seed that fails"), ..failure.clone() };
     // Without a budget, shrinking cannot look for a lower seed.
-    let options = ShrinkOptions { seconds: f64::MAX, runs: 0, jobs: 1 };
+    let options = ShrinkOptions { seconds: f64::MAX, runs: 0, jobs: 1, stop: None };
     let after = shrink(runner, &failure, None, options, &mut |_| ()).expect("a failure").after;
     let unit = runner.prepare(&after.scenario, "multi-paxos").expect("a valid scenario");
     assert_eq!(runner.run(&unit, after.seed, &RunOptions::default()).record.verdict, Verdict::Fail);

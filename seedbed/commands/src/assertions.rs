@@ -56,7 +56,7 @@ pub fn tests(name: &str, verdict: &UnitVerdict) -> Vec<TestResult> {
         let status = match assertion.status {
             AssertionStatus::Held => TestStatus::AsExpected,
             AssertionStatus::Violated if has_failed => TestStatus::Violated,
-            AssertionStatus::NeverReached if is_finding => TestStatus::Unproven,
+            AssertionStatus::NeverReached if is_finding => TestStatus::Unknown,
             AssertionStatus::Violated | AssertionStatus::NeverReached => TestStatus::NotJudged,
         };
         let mut evidence = format!("{} (seeds: {})", assertion.status, assertion.seeds);

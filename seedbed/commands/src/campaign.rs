@@ -1,15 +1,17 @@
 //! Prints what the record of a campaign says, for `sweep` and `merge`.
 
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use seedbed_scenarios::failure::Failure;
-use seedbed_scenarios::harness::campaign::{CampaignRecord, CampaignWriter, EntryStatus};
-use seedbed_scenarios::sweep::UnitInfo;
+use seedbed_scenarios::harness::campaign::{
+    CampaignRecord, CampaignWriter, EntryStatus, RetriedEntry,
+};
+use seedbed_scenarios::sweep::{TimeLimit, UnitInfo};
 
 use crate::junit::{TestResult, TestStatus};
-use crate::signals::STOP;
+use crate::progress::Reporter;
 use crate::sweep_verdict::SweepProblems;
-use crate::text::replay_command;
+use crate::text::{indented, replay_command, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The record, as one command uses it.
@@ -20,10 +22,6 @@ pub struct Campaign<'a> {
     console: &'a Console,
 }
 
-fn is_stopped() -> bool {
-    STOP.load(Ordering::Relaxed)
-}
-
 impl<'a> Campaign<'a> {
     /// Without a `name`, the command only reads the record.
     pub fn new(
@@ -31,8 +29,9 @@ impl<'a> Campaign<'a> {
         testbed: &'a Testbed,
         console: &'a Console,
         jobs: usize,
+        patience: Duration,
     ) -> Self {
-        let record = CampaignRecord { testbed, test: None, jobs };
+        let record = CampaignRecord { testbed, test: None, jobs, patience };
         Campaign { record, writer: name.map(|_| CampaignWriter::new(record)), console }
     }
 
@@ -40,20 +39,19 @@ impl<'a> Campaign<'a> {
     pub fn retry_entries(
         &self,
         units: &[UnitInfo],
+        limit: TimeLimit<'_>,
         problems: &mut SweepProblems,
     ) -> Result<Vec<TestResult>, CommandError> {
         let is_known = |protocol: &str, signature: &str| {
             units.iter().any(|unit| unit.protocol == protocol && unit.criteria.is_known(signature))
         };
         let mut tests = Vec::new();
-        let mut entries = self.record.retry_entries()?;
-        while !is_stopped()
-            && let Some(entry) = entries.next()
-        {
+        let watch = Reporter::without_bar(self.console);
+        for entry in self.record.retry_entries(limit, &watch)? {
             let entry = match entry {
                 Ok(entry) => entry,
                 Err(error) => {
-                    tests.push(TestResult::new("record", TestStatus::Unproven, error.to_text()));
+                    tests.push(TestResult::new("record", TestStatus::Unknown, error.to_text()));
                     problems.add(self.console.report(error), "a recorded failure is invalid");
                     continue;
                 }
@@ -66,18 +64,38 @@ impl<'a> Campaign<'a> {
                 TestStatus::Violated
             } else if exit != Exit::Success {
                 problems.add(exit, "a recorded failure is undecided");
-                TestStatus::Unproven
+                TestStatus::Unknown
             } else if matches!(entry.status, EntryStatus::NotTried(_)) {
                 TestStatus::NotJudged
             } else {
                 TestStatus::AsExpected
             };
-            let mut test =
-                TestResult::new(&entry.path.to_string_lossy(), status, entry.to_string());
-            test.replay = replay_command(self.console, &entry.path);
+            // A report shows only the first line of a finding at once.
+            let finding = entry.to_string().replace("\n  ", "; ");
+            let mut test = TestResult::new(&entry.path.to_string_lossy(), status, finding);
+            test.replay = self.command_for(&entry);
+            if status == TestStatus::Violated {
+                self.console.print_stderr(&indented(&test.replay, 2));
+            }
             tests.push(test);
         }
         Ok(tests)
+    }
+
+    /// The command that shows an entry's failure. For a scenario, that needs the seed.
+    fn command_for(&self, entry: &RetriedEntry) -> String {
+        match (&entry.failure, &entry.status) {
+            (Some(_), _) => replay_command(self.console, &entry.path),
+            (None, EntryStatus::Ongoing(run)) => {
+                let Console { program, permissions, .. } = self.console;
+                format!(
+                    "{program} run {} --seed {}{permissions}",
+                    shell_path(&entry.path),
+                    run.seed
+                )
+            }
+            (None, _) => String::new(),
+        }
     }
 
     /// Adds the failures of the sweep to the record, and names the new entries.
@@ -87,8 +105,8 @@ impl<'a> Campaign<'a> {
     }
 
     /// Shrinks the entries that need it. That takes time, so the sweep's results come first.
-    pub fn shrink(&self, problems: &mut SweepProblems) {
-        self.write(problems, |writer| writer.shrink_all(&is_stopped));
+    pub fn shrink(&self, limit: TimeLimit<'_>, problems: &mut SweepProblems) {
+        self.write(problems, |writer| writer.shrink_all(limit));
     }
 
     /// An error does not discard the sweep's result.

@@ -22,6 +22,7 @@ fn scenario() -> Value {
     json!({
         "format_version": 1, "name": "canary", "protocol": "raft", "nodes": 3,
         "params": { "bug": "vote-not-persisted" },
+        "workloads": [],
         "end": { "heal_at": "2s", "settle": "3s" },
     })
 }

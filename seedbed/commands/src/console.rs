@@ -32,6 +32,8 @@ pub struct Console {
     pub format: Format,
     /// How this program was called, so that printed commands can be pasted.
     pub program: String,
+    /// The options such as ` --allow-read data` that it was called with, each after a space.
+    pub permissions: String,
     /// How to call this program on another machine, for the commands in pages.
     pub portable_program: String,
     /// Whether stdout shows colours.
@@ -65,6 +67,7 @@ impl Console {
         Console {
             format,
             program,
+            permissions: String::new(),
             portable_program,
             colour_stdout: wanted && (forced || (terminal && !dumb)),
             colour_stderr: wanted && (forced || bars),
@@ -151,7 +154,7 @@ impl Console {
             Exit::Violated => self.red("FAIL"),
             Exit::Nondeterministic => self.red("NON-DETERMINISTIC"),
             Exit::Internal | Exit::CommandLine | Exit::BadFile => self.red("ERROR"),
-            Exit::Unproven | Exit::NothingRan | Exit::Skip => self.yellow("NOT PROVEN"),
+            Exit::Unknown | Exit::NothingRan | Exit::Skip => self.yellow("UNKNOWN"),
             Exit::Interrupted => self.yellow("INTERRUPTED"),
         };
         self.print(&format!("verdict: {verdict} ({facts})\n"));
@@ -162,7 +165,7 @@ impl Console {
         let name = verdict_name(verdict).to_uppercase();
         match verdict {
             Verdict::Pass => self.green(&name),
-            Verdict::Vacuous | Verdict::Unknown => self.yellow(&name),
+            Verdict::Unknown => self.yellow(&name),
             Verdict::Fail => self.red(&name),
         }
     }

@@ -19,8 +19,8 @@ pub enum TestStatus {
     NotJudged,
     /// The test found a violation.
     Violated,
-    /// The test proved nothing.
-    Unproven,
+    /// The test has neither passed nor failed.
+    Unknown,
 }
 
 /// The result of a scenario or a history.
@@ -34,7 +34,7 @@ pub struct TestResult {
     pub status: TestStatus,
     /// The unexpected findings, one on each line.
     pub findings: String,
-    /// The command that replays a failure. Empty if no run failed.
+    /// The commands that repeat the findings, one on each line.
     pub replay: String,
     /// The checked and the skipped properties, and the warnings.
     pub evidence: String,
@@ -69,7 +69,7 @@ impl TestResult {
             TestStatus::AsExpected => TestCaseStatus::success(),
             TestStatus::NotJudged => TestCaseStatus::skipped(),
             TestStatus::Violated => problem(NonSuccessKind::Failure),
-            TestStatus::Unproven => problem(NonSuccessKind::Error),
+            TestStatus::Unknown => problem(NonSuccessKind::Error),
         };
         let mut case = TestCase::new(&self.name, status);
         case.set_classname(&self.class);

@@ -117,7 +117,7 @@ fn explain_runs_within(
             }
         };
         return Err(CommandError::new(
-            Exit::Unproven,
+            Exit::Unknown,
             format!("cannot draw {}: {problem}; use `replay`", path.display()),
         ));
     };

@@ -7,10 +7,14 @@ use std::sync::{Mutex, Once, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
+use seedbed_scenarios::harness::outcome::describe_violation;
+use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{ActiveRun, Progress, SweepObserver, SweepPlan};
 use seedbed_scenarios::util::text::count_of;
 
 use crate::signals::{STATUS_WANTED, STOP};
+use crate::text::{plain, push_field, run_command};
 use crate::{Console, Exit};
 
 /// The time that runs get to end after Ctrl-C or SIGTERM. Slurm and Kubernetes wait for 30 s.
@@ -44,8 +48,16 @@ impl<'a> Reporter<'a> {
             Some(_) => "{wide_bar} {pos}/{len} seeds {percent}% {msg} eta {eta}",
             None => "{spinner} {pos} seeds {msg} {elapsed}",
         };
+        Reporter::with_bar(console, new_bar(console, total, template))
+    }
+
+    /// A reporter that only watches for runs that do not end.
+    pub fn without_bar(console: &'a Console) -> Reporter<'a> {
+        Reporter::with_bar(console, ProgressBar::hidden())
+    }
+
+    fn with_bar(console: &'a Console, bar: ProgressBar) -> Reporter<'a> {
         let lines = Mutex::new(LastReport(Instant::now(), None));
-        let bar = new_bar(console, total, template);
         Reporter { console, bar, lines, stopped_at: OnceLock::new(), release_note: Once::new() }
     }
 
@@ -95,6 +107,20 @@ impl SweepObserver for Reporter<'_> {
         {
             self.console.print_stderr(&text);
         }
+    }
+
+    fn found(&self, unit: &Unit, record: &RunRecord) {
+        if !self.console.progress {
+            return;
+        }
+        let mut text =
+            format!("found: {} {}\n", unit.scenario.name, plain(&describe_violation(record)));
+        push_field(
+            &mut text,
+            "run",
+            &run_command(self.console, unit, record.seed).unwrap_or_default(),
+        );
+        self.bar.suspend(|| self.console.print_stderr(&text));
     }
 
     fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {

@@ -37,7 +37,7 @@ impl SweepProblems {
     pub fn for_page(&self) -> Vec<SweepProblem> {
         let convert = |problem: &Problem| SweepProblem {
             text: problem.text.to_owned(),
-            is_error: !matches!(problem.exit, Exit::Unproven | Exit::Interrupted),
+            is_error: !matches!(problem.exit, Exit::Unknown | Exit::Interrupted),
         };
         let mut problems: Vec<SweepProblem> = self.problems.iter().map(convert).collect();
         problems.sort_by_key(|problem| !problem.is_error);
@@ -47,7 +47,7 @@ impl SweepProblems {
     /// One result for each problem, so that a JUnit file never passes while the command fails.
     pub fn for_junit(&self) -> Vec<TestResult> {
         let texts = self.problems.iter().map(|problem| problem.text);
-        texts.map(|text| TestResult::new(text, TestStatus::Unproven, text.to_owned())).collect()
+        texts.map(|text| TestResult::new(text, TestStatus::Unknown, text.to_owned())).collect()
     }
 
     /// Prepares the last line of the output, and returns the exit code.

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::{Failure, FailureReport};
-use seedbed_scenarios::format::GLOSSARY;
 use seedbed_scenarios::format::imports::name_of;
+use seedbed_scenarios::harness::testbed::GENERATED;
 pub use seedbed_scenarios::harness::text::{panic_help, push_field, shell_path, shell_word};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
@@ -152,6 +152,23 @@ pub fn replay_command(console: &Console, path: &Path) -> String {
     failure_command(console, "replay", path)
 }
 
+/// The command that runs one seed of a sweep again. `None` if the unit has no file.
+pub fn run_command(console: &Console, unit: &Unit, seed: u64) -> Option<String> {
+    let source = unit.source.as_deref()?;
+    let mut point = unit.point.clone();
+    let mut command = format!("{} run ", console.program);
+    if source == Path::new(GENERATED) {
+        point.retain(|path, _| path != "name" && path != "protocol");
+        command += &format!("--protocol {}", shell_word(&unit.protocol));
+    } else {
+        command += &shell_path(source);
+    }
+    for (path, value) in &point {
+        command += &format!(" --set {}", shell_word(&format!("{path}={value}")));
+    }
+    Some(format!("{command} --seed {seed}{}", console.permissions))
+}
+
 /// A command on a failure file, with the permissions that it needs.
 pub fn failure_command(console: &Console, command: &str, path: &Path) -> String {
     let inputs = Failure::read(path).map(|failure| permissions(&failure));
@@ -191,16 +208,6 @@ pub fn allow_inputs(scenario: &Value) -> String {
     let paths = inputs.filter_map(|input| input["files"].as_str());
     let paths = paths.filter(|path| !is_built_in(Path::new(path)));
     paths.map(|path| format!(" --allow-read {}", shell_word(path))).collect()
-}
-
-/// A line that explains the verdict `vacuous`. Empty unless `is_vacuous` is set.
-pub fn glossary_hint(is_vacuous: bool) -> String {
-    match is_vacuous {
-        true => {
-            format!("  help       vacuous means that the test proved nothing; see {GLOSSARY}\n")
-        }
-        false => String::new(),
-    }
 }
 
 /// Indents every line of a text.
@@ -266,7 +273,6 @@ pub fn describe_other_result(record: &RunRecord) -> String {
         Verdict::Pass => "violates no property".to_owned(),
         Verdict::Fail => format!("violates {property}"),
         Verdict::Unknown => format!("has an unknown result ({property})"),
-        Verdict::Vacuous => format!("is vacuous ({property})"),
     };
     let reason = record.message.as_ref().map(|message| format!(": {}", plain(message)));
     format!("{} seed {} {result}{}", record.scenario, record.seed, reason.unwrap_or_default())

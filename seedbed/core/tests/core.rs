@@ -160,8 +160,11 @@ fn optional_checks_need_the_verbose_flag() {
     let folder = folder_with(r#"{ "protocol": "raft" }"#);
     for command in ["run a.json", "sweep a.json --seeds 2"] {
         let text = run(folder.path(), command, 0);
-        assert!(text.contains("nothing to compare") && !text.contains("stable-leader"), "{text}");
-        assert!(run(folder.path(), &format!("{command} -v"), 0).contains("stable-leader"));
+        assert!(
+            text.contains("nothing to compare") && !text.contains("operations-resume"),
+            "{text}"
+        );
+        assert!(run(folder.path(), &format!("{command} -v"), 0).contains("operations-resume"));
     }
 }
 

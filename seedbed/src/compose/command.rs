@@ -169,7 +169,7 @@ impl TestArgs {
             // With `--set`, the scenario may tolerate the failure of the first run.
             Exit::Success if sweep.front_end.finished_run.is_some() => {
                 console.conclude("no run had faults, because the first did not pass".to_owned());
-                Exit::Unproven
+                Exit::Unknown
             }
             Exit::Success => {
                 describe_pass(console, application, &unit, passed_run.as_deref(), &folder)

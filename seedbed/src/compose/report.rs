@@ -98,5 +98,5 @@ pub(crate) fn describe_pass(
         console.conclude(format!("the driver missed its end in {missed} of {runs} runs"));
         console.print_aside(UPGRADE_HELP);
     }
-    if tested_upgrades == 0 { Exit::Unproven } else { Exit::Success }
+    if tested_upgrades == 0 { Exit::Unknown } else { Exit::Success }
 }

@@ -75,7 +75,7 @@ fn describe(outcome: &Outcome) -> String {
             format!("NO RESULT: seed {seed} of {protocol} fails or times out without the mutant")
         }
         Outcome::Survived(Survival { runs, unknown, changed }) => {
-            format!("SURVIVED {runs} runs ({changed} changed, {unknown} unknown or vacuous)")
+            format!("SURVIVED {runs} runs ({changed} changed, {unknown} unknown)")
         }
     }
 }

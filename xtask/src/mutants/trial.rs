@@ -56,7 +56,7 @@ pub enum Outcome {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Survival {
     pub runs: u64,
-    /// The runs that are unknown or vacuous.
+    /// The runs that are unknown.
     pub unknown: u64,
     /// The runs whose digests differ from those of the healthy protocol.
     pub changed: u64,
@@ -164,7 +164,7 @@ fn sweep(
         cmd!(shell, "bash -c {limits} {program} sweep --protocol {protocol} --seeds {seeds}");
     let sweep = sweep.args(["--jobs", "1", "--fail-fast", "--out"]).arg(out.path());
     let output = sweep.ignore_status().output()?;
-    let verdict_codes = [Exit::Success, Exit::Unproven, Exit::Violated].map(|exit| exit as i32);
+    let verdict_codes = [Exit::Success, Exit::Unknown, Exit::Violated].map(|exit| exit as i32);
     if output.status.code().is_some_and(|code| !verdict_codes.contains(&code)) {
         let errors = String::from_utf8_lossy(&output.stderr);
         bail!("the sweep of {protocol} ended with {}:\n{errors}", output.status);

@@ -10,7 +10,6 @@ const VERDICTS = {
   pass: { icon: "check", text: "No violation" },
   fail: { icon: "cross", text: "Violated" },
   unknown: { icon: "warning", text: "Verdict unknown" },
-  vacuous: { icon: "warning", text: "Vacuous run" },
 };
 
 export function Verdict({ run, clock }) {

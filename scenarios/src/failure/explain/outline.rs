@@ -60,7 +60,6 @@ fn first_steps(graph: &EventGraph) -> Vec<usize> {
 fn title_of(record: &RunRecord) -> String {
     let verdict = match record.verdict {
         Verdict::Pass => "passes",
-        Verdict::Vacuous => "is vacuous",
         Verdict::Unknown => "has an unknown result",
         Verdict::Fail => "fails",
     };

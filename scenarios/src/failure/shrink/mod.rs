@@ -38,6 +38,7 @@ mod trials;
 mod values;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use serde_json::Value;
 
@@ -58,6 +59,10 @@ const NAMED_MAX: usize = 12;
 const UNROLLED_MAX: usize = 5;
 /// The search for the lowest failing seed tries this many seeds.
 const LOWEST_MAX: u64 = 500;
+/// A shrunk scenario expects its violation within this many seeds. Runs of programs take seconds,
+/// so they get fewer.
+const WITHIN_SEEDS: u64 = LOWEST_MAX;
+const WITHIN_SEEDS_OF_PROGRAMS: u64 = 10;
 
 /// The fields that do not affect a run.
 const SWEEP_FIELDS: [&str; 8] = [
@@ -79,13 +84,15 @@ const ORDER: &str = "$schema format_version extends name about protocol params n
 
 /// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]
-pub struct ShrinkOptions {
+pub struct ShrinkOptions<'a> {
     /// The time limit, in seconds.
     pub seconds: f64,
     /// The approximate limit on runs. Unlike the time limit, it gives reproducible results.
     pub runs: u64,
-    /// The number of threads.
+    /// The number of threads. With several, the count of runs depends on their timing.
     pub jobs: usize,
+    /// Setting this flag ends the budget.
+    pub stop: Option<&'a AtomicBool>,
 }
 
 /// A scenario that fails with a seed.
@@ -197,7 +204,7 @@ pub fn shrink(
     loader: &RegistryRunner,
     failure: &Failure,
     from: Option<(Value, u64)>,
-    options: ShrinkOptions,
+    options: ShrinkOptions<'_>,
     watch: &mut dyn FnMut(&Case),
 ) -> Option<ShrinkOutcome> {
     let parsed = loader.prepare(&failure.scenario, &failure.protocol)?.scenario;
@@ -218,7 +225,9 @@ pub fn shrink(
     };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
     let case = step.or_else(tidied).unwrap_or_else(|| before.clone());
-    let mut shrinker = Shrinker { trials, case, watch };
+    let within_seeds =
+        if failure.external.is_some() { WITHIN_SEEDS_OF_PROGRAMS } else { WITHIN_SEEDS };
+    let mut shrinker = Shrinker { trials, case, within_seeds, watch };
     for pass in strategy.passes {
         shrinker.run_pass(*pass);
     }
@@ -230,6 +239,7 @@ pub fn shrink(
 struct Shrinker<'a> {
     trials: Trials<'a>,
     case: Case,
+    within_seeds: u64,
     watch: &'a mut dyn FnMut(&Case),
 }
 
@@ -325,7 +335,7 @@ impl Shrinker<'_> {
     /// The current case, as the caller gets it.
     fn result(&self) -> Case {
         match self.trials.strategy.tidying {
-            Tidying::InTrial | Tidying::AtStart => titled(&self.case),
+            Tidying::InTrial | Tidying::AtStart => titled(&self.case, self.within_seeds),
             Tidying::Never => self.case.clone(),
         }
     }
@@ -368,12 +378,11 @@ fn expectation(property: &str, within_seeds: u64, text: Option<&str>) -> Expect 
 }
 
 /// Sets `name`, `about`, `default_seed` and `expect` of the shrunk scenario.
-fn titled(case: &Case) -> Case {
+fn titled(case: &Case, within: u64) -> Case {
     let message = case.record.message.as_deref().unwrap_or_default();
     let sentence = message.lines().next().unwrap_or_default();
     let property = case.record.property.as_deref().unwrap_or_default();
     let text = expected_text(&case.parsed).filter(|text| message.contains(text));
-    let within = case.seed.saturating_add(1);
     let mut scenario = case.edited(&|scenario| {
         scenario.name = format!("{}-shrunk", scenario.name.trim_end_matches("-shrunk"));
         scenario.about = format!("With seed {}: {sentence}.", case.seed);
@@ -381,7 +390,7 @@ fn titled(case: &Case) -> Case {
         scenario.expect = expectation(property, within, text);
     });
     // Beyond the contract, only `expect` turns the check of the property on.
-    let needs_expectation = within <= LOWEST_MAX || case.parsed.contract == ContractMode::Beyond;
+    let needs_expectation = case.seed < within || case.parsed.contract == ContractMode::Beyond;
     if !needs_expectation || case.record.is_too_slow() {
         edit::remove(&mut scenario, &top("expect"));
     }

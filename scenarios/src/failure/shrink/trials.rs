@@ -34,7 +34,7 @@ pub(super) struct Trials<'a> {
     loader: &'a RegistryRunner,
     failure: &'a Failure,
     pub(super) strategy: &'static Strategy,
-    options: ShrinkOptions,
+    options: ShrinkOptions<'a>,
     begun: Instant,
     runs: AtomicU64,
     /// The hash and seed of each candidate that has passed or was already accepted.
@@ -57,7 +57,7 @@ impl<'a> Trials<'a> {
         failure: &'a Failure,
         scenario: &Value,
         strategy: &'static Strategy,
-        options: ShrinkOptions,
+        options: ShrinkOptions<'a>,
     ) -> Option<(Trials<'a>, Case)> {
         let begun = Instant::now();
         let unit = loader.prepare(scenario, &failure.protocol)?;
@@ -91,6 +91,7 @@ impl<'a> Trials<'a> {
     pub(super) fn is_over(&self) -> bool {
         self.runs() >= self.options.runs
             || self.begun.elapsed().as_secs_f64() >= self.options.seconds
+            || self.options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
     }
 
     /// Runs the scenario that shrinking starts from. Ignores the budget, so that saved progress is

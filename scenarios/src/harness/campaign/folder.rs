@@ -38,6 +38,11 @@ fn add_paths(folder: &Path, paths: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
+/// Removes what a killed command was about to write.
+pub(super) fn remove_abandoned_drafts() {
+    OutputFolder::default().folder(FOLDER).remove_abandoned_drafts();
+}
+
 /// The right to change the record. Other processes and threads wait until it is dropped.
 pub(super) struct LockedFolder {
     _lock: File,

@@ -13,6 +13,8 @@ mod folder;
 mod retry;
 mod update;
 
+use std::time::Duration;
+
 use crate::failure::Failure;
 use crate::load::Unit;
 
@@ -29,6 +31,8 @@ pub struct CampaignRecord<'a> {
     pub test: Option<&'a Unit>,
     /// The number of threads.
     pub jobs: usize,
+    /// The real time after which a run counts as stuck.
+    pub patience: Duration,
 }
 
 impl CampaignRecord<'_> {

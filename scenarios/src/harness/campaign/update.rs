@@ -13,16 +13,19 @@ use crate::failure::shrink::{ShrinkOptions, shrink};
 use crate::failure::{Failure, Sightings, SweptRun};
 use crate::load::{Runner, ScenarioLoader};
 use crate::run::RunOptions;
-use crate::sweep::{SweepOutcome, SweepPlan, trace_failure};
+use crate::sweep::{SweepOutcome, SweepPlan, TimeLimit, trace_failure};
 
 use super::folder::{LockedFolder, entry_paths};
 use super::retry::shows;
 use super::{CampaignRecord, EntryStatus, RetriedEntry};
 use crate::harness::{CommandError, Exit};
 
-/// The budget for shrinking one entry. The command `shrink` can go on from there.
-const SHRINK_SECONDS: f64 = 30.0;
-const SHRINK_RUNS: u64 = 2_000;
+/// The budget for shrinking one entry counts runs and events. A budget of time would make the entry
+/// depend on the machine's load. The command `shrink` can go on from there.
+const SHRINK_EVENTS: u64 = 100_000_000;
+const SHRINK_RUNS_MAX: u64 = 2_000;
+/// External programs get only this many runs, because each takes seconds.
+const SHRINK_RUNS_MIN: u64 = 30;
 /// A CI job may have neither git nor a clone.
 const COMMIT_VARIABLES: [&str; 2] = ["GITHUB_SHA", "CI_COMMIT_SHA"];
 const COMMIT_DIGITS: usize = 12;
@@ -84,9 +87,9 @@ impl<'a> CampaignWriter<'a> {
     }
 
     /// Shrinks the new entries, and those that an earlier sweep had no time for.
-    pub fn shrink_all(&self, is_stopped: &dyn Fn() -> bool) -> Result<(), CommandError> {
-        for path in self.seen.take().iter().take_while(|_| !is_stopped()) {
-            self.shrink_entry(path)?;
+    pub fn shrink_all(&self, limit: TimeLimit<'_>) -> Result<(), CommandError> {
+        for path in self.seen.take().iter().take_while(|_| !limit.is_over()) {
+            self.shrink_entry(path, limit)?;
         }
         Ok(())
     }
@@ -136,18 +139,24 @@ impl<'a> CampaignWriter<'a> {
         }
     }
 
-    fn shrink_entry(&self, path: &Path) -> Result<(), CommandError> {
-        let CampaignRecord { testbed, jobs, .. } = self.record;
+    fn shrink_entry(&self, path: &Path, limit: TimeLimit<'_>) -> Result<(), CommandError> {
+        let testbed = self.record.testbed;
         let Ok(old) = Failure::read(path) else { return Ok(()) };
         let is_shrunk = old.campaign.as_ref().is_some_and(|seen| seen.is_shrunk);
         // Loading checks that the command line allows the entry's programs and input files.
         if is_shrunk || testbed.unit_of_failure(path, &old).is_err() {
             return Ok(());
         }
-        let options = ShrinkOptions { seconds: SHRINK_SECONDS, runs: SHRINK_RUNS, jobs };
-        let Some(shrunk) = shrink(&testbed.runner, &old, None, options, &mut |_| ()) else {
-            return Ok(());
+        let affordable = if old.external.is_some() { 0 } else { SHRINK_EVENTS / old.event.max(1) };
+        let options = ShrinkOptions {
+            seconds: limit.remaining().map_or(f64::MAX, |left| left.as_secs_f64()),
+            runs: affordable.clamp(SHRINK_RUNS_MIN, SHRINK_RUNS_MAX),
+            jobs: 1,
+            stop: Some(limit.stop_flag()),
         };
+        let shrunk = shrink(&testbed.runner, &old, None, options, &mut |_| ());
+        // If the time has run out, the entry stays as it is, and a later sweep begins again.
+        let Some(shrunk) = shrunk.filter(|_| !limit.is_over()) else { return Ok(()) };
         let Some(unit) = testbed.prepare(&shrunk.after.scenario, &old.protocol) else {
             return Ok(());
         };

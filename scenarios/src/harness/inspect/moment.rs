@@ -8,7 +8,7 @@ use crate::format::Nanos;
 use crate::format::names::suggest;
 use crate::load::{Runner, Unit};
 use crate::run::{
-    HostSummary, InspectOptions, InspectTask, Inspected, RunOptions, RunOutput, TraceLevel, Verdict,
+    HostSummary, InspectOptions, InspectTask, Inspected, RunOptions, RunOutput, TraceLevel,
 };
 use crate::util::text::count_of;
 
@@ -95,7 +95,7 @@ impl<'a> InspectedRun<'a> {
         if output.inspected.hosts.is_empty() {
             let reason = output.record.message.unwrap_or_default();
             return Err(CommandError::new(
-                Exit::Unproven,
+                Exit::Unknown,
                 format!("cannot reach that moment: {reason}"),
             ));
         }
@@ -106,7 +106,7 @@ impl<'a> InspectedRun<'a> {
             )));
         }
         // A runtime that gives up leaves its event incomplete, and no command could run after it.
-        if moment == Moment::End && output.record.verdict == Verdict::Unknown && events > 1 {
+        if moment == Moment::End && output.record.is_cut_short() && events > 1 {
             return self.open(Moment::Event(events - 1), shown);
         }
         Ok(OpenRun { run: self, options, output })

@@ -6,9 +6,10 @@ use std::path::Path;
 use crate::failure::{Failure, FailureReport};
 use crate::load::Unit;
 use crate::output::OutputFolder;
-use crate::sweep::{first_seed_of, trace_failure};
+use crate::sweep::{TimeLimit, first_seed_of, trace_failure};
 
 use super::replay::print_note;
+use super::{PATIENCE, TestWatch};
 use crate::harness::campaign::{CampaignRecord, CampaignWriter, EntryStatus};
 use crate::harness::files::save_failure;
 use crate::harness::machine::cores;
@@ -42,13 +43,14 @@ impl TestCampaign {
         describe: &dyn Fn(&Path, &FailureReport) -> String,
     ) -> Result<String, CommandError> {
         let record = record_of(testbed, unit);
+        let watch = TestWatch::default();
         let mut text = String::new();
-        for entry in record.retry_entries()? {
+        for entry in record.retry_entries(TimeLimit::none(), &watch)? {
             let entry = entry?;
             if self.first_seed.is_some() {
                 let writer = CampaignWriter::new(record);
                 writer.confirm(&entry)?;
-                writer.shrink_all(&|| false)?;
+                writer.shrink_all(TimeLimit::none())?;
             }
             if entry.exit(&|_, signature| unit.criteria.is_known(signature)) == Exit::Success {
                 eprintln!("{}", escape(&entry.to_string()));
@@ -75,12 +77,12 @@ impl TestCampaign {
         }
         let writer = CampaignWriter::new(record_of(testbed, unit));
         let added = writer.add_all(failures, &mut |line| print_note(&line));
-        if let Err(error) = added.and_then(|()| writer.shrink_all(&|| false)) {
+        if let Err(error) = added.and_then(|()| writer.shrink_all(TimeLimit::none())) {
             print_note(&format!("cannot record the failure: {}", error.to_text()));
         }
     }
 }
 
 fn record_of<'a>(testbed: &'a Testbed, unit: &'a Unit) -> CampaignRecord<'a> {
-    CampaignRecord { testbed, test: Some(unit), jobs: cores() }
+    CampaignRecord { testbed, test: Some(unit), jobs: cores(), patience: PATIENCE }
 }

@@ -11,8 +11,7 @@ mod switches;
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::sync::atomic::AtomicBool;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 pub use seedbed_interface::TestDefinition;
@@ -24,17 +23,17 @@ pub use self::simulation::run_test;
 use crate::failure::{Build, Failure, TraceFile};
 use crate::harness::campaign::unexpected_failures;
 use crate::harness::machine::{cores, entropy};
-use crate::harness::outcome::{describe_mismatches, representative};
+use crate::harness::outcome::{describe_mismatches, describe_violation, representative};
 use crate::harness::testbed::{GENERATED, generated_name};
 use crate::harness::text::escape;
 use crate::harness::{CommandError, Exit, Testbed};
 use crate::load::Registry;
 use crate::load::{Runner, Unit};
 use crate::output::OutputFolder;
-use crate::run::RunOptions;
+use crate::run::{RunOptions, RunRecord};
 use crate::sweep::{
-    ActiveRun, Progress, SeedRange, Seeds, Shard, SweepObserver, SweepOptions, SweepOutcome,
-    SweepPlan, SweepSettings, header_of, run_sweep,
+    ActiveRun, Job, Progress, SeedRange, Seeds, Shard, SweepObserver, SweepOptions, SweepOutcome,
+    SweepPlan, SweepSettings, TimeLimit, header_of, run_sweep, workload_gaps,
 };
 use crate::util::threads::parallel_for;
 
@@ -48,6 +47,10 @@ const SUITES: &str = "suites";
 
 /// The number of seeds that a test runs twice.
 const REPEATED: usize = 4;
+
+/// A test names the seed of a run that takes this long, and gives up on it after [`PATIENCE`].
+const SLOW_RUN: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The scenario of a test. Paths and JSON values convert into it.
 #[derive(Clone, Debug)]
@@ -141,6 +144,9 @@ impl TestSweep {
         let folder = folder.folder(message::test_name().replace("::", "-"));
         let mut text = campaign.retry_recorded(&testbed, unit, &folder, &describe)?;
         let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
+        for gap in workload_gaps(&outcome.tallies[0]) {
+            print_uncaptured(&format!("warning: {}: {gap}\n", unit.scenario.name));
+        }
         campaign.record_failures(&testbed, unit, unexpected_failures(&plan, &outcome));
         text += &find_nondeterminism(&testbed, &plan, REPEATED);
         text += &describe_mismatches(&plan, &outcome.broken);
@@ -247,12 +253,30 @@ impl TestSweep {
     }
 }
 
-/// Ends the process if a run never returns, because a thread cannot be killed.
-struct StuckRunWatch;
+/// Names failing and slow seeds at once, because a test runner may kill the test before it ends.
+#[derive(Default)]
+struct TestWatch {
+    named: Mutex<BTreeSet<Job>>,
+}
 
-impl SweepObserver for StuckRunWatch {
+impl SweepObserver for TestWatch {
     fn finished(&self, _: Progress) {}
 
+    fn found(&self, unit: &Unit, record: &RunRecord) {
+        eprintln!("found: {} {}", unit.scenario.name, escape(&describe_violation(record)));
+    }
+
+    fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
+        let mut named = self.named.lock().unwrap_or_else(PoisonError::into_inner);
+        for ActiveRun { job, seconds } in runs {
+            if *seconds >= SLOW_RUN.as_secs_f64() && named.insert(*job) {
+                let name = &plan.units[job.unit].scenario.name;
+                print_note(&format!("{name} seed {} has run for {seconds:.0} s", job.seed));
+            }
+        }
+    }
+
+    /// Ends the process, because a thread cannot be killed.
     fn stuck(&self, plan: &SweepPlan, run: &ActiveRun) {
         let (name, seed) = (&plan.units[run.job.unit].scenario.name, run.job.seed);
         print_note(&format!("{name} seed {seed} seems stuck; look for an infinite loop"));
@@ -267,7 +291,6 @@ fn sweep(
     failures: OutputFolder,
     fail_fast: Option<u64>,
 ) -> Result<SweepOutcome, CommandError> {
-    static NEVER: AtomicBool = AtomicBool::new(false);
     let options = SweepOptions {
         jobs: cores(),
         time_max: None,
@@ -277,11 +300,11 @@ fn sweep(
         failures,
         resume: false,
         series: None,
-        stop: &NEVER,
-        patience: Duration::from_secs(600),
+        stop: TimeLimit::none().stop_flag(),
+        patience: PATIENCE,
     };
     let header = header_of(plan, build, &SweepSettings::default());
-    let outcome = run_sweep(plan, &header, build, testbed, &options, &StuckRunWatch, false)?;
+    let outcome = run_sweep(plan, &header, build, testbed, &options, &TestWatch::default(), false)?;
     if let Some(error) = &outcome.write_error {
         eprintln!("cannot save the failure: {error}");
     }

@@ -27,12 +27,13 @@ use crate::harness::{CommandError, Testbed};
 use crate::load::Registry;
 use crate::load::{Runner, ScenarioLoader, Unit};
 use crate::output::OutputFolder;
-use crate::run::{RunOptions, Verdict, Warning};
+use crate::run::{RunOptions, Warning};
 use crate::sweep::{SweepOutcome, SweepPlan, trace_failure};
 use crate::util::text::{count_of, seconds};
 
 /// A limit on time would make the message depend on the machine.
-const SHRINKING: ShrinkOptions = ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1 };
+const SHRINKING: ShrinkOptions<'_> =
+    ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1, stop: None };
 /// The number of seeds that run twice. Only a defect of the runtime could make them differ.
 const REPEATED: usize = 1;
 /// An unoptimised test that takes this long says how to speed it up. For a shorter test, the
@@ -116,9 +117,9 @@ fn run_seeds(
     // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
     if let Some(first) = plan.jobs().next() {
         let record = testbed.run(unit, first.seed, &RunOptions::default()).record;
-        if let (Verdict::Unknown, Some(message)) = (record.verdict, record.message) {
+        if let (true, Some(message)) = (record.is_cut_short(), record.message) {
             let reason = record.property.map(|name| name + ": ").unwrap_or_default() + &message;
-            return Ok(format!("seed {} reached no verdict (unknown): {reason}\n", first.seed));
+            return Ok(format!("seed {} is unknown: {reason}\n", first.seed));
         }
     }
     // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.

@@ -144,7 +144,7 @@ fn five_without_a_verdict_or_when_nothing_is_proven() {
                                     "select": "n1" } }]);
     lab.scenario("never.json", "tiny", json!({ "faults": never }));
     let text = lab.expect(5, "run never.json");
-    assert!(text.starts_with("VACUOUS"), "{text}");
+    assert!(text.starts_with("UNKNOWN"), "{text}");
     lab.expect(5, "sweep never.json --seeds 3");
     let seldom = json!({ "sometimes": { "restarted": "50%" }, "seeds": 4 });
     lab.scenario("seldom.json", "tiny", seldom);

@@ -70,13 +70,13 @@ fn sweeps() {
     lab.scenario("stormy.json", "tiny", stormy);
     let lines = [
         "sweep fine.json --seeds 10",
-        "sweep fails.json fine.json panics.json --seeds 40",
+        "sweep fails.json fine.json panics.json --seeds 40 --jobs 1",
         "sweep bug.json",
         "sweep seldom.json",
         "sweep stormy.json seldom.json",
         "sweep stormy.json seldom.json -v",
         "sweep stormy.json fine.json --seeds 1",
-        "sweep fails.json --vary params.say_99_in=0,1 --seeds 2",
+        "sweep fails.json --vary params.say_99_in=0,1 --seeds 2 --jobs 1",
         "sweep fine.json --seeds 10 --out out",
         "sweep fine.json --seeds 10 --out out",
         "sweep fine.json --seeds 11 --out out --resume",

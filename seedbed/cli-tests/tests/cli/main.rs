@@ -1,6 +1,7 @@
 //! End-to-end tests of the command line: output, files and exit codes.
 
 mod campaigns;
+mod ci_reports;
 mod codes;
 mod determinism;
 mod generated;

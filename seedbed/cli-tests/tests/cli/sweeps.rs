@@ -53,7 +53,10 @@ fn a_junit_file_has_a_test_for_each_scenario() {
     }
     assert!(!text.contains("timestamp"), "{text}");
     assert!(text.contains("<testcase name=\"fails\" classname=\"fails\" time="), "{text}");
-    assert!(text.contains("<failure message=\"6 runs failed\">6 runs failed\n"), "{text}");
+    assert!(
+        text.contains("<failure message=\"6 runs violate no-99; seed 24: n1 said 99\">"),
+        "{text}"
+    );
     assert!(text.contains(" replay failures/fails-"), "{text}");
 }
 

@@ -144,7 +144,7 @@ impl PointCounts {
             text += &format!(", {} unknown", self.unknown);
         }
         if self.tried > 0 && self.pass + self.fail + self.unknown == 0 {
-            text += ", but every run is vacuous";
+            text += ", but no run has tested anything";
         }
         text
     }
@@ -157,7 +157,7 @@ impl PointCounts {
         } else if self.is_complete && self.unknown == 0 && self.pass > 0 {
             Exit::Success
         } else {
-            Exit::Unproven
+            Exit::Unknown
         }
     }
 }

@@ -3,22 +3,23 @@
 use std::io;
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::Ordering;
 
-use seedbed_scenarios::sweep::determinism;
-use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan};
+use seedbed_scenarios::sweep::determinism::{self, Repetition};
+use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, TimeLimit};
+use seedbed_scenarios::util::text::count_of;
 
-use crate::signals::STOP;
-use crate::{CommandError, Exit, Testbed};
+use crate::{CommandError, Console, Exit, Testbed};
 
 use super::DETERMINISM;
 
 /// Starts the second process, and records each digest mismatch in the outcome.
 pub fn check(
     testbed: &Testbed,
+    console: &Console,
     plan: &SweepPlan,
     outcome: &mut SweepOutcome,
     jobs: usize,
+    limit: TimeLimit<'_>,
 ) -> Result<Exit, CommandError> {
     let digests = outcome.digests.take().unwrap_or_default();
     let command = || {
@@ -33,15 +34,22 @@ pub fn check(
         }
         Ok(command)
     };
-    match determinism::check(plan, &digests, testbed, jobs, &command) {
-        Ok(broken) => {
-            outcome.broken.extend(broken);
-            Ok(Exit::Success)
-        }
-        // Ctrl-C reaches both processes.
-        Err(_) if STOP.load(Ordering::Relaxed) => Ok(Exit::Interrupted),
-        Err(error) => Err(CommandError::new(Exit::Internal, error)),
+    let Repetition { mismatch, omitted } =
+        determinism::check(plan, &digests, testbed, jobs, limit, &command)
+            .map_err(|error| CommandError::new(Exit::Internal, error))?;
+    outcome.broken.extend(mismatch);
+    if omitted == 0 {
+        return Ok(Exit::Success);
     }
+    let runs = count_of(digests.len() as u64, "run");
+    console.print_stderr(&format!("warning: {omitted} of {runs} were not repeated in time\n"));
+    Ok(if limit.is_stopped() {
+        Exit::Interrupted
+    } else if omitted == digests.len() {
+        Exit::Unknown
+    } else {
+        Exit::Success
+    })
 }
 
 /// Runs in the second process. Repeats each run listed on stdin, and writes one line per run to

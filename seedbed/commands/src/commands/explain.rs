@@ -38,7 +38,7 @@ impl ExplainArgs {
                 return Ok(Exit::Violated);
             }
             console.print(&format!("{}\n", describe_other_result(&record)));
-            return Ok(Exit::Unproven);
+            return Ok(Exit::Unknown);
         };
         if stored.is_some_and(|stored| stored.failure.digest != explained.output.record.digest) {
             console.print_stderr("warning: this run differs from the file; `replay` says why\n");

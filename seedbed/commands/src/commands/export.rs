@@ -7,7 +7,7 @@ use seedbed_scenarios::failure::explain::{
 };
 use seedbed_scenarios::failure::replay::run_with_digests;
 use seedbed_scenarios::load::Runner;
-use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow, Verdict};
+use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, TraceLevel, TraceWindow};
 
 use crate::files::write_file;
 use crate::flags::{NamedRun, OneRunArgs, OutputFlags, with_note};
@@ -51,7 +51,7 @@ impl ExportArgs {
         self.output.claim_files(&self.output.out)?;
         let NamedRun { unit, seed, .. } = self.run.load(testbed, console)?;
         let plain = run_with_digests(testbed, &unit, seed);
-        if plain.record.verdict == Verdict::Unknown {
+        if plain.record.is_cut_short() {
             console.print_stderr(&format!("warning: {}\n", describe_other_result(&plain.record)));
         }
         let events = plain.record.events;

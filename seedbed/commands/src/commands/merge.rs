@@ -7,18 +7,21 @@ use seedbed_reports::results::Results;
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::harness::machine::cores;
 use seedbed_scenarios::sweep::{
-    MergeOutcome, Overview, UnitInfo, discard_results, holds_other_sweep, holds_results, merge,
-    peek_header,
+    MergeOutcome, Overview, TimeLimit, UnitInfo, discard_results, holds_other_sweep, holds_results,
+    merge, peek_header,
 };
 
+use super::sweep::DEFAULT_STUCK_AFTER;
 use super::sweep_text;
 use crate::campaign::Campaign;
 use crate::files::{read_failure, read_results};
 use crate::flags::{CampaignFlag, JunitFlag, OutputFlags, ReachedFlag, with_note};
+use crate::junit::TestResult;
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::text::WITH_DEFAULT_WORKLOAD;
-use crate::{CommandError, Console, Exit, Format, Testbed, assertions, ci, junit};
+use crate::unit_report::UnitReport;
+use crate::{CommandError, Console, Exit, Format, Testbed, ci, junit};
 
 /// The arguments of `merge`.
 #[derive(Debug, Args)]
@@ -65,7 +68,7 @@ impl MergeArgs {
                 "missing runs: {count} (first: seed {seed} of {scenario}); finish that shard \
                  with --resume\n"
             ));
-            problems.add(Exit::Unproven, "some runs are missing");
+            problems.add(Exit::Unknown, "some runs are missing");
         }
         if let Some((unit, seed)) = merged.without_file.first() {
             let (count, scenario) = (merged.without_file.len(), describe(unit));
@@ -86,18 +89,18 @@ impl MergeArgs {
             let exit = sweep_text::report_unreached(console, &findings);
             problems.add(exit, SweepProblems::UNREACHED);
         }
+        let mut tests = Vec::new();
         if let Some(name) = self.campaign.name() {
             let limited = testbed.with_permissions_of(&[]);
-            let campaign = Campaign::new(Some(name), &limited, console, cores());
-            update_record(&campaign, &merged, &mut problems)?;
+            let campaign =
+                Campaign::new(Some(name), &limited, console, cores(), DEFAULT_STUCK_AFTER);
+            tests = update_record(&campaign, &merged, &mut problems)?;
         }
+        let reports = UnitReport::of_merge(console, &merged);
+        tests.extend(problems.for_junit());
+        ci::report_to_github(console, &reports, &tests);
         if let Some(file) = &self.junit.file {
-            let mut tests = problems.for_junit();
-            for verdict in &merged.verdicts {
-                let name = sweep_text::merged_name(verdict);
-                tests.push(ci::test_of(&name, verdict));
-                tests.extend(assertions::tests(&name, verdict));
-            }
+            tests.extend(ci::tests_of_units(&reports));
             problems
                 .add(junit::write(console, file, "scenarios", &tests), SweepProblems::UNWRITTEN);
         }
@@ -134,16 +137,17 @@ impl MergeArgs {
     }
 }
 
-/// Brings the record into the state in which one sweep of all seeds would have left it.
+/// Brings the record into the state in which one sweep of all seeds would have left it. Returns the
+/// result of each entry that it had before.
 fn update_record(
     campaign: &Campaign<'_>,
     merged: &MergeOutcome,
     problems: &mut SweepProblems,
-) -> Result<(), CommandError> {
+) -> Result<Vec<TestResult>, CommandError> {
     let units = Vec::from_iter(merged.verdicts.iter().map(|verdict| verdict.unit.clone()));
-    campaign.retry_entries(&units, problems)?;
+    let tests = campaign.retry_entries(&units, TimeLimit::none(), problems)?;
     let mut failures = Vec::new();
-    for path in &merged.failures {
+    for (_, path) in &merged.failures {
         let failure = read_failure(path)?;
         let unit = units.iter().find(|unit| unit.scenario == failure.scenario_name());
         if unit.is_some_and(|unit| unit.criteria.is_bug_to_fix(&failure.point, &failure.signature))
@@ -152,6 +156,6 @@ fn update_record(
         }
     }
     campaign.add(failures.iter().collect(), problems);
-    campaign.shrink(problems);
-    Ok(())
+    campaign.shrink(TimeLimit::none(), problems);
+    Ok(tests)
 }

@@ -32,7 +32,6 @@ use crate::help::ABOUT;
 use crate::{CommandError, Console, Exit, Format, ProgramInfo, Testbed};
 
 pub use list::ModelList;
-pub use sweep_text::unit_name;
 
 const AFTER_HELP: &str = "\
 Exit codes:
@@ -41,12 +40,12 @@ Exit codes:
     2  invalid command line
     3  invalid scenario, failure or history file
     4  nothing ran
-    5  verdict unknown or vacuous
+    5  verdict unknown
   100  a property was violated
   110  a run was non-deterministic, or did not have the expected digest
   130  interrupted (partial results are written)
 
-Terms such as vacuous, contract, settle and hold are defined in docs/reference/glossary.md of
+Terms such as heal, contract, settle and hold are defined in docs/reference/glossary.md of
 the repository.";
 
 const GLOBAL_OPTIONS: &str = "Global options";

@@ -126,7 +126,7 @@ impl ReplayArgs {
             && let Some(file) = missing_project_file(failure)
         {
             console.conclude(format!("{file} is missing: replay from the folder of the project"));
-            return Ok(if self.bisect { Exit::Skip } else { Exit::Unproven });
+            return Ok(if self.bisect { Exit::Skip } else { Exit::Unknown });
         }
         let record = &replay.output.record;
         let mut text = describe(console, failure, &replay);
@@ -192,20 +192,19 @@ impl ReplayArgs {
         let count = |verdict| records.iter().filter(|record| record.verdict == verdict).count();
         let (pass, fail) = (count(Verdict::Pass), count(Verdict::Fail));
         console.print_aside(&format!(
-            "not reproduced in {} seeds: {pass} pass, {fail} fail in another way, {} unknown or \
-             vacuous\n",
+            "not reproduced in {} seeds: {pass} pass, {fail} fail in another way, {} unknown\n",
             records.len(),
             records.len() - pass - fail
         ));
-        let unproven = if self.bisect { Exit::Skip } else { Exit::Unproven };
+        let unknown = if self.bisect { Exit::Skip } else { Exit::Unknown };
         if !may_be_fixed(failure, &replay.output) {
             console.print_aside("If files are missing, replay from the folder of the project.\n");
             console
                 .conclude("the run differs, but no change of the program explains it".to_owned());
-            return Ok(unproven);
+            return Ok(unknown);
         }
         console.conclude(format!("no seed violates {}", failure.property));
-        Ok(if pass == 0 { unproven } else { Exit::Success })
+        Ok(if pass == 0 { unknown } else { Exit::Success })
     }
 
     /// Reports two runs of a seed, and returns the exit code.

@@ -7,7 +7,7 @@ use seedbed_sim::VecMap;
 
 use crate::Console;
 use crate::text::{describe_all_checks, describe_checks, message_lines, plain};
-use crate::text::{glossary_hint, push_wrapped, seconds, wrap_list};
+use crate::text::{push_wrapped, seconds, wrap_list};
 
 /// The headline for a run that has no failure file.
 pub fn headline(console: &Console, record: &RunRecord) -> String {
@@ -17,9 +17,7 @@ pub fn headline(console: &Console, record: &RunRecord) -> String {
     let RunRecord { scenario, seed, events, .. } = record;
     let headline =
         format!("{verdict} {scenario} seed {seed}{property}   t={time}  {events} events\n");
-    headline
-        + &message_lines(message.unwrap_or_default())
-        + &glossary_hint(record.verdict == Verdict::Vacuous)
+    headline + &message_lines(message.unwrap_or_default())
 }
 
 fn pairs<T: Copy>(numbers: &VecMap<String, T>, show: fn(&str, T) -> String) -> String {
@@ -88,6 +86,11 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     for (warning, message) in &record.warnings {
         line("warning", &format!("{warning}: {}", plain(message)));
     }
+    if record.verdict == Verdict::Pass {
+        for gap in record.workloads.describe_gaps() {
+            line("warning", &plain(&gap));
+        }
+    }
     for (index, searched) in output.searched.iter().enumerate() {
         line(if index == 0 { "search" } else { "" }, searched);
     }
@@ -135,7 +138,7 @@ pub fn conclusion(record: &RunRecord, is_one_of_several: bool) -> String {
         (Verdict::Fail, Some(property)) => format!("{run} violates {property}"),
         (Verdict::Fail, None) => format!("{run} fails"),
         (Verdict::Unknown, _) if record.is_too_slow() => format!("{run} is too slow for its world"),
+        (Verdict::Unknown, _) if record.tested_nothing => format!("{run} has tested nothing"),
         (Verdict::Unknown, _) => format!("{run} has an unknown result"),
-        (Verdict::Vacuous, _) => format!("{run} is vacuous"),
     }
 }

@@ -64,11 +64,11 @@ impl ShrinkArgs {
         Ok(())
     }
 
-    fn options(&self, failure: &Failure) -> ShrinkOptions {
+    fn options(&self, failure: &Failure) -> ShrinkOptions<'static> {
         let default =
             if failure.external.is_some() { TIME_LIMIT_OF_PROGRAMS } else { DEFAULT_TIME_LIMIT };
         let seconds = self.time_limit.get().unwrap_or(default).as_secs_f64();
-        ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get() }
+        ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get(), stop: None }
     }
 
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
@@ -112,7 +112,7 @@ impl ShrinkArgs {
             console.print(&format!(
                 "nothing to shrink: {name} does not reproduce {property}\n{result}\n"
             ));
-            return Ok(Exit::Unproven);
+            return Ok(Exit::Unknown);
         };
         written?;
         write(&output, &text_of(&shrunk.after.scenario))?;

@@ -15,8 +15,8 @@ use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::run::RunOutput;
 use seedbed_scenarios::sweep::{
     Overview, Row, SeedRange, Seeds, Shard, SweepEnd, SweepOptions, SweepOutcome, SweepPlan,
-    SweepSettings, UnmetCriterion, discard_results, header_of, holds_results, parse_vary,
-    read_header, read_rows, run_sweep,
+    SweepSettings, TimeLimit, UnmetCriterion, discard_results, header_of, holds_results,
+    parse_vary, read_header, read_rows, run_sweep,
 };
 use seedbed_scenarios::util::canonical;
 use seedbed_scenarios::{OutputFile, OutputFolder};
@@ -40,10 +40,20 @@ use crate::signals::{self, STOP};
 use crate::sweep_page::{describe_study, write_index};
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{conclude_with_defaults, describe_defaults, shell_path};
+use crate::unit_report::UnitReport;
 use crate::watch::WatchedFiles;
-use crate::{CommandError, Console, Exit, Format, Testbed, assertions, canary, ci, filters, junit};
+use crate::{CommandError, Console, Exit, Format, Testbed, canary, ci, filters, junit};
 
-const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
+pub(super) const DEFAULT_STUCK_AFTER: Duration = Duration::from_secs(30 * 60);
+
+/// The start of the program may take this long before it counts against `--for`.
+const START_UP: Duration = Duration::from_secs(1);
+/// The share of `--for` that the recorded failures may use, so that fresh seeds get their turn.
+const RECORD_SHARE: f64 = 0.5;
+/// The share of the remaining time that a campaign keeps for shrinking its new failures.
+const SHRINKING_SHARE: f64 = 0.1;
+/// A check of determinism repeats each run, so the first runs get a little less than half the time.
+const FIRST_RUNS_SHARE: f64 = 0.45;
 
 /// The arguments of `sweep`.
 #[derive(Debug, Default, Args)]
@@ -145,9 +155,12 @@ impl SweepArgs {
     /// Runs the sweep, and writes its results.
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         self.check_outputs(console)?;
+        let length = self.many.time_limit.get();
+        let loading = TimeLimit::new(length.map(|length| length.saturating_add(START_UP)), &STOP);
         let asked =
             SweepRequest::read(testbed, console, self.overrides.select(&self.paths), &self.vary)?;
-        let (units, invalid) = asked.load_units(testbed, console)?;
+        signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
+        let (units, invalid) = asked.load_units(testbed, console, loading)?;
         testbed.require_consent(&units)?;
         let seeds = self.choose_seeds(&units)?;
         let shard = self.announce_shard(console);
@@ -168,26 +181,32 @@ impl SweepArgs {
                 "some files are invalid; their errors follow after the valid files have run\n",
             );
         }
-        let options = self.options()?;
-        signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
-        let reporter = Reporter::new(console, plan.total);
+        let mut options = self.options()?;
+        let limit = TimeLimit::new(loading.remaining().min(length), &STOP);
         let limited = testbed.with_permissions_of(&plan.units);
-        let campaign = Campaign::new(self.many.campaign.name(), &limited, console, options.jobs);
+        let name = self.many.campaign.name();
+        let campaign = Campaign::new(name, &limited, console, options.jobs, options.patience);
         let mut problems = SweepProblems::default();
-        let mut tests = campaign.retry_entries(&plan.unit_infos(), &mut problems)?;
+        let mut tests =
+            campaign.retry_entries(&plan.unit_infos(), limit.share(RECORD_SHARE), &mut problems)?;
         if asked.has_folder {
             canary::check(testbed)?;
         }
         self.warn_of_wider_bins(&plan, console);
         self.discard_overwritten(&options)?;
+        let running = limit.share(if name.is_some() { 1.0 - SHRINKING_SHARE } else { 1.0 });
+        options.time_max =
+            running.share(if self.check_determinism { FIRST_RUNS_SHARE } else { 1.0 }).remaining();
         let runs = ReusingRunner::new(testbed, self.front_end.finished_run.as_deref());
+        let reporter = Reporter::new(console, plan.total);
         let mut outcome =
             run_sweep(&plan, &header, &build, &runs, &options, &reporter, self.check_determinism)?;
         drop(reporter);
         campaign.add(unexpected_failures(&plan, &outcome), &mut problems);
         if self.check_determinism && outcome.ended != SweepEnd::Interrupted {
-            let exit = determinism::check(testbed, &plan, &mut outcome, options.jobs)?;
-            problems.add(exit, "the check of determinism was interrupted");
+            let exit =
+                determinism::check(testbed, console, &plan, &mut outcome, options.jobs, running)?;
+            problems.add(exit, "the check of determinism did not finish");
         }
         let results = Results::of_sweep(&header, &outcome.summary);
         self.report_outcome(testbed, console, &results, &plan, &outcome, &mut problems)?;
@@ -196,7 +215,7 @@ impl SweepArgs {
         tests.extend(invalid.iter().map(ci::test_of_invalid));
         tests.extend(ci::tests_of_unreached(&unreached));
         problems.add(self.copy_results(console, &plan, &outcome, tests), SweepProblems::UNWRITTEN);
-        campaign.shrink(&mut problems);
+        campaign.shrink(limit, &mut problems);
         if !invalid.is_empty() {
             let exit = console.report(CommandError::Scenarios(invalid));
             problems.add(exit, SweepProblems::INVALID_FILES);
@@ -335,7 +354,7 @@ impl SweepArgs {
             console.print_stderr(&format!("warning: {changes}, so a run may not replay\n"));
             console.conclude(changes);
             if !outcome.broken.is_empty() {
-                problems.add(Exit::Unproven, "a changed file has changed a run");
+                problems.add(Exit::Unknown, "a changed file has changed a run");
             }
         } else if !outcome.broken.is_empty() {
             console.print_stderr(&describe_mismatches(plan, &outcome.broken));
@@ -391,19 +410,12 @@ impl SweepArgs {
         outcome: &SweepOutcome,
         mut tests: Vec<TestResult>,
     ) -> Exit {
-        let mut exit = Exit::Success;
-        if let Some(file) = &self.many.junit.file {
-            tests.extend(ci::tests_of_sweep(console, plan, outcome));
-            for (unit, verdict) in plan.units.iter().zip(&outcome.verdicts) {
-                tests.extend(assertions::tests(&sweep_text::unit_name(plan, unit), verdict));
-            }
-            exit = junit::write(console, file, "scenarios", &tests);
-        }
-        if let Err(error) = ci::report_to_github(console, plan, outcome) {
-            console.print_stderr(&format!("GITHUB_STEP_SUMMARY: {error}\n"));
-        }
-
-        exit
+        let mut reports = UnitReport::of_sweep(console, plan, outcome);
+        ci::add_mismatches(&mut reports, &outcome.broken);
+        ci::report_to_github(console, &reports, &tests);
+        let Some(file) = &self.many.junit.file else { return Exit::Success };
+        tests.extend(ci::tests_of_units(&reports));
+        junit::write(console, file, "scenarios", &tests)
     }
 
     fn choose_seeds(&self, units: &[Unit]) -> Result<Seeds, CommandError> {

@@ -10,7 +10,7 @@ use seedbed_scenarios::harness::testbed::{
     describe_skip, describe_warnings, read_settings, require_unique_name,
 };
 use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
-use seedbed_scenarios::sweep::grid_points;
+use seedbed_scenarios::sweep::{TimeLimit, grid_points};
 use serde_json::Value;
 
 use crate::files::{Files, find_files, report_skipped};
@@ -56,26 +56,38 @@ impl SweepRequest {
         &self,
         testbed: &Testbed,
         console: &Console,
+        limit: TimeLimit<'_>,
     ) -> Result<(Vec<Unit>, Vec<Errors>), CommandError> {
-        let shared = self.study.as_ref().map_or(&[][..], |study| &study.vary);
         let (mut scenarios, mut wrong) = (Vec::new(), Vec::new());
         let mut names = BTreeMap::new();
         for file in &self.files {
-            // An unreadable file gets its error below.
-            let mut own = varied_fields(testbed, file).unwrap_or_default();
-            own.retain(|field| !is_set(&self.set, field));
-            own.retain(|field| shared.iter().all(|other| other.path != field.path));
-            let varied = [shared, &own].concat();
-            let points = grid_points(&self.set, &varied).map_err(CommandError::usage)?;
+            let points = match self.points_of(testbed, file) {
+                Ok(points) => points,
+                Err(problem) => {
+                    // The file may be to blame, and then the other files still run.
+                    wrong.push(
+                        testbed
+                            .check_grid(file)
+                            .err()
+                            .ok_or_else(|| CommandError::usage(problem))?,
+                    );
+                    continue;
+                }
+            };
+            let mut loaded = Vec::new();
             let mut load = || {
-                let at = |point| testbed.load(file, &settings_at(point));
-                let mut loaded = points.iter().map(at).collect::<Result<Vec<_>, Errors>>()?;
-                require_unique_name(&loaded[0], file, &mut names)?;
-                share_defaults(&testbed.files, &mut loaded, &testbed.runner.catalog)?;
-                Ok::<_, Errors>(loaded)
+                for point in points.iter().take_while(|_| !limit.is_over()) {
+                    loaded.push(testbed.load_point(file, point)?);
+                }
+                if loaded.len() == points.len() {
+                    require_unique_name(&loaded[0], file, &mut names)?;
+                    share_defaults(&testbed.files, &mut loaded, &testbed.runner.catalog)?;
+                }
+                Ok::<_, Errors>(())
             };
             match load() {
-                Ok(loaded) => {
+                Ok(()) if loaded.len() < points.len() => return Err(out_of_time(file, limit)),
+                Ok(()) => {
                     let warnings = BTreeSet::from_iter(loaded.iter().map(describe_warnings));
                     console.print_stderr(&String::from_iter(warnings));
                     scenarios.push(grid_of(&points, loaded));
@@ -94,8 +106,33 @@ impl SweepRequest {
         if scenarios.is_empty() || wrong.iter().any(Errors::is_command_line) {
             return Err(CommandError::Scenarios(wrong));
         }
-        Ok((plan_units(scenarios).map_err(|error| CommandError::new(Exit::BadFile, error))?, wrong))
+        let mut units =
+            plan_units(scenarios).map_err(|error| CommandError::new(Exit::BadFile, error))?;
+        for unit in &mut units {
+            unit.source = names.get(&unit.scenario.name.replace('/', "-")).cloned();
+        }
+        Ok((units, wrong))
     }
+
+    /// The points at which a file runs: those of the flags, combined with its own.
+    fn points_of(&self, testbed: &Testbed, file: &Path) -> Result<Vec<Point>, String> {
+        let shared = self.study.as_ref().map_or(&[][..], |study| &study.vary);
+        // An unreadable file gets its error when it is loaded.
+        let mut own = varied_fields(testbed, file).unwrap_or_default();
+        own.retain(|field| !is_set(&self.set, field));
+        own.retain(|field| shared.iter().all(|other| other.path != field.path));
+        grid_points(&self.set, &[shared, &own].concat())
+    }
+}
+
+fn out_of_time(file: &Path, limit: TimeLimit<'_>) -> CommandError {
+    let file = file.display();
+    if limit.is_stopped() {
+        return CommandError::new(Exit::Interrupted, format!("interrupted while loading {file}"));
+    }
+    let message =
+        format!("the time ran out while loading {file}: raise --for, or vary fewer values");
+    CommandError::new(Exit::NothingRan, message)
 }
 
 fn varied_fields(testbed: &Testbed, file: &Path) -> Result<Vec<VariedField>, Errors> {
@@ -148,10 +185,6 @@ fn apply_flags(
 
 fn is_set(set: &[(String, Value)], field: &VariedField) -> bool {
     set.iter().any(|(path, _)| *path == field.path)
-}
-
-fn settings_at(point: &Point) -> Vec<String> {
-    point.iter().map(|(path, value)| format!("{path}={value}")).collect()
 }
 
 fn grid_of(points: &[Point], loaded: Vec<LoadedScenario>) -> ScenarioGrid {

@@ -9,11 +9,10 @@ use seedbed_reports::results::Results;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::format::units::Probability;
 use seedbed_scenarios::harness::outcome::{is_unexpected, representative};
-use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitInfo, UnitTally,
-    UnitVerdict, UnmetCriterion, WrittenFailure, describe_result,
+    MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitTally, UnitVerdict,
+    UnmetCriterion, WrittenFailure, describe_result,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::Value;
@@ -23,9 +22,10 @@ use crate::pages::has_page;
 use crate::progress::seeds_per_second;
 use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
 use crate::text::{
-    failure_block, glossary_hint, indented, push_field, push_wrapped, replay_command, seconds,
-    shell_path, wrap_list,
+    failure_block, indented, push_field, push_wrapped, replay_command, seconds, shell_path,
+    wrap_list,
 };
+use crate::unit_report::{UnitReport, unit_names};
 use crate::{Console, Exit, assertions};
 
 /// The message of an expected violation is abridged to this length.
@@ -38,7 +38,7 @@ pub fn exit_of(verdicts: &[UnitVerdict], summary: &Summary) -> Exit {
     let findings = verdicts.iter().flat_map(|verdict| &verdict.findings);
     let exits = findings.map(|finding| match finding.is_violation {
         true => Exit::Violated,
-        false => Exit::Unproven,
+        false => Exit::Unknown,
     });
     let none = if summary.seeds == 0 { Exit::NothingRan } else { Exit::Success };
     exits.fold(none, Exit::or)
@@ -52,7 +52,7 @@ pub fn describe(
     results: &Results,
     is_verbose: bool,
 ) -> String {
-    let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
+    let names = unit_names(&outcome.verdicts);
     let summary = &outcome.summary;
     let checks = summary.checks.to_report();
     let evidence = if is_verbose {
@@ -60,11 +60,16 @@ pub fn describe(
     } else {
         describe_checks(checks.as_ref())
     };
-    failure_blocks(console, plan, outcome)
+    let failures = failure_blocks(console, plan, outcome);
+    // The tables would push a failure off the screen.
+    let has_room = is_verbose || failures.is_empty();
+    let measures =
+        if has_room { describe_measures(results, &names, is_verbose) } else { String::new() };
+    failures
         + &scenario_lines(console, plan, outcome)
         + &service_tables(&outcome.tallies, &names)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
-        + &describe_measures(results, &names, is_verbose)
+        + &measures
         + &verdict_counts(summary)
         + &evidence
         + &coverage(plan, outcome, is_verbose)
@@ -78,7 +83,7 @@ pub fn describe_without_protocol(
     outcome: &SweepOutcome,
     is_verbose: bool,
 ) -> String {
-    let names: Vec<String> = plan.units.iter().map(|unit| unit_name(plan, unit)).collect();
+    let names = unit_names(&outcome.verdicts);
     let mut text = failure_blocks(console, plan, outcome)
         + &scenario_lines(console, plan, outcome)
         + &service_tables(&outcome.tallies, &names)
@@ -119,33 +124,36 @@ fn service_tables(tallies: &[UnitTally], names: &[String]) -> String {
     text
 }
 
-/// Describes the shortest unexpected failure of each signature.
+/// The shortest unexpected failure of each signature, with the number of its seeds.
+fn shown_failures<'a>(
+    plan: &'a SweepPlan,
+    outcome: &'a SweepOutcome,
+) -> impl Iterator<Item = (u64, &'a WrittenFailure)> {
+    outcome.summary.signatures.iter().filter_map(|signature| {
+        let written = representative(plan, outcome, &signature.signature)?;
+        is_unexpected(plan, written).then_some((signature.seeds, written))
+    })
+}
+
 fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut text = String::new();
-    let mut shown = 0;
-    for signature in &outcome.summary.signatures {
-        let written = representative(plan, outcome, &signature.signature);
-        let Some(written) = written.filter(|written| is_unexpected(plan, written)) else {
-            continue;
-        };
-        shown += 1;
-        if shown <= FAILURES_MAX {
-            let name = unit_name(plan, &plan.units[written.job.unit]);
-            let frequency = Some((signature.seeds, outcome.summary.seeds));
-            text += &failure_block(console, &written.report, &name, frequency, &written.path);
-            if plan.units[written.job.unit].criteria.is_generated {
-                push_field(
-                    &mut text,
-                    "generated",
-                    &summarize_generated(&written.report.failure.scenario),
-                );
-            }
-            text.push('\n');
+    let names = unit_names(&outcome.verdicts);
+    let mut failures = shown_failures(plan, outcome);
+    for (seeds, written) in failures.by_ref().take(FAILURES_MAX) {
+        let (name, frequency) = (&names[written.job.unit], Some((seeds, outcome.summary.seeds)));
+        text += &failure_block(console, &written.report, name, frequency, &written.path);
+        if plan.units[written.job.unit].criteria.is_generated {
+            push_field(
+                &mut text,
+                "generated",
+                &summarize_generated(&written.report.failure.scenario),
+            );
         }
+        text.push('\n');
     }
-    if shown > FAILURES_MAX {
-        let _ =
-            writeln!(text, "and {}\n", count_of((shown - FAILURES_MAX) as u64, "more signature"));
+    let others = failures.count() as u64;
+    if others > 0 {
+        let _ = writeln!(text, "and {}\n", count_of(others, "more signature"));
     }
     text
 }
@@ -200,21 +208,22 @@ pub fn report_unreached(console: &Console, findings: &[UnmetCriterion]) -> Exit 
         "help: add seeds, faults or options, or list the names under `unreachable` in each \
          scenario, or in `Protocol::exemptions`\n",
     );
-    Exit::Unproven
+    Exit::Unknown
 }
 
 /// The seeds that a sweep has not run because it stopped early.
 fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     let mut rows = Vec::new();
-    for ((unit, count), verdict) in plan.units.iter().zip(&plan.counts).zip(&outcome.verdicts) {
+    let names = unit_names(&outcome.verdicts);
+    for ((name, count), verdict) in names.into_iter().zip(&plan.counts).zip(&outcome.verdicts) {
         let wanted = if plan.total.is_some() {
             *count
         } else {
-            plan.shard.count_of(unit.criteria.own_seeds())
+            plan.shard.count_of(verdict.unit.criteria.own_seeds())
         };
         if verdict.runs < wanted {
             let missing = format!("{} of {wanted} seeds did not run", wanted - verdict.runs);
-            rows.push(vec![unit_name(plan, unit), missing]);
+            rows.push(vec![name, missing]);
         }
     }
     titled("not covered", rows)
@@ -225,35 +234,25 @@ fn counts(summary: &Summary) -> String {
 }
 
 fn verdict_counts(summary: &Summary) -> String {
-    let Summary { seeds, pass, fail, unknown, vacuous, .. } = summary;
-    let seeds = count_of(*seeds, "seed");
-    format!("{seeds}: {pass} pass, {fail} fail, {unknown} unknown, {vacuous} vacuous\n")
-        + &glossary_hint(*vacuous > 0)
-}
-
-/// The name of a unit of merged shards.
-pub fn merged_name(verdict: &UnitVerdict) -> String {
-    let UnitInfo { scenario, protocol, point, .. } = &verdict.unit;
-    format!("{scenario} {protocol}{}", point_text(point))
+    let Summary { seeds, pass, fail, unknown, .. } = summary;
+    format!("{}: {pass} pass, {fail} fail, {unknown} unknown\n", count_of(*seeds, "seed"))
 }
 
 /// Formats merged shards. Only the names of their scenarios are available.
 pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Results) -> String {
-    let row = |verdict: &UnitVerdict| vec![merged_name(verdict)];
-    let rows: Vec<Vec<String>> = merged.verdicts.iter().map(row).collect();
-    let mut text = verdict_lines(console, &rows, &merged.verdicts, &|_| None);
-    let names: Vec<String> = merged.verdicts.iter().map(merged_name).collect();
+    let names = unit_names(&merged.verdicts);
+    let rows: Vec<Vec<String>> = names.iter().map(|name| vec![name.clone()]).collect();
+    let mut text = verdict_lines(console, &rows, &UnitReport::of_merge(console, merged), &|_| None);
     text += &service_tables(&merged.tallies, &names);
     text += &assertions::tables(&merged.verdicts, &names, false);
-    if results.sources[0].study.is_none() {
+    if results.sources[0].study.is_none()
+        && exit_of(&merged.verdicts, &merged.summary) != Exit::Violated
+    {
         text += &describe_measures(results, &names, false);
     }
     for signature in &merged.summary.signatures {
         let seeds = count_of(signature.seeds, "seed");
         let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
-    }
-    if let Some(first) = merged.failures.first() {
-        let _ = writeln!(text, "replay    {}", replay_command(console, first));
     }
     text + &counts(&merged.summary)
 }
@@ -263,28 +262,32 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Resul
 fn verdict_lines(
     console: &Console,
     rows: &[Vec<String>],
-    verdicts: &[UnitVerdict],
+    reports: &[UnitReport],
     example_of: &dyn Fn(usize) -> Option<String>,
 ) -> String {
     let mut lines = align_columns(rows);
     let width = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0);
-    let header: Vec<String> = lines.drain(..rows.len() - verdicts.len()).collect();
+    let header: Vec<String> = lines.drain(..rows.len() - reports.len()).collect();
     let mut text = indented(&header.join("\n"), 0);
-    for (index, (line, verdict)) in lines.iter().zip(verdicts).enumerate() {
+    for (index, (line, report)) in lines.iter().zip(reports).enumerate() {
+        let verdict = &report.verdict;
         let is_violated = verdict.findings.iter().any(|finding| finding.is_violation);
         let result = describe_result(std::slice::from_ref(verdict));
         let word = match verdict.as_expected {
             Some(true) => console.green(&result),
             Some(false) if is_violated => console.red(&result),
-            Some(false) => console.yellow(&format!("not proven: {result}")),
+            Some(false) => console.yellow(&format!("unknown: {result}")),
             None => result,
         };
         let shown = verdict.shown.filter(|_| verdict.as_expected == Some(true));
         let shown = shown.map(|(_, first)| format!(" (first: seed {first})"));
         let _ = writeln!(text, "{line:width$}  {word}{}", shown.unwrap_or_default());
-        let findings = verdict.findings.iter().map(|finding| finding.text.clone());
-        let remarks = findings.chain(verdict.warnings.clone()).map(|remark| plain(&remark));
-        for below in remarks.chain(example_of(index)) {
+        for (finding, command) in report.findings() {
+            text += &indented(&plain(&finding.text), 4);
+            text += &indented(command.unwrap_or_default(), 6);
+        }
+        for below in verdict.warnings.iter().map(|warning| plain(warning)).chain(example_of(index))
+        {
             text += &indented(&below, 4);
         }
     }
@@ -299,8 +302,13 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
         let head = ["", "virtual time", "real time", "hosts", "messages", "bytes", "operations"];
         rows.push(head.map(str::to_owned).to_vec());
     }
+    let mut reports = UnitReport::of_sweep(console, plan, outcome);
+    // The blocks above have these commands already.
+    for (_, written) in shown_failures(plan, outcome).take(FAILURES_MAX) {
+        reports[written.job.unit].omit_command(written.job.seed);
+    }
     for (index, unit) in plan.units.iter().enumerate() {
-        let (name, totals) = (unit_name(plan, unit), &outcome.tallies[index].totals);
+        let (name, totals) = (reports[index].name.clone(), &outcome.tallies[index].totals);
         rows.push(match each_ran_once {
             false => {
                 vec![name]
@@ -321,7 +329,7 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
             drop(row.remove(2));
         }
     }
-    verdict_lines(console, &rows, &outcome.verdicts, &|index| {
+    verdict_lines(console, &rows, &reports, &|index| {
         let Expect::Violation(expected) = &plan.units[index].criteria.expect else { return None };
         let is_other = |written: &&WrittenFailure| {
             let failure = &written.report.failure;
@@ -468,23 +476,6 @@ fn titled(title: &str, rows: Vec<Vec<String>>) -> String {
     }
     let lines = align_columns(&rows).into_iter().map(|line| format!("    {line}\n"));
     format!("  {title}\n{}", lines.collect::<String>())
-}
-
-/// The scenario name, plus the protocol and the settings in which units of that name differ.
-pub fn unit_name(plan: &SweepPlan, unit: &Unit) -> String {
-    let name = &unit.scenario.name;
-    let same = || plan.units.iter().filter(|other| other.scenario.name == *name);
-    let mut text = name.clone();
-    if same().any(|other| other.protocol != unit.protocol) {
-        let _ = write!(text, " {}", unit.protocol);
-    }
-    let mut point = unit.point.clone();
-    point.retain(|path, value| same().any(|other| other.point.get(path) != Some(value)));
-    text + &point_text(&point)
-}
-
-fn point_text(point: &Point) -> String {
-    point.iter().map(|(path, value)| format!(" {path}={value}")).collect()
 }
 
 /// The closing message for stderr. It gives the sweep's speed and says how to continue.

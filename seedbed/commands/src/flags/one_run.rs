@@ -187,7 +187,7 @@ impl NamedRun {
             let message = format!(
                 "{result}\n  help: this command needs a failing run; `sweep` searches for one"
             );
-            return Err(CommandError::new(Exit::Unproven, message));
+            return Err(CommandError::new(Exit::Unknown, message));
         }
         let path = save_failure(&failures_folder(None), &self.unit.file_stem, &report.failure)?;
         console.print_stderr(&format!("saved the failure in {}\n", shell_path(&path)));

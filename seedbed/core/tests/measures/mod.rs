@@ -126,7 +126,7 @@ fn an_interval_that_never_ends_is_unfinished() {
         let line = text.lines().find(|line| line.contains("unfinished")).expect(&text);
         assert!(line.contains(name), "{text}");
     }
-    let sweep = "sweep gossip/storm --seeds 2 --set params.anti_entropy=null \
+    let sweep = "sweep gossip/storm --seeds 2 -v --set params.anti_entropy=null \
                  --set checks=[\"nothing-lost\"]";
     let text = run(folder.path(), sweep, 100);
     for label in ["spread_time", "time_until_idle"] {

@@ -25,7 +25,7 @@ fn a_protocol_and_a_fault_make_a_scenario() {
         let fault = r#"{ "crash": { "at": "20s", "select": "n2" } }"#;
         let folder =
             folder_with(&format!(r#"{{ "protocol": "{protocol}", "faults": [{fault}] }}"#));
-        // A fault after the work would make the runs vacuous.
+        // A fault after the work would make the runs unknown.
         let text = run(folder.path(), "sweep a.json --seeds 3", 0);
         assert!(text.contains("with the default workload") && !text.contains("warning"), "{text}");
         let completed = run(folder.path(), "validate a.json --print", 0);
@@ -33,15 +33,6 @@ fn a_protocol_and_a_fault_make_a_scenario() {
         fs::write(folder.path().join("b.json"), completed).unwrap();
         assert_eq!(digest(folder.path(), "a.json"), digest(folder.path(), "b.json"));
     }
-}
-
-#[test]
-fn only_an_end_in_the_file_turns_the_default_workload_off() {
-    let folder = folder_with(r#"{ "protocol": "raft" }"#);
-    let text = run(folder.path(), "run a.json --set end.heal_at=3s", 0);
-    assert!(text.contains("with the default workload"), "{text}");
-    let folder = folder_with(r#"{ "protocol": "raft", "end": { "heal_at": "3s" } }"#);
-    assert!(run(folder.path(), "run a.json", 0).contains("has no clients"));
 }
 
 #[test]

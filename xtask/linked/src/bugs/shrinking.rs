@@ -73,14 +73,14 @@ impl ShrinkingArgs {
     /// Returns `None` if the scenario does not fail.
     fn check(&self, runner: &RegistryRunner, file: &Path) -> Option<Checked> {
         let failure = first_failure(runner, file)?;
-        let options = ShrinkOptions { seconds: f64::MAX, runs: self.runs, jobs: 1 };
+        let options = ShrinkOptions { seconds: f64::MAX, runs: self.runs, jobs: 1, stop: None };
         let outcome = shrink(runner, &failure, None, options, &mut |_| ())?;
         let correct = without_bug(runner, &outcome.after);
         let own = correct(outcome.after.seed);
-        // A check may be undecided in the original scenario too. A vacuous run also counts as a
-        // pass: a fault may wait for an event that only the bug causes.
-        let is_unknown_now = own.verdict == Verdict::Unknown
-            && without_bug(runner, &outcome.before)(failure.seed).verdict != Verdict::Unknown;
+        // A check may be undecided in the original scenario too. A run that tests nothing is fine,
+        // because a fault may wait for an event that only the bug causes.
+        let is_unknown_now = own.is_cut_short()
+            && !without_bug(runner, &outcome.before)(failure.seed).is_cut_short();
         let problem = if own.verdict == Verdict::Fail || is_unknown_now {
             Some(own)
         } else {

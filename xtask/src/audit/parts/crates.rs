@@ -88,7 +88,7 @@ fn repeat_findings(shell: &Shell) -> Result<()> {
     shell.change_dir(FOLDER);
     let run = TOKIO_ADAPTERS.command(shell).env("SEEDBED_STEP_SECONDS", "1");
     let run = run.args(["run", "tokio/findings/unknown/memberlist-split-header.json"]);
-    let property = expect_json::<RunRecord>(run, Exit::Unproven)?.property.unwrap_or_default();
+    let property = expect_json::<RunRecord>(run, Exit::Unknown)?.property.unwrap_or_default();
     ensure!(property == "endless-loop", "expected an endless loop, but got `{property}`");
     Ok(())
 }

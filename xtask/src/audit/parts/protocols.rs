@@ -66,18 +66,21 @@ fn sweep_fresh(run: &UnitRun) -> Result<()> {
     let (shell, seedbed, seed) = (&run.shell, &run.seedbed, run.first_seed.to_string());
     shell.change_dir(CAMPAIGN_FOLDER);
     let families = run.turn.share_of(families()?.iter().map(|name| format!("builtin:/{name}")));
-    let sweep = cmd!(shell, "{seedbed} sweep {families...} --campaign {seed} --for 90s");
+    let sweep = cmd!(shell, "{seedbed} sweep {families...} --campaign {seed} --for 200s");
     let status =
         Command::from(sweep.args(["--check-determinism", "--out"]).arg(&run.out)).status()?;
-    let verdicts = [Exit::Success, Exit::Unproven, Exit::Violated].map(|exit| Some(exit as i32));
+    let verdicts = [Exit::Success, Exit::Unknown, Exit::Violated].map(|exit| Some(exit as i32));
     ensure!(verdicts.contains(&status.code()), "the sweep failed with {status}");
 
     let summary: Summary = read_json(&run.out.join("summary.json"))?;
     let healthy = read_healthy_scenarios(&run.out)?;
     let mut wrong = Vec::new();
-    for RunRecord { scenario, seed, verdict, property, .. } in read_records(&run.out)? {
+    for RunRecord { scenario, seed, verdict, property, tested_nothing, .. } in
+        read_records(&run.out)?
+    {
         let is_accepted = match verdict {
-            Verdict::Pass | Verdict::Vacuous => true,
+            Verdict::Pass => true,
+            Verdict::Unknown if tested_nothing => true,
             // The suites generate their scenarios, so a sweep accepts rare unknown runs there.
             Verdict::Unknown => scenario.starts_with("suites/") && summary.as_expected[&scenario],
             Verdict::Fail => false,
@@ -147,7 +150,7 @@ fn sweep_reseeded(run: &UnitRun) -> Result<()> {
 fn generate_scenario(shell: &Shell, seedbed: &Path, protocol: &str, seed: u64) -> Result<String> {
     let seed = seed.to_string();
     let run = cmd!(shell, "{seedbed} run --protocol {protocol} --seed {seed} --until 1ns -v");
-    let output = expect_exit(run, Exit::Unproven)?;
+    let output = expect_exit(run, Exit::Unknown)?;
     // The scenario is the first JSON object of the output.
     let start = output.find('{').context("`run -v` printed no scenario")?;
     let mut reader = serde_json::Deserializer::from_str(&output[start..]);

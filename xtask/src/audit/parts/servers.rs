@@ -110,9 +110,11 @@ fn run_fresh_seed(run: &UnitRun) -> Result<()> {
     }
     check_each(&run.turn.share_of(healthy), |name| {
         let (example, out) = (Example::prepare(&run.seedbed, name)?, run.out.join(name));
-        // One seed may be vacuous, or meet a known failure.
+        // One seed may test nothing, or meet a known failure.
         sweep_briefly(example.sweep().args(["--seeds", &run.seeds(1)]), &out)?;
-        let is_decided = read_records(&out)?.iter().all(|run| run.verdict != Verdict::Unknown);
+        let is_decided = read_records(&out)?
+            .iter()
+            .all(|run| run.verdict != Verdict::Unknown || run.tested_nothing);
         ensure!(is_decided, "the verdict is unknown: see {}", out.display());
         Ok(())
     })

@@ -193,7 +193,7 @@ impl RunArgs {
 pub fn exit_of(verdict: Verdict) -> Exit {
     match verdict {
         Verdict::Pass => Exit::Success,
-        Verdict::Unknown | Verdict::Vacuous => Exit::Unproven,
+        Verdict::Unknown => Exit::Unknown,
         Verdict::Fail => Exit::Violated,
     }
 }

@@ -57,7 +57,7 @@ impl RunArgs {
             // One passing run does not prove a fix, and `replay` tries other seeds.
             None if run.stored.is_some() => self.run.suggest(testbed, console, "replay"),
             None if exit == Exit::Success => self.run.suggest(testbed, console, "sweep"),
-            // The message of an unknown or vacuous run says what to change.
+            // The message of an unknown run says what to change.
             None => String::new(),
         }
     }
