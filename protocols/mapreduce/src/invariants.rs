@@ -230,11 +230,12 @@ impl SequentialRuns {
         Some(outputs.into_iter().collect())
     }
 
-    /// While the coordinator is down, only the jobs seen earlier are checked.
+    /// While the coordinator is down, only the jobs seen earlier are checked. A job counts once it
+    /// has started. Before that, a power failure may erase it and leave its folder to another job.
     fn add_new_jobs<F: FileSystem, J: JobSet>(&mut self, world: &View<'_, MapReduce<F, J>>) {
         for (_, node) in world.nodes() {
             let Some(coordinator) = node.coordinator() else { continue };
-            for job in &coordinator.jobs {
+            for job in coordinator.jobs.iter().filter(|job| job.has_started()) {
                 if !self.runs.contains_key(&job.id)
                     && let Some(inputs) = input_files(world, &job.spec)
                     && let Some(run) = expected_run(node, &job.spec, &inputs)

@@ -441,6 +441,18 @@ fn a_restarted_host_campaigns_until_its_removal_commits() {
     passing_saved("raft", 1_246_471_025_936_147);
 }
 
+/// The invariant once expected the output of the erased job in the folder of the other one.
+#[test]
+fn a_job_that_was_never_durable_leaves_its_folder_to_another() {
+    passing_saved("mapreduce", 7_018_493);
+}
+
+/// Blind partners once sent no feedback, so the host spread its rumors for ever.
+#[test]
+fn a_host_gets_feedback_from_blind_partners() {
+    passing_saved("gossip", 581);
+}
+
 /// A worker that could only send repeated its completion for ever.
 #[test]
 fn a_map_output_that_cannot_be_fetched_moves_to_another_worker() {

@@ -77,7 +77,7 @@ impl JobState {
     }
 
     /// False while the job is queued or its input is being looked up.
-    pub(super) fn has_started(&self) -> bool {
+    pub(crate) fn has_started(&self) -> bool {
         self.is_running() || self.is_finished()
     }
 
