@@ -252,6 +252,8 @@ fn each_protocol_passes_with_nothing_but_a_number_of_hosts() {
         let scenario = [5, 2, 12].into_iter().find_map(with_hosts).expect(name).scenario;
         let record =
             registry.plans(&scenario).expect(name)[0].run(0, &RunOptions::default()).record;
-        assert_eq!(record.verdict, Verdict::Pass, "{name}: {:?}", record.message);
+        // This store promises nothing about its history, so the user must choose the checks.
+        let expected = if name == "primary-backup" { Verdict::Unknown } else { Verdict::Pass };
+        assert_eq!(record.verdict, expected, "{name}: {:?}", record.message);
     }
 }
