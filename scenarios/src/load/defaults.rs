@@ -26,16 +26,21 @@ pub(super) fn defaults_of(
     };
     ScenarioDefaults {
         roles,
-        workloads: own.workloads.or_else(|| light_workload(protocol.service())),
+        workloads: own.workloads.or_else(|| light_workload(protocol.service(), contract)),
         aftermath: own.aftermath.or(Some(contract.recovery_time())),
         ..own
     }
 }
 
 /// The first workload of the service. Without a `rate`, its clients would send as fast as they can.
-fn light_workload(service: &dyn AnyService) -> Option<Value> {
+/// They are sticky if the protocol promises nothing to other clients.
+fn light_workload(service: &dyn AnyService, contract: &Contract) -> Option<Value> {
     let ((name, _), _) = service.workloads().into_iter().next()?;
-    let candidates = [json!({ "clients": CLIENTS, "rate": RATE }), json!({})];
+    let mut light = json!({ "clients": CLIENTS, "rate": RATE });
+    if contract.guarantees.iter().any(|guarantee| guarantee.needs_sticky_clients) {
+        light["sticky"] = json!(true);
+    }
+    let candidates = [light, json!({})];
     let is_valid = |options: &Value| matches!(service.plan(name, options), Some(Ok(_)));
     candidates.into_iter().find(is_valid).map(|options| json!([{ name: options }]))
 }
