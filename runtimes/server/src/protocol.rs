@@ -19,6 +19,7 @@ use seedbed_sim::{Milestone, NodeId, View};
 
 use crate::host::ServiceHost;
 use crate::log::MILESTONES;
+use crate::maelstrom::scenario_defaults;
 use crate::maelstrom::service::{self, EACH_TYPE_TESTED, WELL_FORMED};
 use crate::orchestrator::service::{ServiceState, Stage};
 use crate::orchestrator::{Orchestrator, Phase};
@@ -69,10 +70,10 @@ impl Protocol for ServiceHost {
             ("monitor", "runs a server that watches the others"),
             ("proxy", "runs a server that forwards requests"),
         ],
-        // Services make their own load, unless the scenario names a workload.
-        defaults: |outline| ScenarioDefaults {
-            workloads: outline.params.get("services").map(|_| json!([])),
-            ..ScenarioDefaults::default()
+        // Services make their own load, and so does a server without a `client`.
+        defaults: |outline| match outline.params.get("client") {
+            Some(_) => scenario_defaults(outline),
+            None => ScenarioDefaults { workloads: Some(json!([])), ..ScenarioDefaults::default() },
         },
         shrinking: ShrinkPolicy::Faults,
         ..ProtocolInfo::new(

@@ -35,7 +35,8 @@ Only `protocol` is required. `seedbed validate FILE --print` shows the completed
 
 - A file without `end`, `script` and `search` gets an end. A file without `workloads`,
   `script` and `search` gets a light workload, whether or not it has an `end`. MapReduce gets roles,
-  and an input that lasts until the last fault has begun.
+  and an input that lasts until the last fault has begun. A program gets the workload that its
+  `params` name, and a server without a `client` gets none.
 - The heal follows the last fault after the protocol's time to recover, and at least 10 s.
   MapReduce heals when its job is done, or after 10 minutes.
 - If `measures` names `time_to_converge_after_heal`, and each fault has a `for`, the heal is at the

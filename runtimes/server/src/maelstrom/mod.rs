@@ -33,6 +33,8 @@ pub mod service;
 mod stores;
 mod workloads;
 
+pub(crate) use self::protocol::scenario_defaults;
+
 /// The protocols of this module, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {
     vec![seedbed_common::entry::<host::MaelstromHost>()]

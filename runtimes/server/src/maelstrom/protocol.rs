@@ -6,13 +6,13 @@ use seedbed_common::generate::{Declaration, RandomKind, json, one_of};
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     ClockTolerance, Contract, Guarantee, Measure, OptionsError, Properties, Protocol, ProtocolInfo,
-    RunTotals, Status, Tolerance, default_contract,
+    RunTotals, ScenarioDefaults, ScenarioOutline, Status, Tolerance, default_contract,
 };
 use seedbed_sim::{Observation, View, Watch};
 
 use crate::maelstrom::checks;
 use crate::maelstrom::host::{MaelstromHost, SERVICES};
-use crate::maelstrom::params::{MaelstromParams, NemesisFault};
+use crate::maelstrom::params::{MaelstromParams, NemesisFault, WorkloadName};
 use crate::maelstrom::program::INITIALIZES;
 use crate::maelstrom::service::{KEEPS_RUNNING, WELL_FORMED, reported};
 
@@ -25,6 +25,13 @@ const DISK_FAULTS: [RandomKind; 6] = [
     RandomKind::FailedSync,
 ];
 
+/// The default clients run the workload that the program implements.
+pub(crate) fn scenario_defaults(outline: &ScenarioOutline<'_>) -> ScenarioDefaults {
+    let workload = serde_json::from_value(outline.params["workload"].clone());
+    let name = workload.unwrap_or(WorkloadName::LinKv).name();
+    ScenarioDefaults { workloads: Some(json!([{ name: {} }])), ..ScenarioDefaults::default() }
+}
+
 impl Protocol for MaelstromHost {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: MaelstromParams::schema,
@@ -33,6 +40,7 @@ impl Protocol for MaelstromHost {
             (SERVICES, "provides lin-kv, seq-kv, lww-kv and lin-tso"),
         ],
         auxiliary_roles: &[SERVICES],
+        defaults: scenario_defaults,
         ..ProtocolInfo::new(
             "maelstrom",
             "a program in any language that speaks Maelstrom's JSON lines",
