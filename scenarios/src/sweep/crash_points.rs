@@ -57,7 +57,7 @@ pub struct RoundResult {
     pub tried: u64,
     /// The number of cases that passed.
     pub passed: u64,
-    /// The cases that were cut short, earliest point first.
+    /// The cases with an unknown result, earliest point first.
     pub unknown: Vec<(CrashCase, RunRecord)>,
     /// The failing cases, earliest point first.
     pub failures: Vec<(CrashCase, RunRecord)>,
@@ -168,19 +168,19 @@ impl<'a> CrashPoints<'a> {
             let mut result = result.lock().unwrap_or_else(PoisonError::into_inner);
             result.tried += 1;
             result.passed += u64::from(output.record.verdict == Verdict::Pass);
-            match (output.record.verdict, &case[..]) {
-                (Verdict::Fail, _) => result.failures.push((case.clone(), output.record)),
-                _ if output.record.is_cut_short() => {
-                    result.unknown.push((case.clone(), output.record))
-                }
-                (Verdict::Pass | Verdict::Unknown, [first]) => {
-                    let later = output.crash_points.iter();
-                    let later = later
-                        .filter(|point| point.host == first.host && point.number > first.point);
-                    let recovery = later.take_while(|point| point.is_recovery);
-                    self.add_points(&mut result.recoveries, case, recovery);
-                }
-                (Verdict::Pass | Verdict::Unknown, _) => {}
+            let is_complete =
+                output.record.verdict == Verdict::Pass || output.record.tested_nothing;
+            if let (true, [first]) = (is_complete, &case[..]) {
+                let later = output.crash_points.iter();
+                let later =
+                    later.filter(|point| point.host == first.host && point.number > first.point);
+                let recovery = later.take_while(|point| point.is_recovery);
+                self.add_points(&mut result.recoveries, case, recovery);
+            }
+            match output.record.verdict {
+                Verdict::Pass => {}
+                Verdict::Fail => result.failures.push((case.clone(), output.record)),
+                Verdict::Unknown => result.unknown.push((case.clone(), output.record)),
             }
             goes_on()
         });

@@ -175,14 +175,14 @@ fn a_crash_can_fall_between_a_reply_and_a_later_write() {
 #[test]
 #[ignore = "needs python3 and user namespaces"]
 fn an_unknown_crash_point_names_its_reason() {
-    // After an early crash, this run has no time for a write.
+    // After an early crash, this run has no time for a write. The later crashes pass.
     let short = |tiny: &mut Value| {
         tiny["faults"] = json!([]);
         tiny["workloads"][0]["g-set"]["rate"] = json!("100/s");
         tiny["end"]["heal_at"] = json!("60ms");
     };
     let output = run_with_options("--crash-points", short);
-    assert_says(&output, 5, &["the first unknown run crashes n1 at point 0", "no value was added"]);
+    assert_says(&output, 0, &["an unknown run crashes n1 at point 0", "no value was added"]);
 }
 
 #[test]

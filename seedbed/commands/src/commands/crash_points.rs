@@ -69,6 +69,9 @@ struct PointCounts {
     pass: u64,
     fail: u64,
     unknown: u64,
+    /// The unknown runs that were complete. An early crash often leaves nothing to check, so these
+    /// runs do not keep the others from passing.
+    tested_nothing: u64,
     is_complete: bool,
 }
 
@@ -120,11 +123,14 @@ impl CrashPointArgs {
         }
         counts.fail = failures.len() as u64;
         counts.unknown = unknown.len() as u64;
+        counts.tested_nothing =
+            unknown.iter().filter(|(_, record)| record.tested_nothing).count() as u64;
 
         let mut text = report_failures(testbed, console, &points, &failures)?;
-        if let Some((case, record)) = unknown.first() {
+        let cut_short = unknown.iter().find(|(_, record)| record.is_cut_short());
+        if let Some((case, record)) = cut_short.or(unknown.first()) {
             let why = record.message.as_deref().unwrap_or_default();
-            text += &format!("the first unknown run crashes {}: {why}\n", describe_case(case));
+            text += &format!("an unknown run crashes {}: {why}\n", describe_case(case));
         }
         console.print_result(|| json!(counts), || text);
         console.conclude(counts.describe());
@@ -143,9 +149,6 @@ impl PointCounts {
         if self.unknown > 0 {
             text += &format!(", {} unknown", self.unknown);
         }
-        if self.tried > 0 && self.pass + self.fail + self.unknown == 0 {
-            text += ", but no run has tested anything";
-        }
         text
     }
 
@@ -154,7 +157,7 @@ impl PointCounts {
             Exit::Violated
         } else if self.points == 0 {
             Exit::NothingRan
-        } else if self.is_complete && self.unknown == 0 && self.pass > 0 {
+        } else if self.is_complete && self.unknown == self.tested_nothing && self.pass > 0 {
             Exit::Success
         } else {
             Exit::Unknown
