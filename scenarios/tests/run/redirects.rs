@@ -64,7 +64,13 @@ impl Protocol for CentralStore {
 
 fn run(params: Value) -> RunRecord {
     let registry = Registry::new().with(entry::<CentralStore>());
-    let text = json!({ "protocol": "central", "nodes": 3, "params": params }).to_string();
+    // The clients' pause after a refusal is longer than this timeout.
+    let workloads = json!([{ "kv": { "clients": 2, "rate": "10/s", "timeout": "10ms" } }]);
+    let scenario = json!({
+        "protocol": "central", "nodes": 3, "params": params, "workloads": workloads,
+        "network": { "latency": "1ms" },
+    });
+    let text = scenario.to_string();
     let loaded = load_text(Path::new("test.json"), &text, &[], &registry.catalog()).unwrap();
     registry.plans(&loaded.scenario).unwrap()[0].run(0, &RunOptions::default()).record
 }

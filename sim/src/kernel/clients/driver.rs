@@ -338,7 +338,12 @@ impl ClientDriver<'_> {
             let outcome = if doubtful { Outcome::Info } else { Outcome::Fail };
             return self.end_with_answer(number, outcome);
         }
-        self.retry_later(number);
+        // The pause may outlast the timeout of a final read, whose repetition would start at the
+        // same host again. The read therefore follows the redirect of that host at once.
+        let is_first_stop = current.last && current.target == Target::Preferred(host);
+        let is_urgent = is_first_stop && client.believed_leader.is_some();
+        let pause = if is_urgent { Duration::ZERO } else { self.pause_of(number) };
+        self.retry_after(number, pause);
     }
 
     /// Handles [`Answer::Unknown`].
@@ -351,15 +356,15 @@ impl ClientDriver<'_> {
         current.waiting = false;
         match self.pool.retry {
             Retry::Never => self.end(number, Outcome::Info),
-            Retry::SameOperation => self.retry_later(number),
+            Retry::SameOperation => self.retry_after(number, self.pause_of(number)),
         }
     }
 
-    fn retry_later(&mut self, number: u32) {
+    fn retry_after(&mut self, number: u32, pause: Duration) {
         let client = &self.pool.clients[number as usize];
         let Some(current) = &client.current else { return };
         let (op, attempt) = (current.id.number, current.attempt);
-        let at = self.core.now + self.pause_of(number);
+        let at = self.core.now + pause;
         let retry = InternalEvent::Client(ClientEvent::Retry { client: number, op, attempt });
         self.core.push_internal(at, retry);
     }
