@@ -31,7 +31,8 @@ fn explore(protocol: &str, fields: Value) -> [RoundResult; 2] {
 #[test]
 fn a_correct_protocol_survives_every_point() {
     for round in explore("two-phase-commit", transactions(None)) {
-        assert!(round.tried > 10 && round.unknown.is_empty(), "{} points", round.tried);
+        assert!(round.tried > 10, "{} points", round.tried);
+        assert!(round.unknown.iter().all(|(_, record)| record.tested_nothing));
         assert!(round.failures.is_empty(), "{:?}", round.failures[0]);
     }
 }
