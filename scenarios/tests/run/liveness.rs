@@ -105,7 +105,7 @@ fn a_run_with_few_successes_gets_a_warning() {
 fn a_protocol_without_a_convergence_bound_gets_time_to_converge() {
     let settings = |protocol: &str| {
         json!({ "protocol": protocol, "params": {}, "faults": [], "sometimes": {},
-            "workloads[0].kv": { "mix": { "append": 0, "compare_and_set": 0 } },
+            "workloads[0].kv": { "mix": { "get": 4, "put": 2 } },
             "checks": ["eventual-convergence"], "end": { "heal_at": "2s", "settle": "5s" } })
     };
     for seed in 0..extent(5, 20) {

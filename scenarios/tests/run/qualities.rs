@@ -83,7 +83,7 @@ fn a_stale_cache_is_found() {
             "nodes": { "database": ["n1"], "web": ["n2", "n3"], "memcached": ["n4"] },
             "workloads": [{ "kv": {
                 "rate": "200/s", "keys": 1, "sticky": false, "final_gets": 1,
-                "mix": { "get": 3, "put": 1, "append": 0, "compare_and_set": 0 },
+                "mix": { "get": 3, "put": 1 },
             }}],
             "faults": [{ "partition": {
                 "at": "100ms", "isolate": "n4", "kinds": ["delete", "invalidate"],

@@ -125,7 +125,7 @@ fn violation_of_store(on_retry: RetryAnswer, has_quiet_period: bool) -> Option<S
     let scenario = json!({
         "params": { "on_retry": on_retry },
         "workloads": [{ "kv": { "clients": 4, "rate": "100/s", "timeout": "1s",
-            "mix": { "get": 0, "put": 0, "compare_and_set": 0, "append": 1 } } }],
+            "mix": { "append": 1 } } }],
         "faults": [{ "loss": { "at": "1900ms", "for": "100ms", "chance": "100%", "from": "n1" } }],
     });
     run_on_one_host::<LoneStore>(scenario, has_quiet_period).property

@@ -14,13 +14,10 @@ const OPTIONAL_OPERATIONS: [&str; 4] = ["put_empty", "put_many", "put_versioned"
 ///
 /// ```
 /// let workload = seedbed_services::kv::generated_load(&["get", "delete"]);
-/// assert_eq!(workload["kv"]["mix"]["append"], 0);
+/// assert!(workload["kv"]["mix"]["append"].is_null());
 /// ```
 pub fn generated_load(operations: &[&str]) -> Json {
     let mut mix = json!({ "put": between(1, 5), "put_large": one_of([0, 0, 0, 1]) });
-    for name in OPERATIONS {
-        mix[name] = json!(0);
-    }
     // A misspelt operation becomes a key too, so that loading reports it.
     for &name in operations {
         mix[name] = match name {

@@ -34,9 +34,10 @@ options! {
         /// The key distribution: `uniform`, `zipf`, `hot` (80% of operations use the first key) or
         /// `own` (one key per client).
         pub popular: Popularity = Popularity::Uniform,
-        /// The relative frequency of each kind of operation.
+        /// The relative frequency of each kind of operation. Clients send only the kinds that it
+        /// names.
         #[nested(Mix::schema)]
-        pub mix: Mix = Mix::default(),
+        pub mix: Mix = Mix { get: 4, put: 2, append: 2, compare_and_set: 2, ..Mix::default() },
         /// The size of the values of `put_large`.
         #[range("1B..16MiB", usual = "32B..64KiB")]
         pub large_size: Size = Size(1024),
@@ -84,19 +85,19 @@ options! {
     pub struct Mix {
         /// Reads of a key.
         #[range("0..1000000", usual = "0..100")]
-        pub get: u32 = 4,
+        pub get: u32 = 0,
         /// Writes of a new value.
         #[range("0..1000000", usual = "0..100")]
-        pub put: u32 = 2,
+        pub put: u32 = 0,
         /// Appends to the current value.
         #[range("0..1000000", usual = "0..100")]
-        pub append: u32 = 2,
+        pub append: u32 = 0,
         /// Deletions.
         #[range("0..1000000", usual = "0..100")]
         pub delete: u32 = 0,
         /// A read followed by a compare-and-set on the value read.
         #[range("0..1000000", usual = "0..100")]
-        pub compare_and_set: u32 = 2,
+        pub compare_and_set: u32 = 0,
         /// A versioned read followed by a put conditional on that version. These operations use
         /// separate keys: `versioned-k1`, and so on.
         #[range("0..1000000", usual = "0..100")]

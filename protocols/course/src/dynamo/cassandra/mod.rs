@@ -65,7 +65,7 @@ use seedbed_common::{
     Circumstance, ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture,
     Properties, Protocol, ProtocolInfo, Tile, Tolerance, Waiver, default_contract, words,
 };
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 use seedbed_services::kv::Consistency;
 use seedbed_services::kv::generated_load;
 use seedbed_sim::{Invariant, Milestone};
@@ -117,7 +117,7 @@ impl Protocol for Cassandra {
             guarantees: Guarantee::all(params.ring.guarantees()),
             waivers,
             convergence_time: params.ring.convergence_bound(hosts),
-            completion_time: params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32,
+            completion_time: params.timeout.duration() * 10 + final_read_time(hosts),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -168,7 +168,7 @@ impl Protocol for Cassandra {
         }
         // Lightweight transactions need all hosts to agree on the replicas of a key.
         if params.sync_period.is_none() && !params.ring.random_tokens {
-            let mix = json!({ "get": 1, "put": 0, "append": 0, "compare_and_set": between(1, 3) });
+            let mix = json!({ "get": 1, "compare_and_set": between(1, 3) });
             let serial = json!([{ "kv": {
                 "clients": between(2, 5),
                 "keys": between(1, 2),
