@@ -33,10 +33,15 @@ pub(super) fn defaults_of(
 }
 
 /// The first workload of the service. Without a `rate`, its clients would send as fast as they can.
-/// They are sticky if the protocol promises nothing to other clients.
+/// They retry if they know how, and are sticky if the protocol promises nothing to other clients.
 fn light_workload(service: &dyn AnyService, contract: &Contract) -> Option<Value> {
-    let ((name, _), _) = service.workloads().into_iter().next()?;
-    let mut light = json!({ "clients": CLIENTS, "rate": RATE });
+    let ((name, _), schema) = service.workloads().into_iter().next()?;
+    let mut light = service.default_options();
+    light["clients"] = json!(CLIENTS);
+    light["rate"] = json!(RATE);
+    if schema["properties"]["retries"].is_object() {
+        light["retries"] = json!(true);
+    }
     if contract.guarantees.iter().any(|guarantee| guarantee.needs_sticky_clients) {
         light["sticky"] = json!(true);
     }

@@ -21,7 +21,7 @@
 pub use crate::check::milestone::MilestoneTimes;
 pub use crate::check::observer::{Observer, ObserverEvent};
 pub use crate::disk::{DiskFault, FailureMode, FileSystemKind, Rate, SpaceLimit};
-pub use crate::kernel::activity::LatestActivity;
+pub use crate::kernel::activity::TrafficMark;
 pub use crate::kernel::counters::MessageCounts;
 pub use crate::kernel::simulation::{
     RESTARTED, STREAM_BROKEN, Simulation, UNSYNCED_DATA_KEPT, UNSYNCED_DATA_LOST,

@@ -9,7 +9,7 @@ use crate::check::invariant::{InvariantError, NamedViolation, Watch};
 use crate::check::observer::{Observer, ObserverEvent};
 use crate::check::view::{NodeTable, View};
 use crate::disk::CrashModel;
-use crate::kernel::activity::LatestActivity;
+use crate::kernel::activity::TrafficMark;
 use crate::kernel::counters::MessageCounts;
 use crate::kernel::events::{InternalEvent, Slot};
 use crate::kernel::host::Host;
@@ -79,7 +79,8 @@ pub(crate) struct Core {
     pub(crate) fast_since: Option<SimTime>,
     /// Present if the caller may move single messages and timers.
     pub(crate) manual: Option<Box<ManualState>>,
-    pub(crate) latest_activity: Option<LatestActivity>,
+    pub(crate) first_success: Option<TrafficMark>,
+    pub(crate) latest_activity: Option<TrafficMark>,
     pub(crate) has_begun_final_operations: bool,
     /// The observation kinds that invariants watch.
     pub(crate) observed: Watch,
@@ -146,6 +147,7 @@ impl Core {
             healed_at: None,
             fast_since: None,
             manual: None,
+            first_success: None,
             latest_activity: None,
             has_begun_final_operations: false,
             observed: Watch::empty(),
@@ -328,11 +330,16 @@ impl Core {
     #[inline(always)]
     pub(crate) fn count_sent(&mut self, kind: u16, size: u64) {
         self.counts.sent += 1;
-        self.counts.bytes += size + self.network.overhead;
-        match self.counts.by_kind.get_mut(usize::from(kind)) {
-            Some(count) => *count += 1,
-            None if kind == CLIENT_REQUEST_KIND => self.counts.client_requests += 1,
-            None => self.counts.client_replies += 1,
+        let bytes = size + self.network.overhead;
+        self.counts.bytes += bytes;
+        if let Some(count) = self.counts.by_kind.get_mut(usize::from(kind)) {
+            *count += 1;
+        } else {
+            self.counts.client_bytes += bytes;
+            match kind {
+                CLIENT_REQUEST_KIND => self.counts.client_requests += 1,
+                _ => self.counts.client_replies += 1,
+            }
         }
         if !self.watches.is_empty() {
             self.watches.on_sent(&self.counts, &mut self.pending_stops);

@@ -55,6 +55,9 @@ impl History {
             core.has_begun_final_operations = true;
         } else {
             core.record_activity();
+            if let HistoryEvent::Ok(_) = event {
+                core.record_success();
+            }
         }
         let time = core.now;
         self.records.push(ClientRecord { time, op, generation, last, timed_out: false, event });

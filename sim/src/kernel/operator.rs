@@ -122,7 +122,8 @@ impl OperatorDriver<'_> {
     /// until a host replies, or end the operation with [`OperatorDriver::give_up`]. To reuse an
     /// operator, pass the number of its last answered operation as `before`.
     pub fn ask(&mut self, op: Value, before: Option<u64>) -> u64 {
-        let event = HistoryEvent::Invoke { op: op.clone(), intended: self.core.now };
+        let event =
+            HistoryEvent::Invoke { op: op.clone(), intended: self.core.now, is_retry: false };
         let number = self.begin_submission(op, before, true);
         let key = self.table.requests[number as usize].key();
         self.history.record(self.core, self.nodes, key, event);

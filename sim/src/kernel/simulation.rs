@@ -195,9 +195,9 @@ impl<N: Node> Simulation<N> {
         wait: Duration,
         finals: Vec<(Op<N>, Target)>,
     ) {
-        let [first, finals] = [first, finals]
+        let [first, finals]: [Vec<(Value, Target)>; 2] = [first, finals]
             .map(|ops| ops.into_iter().map(|(op, target)| (Value::new(op), target)).collect());
-        self.kernel.clients_mut().finish(first, wait, finals);
+        self.kernel.clients_mut().finish(first, wait, &|_| finals.clone());
     }
 }
 

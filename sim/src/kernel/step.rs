@@ -167,9 +167,7 @@ impl Kernel {
             // Reports go to the invariants, the trace and the runner. They cross no network.
             // `Deliver` hands an item, such as a committed entry, to the application.
             RawEffect::Deliver { item } => {
-                if !self.core.has_begun_final_operations {
-                    self.core.record_activity();
-                }
+                self.core.record_host_activity();
                 self.nodes.deliver(host, item, &mut self.core);
             }
             // An embedded protocol, such as the Raft of a store, has answered its node.
@@ -177,6 +175,7 @@ impl Kernel {
                 self.nodes.observe(Event::Inner { host, inner: &inner }, &mut self.core);
             }
             RawEffect::Accepted { id, position } => self.operators.note_accepted(id, position),
+            RawEffect::WorkReported => self.core.record_host_activity(),
             RawEffect::Reached(milestone) => self.core.reach_by_name(milestone),
             RawEffect::Note(text) => self.core.trace(Some(host), TraceEvent::Note, &text),
             RawEffect::Log(line) => self.core.trace_log_line(host, &line),

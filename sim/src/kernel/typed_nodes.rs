@@ -176,6 +176,7 @@ impl<N: Node> TypedNodes<N> {
                 }
                 RawEffect::Accepted { .. }
                 | RawEffect::Deliver { .. }
+                | RawEffect::WorkReported
                 | RawEffect::Inner(_)
                 | RawEffect::Sync(_)
                 | RawEffect::Block { .. }

@@ -42,9 +42,10 @@ pub trait Workload<S: Service> {
         rng: &mut Rng,
     ) -> Next<S::Op>;
 
-    /// Returns an operation that repeats `last`, which has timed out in a quiet period. The history
-    /// gets a new operation, so a value that must be unique needs a replacement. A service with
-    /// retries needs this only after a session has expired.
+    /// Returns an operation that repeats `last`, which has timed out in a quiet period, or for a
+    /// client with [`retries`](ClientConfig::retries). The history gets a new operation, so a value
+    /// that must be unique needs a replacement. A service that deduplicates requests needs this
+    /// only after a session has expired.
     ///
     /// A run fails if no repetition ever gets an answer. With `None`, the client calls `next`.
     fn repeat(
@@ -126,6 +127,10 @@ pub struct ClientConfig {
     pub attempt_timeout: Duration,
     /// How long a client waits after a refusal before it tries the next host.
     pub pause: Duration,
+    /// Whether the client tries again when a host stays silent, although the service cannot
+    /// deduplicate requests. The unanswered request ends as `info`, and [`Workload::repeat`]
+    /// supplies the next one, until `timeout` is up.
+    pub retries: bool,
 }
 
 impl Default for ClientConfig {
@@ -135,6 +140,7 @@ impl Default for ClientConfig {
             timeout: Duration::from_secs(1),
             attempt_timeout: Duration::from_millis(250),
             pause: Duration::from_millis(10),
+            retries: false,
         }
     }
 }
@@ -165,6 +171,8 @@ pub enum HistoryEvent<O, R> {
         op: O,
         /// The scheduled start time in an open loop. A busy client starts later than this.
         intended: SimTime,
+        /// Whether this replaces the client's previous request; see [`ClientConfig::retries`].
+        is_retry: bool,
     },
     /// The operation took effect.
     Ok(R),
@@ -191,8 +199,8 @@ impl ClientRecord<Value, Value> {
     /// Restores the service's types in this record.
     pub fn typed<S: Service>(&self) -> ClientRecord<S::Op, S::Ret> {
         let event = match &self.event {
-            HistoryEvent::Invoke { op, intended } => {
-                HistoryEvent::Invoke { op: op.get::<S::Op>().clone(), intended: *intended }
+            &HistoryEvent::Invoke { ref op, intended, is_retry } => {
+                HistoryEvent::Invoke { op: op.get::<S::Op>().clone(), intended, is_retry }
             }
             HistoryEvent::Ok(ret) => HistoryEvent::Ok(ret.get::<S::Ret>().clone()),
             HistoryEvent::Fail => HistoryEvent::Fail,
@@ -212,6 +220,9 @@ pub trait AnyWorkload {
         last: Option<&(Value, Outcome<Value>)>,
         rng: &mut Rng,
     ) -> Next<Value>;
+
+    /// The same as [`Service::is_partial`].
+    fn is_partial(&self, op: &Value) -> bool;
 
     /// The same as [`Workload::repeat`].
     fn repeat(
@@ -245,6 +256,10 @@ impl<S: Service> AnyWorkload for Box<dyn Workload<S>> {
             Next::Wait(time) => Next::Wait(time),
             Next::Done => Next::Done,
         }
+    }
+
+    fn is_partial(&self, op: &Value) -> bool {
+        S::is_partial(op.get::<S::Op>())
     }
 
     fn repeat(

@@ -320,6 +320,13 @@ impl<N: Node> Context<'_, N> {
         self.effects().deliver(item);
     }
 
+    /// Reports that the host has been busy with work that clients caused, although it has nothing
+    /// to reply or deliver. The measures of cost then count all messages until now. For example,
+    /// hosts go on spreading a rumor for a while after everybody has heard it.
+    pub fn report_work(&mut self) {
+        self.effects().list.push(RawEffect::WorkReported);
+    }
+
     /// Adds `time` to the duration of this handler call. Until it ends, its outputs wait and the
     /// host handles no other event.
     pub fn busy(&mut self, time: Duration) {

@@ -55,6 +55,7 @@ pub(crate) enum RawEffect {
         id: OpId,
         position: u64,
     },
+    WorkReported,
     /// `item` is a slot in [`Effects::items`].
     Deliver {
         item: u32,

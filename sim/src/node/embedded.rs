@@ -321,6 +321,7 @@ fn translate<S: Node, N: Embeds<S>>(
             | RawEffect::Notify(_)
             | RawEffect::Log(_)
             | RawEffect::Digest(_)
+            | RawEffect::WorkReported
             | RawEffect::Reached(_)
             | RawEffect::Note(_)
             | RawEffect::Hosted(_)

@@ -277,6 +277,14 @@ pub trait Service: 'static {
     /// The clients' retry policy.
     const RETRY: Retry = Retry::Never;
 
+    /// Whether this request is a step of an operation that goes on if the step succeeds, as the
+    /// `begin` of a transaction is. A client sends the next step without waiting for its `rate`,
+    /// and the measures count all the steps as one operation.
+    fn is_partial(op: &Self::Op) -> bool {
+        let _ = op;
+        false
+    }
+
     /// Describes an operation for people, such as `get x`. Defaults to its `Debug` output.
     fn describe_op(op: &Self::Op) -> String {
         format!("{op:?}")

@@ -366,6 +366,7 @@ impl<N: Node> NodeHarness<N> {
                 Effect::Reply { id, answer }
             }
             RawEffect::Accepted { id, position } => Effect::Accepted { id, position },
+            RawEffect::WorkReported => return None,
             RawEffect::Deliver { item } => Effect::Deliver(self.effects.items.remove(item)),
             RawEffect::Sync(SyncRequest::Nothing) => Effect::Sync { waits: false },
             RawEffect::Sync(SyncRequest::Joins(sync) | SyncRequest::Starts(sync)) => {

@@ -89,6 +89,7 @@ fn storm(seed: u64) -> World<Again> {
             timeout: ms(50),
             attempt_timeout: ms(10),
             pause: ms(2),
+            retries: false,
         };
         world.sim.add_client(Box::new(CountingWorkload(0)), client, at(20));
     }

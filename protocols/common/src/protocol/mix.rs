@@ -199,8 +199,8 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
     }
 }
 
-/// Like [`options!`](crate::options!), but adds the options `clients`, `rate` and `timeout`, and a
-/// method `plan` that runs an [`OperationMix`] with them. See
+/// Like [`options!`](crate::options!), but adds the options `clients`, `rate`, `timeout` and
+/// `retries`, and a method `plan` that runs an [`OperationMix`] with them. See
 /// [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
 #[macro_export]
 macro_rules! workload_options {
@@ -223,6 +223,9 @@ macro_rules! workload_options {
                 /// The client timeout for one operation.
                 #[range("1ns..1000h", usual = "50ms..10min")]
                 $vis timeout: $crate::units::Nanos = $crate::units::Nanos::from_secs($timeout),
+                /// Whether a client tries again if a host stays silent, as a real client would. The
+                /// operation may then happen twice. Without this, a lost request costs a whole timeout.
+                $vis retries: bool = false,
                 $($fields)*
             }
         }
@@ -232,7 +235,8 @@ macro_rules! workload_options {
                 &self,
                 mix: $crate::OperationMix<S, K>,
             ) -> $crate::WorkloadPlan<S> {
-                let config = $crate::client_config(self.clients, Some(self.rate), self.timeout);
+                let mut config = $crate::client_config(self.clients, Some(self.rate), self.timeout);
+                config.retries = self.retries;
                 mix.plan(self.clients, config)
             }
         }

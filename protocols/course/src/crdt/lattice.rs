@@ -2,10 +2,9 @@
 
 use std::fmt::{Debug, Display};
 
-use seedbed_common::Exemption;
-use seedbed_common::TestableService;
 use seedbed_common::generate::Declaration;
 pub use seedbed_common::parts::causality::Replica;
+use seedbed_common::{Exemption, ScenarioDefaults, TestableService};
 use seedbed_sim::Service;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -29,6 +28,10 @@ pub trait Crdt:
     /// The history checks that the replicated type passes.
     fn guarantees() -> Vec<&'static str> {
         Self::Service::guarantees()
+    }
+    /// See [`ProtocolInfo::defaults`](seedbed_common::ProtocolInfo::defaults).
+    fn scenario_defaults() -> ScenarioDefaults {
+        ScenarioDefaults::default()
     }
     /// See [`Protocol::exemptions`](seedbed_common::Protocol::exemptions).
     fn exemptions() -> Vec<Exemption> {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use seedbed_common::ScenarioDefaults;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::{Exemption, words};
 use seedbed_services::kv::generated_load;
@@ -143,6 +144,12 @@ impl Crdt for SingleRegister {
 
     fn guarantees() -> Vec<&'static str> {
         vec!["eventual-convergence"]
+    }
+
+    fn scenario_defaults() -> ScenarioDefaults {
+        let load =
+            json!({ "clients": 10, "rate": "10/s", "keys": 1, "mix": { "get": 1, "put": 1 } });
+        ScenarioDefaults { workloads: Some(json!([{ "kv": load }])), ..ScenarioDefaults::default() }
     }
 
     fn exemptions() -> Vec<Exemption> {

@@ -57,7 +57,7 @@ use seedbed_common::{
     OPERATIONS_RESUME, Properties, PropertySet, Protocol, ProtocolInfo, Tolerance,
     default_contract, entry,
 };
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
@@ -86,6 +86,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: Params::schema,
         bugs: bugs::BUGS,
+        defaults: |_| C::scenario_defaults(),
         ..ProtocolInfo::new(C::NAME, C::ABOUT)
     };
 
@@ -117,7 +118,7 @@ impl<C: Crdt> Protocol for Replicated<C> {
             },
             // Gossip reaches all hosts in O(log n) rounds.
             convergence_time: params.every.duration() * (10 + 4 * logarithm::rounds(hosts) as u32),
-            completion_time: Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32,
+            completion_time: Duration::from_secs(5) + final_read_time(hosts),
             ..default_contract::<Self>(hosts)
         }
     }

@@ -66,6 +66,7 @@ seedbed_common::service! {
 impl TestableService for Counter {
     const ABOUT: &'static str =
         "a counter that accepts additions at any host and converges to their sum";
+    const IS_READ: Option<fn(&Self::Op) -> bool> = Some(|op| matches!(op, CounterOp::Read));
     const EXAMPLES: &'static [&'static str] = &["#", "read"];
 
     compile_once!();

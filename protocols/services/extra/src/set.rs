@@ -67,6 +67,8 @@ seedbed_common::service! {
 
 impl TestableService for Set {
     const ABOUT: &'static str = "an eventually consistent set of numbers";
+    const IS_READ: Option<fn(&Self::Op) -> bool> =
+        Some(|op| matches!(op, SetOp::Read | SetOp::Contains(_)));
     const EXAMPLES: &'static [&'static str] = &["add #", "read", "remove 1"];
 
     compile_once!();

@@ -26,8 +26,8 @@
 //!
 //! # Retries
 //!
-//! Clients do not repeat an operation that times out. It ends as `info`. Such an append
-//! may or may not appear in the log. A node therefore need not deduplicate.
+//! An operation that times out ends as `info`, and such an append may or may not appear in the
+//! log. A client with `retries` tries again with a new command, so a node need not deduplicate.
 //!
 //! # Workloads
 //!
@@ -78,7 +78,7 @@ use seedbed_checkers::{
     self as checkers, Explanation, HistoryError, LogHistory, LogOp as CheckedOp,
     LogRet as CheckedRet, log_consistent,
 };
-use seedbed_sim::{HistoryEvent, NodeId, Retry, Service, Target, VecMap};
+use seedbed_sim::{ClientConfig, HistoryEvent, NodeId, Retry, Service, Target, VecMap};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -266,6 +266,8 @@ impl Service for Log {
 
 impl TestableService for Log {
     const ABOUT: &'static str = "a replicated log: an append returns the index of its command";
+    const IS_READ: Option<fn(&Self::Op) -> bool> =
+        Some(|op| matches!(op, LogOp::Read | LogOp::Barrier));
     const EXAMPLES: &'static [&'static str] = &["#", "read"];
 
     compile_once!();
@@ -459,6 +461,9 @@ options! {
         /// election, most operations during an election time out.
         #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(1),
+        /// Whether a client tries again if a host stays silent, as a real client would. The
+        /// operation may then happen twice. Without this, a lost request costs a whole timeout.
+        pub retries: bool = false,
     }
 }
 
@@ -468,7 +473,7 @@ impl LogOptions {
         let config = client_config(self.clients, self.rate, self.timeout);
         // Keep attempts short, so that clients can retry final reads often on a lossy network. Seed
         // 26703 of `raft/storm` lost five replies.
-        let config = eight_attempts(config);
+        let config = ClientConfig { retries: self.retries, ..eight_attempts(config) };
         let payload = self.payload.map(|payload| payload.0 as usize);
         let mut mix = OperationMix::<Log>::new();
         if self.reads != Probability::default() {

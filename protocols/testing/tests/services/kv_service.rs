@@ -19,7 +19,7 @@ fn history(lines: Vec<(u32, u64, u64, KvOp, Option<KvRet>)>) -> Vec<HistoryRecor
             event,
         };
         let intended = SimTime::from_nanos(from);
-        records.push(record(from, HistoryEvent::Invoke { op, intended }));
+        records.push(record(from, HistoryEvent::Invoke { op, intended, is_retry: false }));
         let end = ret.map_or(HistoryEvent::Info, HistoryEvent::Ok);
         records.push(record(until, end));
     }

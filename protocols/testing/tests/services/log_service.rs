@@ -96,7 +96,7 @@ fn history(last: bool, log: Vec<Option<Command>>) -> Vec<HistoryRecord<Log>> {
         last,
         event,
     };
-    let invoke = |op| HistoryEvent::Invoke { op, intended: SimTime::ZERO };
+    let invoke = |op| HistoryEvent::Invoke { op, intended: SimTime::ZERO, is_retry: false };
     vec![
         record(1, 0, false, invoke(LogOp::Append(Command::Number(7)))),
         record(2, 0, false, HistoryEvent::Ok(LogRet::Index(1))),

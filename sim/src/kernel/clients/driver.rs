@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::kernel::clients::final_operations::FinalStep;
 use crate::kernel::clients::{
-    Attempts, Client, ClientEvent, ClientPool, ClientState, PendingOperation,
+    Attempts, Client, ClientEvent, ClientPool, ClientState, Occasion, PendingOperation,
 };
 use crate::kernel::core::Core;
 use crate::kernel::erased_nodes::Nodes;
@@ -122,12 +122,13 @@ impl ClientDriver<'_> {
         if client.needs_answer_since.is_some() && self.repeat_operation(number) {
             return;
         }
-        match &mut self.pool.clients[number as usize].state {
+        let client = &mut self.pool.clients[number as usize];
+        match &mut client.state {
             ClientState::Working => self.ask_program(number),
-            ClientState::Finishing(progress) => match self.pool.finals.get(progress.step) {
+            ClientState::Finishing(progress) => match client.finals.get(progress.step) {
                 Some(FinalStep::Ask(op, target)) => {
                     let (op, target) = (op.clone(), *target);
-                    self.invoke(number, op, target, self.core.now, true);
+                    self.invoke(number, op, target, Occasion::Final);
                 }
                 Some(FinalStep::AwaitOwnRequests) => self.await_own_requests(number),
                 Some(&FinalStep::Wait(until)) if self.core.now < until => {
@@ -138,7 +139,7 @@ impl ClientDriver<'_> {
                     self.advance(number);
                 }
                 None => match self.own_final_operation(number) {
-                    Some((op, target)) => self.invoke(number, op, target, self.core.now, true),
+                    Some((op, target)) => self.invoke(number, op, target, Occasion::Final),
                     None => self.pool.clients[number as usize].state = ClientState::Finished,
                 },
             },
@@ -160,7 +161,9 @@ impl ClientDriver<'_> {
 
     fn ask_program(&mut self, number: u32) {
         let (client, now) = (&self.pool.clients[number as usize], self.core.now);
+        let is_next_step = client.is_between_steps();
         let due = match client.due.front() {
+            _ if is_next_step => now,
             Some(due) => *due,
             None if client.config.interval.is_some() => return,
             None => now,
@@ -171,8 +174,10 @@ impl ClientDriver<'_> {
         let client = &mut self.pool.clients[number as usize];
         match next {
             Next::Invoke(op, target) => {
-                client.due.pop_front();
-                self.invoke(number, op, target, intended, false);
+                if !is_next_step {
+                    client.due.pop_front();
+                }
+                self.invoke(number, op, target, Occasion::Due(intended));
             }
             Next::Wait(time) => {
                 client.waits = true;
@@ -181,20 +186,14 @@ impl ClientDriver<'_> {
             Next::Done => {
                 client.due.clear();
                 client.needs_answer_since = None;
+                client.has_run_out = true;
                 client.state = ClientState::Done;
             }
         }
     }
 
-    pub(super) fn invoke(
-        &mut self,
-        number: u32,
-        op: Value,
-        target: Target,
-        intended: SimTime,
-        last: bool,
-    ) {
-        let now = self.core.now;
+    pub(super) fn invoke(&mut self, number: u32, op: Value, target: Target, occasion: Occasion) {
+        let (now, last) = (self.core.now, matches!(occasion, Occasion::Final));
         let client = &mut self.pool.clients[number as usize];
         client.begun += 1;
         if !client.is_repeating() && client.needs_answer_since.is_none() {
@@ -208,17 +207,25 @@ impl ClientDriver<'_> {
         };
         let key = RecordKey { op: id, generation: client.generation, last };
         self.note_quiet_period(number);
-        let deadline = now + self.adapt_timeout(number, timeout);
-        let event = HistoryEvent::Invoke { op: op.clone(), intended };
+        let usual_deadline = now + self.adapt_timeout(number, timeout);
+        let (due, deadline, is_retry) = match occasion {
+            Occasion::Due(due) => (due, usual_deadline, false),
+            Occasion::Retry { due, deadline } => (due, deadline, true),
+            Occasion::Final => (now, usual_deadline, false),
+        };
+        let event = HistoryEvent::Invoke { op: op.clone(), intended: due, is_retry };
         self.history.record(self.core, self.nodes, key, event);
         let client = &mut self.pool.clients[number as usize];
         client.current = Some(PendingOperation {
             id,
             op,
+            due,
             invoked: now,
+            deadline,
             attempt_timeout,
             target,
             asked: id.client,
+            asked_at: now,
             doubtful: false,
             waiting: false,
             attempt: 0,
@@ -255,6 +262,7 @@ impl ClientDriver<'_> {
         let client = &mut self.pool.clients[number as usize];
         let Some(current) = &mut client.current else { return };
         current.asked = host;
+        current.asked_at = self.core.now;
         current.waiting = true;
         current.attempt += 1;
         let Attempts { hosts, sent, .. } = &mut client.attempts;
@@ -263,8 +271,11 @@ impl ClientDriver<'_> {
             hosts.push(host);
         }
         let (id, op, attempt) = (current.id, current.op.clone(), current.attempt);
-        let pause = current.attempt_timeout;
-        if self.pool.retry == Retry::SameOperation {
+        let pause = match self.pool.retry {
+            Retry::SameOperation => Some(current.attempt_timeout),
+            Retry::Never => client.time_until_retry(),
+        };
+        if let Some(pause) = pause {
             let retry = InternalEvent::Client(ClientEvent::Retry {
                 client: number,
                 op: id.number,
@@ -294,10 +305,11 @@ impl ClientDriver<'_> {
         self.core.event(tag::REPLY | u64::from(number), digest);
         let current = self.pool.clients[number as usize].current.as_ref();
         let current = current.filter(|current| current.id == id);
-        let Some(&PendingOperation { doubtful, last, .. }) = current else {
+        let Some(&PendingOperation { doubtful, last, asked_at, .. }) = current else {
             self.history.counts.late_replies += 1;
-            if let ClientState::Finishing(progress) = &mut self.pool.clients[number as usize].state
-            {
+            let client = &mut self.pool.clients[number as usize];
+            client.patience.note_late_reply(&client.config);
+            if let ClientState::Finishing(progress) = &mut client.state {
                 progress.has_late_reply |= progress.is_repeating;
             }
             return;
@@ -311,7 +323,9 @@ impl ClientDriver<'_> {
         match answer {
             Answer::DoneWithoutDedup(_) if doubtful => self.end_with_answer(number, Outcome::Info),
             Answer::Done(ret) | Answer::DoneWithoutDedup(ret) => {
-                self.pool.clients[number as usize].believed_leader = Some(from);
+                let client = &mut self.pool.clients[number as usize];
+                client.believed_leader = Some(from);
+                client.patience.note_success(self.core.now - asked_at, &client.config);
                 self.note_result(from, last);
                 self.end_with_answer(number, Outcome::Ok(ret));
             }
@@ -377,6 +391,9 @@ impl ClientDriver<'_> {
         let Some(current) = client.current.as_mut().filter(is_wanted) else {
             return;
         };
+        if current.waiting && self.pool.retry == Retry::Never {
+            return self.replace_operation(number);
+        }
         current.doubtful |= current.waiting;
         // If the client kept a silent leader, it would return to it after every other host. It
         // would then never get past a second silent host.
@@ -437,15 +454,20 @@ impl ClientDriver<'_> {
         if self.extend_timeout(number, op) {
             return;
         }
-        self.end(number, if undecided { Outcome::Info } else { Outcome::Fail });
-        if let Some(completion) = self.history.records.last_mut() {
-            completion.timed_out = true;
-        }
+        self.end_without_answer(number, if undecided { Outcome::Info } else { Outcome::Fail });
         let client = &mut self.pool.clients[number as usize];
         if let ClientState::Finishing(progress) = &mut client.state
             && is_unanswered_final
         {
             progress.back_off(&client.config);
+        }
+    }
+
+    /// The client has stopped waiting for the current operation.
+    pub(super) fn end_without_answer(&mut self, number: u32, outcome: Outcome<Value>) {
+        self.end(number, outcome);
+        if let Some(completion) = self.history.records.last_mut() {
+            completion.timed_out = true;
         }
     }
 
@@ -491,10 +513,10 @@ impl ClientDriver<'_> {
 }
 
 /// Digest tags for client events.
-mod tag {
+pub(super) mod tag {
     pub(super) const ARRIVAL: u64 = 16 << 56;
     pub(super) const WAKE: u64 = 17 << 56;
     pub(super) const REPLY: u64 = 19 << 56;
-    pub(super) const RETRY: u64 = 20 << 56;
+    pub(in super::super) const RETRY: u64 = 20 << 56;
     pub(super) const TIMEOUT: u64 = 21 << 56;
 }

@@ -16,7 +16,8 @@ const LONG_WAIT: Duration = Duration::from_secs(10 * 60);
 /// The pause is the time since it has begun to grow, divided by this number.
 const WAIT_PER_PAUSE: u32 = 100;
 
-/// One step of the list that every client executes after the heal.
+/// One step of the list that a client executes after the heal.
+#[derive(Clone)]
 pub(crate) enum FinalStep {
     /// Repeats the operation until it is `ok`.
     Ask(Value, Target),
@@ -78,32 +79,32 @@ impl FinalProgress {
 impl ClientDriver<'_> {
     /// Stops the workloads and starts the final operations. Each client completes its pending
     /// operation. Once none of its requests is in flight, it runs the operations in `first`. Once
-    /// the time `wait` has passed, it runs those in `finals`. It repeats each operation of both
-    /// lists until the outcome is `ok`.
+    /// the time `wait` has passed, it runs those that `finals_of` returns for its number. It
+    /// repeats each operation of both lists until the outcome is `ok`.
     ///
     /// A further call, after the clients have finished, starts another round.
     pub fn finish(
         &mut self,
         first: Vec<(Value, Target)>,
         wait: Duration,
-        finals: Vec<(Value, Target)>,
+        finals_of: &dyn Fn(u32) -> Vec<(Value, Target)>,
     ) {
         let now = self.core.now;
         let ask = |(op, target)| FinalStep::Ask(op, target);
-        let mut all = Vec::new();
+        let mut shared = Vec::new();
         // A delayed request of the workload could undo these operations.
         if !first.is_empty() {
-            all.push(FinalStep::AwaitOwnRequests);
+            shared.push(FinalStep::AwaitOwnRequests);
         }
-        all.extend(first.into_iter().map(ask));
+        shared.extend(first.into_iter().map(ask));
         if wait > Duration::ZERO {
-            all.push(FinalStep::Wait(now + wait));
+            shared.push(FinalStep::Wait(now + wait));
         }
-        all.extend(finals.into_iter().map(ask));
-        self.pool.finals = all;
         self.pool.workloads_ended.get_or_insert(now);
         for number in 0..self.pool.clients.len() as u32 {
             let client = &mut self.pool.clients[number as usize];
+            client.finals.clone_from(&shared);
+            client.finals.extend(finals_of(number).into_iter().map(ask));
             let progress = FinalProgress::new(0, now, client.config.attempt_timeout);
             client.state = ClientState::Finishing(progress);
             client.own_final = None;
@@ -134,7 +135,7 @@ impl ClientDriver<'_> {
         }
     }
 
-    /// The next operation of a client that has completed the list that all clients execute.
+    /// The next operation of a client that has completed its list of final steps.
     pub(super) fn own_final_operation(&mut self, number: u32) -> Option<(Value, Target)> {
         let mut members = self.asked().to_vec();
         members.retain(|host| !self.membership.has_left(*host));

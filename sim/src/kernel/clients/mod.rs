@@ -6,6 +6,7 @@ pub(crate) mod final_operations;
 mod phases;
 pub(crate) mod progress;
 mod quiet;
+mod retries;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Debug;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use crate::kernel::clients::final_operations::{FinalProgress, FinalStep};
 use crate::kernel::clients::phases::Resumption;
 use crate::kernel::clients::quiet::QuietWindow;
+use crate::kernel::clients::retries::Patience;
 use crate::node::Retry;
 use crate::node::client::{AnyWorkload, ClientConfig, Outcome, Target};
 use crate::util::id::{NodeId, OpId};
@@ -28,8 +30,6 @@ pub(crate) struct ClientPool {
     /// The periods in which no workload starts an operation.
     silences: Vec<Range<SimTime>>,
     quiet: QuietWindow,
-    /// The final operations of every client, after the heal.
-    finals: Vec<FinalStep>,
     /// The hosts that have answered a final operation with a result.
     final_repliers: BTreeSet<NodeId>,
     /// When the clients stopped their workloads.
@@ -49,7 +49,6 @@ impl ClientPool {
             clients: Vec::new(),
             silences: Vec::new(),
             quiet: QuietWindow::default(),
-            finals: Vec::new(),
             final_repliers: BTreeSet::new(),
             workloads_ended: None,
             retry,
@@ -106,14 +105,19 @@ struct Client {
     /// Present while the client repeats an operation of a quiet period.
     needs_answer_since: Option<SimTime>,
     has_program_ended: bool,
+    /// Whether the program has ended before the heal.
+    has_run_out: bool,
     resumption: Option<Resumption>,
     /// The backlog of start times that the open loop has scheduled.
     due: VecDeque<SimTime>,
     believed_leader: Option<NodeId>,
     state: ClientState,
+    /// The steps that the client executes after the heal.
+    finals: Vec<FinalStep>,
     /// The latest final operation that the program has chosen in this round.
     own_final: Option<(Value, Target)>,
     attempts: Attempts,
+    patience: Patience,
     /// Incremented to invalidate earlier wake-ups.
     wake: u32,
     /// True while the program has asked to wait.
@@ -134,17 +138,25 @@ impl Client {
             last_final: None,
             needs_answer_since: None,
             has_program_ended: false,
+            has_run_out: false,
             resumption: None,
             due: VecDeque::new(),
             believed_leader: None,
             state: ClientState::Working,
+            finals: Vec::new(),
             own_final: None,
+            patience: Patience::default(),
             attempts: Attempts::default(),
             wake: 0,
             waits: false,
             rng: None,
             network: None,
         }
+    }
+
+    /// Whether the client is between two steps of one operation, such as a transaction.
+    fn is_between_steps(&self) -> bool {
+        matches!(&self.last, Some((op, Outcome::Ok(_))) if self.program.is_partial(op))
     }
 
     /// Whether the current final operation has already ended without `ok`.
@@ -185,15 +197,29 @@ enum ClientState {
     Finished,
 }
 
+/// The reason why a client sends an operation.
+#[derive(Clone, Copy)]
+enum Occasion {
+    /// The workload has scheduled it for this time.
+    Due(SimTime),
+    /// It replaces an unanswered operation, and inherits its times.
+    Retry { due: SimTime, deadline: SimTime },
+    /// It is a final operation.
+    Final,
+}
+
 /// The operation that a client is waiting for.
 struct PendingOperation {
     id: OpId,
     op: Value,
+    due: SimTime,
     invoked: SimTime,
+    deadline: SimTime,
     /// How long the client waits for a host before it sends the operation again.
     attempt_timeout: Duration,
     target: Target,
     asked: NodeId,
+    asked_at: SimTime,
     /// True once an attempt has an unknown outcome. Only a rejection can then make it `fail`.
     doubtful: bool,
     /// True while an attempt awaits its reply.

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::kernel::clients::ClientState;
 use crate::kernel::clients::driver::ClientDriver;
+use crate::kernel::clients::{ClientState, Occasion};
 use crate::node::client::Next;
 use crate::util::time::SimTime;
 
@@ -49,7 +49,7 @@ impl ClientDriver<'_> {
         client.resumption = Some(Resumption { steps: steps - 1, timeout });
         let now = self.core.now;
         match self.next_of_program(number) {
-            Next::Invoke(op, target) => self.invoke(number, op, target, now, true),
+            Next::Invoke(op, target) => self.invoke(number, op, target, Occasion::Final),
             Next::Wait(time) => self.wake_client_at(number, now + time.min(timeout)),
             Next::Done => self.pool.clients[number as usize].resumption = None,
         }

@@ -75,6 +75,14 @@ impl<'a> ClientProgress<'a> {
         self.pool.clients.iter().map(|client| &client.config)
     }
 
+    /// The time until which the workloads have gone on: the heal, or the present. `None` if they
+    /// have all run out of operations before that.
+    pub fn workloads_until(self) -> Option<SimTime> {
+        let has_run_out = |client: &Client| client.has_run_out;
+        let until = self.pool.workloads_ended.unwrap_or(self.core.now);
+        (!self.pool.clients.iter().all(has_run_out)).then_some(until)
+    }
+
     /// The operations that were due in an open loop, but that their busy client has not sent.
     pub fn unsent_operations(self) -> impl Iterator<Item = UnsentOperation> {
         let until = self.pool.workloads_ended.unwrap_or(self.core.now);

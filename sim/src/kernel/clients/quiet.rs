@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use crate::kernel::clients::driver::ClientDriver;
-use crate::kernel::clients::{ClientEvent, ClientState};
+use crate::kernel::clients::{ClientEvent, ClientState, Occasion};
 use crate::kernel::events::InternalEvent;
 use crate::node::Retry;
 use crate::node::client::ClientView;
@@ -100,7 +100,7 @@ impl ClientDriver<'_> {
         let last = client.last.as_ref().expect("only an operation needs an answer");
         let rng = client.rng.as_mut().expect("made above");
         if let Some((op, target)) = client.program.repeat(&view, last, rng) {
-            self.invoke(number, op, target, self.core.now, false);
+            self.invoke(number, op, target, Occasion::Due(self.core.now));
             return true;
         }
         // An answer to any later operation of the workload will do, if it has more.

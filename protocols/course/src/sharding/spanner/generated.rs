@@ -50,7 +50,7 @@ fn clocks(poll: Json, error: Json) -> Json {
     json!([{ "select": "all", "clock": { "uncertainty": { "poll": poll, "error": error } } }])
 }
 
-/// An interactive transaction would keep its locks while its client pauses.
+/// An interactive transaction would keep its locks while it waits for its client.
 fn load(clients: u32) -> Json {
     json!([{ "transactions": {
         "clients": clients,

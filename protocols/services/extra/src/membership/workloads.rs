@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use seedbed_common::units::{Nanos, Rate};
-use seedbed_common::{OperationMix, WorkloadKind, WorkloadPlan, client_config, options};
+use seedbed_common::units::Nanos;
+use seedbed_common::{
+    OperationMix, WorkloadKind, WorkloadPlan, client_config, options, workload_options,
+};
 use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, Target, Workload};
 
 use super::{Membership, MembershipOp, MembershipRet};
@@ -13,9 +15,8 @@ pub(super) fn readers() -> WorkloadKind<Membership> {
         "readers",
         "each client reads the member lists of random hosts",
         |options: Readers| {
-            let config = client_config(options.clients, Some(options.rate), Nanos::from_secs(1));
             let mix = OperationMix::<Membership>::new();
-            Ok(mix.rest(Target::Any, |_| MembershipOp::Members).plan(options.clients, config))
+            Ok(options.plan(mix.rest(Target::Any, |_| MembershipOp::Members)))
         },
     )
 }
@@ -40,16 +41,9 @@ pub(super) fn churn() -> WorkloadKind<Membership> {
     )
 }
 
-options! {
+workload_options! {
     /// The options of the workload `readers`.
-    struct Readers {
-        /// The number of clients.
-        #[range("1..1000000", usual = "1..1000")]
-        clients: u32 = 1,
-        /// The rate of reads, summed over all clients.
-        #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
-        rate: Rate = Rate { count: 10, per: Nanos::from_secs(1) },
-    }
+    struct Readers(clients = 1, timeout_secs = 1) {}
 }
 
 options! {

@@ -235,12 +235,12 @@ pub(super) fn measures() -> Vec<HistoryMeasure<Transactions>> {
         ),
         HistoryMeasure::new(
             "read_only_latency_ns",
-            "the same for transactions that only read",
+            "the mean time from begin to commit, for transactions that only read",
             |records| mean_latency_ns(records, |session| !session.has_writes()),
         ),
         HistoryMeasure::new(
             "update_latency_ns",
-            "the same for transactions that write",
+            "the mean time from begin to commit, for transactions that write",
             |records| mean_latency_ns(records, JoinedSession::has_writes),
         ),
         HistoryMeasure::new(
@@ -251,13 +251,19 @@ pub(super) fn measures() -> Vec<HistoryMeasure<Transactions>> {
     ]
 }
 
-/// The mean latency of the committed transactions that `select` picks.
+/// The mean latency of the committed transactions that `select` picks. Like the standard latencies,
+/// it leaves out the start-up, which lasts until the first commit.
 fn mean_latency_ns(
     records: &[HistoryRecord<Transactions>],
     select: fn(&JoinedSession) -> bool,
 ) -> Option<f64> {
     let mut sessions = sessions(&without_final(records));
-    sessions.retain(|session| session.is_committed() && select(session));
+    sessions.retain(JoinedSession::is_committed);
+    let started_ns = sessions.iter().map(|session| session.ended_ns).min()?;
+    if sessions.iter().any(|session| session.begun_ns >= started_ns) {
+        sessions.retain(|session| session.begun_ns >= started_ns);
+    }
+    sessions.retain(select);
     let total_ns: u64 = sessions.iter().map(|session| session.ended_ns - session.begun_ns).sum();
     (!sessions.is_empty()).then(|| total_ns as f64 / sessions.len() as f64)
 }

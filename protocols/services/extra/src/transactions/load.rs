@@ -1,5 +1,7 @@
 //! The workload `transactions`.
 
+use std::time::Duration;
+
 use seedbed_common::units::{Nanos, Probability, Rate};
 use seedbed_common::{OptionsError, WorkloadKind, WorkloadPlan, client_config, options};
 use seedbed_services::kv::Text;
@@ -14,8 +16,8 @@ options! {
         /// The number of clients.
         #[range("1..1000", usual = "1..100")]
         clients: u32 = 4,
-        /// The rate of requests, summed over all clients. If omitted, each client sends its next
-        /// request when the previous one completes.
+        /// The rate of transactions, summed over all clients. If omitted, each client begins its
+        /// next transaction when the previous one ends.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Option<Rate> = None,
         /// The number of keys: `k1`, `k2`, and so on.
@@ -32,6 +34,9 @@ options! {
         shape: TransactionShape = TransactionShape::Mixed,
         /// Whether each step is a request of its own. `withdrawal`, `on-call` and `bank` need this.
         interactive: bool = true,
+        /// The longest time for which a client pauses between two steps of a transaction.
+        #[range("0s..1000h", usual = "0s..5s")]
+        think_time: Nanos = Nanos(0),
         /// The share of interactive transactions that end with `abort`.
         #[range("0%..100%", usual = "0%..50%")]
         aborts: Probability = Probability::NEVER,
@@ -87,6 +92,7 @@ pub(super) fn workload() -> WorkloadKind<Transactions> {
                 host: NodeId::host(0),
                 steps: Vec::new(),
                 written: 0,
+                has_thought: false,
             })
         }))
     })
@@ -99,6 +105,8 @@ struct TransactionClient {
     /// The remaining steps of the open transaction, last first.
     steps: Vec<Access>,
     written: u64,
+    /// Whether the client has already paused before its next step.
+    has_thought: bool,
 }
 
 impl Workload<Transactions> for TransactionClient {
@@ -109,6 +117,13 @@ impl Workload<Transactions> for TransactionClient {
         rng: &mut Rng,
     ) -> Next<TransactionRequest> {
         use TransactionRequest::{Abort, Begin, Commit, Do};
+        let is_open = matches!(last, Some((Begin | Do(_), Outcome::Ok(_))));
+        let think_time = self.options.think_time.duration();
+        if is_open && !think_time.is_zero() && !self.has_thought {
+            self.has_thought = true;
+            return Next::Wait(rng.duration(Duration::ZERO, think_time));
+        }
+        self.has_thought = false;
         let request = match last {
             Some((Begin, Outcome::Ok(_))) if self.options.shape == TransactionShape::OnCall => {
                 Do(vec![Access::Read(key(1)), Access::Read(key(2))])

@@ -66,7 +66,7 @@ mod load;
 use std::fmt;
 
 use seedbed_checkers::HistoryError;
-use seedbed_common::generate::{Declaration, between, json, one_of, some_of};
+use seedbed_common::generate::{Declaration, Json, between, json, one_of, some_of};
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, TestableService, WorkloadKind, compile_once, words,
 };
@@ -144,6 +144,10 @@ impl Service for Transactions {
     type Ret = ReadValues;
     type Item = Never;
 
+    fn is_partial(request: &TransactionRequest) -> bool {
+        matches!(request, TransactionRequest::Begin | TransactionRequest::Do(_))
+    }
+
     fn describe_op(op: &TransactionRequest) -> String {
         op.to_string()
     }
@@ -158,6 +162,8 @@ impl Service for Transactions {
 
 impl TestableService for Transactions {
     const ABOUT: &'static str = "transactions that read and write registers";
+    const IS_READ: Option<fn(&Self::Op) -> bool> =
+        Some(|request| request.accesses().iter().all(|access| matches!(access, Access::Read(_))));
     const EXAMPLES: &'static [&'static str] = &[
         r#"run [{"write": ["x", #]}, {"write": ["y", #]}]"#,
         r#"run [{"read": "x"}, {"read": "y"}]"#,
@@ -167,6 +173,11 @@ impl TestableService for Transactions {
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![load::workload()]
+    }
+
+    /// With few keys, the measures would mostly show how often the clients get in each other's way.
+    fn default_options() -> Json {
+        json!({ "keys": 1000 })
     }
 
     fn final_operations(members: &[NodeId]) -> Vec<(TransactionRequest, Target)> {
@@ -206,7 +217,10 @@ impl TestableService for Transactions {
                 "sticky": one_of([false, true]),
             }})
         };
-        let interactive = group(&["mixed", "mixed", "withdrawal", "on-call", "bank"], true);
+        let mut interactive = group(&["mixed", "mixed", "withdrawal", "on-call", "bank"], true);
+        // Slow transactions overlap, and hold their locks while faults happen.
+        interactive["transactions"]["think_time"] =
+            one_of([json!("0s"), between("1ms", "20ms"), between("20ms", "500ms")]);
         let one_shot = group(&["mixed", "separate", "separate", "spread"], false);
         Declaration::new().workloads(some_of([interactive, one_shot])).checks(["promised"])
     }

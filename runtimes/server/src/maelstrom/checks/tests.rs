@@ -36,7 +36,8 @@ fn at_the_end(request: Request, reply: Reply) -> RequestAndReply {
 fn judge(check: &str, exchanges: Vec<RequestAndReply>) -> Verdict {
     let mut records = Vec::new();
     for (number, RequestAndReply { client, request, reply, is_final }) in (1..).zip(exchanges) {
-        let invocation = HistoryEvent::Invoke { op: request, intended: SimTime::ZERO };
+        let invocation =
+            HistoryEvent::Invoke { op: request, intended: SimTime::ZERO, is_retry: false };
         for event in [invocation, reply.map_or(HistoryEvent::Fail, HistoryEvent::Ok)] {
             let time = SimTime::from_nanos(records.len() as u64);
             let op = OpId { client: NodeId::client(client), number };

@@ -29,8 +29,8 @@ fn translate<O: Clone, R: Clone>(
     for record in records {
         let Some((op, outcome)) = converted.get(&record.op) else { continue };
         let event = match (&record.event, outcome) {
-            (&HistoryEvent::Invoke { intended, .. }, _) => {
-                HistoryEvent::Invoke { op: op.clone(), intended }
+            (&HistoryEvent::Invoke { intended, is_retry, .. }, _) => {
+                HistoryEvent::Invoke { op: op.clone(), intended, is_retry }
             }
             (_, Outcome::Ok(ret)) => HistoryEvent::Ok(ret.clone()),
             (_, Outcome::Fail) => HistoryEvent::Fail,

@@ -1,0 +1,83 @@
+//! Retries for services that cannot deduplicate requests.
+//!
+//! A real client does not wait for its whole timeout when a request is lost. It tries again, and
+//! accepts that the operation may happen twice. In the history, each try is therefore an operation
+//! of its own, and the unanswered ones have an unknown outcome.
+
+use std::time::Duration;
+
+use crate::kernel::clients::driver::{ClientDriver, tag};
+use crate::kernel::clients::{Client, Occasion, PendingOperation};
+use crate::node::client::{ClientConfig, ClientView, Outcome};
+
+/// A client suspects a loss once an answer takes this many times as long as the previous one.
+const SLOWDOWN_MAX: u32 = 3;
+
+/// How long a client waits for an answer before it retries. Like TCP, it begins generously and
+/// then adapts to the answers that it gets, because a fixed time would make it abandon every
+/// request in a slow network.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Patience {
+    /// `None` until the first answer.
+    learned: Option<Duration>,
+}
+
+impl Patience {
+    fn time(self, config: &ClientConfig) -> Duration {
+        self.learned.unwrap_or(config.timeout / 2)
+    }
+
+    /// An attempt has succeeded after the time `took`.
+    #[inline]
+    pub(super) fn note_success(&mut self, took: Duration, config: &ClientConfig) {
+        if config.retries {
+            // One quick answer does not show that the slow ones have stopped.
+            let remembered = self.learned.unwrap_or_default() / 4 * 3;
+            let least = remembered.max(config.attempt_timeout);
+            self.learned = Some(least.max(took.saturating_mul(SLOWDOWN_MAX)));
+        }
+    }
+
+    /// An answer to an abandoned request proves that the client has given up too soon.
+    pub(super) fn note_late_reply(&mut self, config: &ClientConfig) {
+        self.learned = Some(self.time(config).saturating_mul(2).min(config.timeout));
+    }
+}
+
+impl Client {
+    /// The time after which the client replaces its current operation, if it ever does. Final
+    /// operations and those of a quiet period are repeated by rules of their own.
+    #[inline]
+    pub(super) fn time_until_retry(&self) -> Option<Duration> {
+        let is_ordinary = self.needs_answer_since.is_none() && !self.current.as_ref()?.last;
+        (self.config.retries && is_ordinary).then(|| self.patience.time(&self.config))
+    }
+}
+
+impl ClientDriver<'_> {
+    /// Abandons the current operation and sends a repetition. If the workload cannot repeat it, the
+    /// client goes on waiting.
+    #[cold]
+    pub(super) fn replace_operation(&mut self, number: u32) {
+        self.client_rng(number);
+        let client = &mut self.pool.clients[number as usize];
+        let Some(&PendingOperation { id, ref op, due, deadline, .. }) = client.current.as_ref()
+        else {
+            return;
+        };
+        if client.needs_answer_since.is_some() {
+            return;
+        }
+        let members = &self.core.shared.members;
+        // The unknown outcome ends the client's session.
+        let view = ClientView { number, generation: client.generation + 1, members };
+        let rng = client.rng.as_mut().expect("made above");
+        let Some((op, target)) = client.program.repeat(&view, &(op.clone(), Outcome::Info), rng)
+        else {
+            return;
+        };
+        self.core.event(tag::RETRY | u64::from(number), id.number);
+        self.end_without_answer(number, Outcome::Info);
+        self.invoke(number, op, target, Occasion::Retry { due, deadline });
+    }
+}
