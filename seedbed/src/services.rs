@@ -101,7 +101,7 @@
 // Each module is named here, so that the compiler tells a user which feature is missing.
 #[cfg(feature = "services")]
 #[doc(inline)]
-pub use seedbed_services::{FINAL_READ_TIME, broadcast, files, jobs, kv, log, ordered};
+pub use seedbed_services::{broadcast, files, final_read_time, jobs, kv, log, ordered};
 #[cfg(feature = "services-extra")]
 #[doc(inline)]
 pub use seedbed_services_extra::{

@@ -69,7 +69,7 @@ use seedbed_common::{
     BeyondTolerance, Circumstance, ClockTolerance, Contract, Guarantee, Properties, PropertySet,
     ProtocolInfo, Waiver, default_contract, random_hosts,
 };
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 use seedbed_sim::{Milestone, NodeId, Rng};
 
 pub use bugs::Bug;
@@ -142,7 +142,7 @@ impl Protocol for Gossip {
             },
             convergence_time: convergence_time(params, hosts),
             // Hosts reply immediately, but a client needs time to query one host after another.
-            completion_time: params.cycle.duration() * 20 + FINAL_READ_TIME * hosts as u32,
+            completion_time: params.cycle.duration() * 20 + final_read_time(hosts),
             // No member chooses a joined host, so its own comparisons must work in both directions.
             replicates_to_joined_hosts: params.anti_entropy.as_ref().is_some_and(|comparison| {
                 comparison.checksum || comparison.exchange == Exchange::PushPull

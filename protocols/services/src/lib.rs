@@ -14,5 +14,11 @@ pub mod ordered;
 
 use std::time::Duration;
 
-/// The time allowed for a client's final read of one host. It allows for 30% message loss.
-pub const FINAL_READ_TIME: Duration = Duration::from_millis(750);
+use seedbed_common::HOSTS_PER_READER;
+
+/// The time that a client needs for its final reads in a cluster of this size. It allows for 30 %
+/// message loss.
+#[must_use]
+pub fn final_read_time(hosts: usize) -> Duration {
+    Duration::from_millis(750) * hosts.min(HOSTS_PER_READER) as u32
+}

@@ -86,7 +86,7 @@ use seedbed_common::{
     AnyProtocol, ClockTolerance, Contract, Exemption, Guarantee, OptionsError, Picture, Properties,
     Protocol, ProtocolInfo, Tile, Tolerance, default_contract, entry, words,
 };
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 use seedbed_services::kv::generated_load;
 use seedbed_sim::Milestone;
 
@@ -131,7 +131,7 @@ impl Protocol for Dynamo {
             tolerance: tolerance(params, hosts),
             guarantees: Guarantee::all(guarantees(params)),
             convergence_time: params.ring.convergence_bound(hosts),
-            completion_time: params.timeout.duration() * 10 + FINAL_READ_TIME * hosts as u32,
+            completion_time: params.timeout.duration() * 10 + final_read_time(hosts),
             ..default_contract::<Self>(hosts)
         }
     }

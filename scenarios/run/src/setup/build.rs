@@ -12,11 +12,12 @@ use seedbed_sim::clock::Uncertainty;
 use seedbed_sim::control::{
     Buggify, Config, Cpu, DiskConfig, FileSystemKind, HostConfig, NetworkConfig,
 };
-use seedbed_sim::{CrashModel, NodeId, SimTime};
+use seedbed_sim::{ClientConfig, CrashModel, NodeId, SimTime};
 use serde_json::Value;
 
 use super::network::build_network;
 use super::topology::{NO_ROLE, Topology};
+use crate::world::finals::{Reader, count_readers};
 
 /// The configuration of one run.
 pub(crate) struct RunSetup {
@@ -42,7 +43,7 @@ pub(crate) fn build(
     let name = protocol.name();
     let params = read_params(protocol, "params", scenario.params_of(name))?;
     let workloads = build_workloads(protocol, scenario)?;
-    let clients = count_clients(scenario, &workloads)?;
+    let clients = count_clients(protocol, scenario, &workloads)?;
     let topology = Topology::new(scenario, clients, protocol.info().auxiliary_roles);
     let mut hosts = empty_hosts(scenario);
     for host in &topology.auxiliary {
@@ -118,8 +119,13 @@ pub fn programs_of(
 }
 
 /// Counts the clients. Fails if clients and hosts together exceed the memory limit.
-fn count_clients(scenario: &Scenario, workloads: &[ClientPlan]) -> Result<u32, OptionsError> {
-    let clients: u64 = workloads.iter().map(|plan| u64::from(plan.clients)).sum();
+fn count_clients(
+    protocol: &dyn AnyProtocol,
+    scenario: &Scenario,
+    workloads: &[ClientPlan],
+) -> Result<u32, OptionsError> {
+    let mut clients: u64 = workloads.iter().map(|plan| u64::from(plan.clients)).sum();
+    clients += count_readers(protocol.service(), scenario.nodes.count(), clients);
     // Unused host numbers below the highest one also take memory.
     let last = scenario.nodes.hosts().last().map_or(0, |host| host.number);
     let (hosts, limit) = (u64::from(last) + u64::from(scenario.spare), scenario.limits.memory);
@@ -167,6 +173,13 @@ impl RunSetup {
                     start,
                 );
                 number += 1;
+            }
+        }
+        if let Some(plan) = self.workloads.first() {
+            // Readers share the timeouts of the workload, which suit the scenario's network.
+            let config = ClientConfig { interval: None, ..plan.config.clone() };
+            for _ in number..self.topology.clients {
+                run.kernel_mut().clients_mut().add(Box::new(Reader), config.clone(), start);
             }
         }
         run

@@ -1,10 +1,59 @@
 //! The operations that clients send after the final heal.
+//!
+//! Usually each client reads every host, one after another. In a large cluster that would take a
+//! time that grows with the hosts, during which all of them keep working. The clients therefore
+//! share out the hosts of such a cluster, and further clients join them if they are too few.
 
 use std::time::Duration;
 
-use seedbed_interface::{AnyService, ClientPlan, Contract};
-use seedbed_sim::control::Kernel;
-use seedbed_sim::{NodeId, SimTime, Target};
+use seedbed_interface::{AnyService, ClientPlan, Contract, HOSTS_PER_READER};
+use seedbed_sim::control::{AnyWorkload, Kernel, Value};
+use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, SimTime, Target};
+
+/// The number of clients that the final operations need, besides those of the workloads.
+pub(crate) fn count_readers(service: &dyn AnyService, hosts: u64, clients: u64) -> u64 {
+    let too_many = Vec::from_iter((0..=HOSTS_PER_READER as u32).map(NodeId::host));
+    if clients == 0 || hosts <= HOSTS_PER_READER as u64 || !is_shared_out(service, &too_many) {
+        return 0;
+    }
+    hosts.div_ceil(HOSTS_PER_READER as u64).saturating_sub(clients)
+}
+
+/// A service that needs only a few final operations can leave all of them to each client.
+fn is_shared_out(service: &dyn AnyService, hosts: &[NodeId]) -> bool {
+    hosts.len() > HOSTS_PER_READER && service.final_operations(hosts).len() > HOSTS_PER_READER
+}
+
+/// The program of a client that sends only final operations.
+pub(crate) struct Reader;
+
+impl AnyWorkload for Reader {
+    fn next(
+        &mut self,
+        _: &ClientView<'_>,
+        _: Option<&(Value, Outcome<Value>)>,
+        _: &mut Rng,
+    ) -> Next<Value> {
+        Next::Done
+    }
+
+    fn is_partial(&self, _: &Value) -> bool {
+        false
+    }
+
+    fn repeat(
+        &mut self,
+        _: &ClientView<'_>,
+        _: &(Value, Outcome<Value>),
+        _: &mut Rng,
+    ) -> Option<(Value, Target)> {
+        None
+    }
+
+    fn next_final(&mut self, _: &ClientView<'_>, _: Option<&Value>) -> Option<(Value, Target)> {
+        None
+    }
+}
 
 pub(crate) struct FinalOperations {
     service: &'static dyn AnyService,
@@ -61,6 +110,22 @@ impl FinalOperations {
     fn begin_round(&self, wait: Duration, kernel: &mut Kernel) {
         let hosts = &self.hosts;
         let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
+        let share = if is_shared_out(self.service, hosts) {
+            let clients = kernel.clients().configs().count().max(1);
+            HOSTS_PER_READER.max(hosts.len().div_ceil(clients))
+        } else {
+            hosts.len()
+        };
+        let finals_of = |client: u32| {
+            let first = client as usize * share;
+            let own = (first..first + share).map(|position| hosts[position % hosts.len()]);
+            self.operations_for(&Vec::from_iter(own))
+        };
+        kernel.clients_mut().finish(cleanup, wait, &finals_of);
+    }
+
+    /// The final operations of a client that reads these hosts.
+    fn operations_for(&self, hosts: &[NodeId]) -> Vec<(Value, Target)> {
         let mut finals = self.service.final_operations(hosts);
         for (_, target) in &mut finals {
             if let (Target::Preferred(host), true) = (*target, self.insists_on_each_host) {
@@ -68,7 +133,7 @@ impl FinalOperations {
             }
         }
         finals.extend(self.workloads.iter().flat_map(|plan| (plan.final_operations)(hosts)));
-        kernel.clients_mut().finish(cleanup, wait, finals);
+        finals
     }
 
     /// Whether the final reads would follow a redirect, if the contract allowed it.

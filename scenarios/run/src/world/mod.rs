@@ -1,7 +1,7 @@
 //! The interface through which the fault injector and the script use the simulation. It combines
 //! the kernel with a type-erased protocol.
 
-mod finals;
+pub(crate) mod finals;
 mod operator;
 pub(crate) mod options;
 mod params;
@@ -208,7 +208,7 @@ impl World {
             generation: 0,
             last: false,
             timed_out: false,
-            event: HistoryEvent::Invoke { op, intended: time },
+            event: HistoryEvent::Invoke { op, intended: time, is_retry: false },
         });
         Some(number)
     }

@@ -42,7 +42,7 @@ use seedbed_common::{
     BeyondTolerance, ClockTolerance, Contract, Guarantee, Properties, PropertySet, ProtocolInfo,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 
 pub use bugs::Bug;
 pub use message::{Beat, HeartbeatMessage};
@@ -70,8 +70,7 @@ impl Protocol for Heartbeat {
     }
 
     fn contract(params: &HeartbeatParams, hosts: usize) -> Contract {
-        let completion_time =
-            |hosts: usize| params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32;
+        let completion_time = |hosts: usize| params.period.duration() * 5 + final_read_time(hosts);
         let largest = crate::membership::GENERATED_HOSTS_MAX;
         let recovery_time = convergence_time(params, largest) + completion_time(largest);
         Contract {

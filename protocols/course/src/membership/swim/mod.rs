@@ -82,7 +82,7 @@ use seedbed_common::{
     default_contract,
 };
 use seedbed_common::{OptionsError, Picture, Protocol, Tolerance};
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 use seedbed_services_extra::membership::MemberStatus;
 use seedbed_sim::Milestone;
 
@@ -112,8 +112,7 @@ impl Protocol for Swim {
     }
 
     fn contract(params: &SwimParams, hosts: usize) -> Contract {
-        let completion_time =
-            |hosts: usize| params.period.duration() * 5 + FINAL_READ_TIME * hosts as u32;
+        let completion_time = |hosts: usize| params.period.duration() * 5 + final_read_time(hosts);
         let largest = crate::membership::GENERATED_HOSTS_MAX;
         let recovery_time = convergence_time(params, largest) + completion_time(largest);
         Contract {
