@@ -93,7 +93,7 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
     let [first, after_heal]: [Vec<&str>; 2] =
         [&chosen.first, &chosen.after_heal].map(|names| names.iter().map(String::as_str).collect());
     let styles = context.milestones.distinct(&first);
-    let never = Sample::new(1);
+    let never = Sample::default();
     let figure = |name, title: &str, label, chosen: &[&str], quantity: fn(String) -> Quantity| {
         let sample_of = |name: &&str| {
             let (style, name) = (styles.style(name), (*name).to_owned());

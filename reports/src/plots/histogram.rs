@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn each_value_is_in_the_bin_that_begins_at_or_before_it() {
-        let mut sample = Sample::new(1);
+        let mut sample = Sample::default();
         for value in [10.0, 19.0, 20.0, 40.0] {
             sample.add(value, Precision::Exact);
         }

@@ -59,19 +59,13 @@ pub struct ViolationSpread {
     pub events: Histogram,
 }
 
-/// The scale factor for a measure's histogram: 1 for nanoseconds and counts, and 1000 otherwise.
-fn parts_of(measure: &str) -> u64 {
-    let whole = ["_ns", "_sent", "_ok", "_idle", "_runs", "failover_messages"];
-    if whole.iter().any(|ending| measure.ends_with(ending)) { 1 } else { 1000 }
-}
-
 impl Spread {
     /// Adds a run. `position` is its index among the unit's seeds.
     pub fn add(&mut self, position: u64, record: &RunRecord, precision: Precision) {
         self.runs += 1;
         for (kind, sent) in &record.messages.by_kind {
             let idle = record.messages.idle_by_kind.get(kind).copied().unwrap_or(0);
-            let sample = self.messages.entry(kind.clone()).or_insert_with(|| Sample::new(1));
+            let sample = self.messages.entry(kind.clone()).or_default();
             sample.add(sent.saturating_sub(idle) as f64, precision);
         }
         for warning in record.warnings.keys() {
@@ -105,8 +99,7 @@ impl Spread {
             *self.repeats.entry(name.to_owned()).or_default() += values.len() as u64 - 1;
         }
         if unfinished < values.len() {
-            let empty = || Sample::new(parts_of(name));
-            let sample = self.measures.entry(name.to_owned()).or_insert_with(empty);
+            let sample = self.measures.entry(name.to_owned()).or_default();
             for value in values.iter().flatten() {
                 sample.add(*value, precision);
             }
@@ -135,7 +128,7 @@ fn add_numbers(
     precision: Precision,
 ) {
     for (name, number) in numbers {
-        let sample = samples.entry(name.clone()).or_insert_with(|| Sample::new(1));
+        let sample = samples.entry(name.clone()).or_default();
         sample.add(*number as f64, precision);
     }
 }
@@ -229,9 +222,11 @@ mod tests {
                 spread.milestones["even"],
                 times(&rows, |run| &run.milestones, "even").into()
             );
-            let loads = rows.iter().map(|row| row.record.measures["load"] * 1000.0);
-            let loads: Histogram = loads.map(|load| load.round() as u64).collect();
-            assert_eq!(spread.measures["load"], Sample::of_histogram(&loads, 1000));
+            let mut loads = Sample::default();
+            for row in &rows {
+                loads.add(row.record.measures["load"], Precision::Rounded);
+            }
+            assert_eq!(spread.measures["load"], loads);
             // The seeds start at 5, so seed 7 is the third run.
             let violation = &spread.violations["safe"];
             assert_eq!((violation.first_position, violation.first_seed), (2, 7));

@@ -9,6 +9,12 @@ use crate::util::quantile::nearest_rank;
 /// error of up to 0.4 % is then about as large as the sampling error of a median.
 const EXACT_MAX: usize = 10_000;
 
+/// A sample with fractions counts in parts of this size. Because it is a power of two, earlier whole
+/// numbers can move to that scale without a loss, so the order of the values does not matter.
+const FINE_PARTS: u64 = 1 << 20;
+/// From this value on, a fraction is smaller than the error of the histogram.
+const FRACTIONS_BELOW: f64 = 256.0;
+
 /// How a sample stores new values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Precision {
@@ -25,17 +31,18 @@ pub struct Sample {
     /// The exact values, which [`Sample::finish`] sorts. Empty after the switch to a histogram.
     exact: Vec<f64>,
     buckets: Histogram,
-    /// Values are multiplied by this factor before they enter the integer histogram.
+    /// Values are multiplied by this factor before they enter the integer histogram. It is 1 as
+    /// long as they are whole numbers, so that counts come out as whole numbers too.
     parts: u64,
 }
 
-impl Sample {
-    /// Creates an empty sample. `parts` is the scale factor for its histogram.
-    #[must_use]
-    pub fn new(parts: u64) -> Sample {
-        Sample { exact: Vec::new(), buckets: Histogram::default(), parts: parts.max(1) }
+impl Default for Sample {
+    fn default() -> Sample {
+        Sample::from(Histogram::default())
     }
+}
 
+impl Sample {
     /// Wraps a histogram whose values were multiplied by `parts`.
     #[must_use]
     pub fn of_histogram(histogram: &Histogram, parts: u64) -> Sample {
@@ -50,6 +57,9 @@ impl Sample {
 
     /// Adds a value.
     pub fn add(&mut self, number: f64, precision: Precision) {
+        if self.parts == 1 && number < FRACTIONS_BELOW && number.fract() != 0.0 {
+            self.refine();
+        }
         let has_room = self.buckets.is_empty() && self.exact.len() < EXACT_MAX;
         if precision == Precision::Exact && has_room {
             self.exact.push(number);
@@ -57,6 +67,14 @@ impl Sample {
             self.round();
             self.record(number);
         }
+    }
+
+    /// Switches to the scale for fractions.
+    fn refine(&mut self) {
+        for (low, _, count) in std::mem::take(&mut self.buckets).buckets() {
+            self.buckets.record_many(low.saturating_mul(FINE_PARTS), count);
+        }
+        self.parts = FINE_PARTS;
     }
 
     /// Moves the exact values into the histogram.
@@ -67,6 +85,7 @@ impl Sample {
     }
 
     fn record(&mut self, number: f64) {
+        let number = if number < FRACTIONS_BELOW { number } else { number.round() };
         // The cast saturates, so negative values become 0.
         self.buckets.record((number * self.parts as f64).round() as u64);
     }
@@ -178,12 +197,27 @@ mod tests {
     use super::*;
 
     fn sample(numbers: impl IntoIterator<Item = u32>) -> Sample {
-        let mut sample = Sample::new(1);
+        let mut sample = Sample::default();
         for number in numbers {
             sample.add(f64::from(number), Precision::Exact);
         }
         sample.finish();
         sample
+    }
+
+    #[test]
+    fn counts_stay_whole_and_fractions_do_not_depend_on_the_order() {
+        let rounded = |numbers: &[f64]| {
+            let mut sample = Sample::default();
+            for number in numbers {
+                sample.add(*number, Precision::Rounded);
+            }
+            sample
+        };
+        assert_eq!(rounded(&[43.0, 45.0, 201.0]).at_rank(3), Some(201.0));
+        let mixed = rounded(&[43.0, 301.6, 0.0004]);
+        assert_eq!(mixed, rounded(&[0.0004, 301.6, 43.0]));
+        assert!(mixed.at_rank(1).is_some_and(|lowest| (lowest / 0.0004 - 1.0).abs() < 0.005));
     }
 
     #[test]
