@@ -15,7 +15,7 @@ mod protocol;
 pub mod words;
 
 pub use options::Schema;
-pub use protocol::checks::{Call, calls, latency_quantile};
+pub use protocol::checks::{Call, calls};
 pub use protocol::erase::entry;
 pub use protocol::history::{
     checker_history, encoded_history, has_observation, process_of, translate_history,
@@ -31,9 +31,10 @@ pub use protocol::{NamedSelector, Protocol, default_contract, random_hosts};
 pub use seedbed_interface::{
     AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClientValue,
     ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,
-    HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture, Preset,
-    PropertySet, ProtocolInfo, RoleKind, ScenarioDefaults, ScenarioOutline, Shape, ShapeKind,
-    ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver, WorkloadCheck, filter, units,
+    HOSTS_PER_READER, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture,
+    Preset, PropertySet, ProtocolInfo, RoleKind, ScenarioDefaults, ScenarioOutline, Shape,
+    ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver, WorkloadCheck, filter,
+    units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -14,19 +14,17 @@ pub(super) fn all() -> Vec<Box<dyn Measure<Gossip>>> {
     vec![
         Box::new(RumorMeasure::new(RumorMetric::Residue)),
         Box::new(RumorMeasure::new(RumorMetric::Traffic)),
-        Box::new(RumorMeasure::new(RumorMetric::AverageDelay)),
         Box::new(RumorMeasure::new(RumorMetric::LastDelay)),
         Box::new(DistanceMeasure::default()),
         Box::new(ActiveCertificates),
     ]
 }
 
-/// The criteria of section 1.4, which calls them s, m, t_ave and t_last.
+/// The criteria of section 1.4, which calls them s, m and t_last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RumorMetric {
     Residue,
     Traffic,
-    AverageDelay,
     LastDelay,
 }
 
@@ -46,8 +44,6 @@ struct RumorSpread {
     hosts: usize,
     reached: HostSet,
     last_delay: Duration,
-    /// The time that the value took to reach each host, summed over the hosts.
-    total_delay: Duration,
 }
 
 impl RumorMeasure {
@@ -61,7 +57,6 @@ impl Measure<Gossip> for RumorMeasure {
         match self.metric {
             RumorMetric::Residue => "rumor_residue",
             RumorMetric::Traffic => "rumor_copies_per_host",
-            RumorMetric::AverageDelay => "rumor_average_time_ns",
             RumorMetric::LastDelay => "rumor_last_time_ns",
         }
     }
@@ -72,7 +67,6 @@ impl Measure<Gossip> for RumorMeasure {
             RumorMetric::Traffic => {
                 "accepted rumor messages per host, without polls, feedback and anti-entropy"
             }
-            RumorMetric::AverageDelay => "the mean time until a host received the first value",
             RumorMetric::LastDelay => "the time until the first value reached its last recipient",
         }
     }
@@ -89,7 +83,6 @@ impl Measure<Gossip> for RumorMeasure {
             hosts: world.members().len(),
             reached: HostSet::default(),
             last_delay: Duration::ZERO,
-            total_delay: Duration::ZERO,
         });
         if value != spread.value || world.members().binary_search(&host).is_err() {
             return;
@@ -97,7 +90,6 @@ impl Measure<Gossip> for RumorMeasure {
         let is_first_receipt = spread.reached.insert(host);
         if is_first_receipt {
             spread.last_delay = world.now() - spread.published_at;
-            spread.total_delay += spread.last_delay;
         }
     }
 
@@ -110,11 +102,6 @@ impl Measure<Gossip> for RumorMeasure {
             RumorMetric::Traffic => {
                 let sent = &run.messages.by_kind;
                 (sent[RUMORS_KIND] as f64 - sent[REFUSED_KIND] as f64) / hosts
-            }
-            // The mean excludes the host that published the value.
-            RumorMetric::AverageDelay => {
-                let recipients = (spread.reached.count() - 1).max(1);
-                spread.total_delay.as_nanos() as f64 / recipients as f64
             }
             RumorMetric::LastDelay => spread.last_delay.as_nanos() as f64,
         })

@@ -28,7 +28,7 @@ pub fn state_converged<N: GossipNode>() -> Milestone<N> {
 /// Gossip needs only a few values. Its bounds grow with the hosts, and would make long runs.
 pub fn scenario_defaults(_: &ScenarioOutline<'_>) -> ScenarioDefaults {
     ScenarioDefaults {
-        workloads: Some(json!([{ "broadcast": { "clients": 8, "rate": "4/s" } }])),
+        workloads: Some(json!([{ "broadcast": { "clients": 8, "rate": "4/s", "retries": true } }])),
         aftermath: Some(Duration::from_secs(10)),
         settle: Some(Duration::from_secs(30)),
         ..ScenarioDefaults::default()

@@ -72,7 +72,12 @@ impl Gossip {
     pub(super) fn begin_cycle(&mut self, ctx: &mut GossipCtx<'_>) {
         assert!(self.is_cycle_scheduled, "a cycle begins only when its timer was set");
         let options = self.rumor_options;
+        let was_spreading = !self.hot_rumors.is_empty();
         self.lose_interest(ctx);
+        // The cost of a value includes the cycles in which it was no longer news to anybody.
+        if was_spreading && self.hot_rumors.is_empty() {
+            ctx.report_work();
+        }
         self.hunts_left = options.hunt;
 
         // A host that pushes is silent without rumors. A host that pulls must keep asking.
@@ -184,6 +189,7 @@ impl Gossip {
             }
             if rumor.copies == limit {
                 ctx.note(|| format!("sends its last copy of {}", rumor.value));
+                ctx.report_work();
             }
             rumor.copies < limit
         });

@@ -21,7 +21,6 @@ pub mod ranges;
 pub mod schema;
 mod snapshot;
 mod test_commands;
-pub mod timing;
 mod tolerance;
 pub mod units;
 
@@ -40,9 +39,9 @@ pub use preset::Preset;
 pub use probe::Probe;
 pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
-    ClientHistory, ClientPlan, FileRange, HostInfo, InitialFile, Measurement, NameAndAbout,
-    OPERATIONS_RESUME, OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind, STABLE_LEADER,
-    STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary, WorkloadCheck,
+    ClientHistory, ClientPlan, FileRange, HOSTS_PER_READER, HostInfo, InitialFile, Measurement,
+    NameAndAbout, OPERATIONS_RESUME, OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind,
+    STABLE_LEADER, STEADY_TRAFFIC, Setup, Status, TargetedOp, Verdict, Vocabulary, WorkloadCheck,
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{ClientValue, Part, PartKey, Snapshot};

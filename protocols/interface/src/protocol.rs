@@ -177,6 +177,9 @@ pub const STEADY_TRAFFIC: &str = "steady-traffic";
 /// A guarantee: after the heal, each kind of operation of the workloads succeeds again.
 pub const OPERATIONS_RESUME: &str = "operations-resume";
 
+/// The most hosts that one client reads after the heal, unless hosts have joined the cluster.
+pub const HOSTS_PER_READER: usize = 16;
+
 /// The kind of all operations whose type is not an enum.
 pub const OTHER_OPERATIONS: &str = "operation";
 
@@ -315,6 +318,14 @@ pub trait AnyService: Sync {
     fn final_operations_read_data(&self) -> bool;
     /// The variants of the operations' type. Empty unless it is an enum.
     fn operation_kinds(&self) -> Vec<&'static str>;
+    /// Whether the service tells reads from writes.
+    fn has_reads(&self) -> bool;
+    /// Whether an operation only reads.
+    fn is_read(&self, op: &Value) -> bool;
+    /// See [`Service::is_partial`](seedbed_sim::Service::is_partial).
+    fn is_partial(&self, op: &Value) -> bool;
+    /// The options of the first workload, for a scenario that has no `workloads`.
+    fn default_options(&self) -> Json;
     /// The kinds that a healthy system may refuse for ever.
     fn refusable_operations(&self) -> &'static [&'static str];
     /// The outcomes of each kind that a history invokes.
@@ -330,6 +341,8 @@ pub trait AnyService: Sync {
     fn check_history(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
     /// The measures that can be computed from a history.
     fn history_measures(&self) -> Vec<NameAndAbout>;
+    /// The workload without which this measure of the history has no value, if there is one.
+    fn workload_of_measure(&self, key: &str) -> Option<&'static str>;
     /// Computes the requested measures from a history.
     fn read(
         &self,

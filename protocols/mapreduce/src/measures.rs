@@ -15,7 +15,6 @@ pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<Box<dyn Measure<MapReduce<F
         TaskMetric::AtOnce(TaskKind::Map),
         TaskMetric::AtOnce(TaskKind::Reduce),
         TaskMetric::Workers,
-        TaskMetric::MapsDone,
     ];
     let mut measures: Vec<Box<dyn Measure<MapReduce<F, J>>>> = Vec::new();
     for metric in metrics {
@@ -30,7 +29,6 @@ enum TaskMetric {
     Runs(TaskKind),
     AtOnce(TaskKind),
     Workers,
-    MapsDone,
 }
 
 /// Watches attempts begin and end, to compute one metric.
@@ -43,7 +41,6 @@ struct TaskMeasure {
     started: u64,
     peak_running: usize,
     workers: VecSet<NodeId>,
-    last_map_end_ns: Option<u64>,
 }
 
 impl TaskMeasure {
@@ -54,7 +51,6 @@ impl TaskMeasure {
             started: 0,
             peak_running: 0,
             workers: VecSet::new(),
-            last_map_end_ns: None,
         }
     }
 }
@@ -67,7 +63,6 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
             TaskMetric::AtOnce(TaskKind::Map) => "maps_at_once",
             TaskMetric::AtOnce(TaskKind::Reduce) => "reduces_at_once",
             TaskMetric::Workers => "workers_used",
-            TaskMetric::MapsDone => "maps_done_ns",
         }
     }
 
@@ -80,7 +75,6 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
             TaskMetric::AtOnce(TaskKind::Map) => "the peak number of concurrent map tasks",
             TaskMetric::AtOnce(TaskKind::Reduce) => "the peak number of concurrent reduce tasks",
             TaskMetric::Workers => "the number of workers that ran a task",
-            TaskMetric::MapsDone => "when the last map task ended",
         }
     }
 
@@ -88,11 +82,7 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
         Watch::DELIVERED | Watch::CRASHED
     }
 
-    fn observe(
-        &mut self,
-        seen: &Observation<'_, MapReduce<F, J>>,
-        world: &View<'_, MapReduce<F, J>>,
-    ) {
+    fn observe(&mut self, seen: &Observation<'_, MapReduce<F, J>>, _: &View<'_, MapReduce<F, J>>) {
         match seen {
             Observation::Crashed { host, .. } => self.running.retain(|_, worker| worker != host),
             Observation::Delivered { host, item: JobEvent::Begins(task, attempt) } => {
@@ -105,11 +95,8 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
                     self.peak_running = self.peak_running.max(self.running.len());
                 }
             }
-            Observation::Delivered { item: JobEvent::Ends(task, attempt), .. } => {
+            Observation::Delivered { item: JobEvent::Ends(_, attempt), .. } => {
                 self.running.remove(attempt);
-                if task.kind == TaskKind::Map {
-                    self.last_map_end_ns = Some(world.now().nanos());
-                }
             }
             _ => {}
         }
@@ -120,7 +107,6 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
             TaskMetric::Runs(_) => Some(self.started as f64),
             TaskMetric::AtOnce(_) => Some(self.peak_running as f64),
             TaskMetric::Workers => Some(self.workers.len() as f64),
-            TaskMetric::MapsDone => self.last_map_end_ns.map(|nanos| nanos as f64),
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Raft's milestones and measures.
 
 use seedbed_common::parts::failover::{self, LogProgress};
-use seedbed_common::parts::leader::{LeaderCrashes, elections, leaderless_time, longest_outage};
+use seedbed_common::parts::leader::{LeaderCrashes, elections, leaderless_time};
 use seedbed_common::{Measure, RunTotals};
 use seedbed_sim::{Milestone, Node, NodeId, Observation, View, Watch};
 
-use crate::log::{Index, Term};
+use crate::log::Term;
 use crate::node::{Raft, Role};
 
 pub(crate) const LEADER_DEPOSED: &str = "leader-deposed";
@@ -113,16 +113,11 @@ fn is_split(world: &View<'_, Raft>, candidate: &Raft) -> bool {
 }
 
 pub(crate) fn measures() -> Vec<Box<dyn Measure<Raft>>> {
-    let about = "the longest time from a leader's crash until a later term's entry was committed";
-    let has_committed = |crashed, node: &Raft| node.log().term_at(node.commit()) > Some(crashed);
     let mut measures = failover::measures(log_progress);
     measures.extend([
         leaderless_time(),
         elections(),
-        longest_outage("recovery_time_ns", about, has_committed),
         Box::<FirstElections>::default(),
-        Box::<EntriesCommitted>::default(),
-        Box::new(MessagesPerEntry(EntriesCommitted::default())),
         Box::new(LogEntries),
     ]);
     measures
@@ -184,62 +179,6 @@ impl Measure<Raft> for FirstElections {
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         (self.decided > 0).then(|| self.split as f64 / self.decided as f64)
-    }
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-struct EntriesCommitted {
-    index: Index,
-}
-
-impl Measure<Raft> for EntriesCommitted {
-    fn name(&self) -> &'static str {
-        "entries_committed"
-    }
-
-    fn about(&self) -> &'static str {
-        "committed entries, including those without a command"
-    }
-
-    fn watches(&self) -> Watch {
-        Watch::HANDLED
-    }
-
-    fn observe(&mut self, seen: &Observation<'_, Raft>, _: &View<'_, Raft>) {
-        if let Observation::Handled { node, .. } = seen {
-            self.index = self.index.max(node.commit());
-        }
-    }
-
-    fn value(&self, _: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
-        Some(self.index as f64)
-    }
-}
-
-/// The number of messages per committed entry, including those for elections, heartbeats and reads.
-#[derive(Clone, Copy, Debug)]
-struct MessagesPerEntry(EntriesCommitted);
-
-impl Measure<Raft> for MessagesPerEntry {
-    fn name(&self) -> &'static str {
-        "messages_per_entry"
-    }
-
-    fn about(&self) -> &'static str {
-        "messages between hosts per committed entry"
-    }
-
-    fn watches(&self) -> Watch {
-        self.0.watches()
-    }
-
-    fn observe(&mut self, seen: &Observation<'_, Raft>, world: &View<'_, Raft>) {
-        self.0.observe(seen, world);
-    }
-
-    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
-        let sent: u64 = run.messages.by_kind.iter().sum();
-        (self.0.index > 0).then(|| sent as f64 / self.0.index as f64)
     }
 }
 

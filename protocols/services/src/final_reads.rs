@@ -11,13 +11,11 @@ use seedbed_sim::{ClientRecord, OpId, VecSet};
 pub fn latency_measures<S: TestableService>(
     final_reads: fn(&[HistoryRecord<S>]) -> FinalReads,
 ) -> Vec<HistoryMeasure<S>> {
-    let measure = |name, about, number: fn(&SetReport) -> u64| HistoryMeasure {
-        name,
-        about,
-        of: Box::new(move |records| {
+    let measure = |name, about, number: fn(&SetReport) -> u64| {
+        HistoryMeasure::new(name, about, move |records| {
             let report = final_reads(records).report();
             (report.stable > 0).then(|| number(&report) as f64)
-        }),
+        })
     };
     vec![
         measure(

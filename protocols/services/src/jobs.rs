@@ -304,11 +304,8 @@ impl<P: Programs> TestableService for Jobs<P> {
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
-        vec![HistoryMeasure {
-            name: "job_time_ns",
-            about: "the duration of the slowest job, as seen by its client",
-            of: Box::new(|records: &[HistoryRecord<Self>]| slowest::<P>(records)),
-        }]
+        let about = "the time from the submission of the slowest job until its client saw it end";
+        vec![HistoryMeasure::new("job_time_ns", about, slowest::<P>)]
     }
 
     fn parse_op(value: &Value) -> Result<JobOp, OptionsError> {

@@ -13,6 +13,7 @@ use crate::document::Document;
 use crate::error::Error;
 use crate::faults::RandomKind;
 use crate::generate::{GeneratedField, GeneratorStreams};
+use crate::measure_names::MeasureNeed;
 use crate::names::suggest;
 use crate::path::Path;
 
@@ -111,6 +112,8 @@ pub struct Entry {
     pub options: Option<OptionsCheck>,
     /// The JSON schema of its options, with their ranges; `null` if it has none.
     pub schema: Value,
+    /// For a measure: what a scenario must have for it to apply.
+    pub need: Option<MeasureNeed>,
 }
 
 impl Entry {
@@ -192,6 +195,10 @@ pub struct ProtocolEntry {
     pub measures: Vec<Entry>,
     /// The measures that every run takes.
     pub main_measures: &'static [&'static str],
+    /// Whether it has milestones of convergence.
+    pub converges: bool,
+    /// Whether its service tells reads from writes.
+    pub has_reads: bool,
     /// Supplies the fields that a scenario leaves out.
     pub defaults: Option<Callback<DefaultsOf>>,
     /// Validates `params`.

@@ -93,7 +93,7 @@ pub use known::KnownBug;
 pub use latency::*;
 pub use loaded::LoadedScenario;
 pub use loader::{load, load_document, load_from, load_text, share_defaults};
-pub use measure_names::measure_name;
+pub use measure_names::{MeasureNeed, measure_name};
 pub use named::Named;
 pub use network::*;
 pub use placement::*;
@@ -110,7 +110,7 @@ pub use units::*;
 pub use validate::{validate, validate_plots};
 pub use vary::{VARIANT, Variant, VariedField, VariedFields, WrittenField};
 pub use wan::Wan;
-pub use warnings::{input_warnings, unusual_values};
+pub use warnings::{convergence_warning, input_warnings, unusual_values};
 pub use zones::{HostGroup, host_groups, zone_warnings};
 
 /// The page that defines seedbed's own terms. Help texts that use those terms link to it.

@@ -60,9 +60,10 @@ pub use drive::progress::TOO_SLOW;
 pub use execute::{fail_on_panic, simulate};
 pub use faults::{Decision, can_postpone_heal};
 pub use measure::counters::{Messages, Operations};
+pub use measure::describe_no_value;
 pub use measure::main_measures::MainMeasure;
 pub use measure::received::{KindSet, Received, add_received};
-pub use measure::standard::{OPERATIONS_COMMITTED, measure_names};
+pub use measure::standard::{OPERATIONS_COMMITTED, STANDARD_MEASURES, StandardMeasure};
 pub use measure::workloads::WorkloadSuccesses;
 pub use outcome::{
     INTERRUPTED, INVALID_SCENARIO, LIMITS, RUN_PANICKED, Reason, SCRIPT, Verdict, Warning,

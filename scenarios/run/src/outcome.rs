@@ -53,6 +53,8 @@ pub enum Warning {
     SimulationGap,
     /// The clients cannot keep up with their rate, so latencies show their queues.
     OverloadedClients,
+    /// Clients have given up after one request, which distorts a measure that the scenario names.
+    NoRetries,
 }
 
 impl fmt::Display for Warning {
@@ -65,6 +67,7 @@ impl fmt::Display for Warning {
             Warning::UnreadHost => "unread host",
             Warning::SimulationGap => "simulation gap",
             Warning::OverloadedClients => "overloaded clients",
+            Warning::NoRetries => "no retries",
         })
     }
 }

@@ -12,8 +12,8 @@ use serde_json::Value;
 use crate::failure::{Build, Failure};
 use crate::format::{
     Document, Error, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots,
-    Setting, VARIANT, VariedField, WrittenField, input_warnings, load_document, load_from,
-    nearest_path, share_defaults, validate_plots,
+    Setting, VARIANT, VariedField, WrittenField, convergence_warning, input_warnings,
+    load_document, load_from, nearest_path, share_defaults, validate_plots,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
@@ -362,7 +362,7 @@ fn needs_sandbox(plan: &RunPlan) -> bool {
 /// The warnings that every command prints about a scenario file. Empty if there are none.
 pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     let mut text = String::new();
-    for warning in input_warnings(loaded) {
+    for warning in input_warnings(loaded).into_iter().chain(convergence_warning(loaded)) {
         text += &format!("warning: {warning}\n");
     }
     if let Some(label) = loaded.document.variant() {

@@ -30,7 +30,7 @@ use crate::load::library::{DiskAndLibrary, Library};
 use crate::run::programs::AllowedPrograms;
 use crate::run::schedule::SearchFn;
 use crate::run::{
-    NO_ROLE, PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, RunRequest, measure_names,
+    NO_ROLE, PROPERTIES, QUALITY_CHECKS, RunOptions, RunOutput, RunRequest, STANDARD_MEASURES,
     programs_of,
 };
 
@@ -220,12 +220,12 @@ impl Registry {
                 .map(|service| (service.name().to_owned(), service_entry(service)))
                 .collect(),
             checks: [
-                bounds(measure_names()),
+                standard_measures(),
                 optional_checks(&[(PROMISED, promised)]),
                 optional_checks(QUALITY_CHECKS),
             ]
             .concat(),
-            measures: entries(measure_names()),
+            measures: standard_measures(),
             properties: entries(PROPERTIES),
             missing: self.missing.clone(),
         }
@@ -295,6 +295,14 @@ fn bounds(names: &[NameAndAbout]) -> Vec<Entry> {
     entries(names).into_iter().map(Entry::with_options::<Band>).collect()
 }
 
+fn standard_measures() -> Vec<Entry> {
+    let all = STANDARD_MEASURES.iter().map(|measure| Entry {
+        need: measure.need,
+        ..Entry::new(measure.key, measure.about).with_options::<Band>()
+    });
+    all.collect()
+}
+
 fn optional_checks(names: &[NameAndAbout]) -> Vec<Entry> {
     entries(names).into_iter().map(Entry::with_options::<format::OptionalCheck>).collect()
 }
@@ -312,8 +320,12 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
     ];
     milestones.extend(words.milestones);
     let service = protocol.service();
-    let mut measures = words.measures;
-    measures.extend(service.history_measures());
+    let mut measures = bounds(&words.measures);
+    for mut measure in bounds(&service.history_measures()) {
+        measure.need =
+            service.workload_of_measure(&measure.name).map(format::MeasureNeed::Workload);
+        measures.push(measure);
+    }
     let bugs: Vec<NameAndAbout> = info.bugs.iter().map(|bug| (bug.name, bug.about)).collect();
     let names_cores = names_cores(protocol, info.roles);
     ProtocolEntry {
@@ -326,7 +338,9 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         kinds: words.kinds,
         bugs: entries(&bugs),
         invariants: entries(&words.invariants),
-        measures: bounds(&measures),
+        measures,
+        converges: !words.convergence_after_heal.is_empty(),
+        has_reads: service.has_reads(),
         schema: (info.options)(),
         params: Some(params_check(protocol)),
         takes_inputs: info.takes_inputs,

@@ -76,7 +76,7 @@ impl Description {
 }
 
 fn is_calm_at_heal(scenario: &Scenario) -> bool {
-    let heal_at = scenario.end.as_ref().and_then(|end| end.heal_at).unwrap_or_default();
+    let Some(heal_at) = scenario.end.as_ref().and_then(|end| end.heal_at) else { return false };
     let ends_early = |fault: &FaultSpec| match fault.common().and_then(|common| common.at) {
         Some(at) => fault.duration().is_some_and(|lasts| at.0.saturating_add(lasts.0) < heal_at.0),
         None => false,

@@ -39,7 +39,7 @@ Only `protocol` is required. `seedbed validate FILE --print` shows the completed
   `params` name, and a server without a `client` gets none.
 - The heal follows the last fault after the protocol's time to recover, and at least 10 s.
   MapReduce heals when its job is done, or after 10 minutes.
-- If `measures` names `time_to_converge_after_heal`, and each fault has a `for`, the heal is at the
+- If `measures` names `time_to_converge`, and each fault has a `for`, the heal is at the
   end of the last fault.
 - Otherwise all points of a `vary` share the latest default end, and the largest default input.";
 

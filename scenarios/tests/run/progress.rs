@@ -139,7 +139,7 @@ fn a_bad_environment_is_too_slow_and_the_verdict_names_its_setting() {
 #[test]
 fn a_time_that_ends_in_the_fast_world_is_not_reported() {
     let record = raft(json!({ "network": { "latency": "900ms" } })).record;
-    assert!(record.unfinished.iter().any(|name| name == "time_to_converge_after_heal_ns"));
+    assert!(record.unfinished.iter().any(|name| name == "time_to_converge_ns"));
     assert!(!record.milestones_after_heal.contains_key("leader-elected"));
 }
 
@@ -210,9 +210,9 @@ fn a_deadline_of_the_clients_holds_without_a_promise_and_despite_a_limit() {
 
 #[test]
 fn hosts_that_never_converge_miss_a_bound_on_that_time() {
-    let bound = json!([{ "time_to_converge_after_heal_ns": { "at_most": "1s" } }]);
+    let bound = json!([{ "time_to_converge_ns": { "at_most": "1s" } }]);
     let changes = json!({ "network": { "loss": "100%" }, "workloads": [], "checks": bound });
-    assert!(raft(changes).record.violates("time_to_converge_after_heal"));
+    assert!(raft(changes).record.violates("time_to_converge"));
 }
 
 #[test]
@@ -342,7 +342,7 @@ fn raft_promises_no_progress_without_randomized_timeouts() {
 
 #[test]
 fn a_bound_on_the_convergence_time_is_a_deadline() {
-    let bound = json!({ "time_to_converge_after_heal_ns": { "at_most": "10min" } });
+    let bound = json!({ "time_to_converge_ns": { "at_most": "10min" } });
     let links = json!([{ "from": ["n1", "n2"], "to": "n3", "loss": "100%" }]);
     let fields = json!({
         "nodes": 3, "workloads": [{ "broadcast": { "clients": 3 } }],
@@ -351,7 +351,7 @@ fn a_bound_on_the_convergence_time_is_a_deadline() {
     // Only `nothing-lost` makes the world fast.
     for checks in [json!([bound]), json!([bound, "nothing-lost"])] {
         let record = run_changed("gossip", fields.clone(), &json!({ "checks": checks })).record;
-        assert!(record.violates("time_to_converge_after_heal"), "{:?}", record.message);
+        assert!(record.violates("time_to_converge"), "{:?}", record.message);
     }
 }
 

@@ -1,4 +1,4 @@
-//! The time and the messages from the loss of a leader to the next commit.
+//! How often the leader changes, and the time from the loss of a leader to the next commit.
 //!
 //! A leader is lost when it crashes, steps down or is replaced. A paused, partitioned or hung
 //! leader became useless earlier than that. So a failover starts when the old leader last served:
@@ -6,7 +6,7 @@
 //! If an idle leader crashes before any other host has missed it, the failover starts at the crash.
 //! The failover ends when a new leader commits an entry, or has none to commit.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use super::leader::leading_term;
 use crate::{Measure, Protocol, RunTotals};
 
 const FAILOVER_TIME: &str = "failover_time_ns";
-const FAILOVER_MESSAGES: &str = "failover_messages";
+const LEADER_CHANGES: &str = "leader_changes";
 
 /// The [`measures`] and the latency, for [`main_measures`](crate::ProtocolInfo::main_measures).
-pub const MEASURES: &[&str] = &[FAILOVER_TIME, FAILOVER_MESSAGES, "latency_p50_ns"];
+pub const MEASURES: &[&str] = &[FAILOVER_TIME, LEADER_CHANGES, "latency_p50_ns"];
 
 /// How far a node has come in its replicated log.
 #[derive(Clone, Copy, Debug)]
@@ -35,8 +35,8 @@ pub struct LogProgress {
 /// Both measures must be main measures, because the second reads the result of the first.
 pub fn measures<P: Protocol>(progress_of: fn(&P) -> LogProgress) -> Vec<Box<dyn Measure<P>>> {
     let failovers = Failovers::default();
-    let messages = FailoverMessages(Rc::clone(&failovers.outages));
-    vec![Box::new(FailoverTime { progress_of, failovers }), Box::new(messages)]
+    let changes = LeaderChanges { leaders: Rc::clone(&failovers.leaders) };
+    vec![Box::new(FailoverTime { progress_of, failovers }), Box::new(changes)]
 }
 
 struct FailoverTime<P> {
@@ -44,73 +44,49 @@ struct FailoverTime<P> {
     failovers: Failovers,
 }
 
-struct FailoverMessages(Rc<Outages>);
-
-/// A point in a run.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Moment {
-    time: SimTime,
-    /// The messages that hosts have received until then.
-    messages: u64,
-}
-
-struct FailoverCost {
-    time: Duration,
-    messages: u64,
-}
-
-#[derive(Default)]
-struct Outages {
-    /// The start of the current failover.
-    lost_at: Cell<Option<Moment>>,
-    finished: RefCell<Vec<FailoverCost>>,
-}
-
-impl Outages {
-    fn values(&self, number_of: fn(&FailoverCost) -> f64) -> Vec<f64> {
-        let mut values: Vec<f64> = self.finished.borrow().iter().map(number_of).collect();
-        if self.lost_at.get().is_some() {
-            values.push(f64::INFINITY);
-        }
-        values
-    }
+struct LeaderChanges {
+    leaders: Rc<Cell<u64>>,
 }
 
 #[derive(Default)]
 struct Failovers {
-    /// Invariant: `leader` and `outages.lost_at` are never both set.
+    /// Invariant: `leader` and `lost_at` are never both set.
     leader: Option<ServingLeader>,
-    outages: Rc<Outages>,
+    /// The start of the current failover.
+    lost_at: Option<SimTime>,
+    /// The length of each earlier one.
+    finished: Vec<Duration>,
+    /// The number of times that a leader has taken over, including the first.
+    leaders: Rc<Cell<u64>>,
     /// The highest term that has had a leader.
     highest_term: Option<u64>,
     /// The leader of that term, which may not have served yet.
     elected: Option<NodeId>,
     highest_commit: u64,
-    messages: u64,
 }
 
 /// A leader that has committed an entry, or had none to commit.
 struct ServingLeader {
     host: NodeId,
-    served_at: Moment,
+    served_at: SimTime,
     is_waiting: bool,
     contacts: HostMap<PeerContact>,
     /// The latest message between two other hosts. Followers send these only in elections.
-    bypassed_at: Moment,
+    bypassed_at: SimTime,
 }
 
 /// When the latest message arrived in each direction, while the leader had nothing to commit.
 #[derive(Default)]
 struct PeerContact {
-    from_leader: Moment,
-    to_leader: Moment,
+    from_leader: SimTime,
+    to_leader: SimTime,
 }
 
 impl ServingLeader {
     /// The last time at which this leader is known to have had a majority of `members` hosts.
-    fn last_majority(&self, members: usize) -> Moment {
+    fn last_majority(&self, members: usize) -> SimTime {
         let contacts = self.contacts.iter();
-        let mut times: Vec<Moment> =
+        let mut times: Vec<SimTime> =
             contacts.map(|(_, contact)| contact.from_leader.min(contact.to_leader)).collect();
         times.sort_unstable();
         // The leader and half of the members, rounded down, are a majority.
@@ -126,35 +102,32 @@ impl Failovers {
 
     fn lose_leader(&mut self, members: usize) {
         if let Some(leader) = self.leader.take() {
-            self.outages.lost_at.set(Some(leader.last_majority(members)));
+            self.lost_at = Some(leader.last_majority(members));
         }
     }
 
-    fn on_leader_crash(&mut self, members: usize, time: SimTime) {
-        let now = Moment { time, messages: self.messages };
+    fn on_leader_crash(&mut self, members: usize, now: SimTime) {
         let lost_at = match self.leader.take() {
             Some(leader) => {
                 let served_at = leader.last_majority(members);
                 let was_missed = leader.is_waiting || leader.bypassed_at > served_at;
                 if was_missed { served_at } else { now }
             }
-            None => self.outages.lost_at.get().unwrap_or(now),
+            None => self.lost_at.unwrap_or(now),
         };
-        self.outages.lost_at.set(Some(lost_at));
+        self.lost_at = Some(lost_at);
     }
 
     #[inline]
-    fn on_message(&mut self, from: NodeId, to: NodeId, time: SimTime) {
+    fn on_message(&mut self, from: NodeId, to: NodeId, now: SimTime) {
         if from == to {
             return;
         }
-        self.messages += 1;
         let Some(leader) = &mut self.leader else { return };
         // Heartbeats go on while a disk hangs, so they prove nothing about a waiting leader.
         if leader.is_waiting {
             return;
         }
-        let now = Moment { time, messages: self.messages };
         if from == leader.host {
             leader.contacts.get_or_insert_with(to, PeerContact::default).from_leader = now;
         } else if to == leader.host {
@@ -165,9 +138,8 @@ impl Failovers {
     }
 
     /// The leader of the highest term has handled an event.
-    fn on_leader_step(&mut self, host: NodeId, progress: LogProgress, time: SimTime) {
+    fn on_leader_step(&mut self, host: NodeId, progress: LogProgress, now: SimTime) {
         let LogProgress { commit, is_waiting } = progress;
-        let now = Moment { time, messages: self.messages };
         let has_committed = commit > self.highest_commit;
         if let Some(leader) = &mut self.leader {
             leader.is_waiting = is_waiting;
@@ -184,11 +156,8 @@ impl Failovers {
                 contacts,
                 bypassed_at: now,
             });
-            if let Some(lost_at) = self.outages.lost_at.take() {
-                self.outages.finished.borrow_mut().push(FailoverCost {
-                    time: now.time - lost_at.time,
-                    messages: now.messages - lost_at.messages,
-                });
+            if let Some(lost_at) = self.lost_at.take() {
+                self.finished.push(now - lost_at);
             }
         }
     }
@@ -200,7 +169,7 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
     }
 
     fn about(&self) -> &'static str {
-        "the time from one loss of a leader until the next commit"
+        "the time from the loss of a leader, as in a crash or a partition, until the next commit"
     }
 
     fn watches(&self) -> Watch {
@@ -217,6 +186,9 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
             Observation::Handled { host, node } => {
                 let term = leading_term(node);
                 let has_stepped_down = term.is_none() && failovers.is_leader(host);
+                if term > failovers.highest_term {
+                    failovers.leaders.set(failovers.leaders.get() + 1);
+                }
                 if has_stepped_down || term > failovers.highest_term {
                     failovers.lose_leader(world.members().len());
                     failovers.highest_term = failovers.highest_term.max(term);
@@ -237,17 +209,18 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
     }
 
     fn occurrences(&self, _: &View<'_, P>) -> Vec<f64> {
-        self.failovers.outages.values(|cost| cost.time.as_nanos() as f64)
+        let finished = self.failovers.finished.iter().map(|time| time.as_nanos() as f64);
+        finished.chain(self.failovers.lost_at.map(|_| f64::INFINITY)).collect()
     }
 }
 
-impl<P: Protocol> Measure<P> for FailoverMessages {
+impl<P: Protocol> Measure<P> for LeaderChanges {
     fn name(&self) -> &'static str {
-        FAILOVER_MESSAGES
+        LEADER_CHANGES
     }
 
     fn about(&self) -> &'static str {
-        "messages between hosts during one failover, without lost ones and client traffic"
+        "the number of leaders that were elected after the first one"
     }
 
     fn watches(&self) -> Watch {
@@ -256,11 +229,7 @@ impl<P: Protocol> Measure<P> for FailoverMessages {
 
     fn observe(&mut self, _: &Observation<'_, P>, _: &View<'_, P>) {}
 
-    fn value(&self, _: &RunTotals<'_>, world: &View<'_, P>) -> Option<f64> {
-        self.occurrences(world).into_iter().reduce(f64::max)
-    }
-
-    fn occurrences(&self, _: &View<'_, P>) -> Vec<f64> {
-        self.0.values(|cost| cost.messages as f64)
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
+        Some(self.leaders.get().saturating_sub(1) as f64)
     }
 }

@@ -80,8 +80,7 @@ impl LeaderCrashes {
 
 /// The measure `leaderless_time_ns`, as in figure 16 of the extended Raft paper.
 pub fn leaderless_time<P: Protocol>() -> Box<dyn Measure<P>> {
-    let about = "the longest time from a leader's crash until a new leader was elected";
-    longest_outage("leaderless_time_ns", about, |crashed, node| leading_term(node) > Some(crashed))
+    Box::<LeaderlessTime>::default()
 }
 
 /// The measure `elections`. It includes the first election, and those without a winner.
@@ -101,7 +100,7 @@ impl<P: Protocol> Measure<P> for Elections {
     }
 
     fn about(&self) -> &'static str {
-        "the number of terms in which a host stood for election"
+        "the number of elections, including the first and those that nobody won"
     }
 
     fn watches(&self) -> Watch {
@@ -124,39 +123,27 @@ impl<P: Protocol> Measure<P> for Elections {
     }
 }
 
-/// Measures the longest outage after a leader's crash. `has_ended` gets the crashed leader's term
-/// and a node that has just taken a step. An open outage lasts until the end of the run.
-pub fn longest_outage<P: Protocol>(
-    name: &'static str,
-    about: &'static str,
-    has_ended: fn(u64, &P) -> bool,
-) -> Box<dyn Measure<P>> {
-    let crashes = LeaderCrashes::default();
-    Box::new(LongestOutage { name, about, has_ended, crashes, longest_ns: None })
-}
-
-struct LongestOutage<P> {
-    name: &'static str,
-    about: &'static str,
-    has_ended: fn(u64, &P) -> bool,
+/// The longest time without a leader after a crash. An open outage lasts until the end of the run.
+#[derive(Default)]
+struct LeaderlessTime {
     crashes: LeaderCrashes,
     longest_ns: Option<u64>,
 }
 
-impl<P> LongestOutage<P> {
+impl LeaderlessTime {
     fn longest(&self, until: SimTime) -> Option<u64> {
         let open = self.crashes.open_outage.map(|(_, since)| (until - since).as_nanos() as u64);
         self.longest_ns.max(open)
     }
 }
 
-impl<P: Protocol> Measure<P> for LongestOutage<P> {
+impl<P: Protocol> Measure<P> for LeaderlessTime {
     fn name(&self) -> &'static str {
-        self.name
+        "leaderless_time_ns"
     }
 
     fn about(&self) -> &'static str {
-        self.about
+        "the longest time from a leader's crash until a new leader was elected"
     }
 
     fn watches(&self) -> Watch {
@@ -165,8 +152,9 @@ impl<P: Protocol> Measure<P> for LongestOutage<P> {
 
     fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) {
         self.crashes.observe(seen, world.now());
-        if let Observation::Handled { node, .. } = seen
-            && self.crashes.open_outage.is_some_and(|(term, _)| (self.has_ended)(term, node))
+        if let Observation::Handled { node, .. } = *seen
+            && let Some((crashed_term, _)) = self.crashes.open_outage
+            && leading_term(node) > Some(crashed_term)
         {
             self.longest_ns = self.longest(world.now());
             self.crashes.open_outage = None;

@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::time::Duration;
 
 use seedbed_checkers::linearizable::{Rules, is_linearizable};
 use seedbed_checkers::models::Transition;
 use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
-use seedbed_interface::timing::{latencies, timings};
 use seedbed_sim::{HistoryEvent, InvariantResult, OpId, Outcome, Service, SimTime, codec};
 use serde::Serialize;
 
@@ -43,21 +41,6 @@ impl<S: Service> Call<S> {
     pub fn precedes(&self, other: &Self) -> bool {
         self.ended < other.invoked
     }
-}
-
-/// The latency of the operations that `select` picks, at a quantile in thousandths. Operations that
-/// timed out count as the slowest.
-pub fn latency_quantile<S: Service>(
-    records: &[HistoryRecord<S>],
-    thousandths: usize,
-    select: &dyn Fn(&S::Op) -> bool,
-) -> Option<f64> {
-    let timings = timings(records, records.last()?.time, select);
-    let mut times: Vec<Duration> =
-        latencies(&timings).iter().map(|latency| latency.total).collect();
-    times.sort_unstable();
-    let rank = (times.len() * thousandths).div_ceil(1000);
-    Some(times[rank.checked_sub(1)?].as_nanos() as f64)
 }
 
 /// Pairs each invocation in a history with its completion.
@@ -305,7 +288,10 @@ mod tests {
     fn history(calls: &[(u64, HistoryEvent<u64, u64>)]) -> Vec<HistoryRecord<Sum>> {
         let mut records = Vec::new();
         for (client, (op, end)) in (0..).zip(calls) {
-            for event in [HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO }, end.clone()] {
+            for event in [
+                HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO, is_retry: false },
+                end.clone(),
+            ] {
                 let time = SimTime::from_nanos(records.len() as u64);
                 let op = OpId { client: NodeId::client(client), number: 1 };
                 records.push(ClientRecord {

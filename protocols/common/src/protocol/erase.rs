@@ -376,6 +376,22 @@ impl<S: TestableService> AnyService for Typed<S> {
         operation_kinds::<S>()
     }
 
+    fn has_reads(&self) -> bool {
+        S::IS_READ.is_some()
+    }
+
+    fn is_read(&self, op: &Value) -> bool {
+        S::IS_READ.is_some_and(|is_read| is_read(op.get()))
+    }
+
+    fn is_partial(&self, op: &Value) -> bool {
+        S::is_partial(op.get())
+    }
+
+    fn default_options(&self) -> Json {
+        S::default_options()
+    }
+
     fn refusable_operations(&self) -> &'static [&'static str] {
         S::REFUSABLE_OPERATIONS
     }
@@ -411,6 +427,10 @@ impl<S: TestableService> AnyService for Typed<S> {
 
     fn history_measures(&self) -> Vec<NameAndAbout> {
         S::history_measures().iter().map(|measure| (measure.name, measure.about)).collect()
+    }
+
+    fn workload_of_measure(&self, key: &str) -> Option<&'static str> {
+        S::history_measures().iter().find(|measure| measure.name == key)?.workload
     }
 
     fn read(

@@ -108,6 +108,9 @@ pub trait TestableService: Service + Sized {
     /// Whether the final operations read back the data of the workloads. If they do not, a fault of
     /// a host after the workloads gets a warning, unless that host answers a final operation.
     const FINAL_OPERATIONS_READ_DATA: bool = true;
+    /// Tells whether an operation only reads. A service that sets this gets separate measures for
+    /// the latency of reads and of writes.
+    const IS_READ: Option<fn(&Self::Op) -> bool> = None;
 
     /// The type-erased service, for the registry. Only `compile_once!` overrides it.
     #[doc(hidden)]
@@ -120,7 +123,14 @@ pub trait TestableService: Service + Sized {
         Vec::new()
     }
 
-    /// The final operations. After heal, every client retries each of them until it succeeds.
+    /// The options of the first workload in a scenario without `workloads`. seedbed adds a light
+    /// rate and the number of clients.
+    fn default_options() -> Value {
+        Value::Null
+    }
+
+    /// The final operations. After heal, every client retries each of them until it succeeds. If a
+    /// large cluster would make this list long, each client gets only a part of the members.
     fn final_operations(members: &[NodeId]) -> Vec<(Self::Op, Target)> {
         let _ = members;
         Vec::new()
@@ -241,7 +251,8 @@ crate::workload_options! {
 
 impl<S: TestableService> WorkloadKind<S> {
     /// Creates a workload that calls `next` to choose each operation. Its options and their
-    /// defaults are `clients` (3), `rate` (`"10/s"` in total) and `timeout` (`"1s"`).
+    /// defaults are `clients` (3), `rate` (`"10/s"` in total), `timeout` (`"1s"`) and `retries`
+    /// (`false`).
     ///
     /// ```
     /// # use seedbed_services_extra::counter::{Counter, CounterOp};
@@ -379,6 +390,8 @@ pub struct HistoryMeasure<S: Service> {
     pub about: &'static str,
     /// Computes the value, or `None` if the history has no relevant operations.
     pub of: HistoryMeasureFn<S>,
+    /// The workload without which the measure has no value. Other scenarios cannot name it.
+    pub workload: Option<&'static str>,
 }
 
 impl<S: Service> HistoryMeasure<S> {
@@ -388,7 +401,7 @@ impl<S: Service> HistoryMeasure<S> {
         about: &'static str,
         of: impl Fn(&[HistoryRecord<S>]) -> Option<f64> + 'static,
     ) -> Self {
-        HistoryMeasure { name, about, of: Box::new(of) }
+        HistoryMeasure { name, about, of: Box::new(of), workload: None }
     }
 }
 

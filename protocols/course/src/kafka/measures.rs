@@ -113,7 +113,7 @@ struct ElectionSpan {
 
 impl Measure<Kafka> for ElectionSpan {
     fn name(&self) -> &'static str {
-        "elections_ns"
+        "election_span_ns"
     }
 
     fn about(&self) -> &'static str {

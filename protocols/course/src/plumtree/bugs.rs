@@ -22,7 +22,7 @@ bugs! {
              broken tree.",
         source: "Plumtree, algorithm 1: lazy push, left out",
     }
-    StaysLazy = "stays-lazy" breaks "everywhere_p50_ns" {
+    StaysLazy = "stays-lazy" breaks "spread_time_p50_ns" {
         about: "A graft fetches the missing value, but its link stays lazy. The tree remains \
              broken.",
         source: "Plumtree, algorithm 2: the change of the link, left out",

@@ -54,7 +54,7 @@ use seedbed_common::{
     ProtocolInfo, Waiver, default_contract,
 };
 use seedbed_gossip::properties::{GossipNode, first_value, scenario_defaults, state_converged};
-use seedbed_services::FINAL_READ_TIME;
+use seedbed_services::final_read_time;
 use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
@@ -120,7 +120,7 @@ impl Protocol for Plumtree {
                 ..BeyondTolerance::default()
             },
             convergence_time: convergence_time(params, hosts),
-            completion_time: Duration::from_secs(5) + FINAL_READ_TIME * hosts as u32,
+            completion_time: Duration::from_secs(5) + final_read_time(hosts),
             ..default_contract::<Self>(hosts)
         }
     }

@@ -7,8 +7,7 @@ use seedbed_sim::{Answer, Node, NodeId, Observation, SimTime, VecMap, View, Watc
 use super::{Broadcast, BroadcastRet};
 
 pub(super) fn all<N: Node<Service = Broadcast>>() -> Vec<Box<dyn Measure<N>>> {
-    let kinds =
-        [ReachMetric::Reliability, ReachMetric::Median, ReachMetric::Longest, ReachMetric::Spread];
+    let kinds = [ReachMetric::Reliability, ReachMetric::Spread, ReachMetric::Median];
     kinds
         .into_iter()
         .map(|metric| {
@@ -22,7 +21,6 @@ pub(super) fn all<N: Node<Service = Broadcast>>() -> Vec<Box<dyn Measure<N>>> {
 enum ReachMetric {
     Reliability,
     Median,
-    Longest,
     Spread,
 }
 
@@ -79,8 +77,7 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
     fn name(&self) -> &'static str {
         match self.metric {
             ReachMetric::Reliability => "reliability",
-            ReachMetric::Median => "everywhere_p50_ns",
-            ReachMetric::Longest => "everywhere_max_ns",
+            ReachMetric::Median => "spread_time_p50_ns",
             ReachMetric::Spread => "spread_time_ns",
         }
     }
@@ -90,9 +87,12 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             ReachMetric::Reliability => {
                 "the share of running hosts that a value reaches, on average"
             }
-            ReachMetric::Median => "the median time for a value to reach all hosts",
-            ReachMetric::Longest => "the longest time for a value to reach all hosts",
-            ReachMetric::Spread => "the time that one value takes to reach all running hosts",
+            ReachMetric::Median => {
+                "the median of that time over the values of one run that reached all hosts"
+            }
+            ReachMetric::Spread => {
+                "the time that one value takes to reach all running hosts, if none is withdrawn"
+            }
         }
     }
 
@@ -131,7 +131,6 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
                 Some(shares.sum::<f64>() / self.values.len() as f64)
             }
             ReachMetric::Median => times.get(times.len() / 2).map(|time| *time as f64),
-            ReachMetric::Longest => times.last().map(|time| *time as f64),
             ReachMetric::Spread => self.occurrences(world).into_iter().reduce(f64::max),
         }
     }

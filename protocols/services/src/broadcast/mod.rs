@@ -20,7 +20,7 @@
 //!
 //! # Retries
 //!
-//! Clients do not repeat an operation that times out. It ends as `info`.
+//! An operation that times out ends as `info`. A client with `retries` then publishes a new value.
 //!
 //! # Workloads
 //!
@@ -116,6 +116,7 @@ impl Service for Broadcast {
 
 impl TestableService for Broadcast {
     const ABOUT: &'static str = "a value published at one host eventually reaches every host";
+    const IS_READ: Option<fn(&Self::Op) -> bool> = Some(|op| *op == BroadcastOp::Read);
     const EXAMPLES: &'static [&'static str] = &["#", "read"];
     const MAIN_MEASURES: &'static [&'static str] = &["spread_time_ns"];
 

@@ -268,6 +268,8 @@ impl Service for Files {
 
 impl TestableService for Files {
     const ABOUT: &'static str = "a file system shared by many hosts";
+    const IS_READ: Option<fn(&Self::Op) -> bool> =
+        Some(|op| matches!(op, FileOp::Read(..) | FileOp::List(_) | FileOp::Length(_)));
     const EXAMPLES: &'static [&'static str] = &[
         "create /a",
         r#"append {"to": "/a", "record": "record #;"}"#,
@@ -281,6 +283,10 @@ impl TestableService for Files {
 
     fn workloads() -> Vec<WorkloadKind<Self>> {
         workloads::all()
+    }
+
+    fn default_options() -> Value {
+        serde_json::json!({ "reads": "10%" })
     }
 
     fn final_operations(_: &[NodeId]) -> Vec<(FileOp, Target)> {
@@ -318,26 +324,26 @@ impl TestableService for Files {
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
         vec![
-            HistoryMeasure {
-                name: "bytes_read_per_s",
-                about: "bytes read per second, over all clients",
-                of: Box::new(|records: &[HistoryRecord<Files>]| {
+            HistoryMeasure::new(
+                "bytes_read_per_s",
+                "bytes read per second, over all clients",
+                |records: &[HistoryRecord<Files>]| {
                     checks::rate(records, |_, ret| match ret {
                         FileRet::Content(content) => content.len(),
                         _ => 0,
                     })
-                }),
-            },
-            HistoryMeasure {
-                name: "bytes_written_per_s",
-                about: "bytes written or appended per second, over all clients",
-                of: Box::new(|records: &[HistoryRecord<Files>]| {
+                },
+            ),
+            HistoryMeasure::new(
+                "bytes_written_per_s",
+                "bytes written or appended per second, over all clients",
+                |records: &[HistoryRecord<Files>]| {
                     checks::rate(records, |op, _| match op {
                         FileOp::Write(_, _, content) | FileOp::Append(_, content) => content.len(),
                         _ => 0,
                     })
-                }),
-            },
+                },
+            ),
         ]
     }
 

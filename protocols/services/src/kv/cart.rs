@@ -175,10 +175,10 @@ fn as_set(records: &[HistoryRecord<Kv>]) -> FinalReads {
     for &ClientRecord { time, op: id, generation, last, timed_out, ref event } in records {
         let seen = seen.entry(id.client).or_default();
         let event = match (event, open.remove(&id)) {
-            (HistoryEvent::Invoke { op, intended }, _) => {
+            (&HistoryEvent::Invoke { ref op, intended, is_retry }, _) => {
                 let Some(op) = set_operation(op, seen) else { continue };
                 open.insert(id, op.clone());
-                HistoryEvent::Invoke { op, intended: *intended }
+                HistoryEvent::Invoke { op, intended, is_retry }
             }
             // The read before a write is not a set operation. It shows what the write changes.
             (HistoryEvent::Ok(ret), None) => {
@@ -232,4 +232,5 @@ pub(super) fn measures() -> [HistoryMeasure<Kv>; 2] {
             calls.iter().filter_map(|call| siblings(call.ret()?)).max().map(|most| most as f64)
         }),
     ]
+    .map(|measure| HistoryMeasure { workload: Some("cart"), ..measure })
 }

@@ -376,6 +376,7 @@ impl Service for Kv {
 
 impl TestableService for Kv {
     const ABOUT: &'static str = "a key/value store";
+    const IS_READ: Option<fn(&Self::Op) -> bool> = Some(KvOp::is_read);
     const EXAMPLES: &'static [&'static str] = &["put x #", "get x", "put y #", "get y"];
 
     compile_once!();
@@ -389,6 +390,11 @@ impl TestableService for Kv {
             probe::workload(),
             shards::workload(),
         ]
+    }
+
+    /// Every store has these two operations, and the measures of staleness need them alone.
+    fn default_options() -> Value {
+        serde_json::json!({ "mix": { "get": 1, "put": 1 } })
     }
 
     fn final_operations(members: &[NodeId]) -> Vec<(KvOp, Target)> {

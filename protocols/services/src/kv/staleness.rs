@@ -1,4 +1,4 @@
-//! Stale reads and latencies, computed from the client history.
+//! Stale reads, computed from the client history.
 //!
 //! A read is *stale* if a newer write was acknowledged before the read began. A write is *newer*
 //! if it began after the returned write was acknowledged. (Bailis et al., "Probabilistically
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::Verdict;
 use seedbed_common::units::Nanos;
-use seedbed_common::{Call, CheckKind, HistoryMeasure, calls, latency_quantile};
+use seedbed_common::{Call, CheckKind, HistoryMeasure, calls};
 use seedbed_sim::{InvariantError, InvariantResult, Outcome, SimTime, violation};
 
 use super::{Kv, KvOp, KvRet, Text};
@@ -136,6 +136,13 @@ fn require_fresh(staleness: &Staleness<'_>) -> InvariantResult {
     violation(InvariantError::new(text).item(write.id).item(read.id))
 }
 
+const STALE_READS: &str = "the share of reads that missed an acknowledged write; it needs a `mix` \
+                           without `append` and `compare_and_set`, such as {\"get\": 1, \"put\": 1}";
+const STALENESS: &str = "the age of the oldest write that a read missed; it needs a `mix` without \
+                         `append` and `compare_and_set`";
+const STALENESS_VERSIONS: &str = "the most writes that one read missed; it needs a `mix` without \
+                                  `append` and `compare_and_set`";
+
 pub(super) fn measures() -> Vec<HistoryMeasure<Kv>> {
     let of_reads = |name, about, of: fn(&[Staleness<'_>]) -> f64| {
         HistoryMeasure::new(name, about, move |records| {
@@ -144,22 +151,15 @@ pub(super) fn measures() -> Vec<HistoryMeasure<Kv>> {
             if reads.is_empty() { None } else { Some(of(&reads)) }
         })
     };
-    let tail = |name, about, is_read: bool| {
-        HistoryMeasure::new(name, about, move |records| {
-            latency_quantile::<Kv>(records, 999, &|op| op.is_read() == is_read)
-        })
-    };
     vec![
-        of_reads("stale_reads", "the share of reads that missed an acknowledged write", |reads| {
+        of_reads("stale_reads", STALE_READS, |reads| {
             reads.iter().filter(|read| read.missed > 0).count() as f64 / reads.len() as f64
         }),
-        of_reads("staleness_ns", "the age of the oldest write that a read missed", |reads| {
+        of_reads("staleness_ns", STALENESS, |reads| {
             reads.iter().map(Staleness::age_ns).max().unwrap_or_default() as f64
         }),
-        of_reads("staleness_versions", "the most writes that one read missed", |reads| {
+        of_reads("staleness_versions", STALENESS_VERSIONS, |reads| {
             reads.iter().map(|read| read.missed).max().unwrap_or_default() as f64
         }),
-        tail("read_latency_p999_ns", "the 99.9th percentile latency of reads", true),
-        tail("write_latency_p999_ns", "the 99.9th percentile latency of writes", false),
     ]
 }

@@ -13,7 +13,7 @@ use crate::document::Document;
 use crate::error::Errors;
 use crate::faults::{FaultSpec, SequenceStep};
 use crate::hosts::{HostSet, Nodes};
-use crate::measure_names::measure_name;
+use crate::measure_names::{TIME_TO_CONVERGE, measure_name};
 use crate::placement::Placement;
 use crate::spec::Scenario;
 use crate::units::Nanos;
@@ -22,8 +22,6 @@ use crate::units::Nanos;
 const AFTERMATH_MIN: Duration = Duration::from_secs(10);
 /// The longest time for which the heal waits until the work is finished.
 const WORK_TIME_MAX: Duration = Duration::from_secs(600);
-/// The measure that counts from the heal.
-const TIME_AFTER_HEAL: &str = "time_to_converge_after_heal";
 /// The assumed time until the condition of a `when` holds.
 const TRIGGER_TIME: Duration = Duration::from_secs(3);
 /// A periodic fault without an end fires at least this often.
@@ -114,7 +112,7 @@ fn workload_names(workloads: &Value) -> Vec<&String> {
 /// At a later heal, the hosts would have converged already.
 pub(super) fn heals_with_last_fault(scenario: &Scenario) -> bool {
     let period = FaultPeriod::of_scenario(scenario);
-    scenario.measures.iter().any(|measure| measure_name(&measure.name) == TIME_AFTER_HEAL)
+    scenario.measures.iter().any(|measure| measure_name(&measure.name) == TIME_TO_CONVERGE)
         && scenario.faults.iter().all(|fault| fault.duration().is_some())
         && period.end > period.last_start
 }

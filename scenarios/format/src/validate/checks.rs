@@ -5,7 +5,7 @@ use seedbed_interface::CLIENTS_FINISHED;
 use crate::end::EndShape;
 use crate::expect::{Band, Check, Expect, Measure, MeasurePart, Since};
 use crate::known::{KnownBug, property_of};
-use crate::measure_names::measure_name;
+use crate::measure_names::{measure_name, suggest_measure};
 use crate::names::suggest;
 use crate::selector::Selector;
 
@@ -116,7 +116,7 @@ fn check_one(check: &Check, at: &Cursor<'_>) {
 
 fn check_part(name: &str, part: &MeasurePart, at: &Cursor<'_>) {
     let uses = at.scenario.measures.iter().filter(|other| other.name == name).count();
-    let is_taken = uses > 1 || name.contains('.') || at.vocabulary.measures.contains(&name);
+    let is_taken = uses > 1 || name.contains('.') || at.vocabulary.measure(name).is_some();
     at.key("name").error_if(is_taken, "a part needs a new name, without a dot");
     let message = "only the name of a time may end in `_ns`";
     at.key("name").error_if(name.ends_with("_ns") != part.of.ends_with("_ns"), message);
@@ -135,6 +135,21 @@ fn check_part(name: &str, part: &MeasurePart, at: &Cursor<'_>) {
     }
 }
 
+/// The measure must exist, and the scenario must be able to give it a value.
+fn require_measure(key: &str, at: &Cursor<'_>) {
+    let (vocabulary, name) = (at.vocabulary, measure_name(key));
+    if let Some(measure) = vocabulary.measure(key) {
+        if let Some(help) = vocabulary.unmet_need(measure, at.scenario) {
+            at.error_with_help(format!("`{name}` cannot have a value in this scenario"), help);
+        }
+    } else if vocabulary.is_complete {
+        let mut applicable = vocabulary.measures.clone();
+        applicable.retain(|measure| vocabulary.unmet_need(measure, at.scenario).is_none());
+        let message = format!("{} has no measure `{name}`", vocabulary.owner());
+        at.error_with_help(message, suggest_measure(key, &applicable));
+    }
+}
+
 fn check_measure(measure: &Measure, at: &Cursor<'_>) {
     let name = measure.name.as_str();
     let times = ["milestones.", "milestones_after_heal."];
@@ -145,7 +160,7 @@ fn check_measure(measure: &Measure, at: &Cursor<'_>) {
             }
         }
         Some(milestone) => at.key("name").require(NameKind::Milestone, milestone),
-        None => at.key("name").require(NameKind::Measure, name),
+        None => require_measure(name, &at.key("name")),
     }
     let bands =
         [("mean", measure.mean), ("p50", measure.p50), ("p99", measure.p99), ("max", measure.max)];

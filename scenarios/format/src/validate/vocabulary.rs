@@ -28,7 +28,7 @@ pub(super) struct Vocabulary<'a> {
     /// The milestones, message kinds and operations of any of the protocols.
     reachable: Vec<&'a str>,
     pub(super) invariants: Vec<&'a str>,
-    pub(super) measures: Vec<&'a str>,
+    pub(super) measures: Vec<&'a Entry>,
     pub(super) checks: Vec<&'a Entry>,
     pub(super) properties: Vec<&'a str>,
     /// The host roles that the scenario gives.
@@ -63,9 +63,12 @@ impl<'a> Vocabulary<'a> {
         let service = protocols.first().and_then(|(_, entry)| entry.service.as_ref());
         let service = service.and_then(|name| catalog.services.get(name));
         let own_measures = common(|entry| names(&entry.measures));
-        let mut checks: Vec<&Entry> = catalog.checks.iter().collect();
         let first = protocols.first().into_iter().flat_map(|(_, entry)| &entry.measures);
-        checks.extend(first.filter(|entry| own_measures.contains(&entry.name.as_str())));
+        let mut measures =
+            Vec::from_iter(first.filter(|entry| own_measures.contains(&entry.name.as_str())));
+        let mut checks: Vec<&Entry> = catalog.checks.iter().collect();
+        checks.extend(&measures);
+        measures.extend(&catalog.measures);
         checks.extend(service.into_iter().flat_map(|service| &service.checks));
         let invariants = common(|entry| names(&entry.invariants));
         let mut properties = invariants.clone();
@@ -99,7 +102,7 @@ impl<'a> Vocabulary<'a> {
             kinds,
             reachable,
             invariants,
-            measures: [own_measures, names(&catalog.measures)].concat(),
+            measures,
             checks,
             properties,
             host_roles: scenario.nodes.roles().map(str::to_owned).collect(),
@@ -138,7 +141,6 @@ impl<'a> Vocabulary<'a> {
             NameKind::Kind => ("message kind", &self.kinds),
             NameKind::Reachable => ("operation, milestone or message kind", &self.reachable),
             NameKind::Invariant => ("invariant", &self.invariants),
-            NameKind::Measure => ("measure", &self.measures),
             NameKind::Property => ("property", &self.properties),
         };
         let names = valid.iter().map(|key| measure_name(key));
@@ -148,6 +150,18 @@ impl<'a> Vocabulary<'a> {
         let help = suggest(measure_name(name), names);
         let help = help.unwrap_or_else(|| format!("it defines no {what}"));
         Some((format!("{} has no {what} `{name}`", self.owner()), help))
+    }
+
+    pub(super) fn measure(&self, key: &str) -> Option<&'a Entry> {
+        self.measures.iter().copied().find(|measure| measure.name == key)
+    }
+
+    /// Why no run of the scenario can have a value for this measure, and what to change.
+    pub(super) fn unmet_need(&self, measure: &Entry, scenario: &Scenario) -> Option<String> {
+        let need = measure.need?;
+        let of_protocols =
+            self.protocols.iter().find_map(|(_, entry)| need.unmet_by_protocol(entry));
+        of_protocols.map(str::to_owned).or_else(|| need.unmet_by_scenario(scenario))
     }
 
     /// "protocol `raft`", or "protocols `raft` and `viewstamped`".
@@ -169,6 +183,5 @@ pub(crate) enum NameKind {
     Kind,
     Reachable,
     Invariant,
-    Measure,
     Property,
 }

@@ -5,10 +5,30 @@ mod inputs;
 pub use self::inputs::input_warnings;
 use crate::catalog::Catalog;
 use crate::error::{ErrorReport, Errors};
+use crate::expect::Measure;
 use crate::loaded::LoadedScenario;
+use crate::measure_names::{TIME_TO_CONVERGE, measure_name};
 use crate::path::Path;
 use crate::ranges::unusual;
 use crate::schema::SCENARIO;
+
+/// Warns if the scenario asks how long its hosts need to converge after a heal that ends no fault.
+/// The answer is then about zero, however slowly they spread their work.
+#[must_use]
+pub fn convergence_warning(loaded: &LoadedScenario) -> Option<ErrorReport> {
+    let LoadedScenario { document, scenario, .. } = loaded;
+    let is_convergence = |measure: &Measure| measure_name(&measure.name) == TIME_TO_CONVERGE;
+    let index = scenario.measures.iter().position(is_convergence)?;
+    let heals = scenario.end.as_ref().is_some_and(|end| end.heal_at.is_some());
+    if !heals || !scenario.faults.is_empty() || scenario.template.is_some() {
+        return None;
+    }
+    let message = "this measure counts from the heal, but there is no fault to recover from";
+    let help = "add a fault, or measure the work itself: for example, gossip has `spread_time`, and \
+                Raft has `milestones.leader-elected`";
+    let path = Path::root().key("measures").index(index);
+    Errors::from(document.error(&path, message, Some(help.to_owned()))).reports().pop()
+}
 
 /// A warning for each value of a scenario that is outside its usual range.
 #[must_use]

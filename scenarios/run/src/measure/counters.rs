@@ -1,6 +1,9 @@
 //! The counts of messages and operations that every record has.
 
+use std::borrow::Cow;
+
 use seedbed_sim::VecMap;
+use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
 use serde::{Deserialize, Serialize};
 
 /// The message counters of a run. `sent + duplicated` equals the sum of all outcomes.
@@ -33,7 +36,7 @@ pub struct Messages {
     pub bytes: u64,
     /// Messages sent, by kind. Client traffic is `client-request` and `client-reply`.
     pub by_kind: VecMap<String, u64>,
-    /// The part of `by_kind` that was sent in the idle end of the run.
+    /// The part of `by_kind` that was sent in the idle tail of the run.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub idle_by_kind: VecMap<String, u64>,
 }
@@ -48,4 +51,40 @@ pub struct Operations {
     pub fail: u64,
     /// May or may not have taken effect.
     pub info: u64,
+}
+
+/// Names the message counts, and omits those that are zero.
+pub(super) fn count_by_kind(
+    kinds: &[Cow<'static, str>],
+    counts: impl Iterator<Item = u64>,
+    client_requests: u64,
+    client_replies: u64,
+) -> VecMap<String, u64> {
+    let kinds = kinds.iter().map(|kind| kind.to_string());
+    let mut by_kind: VecMap<String, u64> = kinds.zip(counts).collect();
+    by_kind.insert(CLIENT_REQUEST.to_owned(), client_requests);
+    by_kind.insert(CLIENT_REPLY.to_owned(), client_replies);
+    by_kind.retain(|_, count| *count > 0);
+    by_kind
+}
+
+pub(super) fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
+    let own = counts.by_kind.into_iter();
+    let by_kind = count_by_kind(kinds, own, counts.client_requests, counts.client_replies);
+    Messages {
+        sent: counts.sent,
+        duplicated: counts.duplicated,
+        delivered: counts.delivered,
+        lost: counts.lost,
+        cut: counts.cut,
+        queue_dropped: counts.queue_dropped,
+        undecodable: counts.undecodable,
+        corrupted: counts.corrupted,
+        misdirected: counts.misdirected,
+        host_down: counts.host_down,
+        in_flight_at_end: counts.in_flight_at_end,
+        bytes: counts.bytes,
+        by_kind,
+        idle_by_kind: VecMap::new(),
+    }
 }

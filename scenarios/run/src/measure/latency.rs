@@ -1,23 +1,52 @@
-//! Latency and availability, as the clients see them.
+//! Throughput, latency and availability, as the clients see them.
+//!
+//! Rates and latencies leave out the *start-up*, which lasts until the first operation succeeds,
+//! because it would otherwise decide the high percentiles of a short run. Availability counts from
+//! the beginning, so that an outage cannot hide in the start-up.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_format::{MeasurePart, Nanos};
-use seedbed_interface::timing::{Ending, Latency, Timing, latencies, timings};
-use seedbed_sim::control::Kernel;
+use seedbed_sim::SimTime;
 
-use crate::util::quantile::select_percentile;
+use super::timing::{Ending, Latency, Timing, Timings, latencies};
+use crate::faults::{FaultInjector, Span};
+use crate::util::quantile::nearest_rank;
 use crate::util::text::count_of;
+use crate::world::World;
 
-pub(crate) const AVAILABILITY: &str = "availability";
-pub(crate) const SUCCESS_SHARE: &str = "success_share";
-pub(crate) const LATENCY_P50: &str = "latency_p50_ns";
-pub(crate) const LATENCY_P99: &str = "latency_p99_ns";
-/// The end of the name of a service's own percentile, such as that of its reads.
-pub(crate) const LATENCY_P999: &str = "latency_p999_ns";
-pub(crate) const SERVICE_TIME_P50: &str = "service_time_p50_ns";
-pub(crate) const SERVICE_TIME_P99: &str = "service_time_p99_ns";
-pub(crate) const LONGEST_SILENCE: &str = "longest_silence_ns";
+/// A number that describes what the clients have experienced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientMeasure {
+    Throughput,
+    /// A quantile of the latency, in thousandths.
+    Latency(Operations, u64),
+    /// A quantile of the time from sending a request until its end, in thousandths.
+    ServiceTime(u64),
+    Availability,
+    SuccessShare,
+    LongestSilence,
+    Successes,
+}
+
+/// The operations that a latency is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Operations {
+    All,
+    Reads,
+    Writes,
+}
+
+impl Operations {
+    fn include(self, timing: &Timing) -> bool {
+        match self {
+            Operations::All => true,
+            Operations::Reads => timing.is_read,
+            Operations::Writes => !timing.is_read,
+        }
+    }
+}
 
 /// An operation is overdue if it waits longer than this for its busy client, or longer than that
 /// client's timeout. Shorter waits are normal, because operations arrive at random times.
@@ -27,49 +56,78 @@ const BACKLOG_MAX: Duration = Duration::from_secs(1);
 const SUCCESSES_MIN: usize = 20;
 
 /// The operations that were due in a run, or in a part of it. Final operations do not count.
+#[derive(Clone)]
 pub(crate) struct Demand {
-    /// The operations that were sent, and the overdue ones that were not.
+    /// The operations that were sent, followed by the overdue ones that were not.
     timings: Vec<Timing>,
-    /// How long an operation of each client may wait until it is overdue.
-    backlog_max: Vec<Duration>,
-    /// The number of overdue operations that were never sent. They are last in `timings`.
-    unsent: usize,
+    /// The single requests of the operations that were sent.
+    requests: Vec<Timing>,
+    /// The settings of each client.
+    clients: Vec<ClientLimits>,
+    /// The end of the start-up. `None` if nothing was due after the first success, as in a run with
+    /// a single job. The start-up then cannot be told from the work, and nothing is left out.
+    started: Option<SimTime>,
+    /// The time until which the workloads have gone on, unless they ran out of operations.
+    workloads_until: Option<SimTime>,
+    first_fault: Option<SimTime>,
+}
+
+#[derive(Clone, Copy)]
+struct ClientLimits {
+    /// How long an operation may wait until it is overdue.
+    backlog_max: Duration,
+    has_rate: bool,
 }
 
 impl Demand {
-    pub(crate) fn of(kernel: &Kernel) -> Demand {
-        Demand::selected(kernel, &|_| true)
+    pub(crate) fn of(world: &World, injector: &FaultInjector) -> Demand {
+        let Timings { requests, operations } =
+            Timings::of(world.records(), world.now(), world.service);
+        let clients = world.clients().configs().map(|config| ClientLimits {
+            backlog_max: config.timeout.min(BACKLOG_MAX),
+            has_rate: config.interval.is_some(),
+        });
+        let mut demand = Demand {
+            timings: operations,
+            requests,
+            clients: clients.collect(),
+            started: None,
+            workloads_until: world.clients().workloads_until(),
+            first_fault: injector.spans.iter().filter_map(Span::onset).min(),
+        };
+        demand.add_unsent(world);
+        let has_later_work =
+            |success: &SimTime| demand.timings.iter().any(|timing| timing.due >= *success);
+        demand.started = demand.first_success().filter(has_later_work);
+        demand
     }
 
-    pub(crate) fn of_part(kernel: &Kernel, part: &MeasurePart) -> Demand {
-        // An operation belongs to the period in which its measure starts to count.
-        let counts_from_sending =
-            [SERVICE_TIME_P50, SERVICE_TIME_P99, SUCCESS_SHARE].contains(&part.of.as_str());
-        Demand::selected(kernel, &|timing| {
-            let start = if counts_from_sending { timing.sent } else { timing.due };
-            part.includes(timing.client, Nanos(start.nanos()))
-        })
-    }
-
-    fn selected(kernel: &Kernel, includes: &dyn Fn(&Timing) -> bool) -> Demand {
-        let mut timings = timings(kernel.records(), kernel.now(), &|_| true);
-        timings.retain(includes);
-        let timeouts = kernel.clients().configs().map(|config| config.timeout.min(BACKLOG_MAX));
-        let mut demand = Demand { timings, backlog_max: timeouts.collect(), unsent: 0 };
-        for unsent in kernel.clients().unsent_operations() {
+    fn add_unsent(&mut self, world: &World) {
+        // The workloads have not yet chosen these operations, so they get the mix of the others.
+        let kinds: Vec<bool> = self.timings.iter().map(|timing| timing.is_read).collect();
+        let mut kinds = kinds.into_iter().cycle();
+        for unsent in world.clients().unsent_operations() {
             let (client, due, ended) = (unsent.client, unsent.due, unsent.until);
-            let timing = Timing { client, due, sent: ended, ended, ending: Ending::Unsent };
-            if includes(&timing) && demand.is_overdue(&timing) {
-                demand.timings.push(timing);
-                demand.unsent += 1;
+            let is_read = kinds.next().unwrap_or_default();
+            let timing =
+                Timing { client, due, sent: ended, ended, ending: Ending::Unsent, is_read };
+            if self.is_overdue(&timing) {
+                self.timings.push(timing);
             }
         }
-        demand
+    }
+
+    /// The operations that are due in the part's period, and the requests that are sent in it.
+    pub(crate) fn part(&self, part: &MeasurePart) -> Demand {
+        let mut own = self.clone();
+        own.timings.retain(|timing| part.includes(timing.client, Nanos(timing.due.nanos())));
+        own.requests.retain(|timing| part.includes(timing.client, Nanos(timing.sent.nanos())));
+        own
     }
 
     fn is_overdue(&self, timing: &Timing) -> bool {
         !timing.client.is_operator()
-            && timing.sent - timing.due > self.backlog_max[timing.client.index()]
+            && timing.sent - timing.due > self.clients[timing.client.index()].backlog_max
     }
 
     /// Whether an operation of a workload has succeeded.
@@ -78,61 +136,100 @@ impl Demand {
         of_clients.any(|timing| timing.ending == Ending::Succeeded)
     }
 
-    /// Whether enough operations were never sent to decide the 99.9th percentile.
-    pub(crate) fn has_unsent_tail(&self) -> bool {
-        self.unsent * 1000 > self.timings.len()
+    fn successes(&self) -> impl Iterator<Item = &Timing> {
+        self.timings.iter().filter(|timing| timing.ending == Ending::Succeeded)
     }
 
-    fn sent(&self) -> &[Timing] {
-        &self.timings[..self.timings.len() - self.unsent]
+    fn first_success(&self) -> Option<SimTime> {
+        self.successes().map(|timing| timing.ended).min()
     }
 
-    pub(crate) fn latencies(&self) -> Vec<Latency> {
+    /// Whether the run has work after its start-up.
+    pub(super) fn has_started(&self) -> bool {
+        self.started.is_some()
+    }
+
+    /// The latencies of all operations, including those of the start-up.
+    pub(crate) fn all_latencies(&self) -> Vec<Latency> {
         latencies(&self.timings)
     }
 
-    /// The value of one of this module's measures. `None` if no operation counts.
-    pub(crate) fn measure(&self, name: &str) -> Option<f64> {
-        let at = |percent: u64, timings: &[Timing], meaning: fn(&Latency) -> Duration| {
-            let mut times: Vec<Duration> = latencies(timings).iter().map(meaning).collect();
-            select_percentile(&mut times, percent).map(|time| time.as_nanos() as f64)
-        };
-        match name {
-            LATENCY_P50 => at(50, &self.timings, |latency| latency.total),
-            LATENCY_P99 => at(99, &self.timings, |latency| latency.total),
-            SERVICE_TIME_P50 => at(50, self.sent(), |latency| latency.service_time),
-            SERVICE_TIME_P99 => at(99, self.sent(), |latency| latency.service_time),
-            AVAILABILITY => self.availability(),
-            SUCCESS_SHARE => self.success_share(),
-            LONGEST_SILENCE => self.longest_silence().map(|time| time.as_nanos() as f64),
-            _ => None,
+    /// The latencies of the operations that were due after the start-up.
+    pub(crate) fn latencies(&self, operations: Operations) -> Vec<Latency> {
+        let counts =
+            |timing: &&Timing| Some(timing.due) >= self.started && operations.include(timing);
+        latencies(&Vec::from_iter(self.timings.iter().filter(counts).copied()))
+    }
+
+    /// Times are in nanoseconds. `None` if no operation counts.
+    pub(crate) fn measure(&self, measure: ClientMeasure) -> Option<f64> {
+        let nanos = |time: Duration| time.as_nanos() as f64;
+        match measure {
+            ClientMeasure::Throughput => self.throughput(),
+            ClientMeasure::Latency(operations, thousandths) => {
+                quantile(&self.latencies(operations), thousandths, |one| one.total).map(nanos)
+            }
+            ClientMeasure::ServiceTime(thousandths) => {
+                quantile(&latencies(&self.requests), thousandths, |one| one.service_time).map(nanos)
+            }
+            ClientMeasure::Availability => self.availability(),
+            ClientMeasure::SuccessShare => self.success_share(),
+            ClientMeasure::LongestSilence => self.longest_silence().map(nanos),
+            ClientMeasure::Successes => Some(self.successes().count() as f64),
         }
+    }
+
+    /// The successes per second among the operations that were sent between the start-up and the
+    /// end of the load, however late they ended.
+    fn throughput(&self) -> Option<f64> {
+        let first_due = self.timings.iter().map(|timing| timing.due).min()?;
+        let last_end = self.timings.iter().map(|timing| timing.ended).max()?;
+        let from = self.started.unwrap_or(first_due);
+        let until = self.workloads_until.unwrap_or(last_end);
+        let successes = self.successes().filter(|timing| timing.sent >= from).count();
+        (from < until).then(|| successes as f64 / (until - from).as_secs_f64())
     }
 
     /// The share of operations that were sent in time and succeeded. An operation that the end of
     /// the run has only just cut off does not count.
+    ///
+    /// A client without a rate sends nothing while it waits in vain, which would make a long outage
+    /// look like a few failures. Such a failure counts for all the operations that would usually
+    /// have succeeded in its time.
     fn availability(&self) -> Option<f64> {
-        let is_cut_off = |timing: &Timing| {
-            let limit = self.backlog_max.get(timing.client.index()).unwrap_or(&BACKLOG_MAX);
-            timing.ending == Ending::Pending && timing.ended - timing.due <= *limit
-        };
-        let is_served =
-            |timing: &&Timing| timing.ending == Ending::Succeeded && !self.is_overdue(timing);
-        let due = self.timings.iter().filter(|timing| !is_cut_off(timing)).count();
-        let served = self.timings.iter().filter(is_served).count();
-        (due > 0).then(|| served as f64 / due as f64)
+        let successes = latencies(&Vec::from_iter(self.successes().copied()));
+        let usual =
+            quantile(&successes, 500, |one| one.service_time).filter(|time| !time.is_zero());
+        let (mut served, mut missed) = (0.0, 0.0);
+        for timing in &self.timings {
+            let client = self.clients.get(timing.client.index());
+            let client = client.filter(|_| !timing.client.is_operator());
+            let waited = timing.ended - timing.due;
+            let backlog_max = client.map_or(BACKLOG_MAX, |client| client.backlog_max);
+            if timing.ending == Ending::Pending && waited <= backlog_max {
+                continue;
+            }
+            if timing.ending == Ending::Succeeded && !self.is_overdue(timing) {
+                served += 1.0;
+            } else if let Some(usual) = usual.filter(|_| client.is_some_and(|own| !own.has_rate)) {
+                missed += waited.div_duration_f64(usual).max(1.0);
+            } else {
+                missed += 1.0;
+            }
+        }
+        (served + missed > 0.0).then(|| served / (served + missed))
     }
 
-    /// The share of successes among the operations that were sent and have ended.
+    /// The share of successes among the requests that have ended.
     fn success_share(&self) -> Option<f64> {
-        let ended = self.sent().iter().filter(|timing| timing.ending != Ending::Pending);
+        let ended = self.requests.iter().filter(|timing| timing.ending != Ending::Pending);
         let ok = ended.clone().filter(|timing| timing.ending == Ending::Succeeded).count();
         let ended = ended.count();
         (ended > 0).then(|| ok as f64 / ended as f64)
     }
 
     /// The longest time without a success. It counts only from when an operation is due, because a
-    /// pause of the clients is not an outage.
+    /// pause of the clients is not an outage, and the start-up counts only from the first fault.
     fn longest_silence(&self) -> Option<Duration> {
         let mut timings: Vec<&Timing> = self.timings.iter().collect();
         timings.sort_by_key(|timing| timing.ended);
@@ -147,7 +244,11 @@ impl Demand {
             }
             wanted_since = wanted_since.min(timing.due).min(silence_end);
         }
-        Some(longest.max(silence_end - wanted_since))
+        // Only the time before the first success remains.
+        if self.has_started() {
+            wanted_since = wanted_since.max(self.first_fault.unwrap_or(silence_end));
+        }
+        Some(longest.max(silence_end - wanted_since.min(silence_end)))
     }
 
     /// Explains a latency that mostly consists of waiting for a busy client.
@@ -157,7 +258,8 @@ impl Demand {
         if overdue * 100 <= self.timings.len() {
             return None;
         }
-        let service_time = Nanos(self.measure(SERVICE_TIME_P50)? as u64).approximate();
+        let service_time =
+            Nanos(self.measure(ClientMeasure::ServiceTime(500))? as u64).approximate();
         let operations = count_of(overdue as u64, "operation");
         Some(format!(
             "includes the wait of {operations} for a busy client; service_time_p50 is \
@@ -171,16 +273,31 @@ impl Demand {
         if self.timings.iter().filter(is_queued).count() * 2 <= self.timings.len() {
             return None;
         }
-        if self.measure(LATENCY_P50)? <= 2.0 * self.measure(SERVICE_TIME_P50)? {
+        let latency = quantile(&self.latencies(Operations::All), 500, |one| one.total)?;
+        let sent = self.timings.iter().filter(|timing| timing.ending != Ending::Unsent);
+        let sent = latencies(&Vec::from_iter(sent.copied()));
+        let service_time = quantile(&sent, 500, |one| one.service_time)?;
+        if latency <= 2 * service_time {
             return None;
         }
-        let time = |name| Some(Nanos(self.measure(name)? as u64).approximate());
+        let shown = |time: Duration| Nanos(time.as_nanos() as u64).approximate();
         Some(format!(
             "latency_p50 is {}, but only {} without the wait for a busy client: add `clients`, or \
              lower `rate`",
-            time(LATENCY_P50)?,
-            time(SERVICE_TIME_P50)?
+            shown(latency),
+            shown(service_time)
         ))
+    }
+
+    /// The number of these clients' operations that timed out, if that is enough to show in a high
+    /// percentile.
+    pub(super) fn frequent_timeouts(&self, clients: Range<usize>) -> Option<usize> {
+        let is_own = |timing: &&Timing| {
+            !timing.client.is_operator() && clients.contains(&timing.client.index())
+        };
+        let own = self.timings.iter().filter(is_own);
+        let timeouts = own.clone().filter(|timing| timing.ending == Ending::Unanswered).count();
+        (timeouts * 100 > own.count()).then_some(timeouts)
     }
 
     /// Describes a run in which fewer than a tenth of the workloads' operations succeeded.
@@ -188,7 +305,7 @@ impl Demand {
         let of_clients = self.timings.iter().filter(|timing| !timing.client.is_operator());
         let count = |ending| of_clients.clone().filter(|timing| timing.ending == ending).count();
         let (ok, refused) = (count(Ending::Succeeded), count(Ending::Refused));
-        let (unanswered, unsent) = (count(Ending::Unanswered), self.unsent);
+        let (unanswered, unsent) = (count(Ending::Unanswered), count(Ending::Unsent));
         // A workload may ask for more than its clients can send. Do not warn of that alone.
         let all = ok + refused + unanswered + unsent;
         let tried = if ok < SUCCESSES_MIN { all } else { all - unsent };
@@ -200,4 +317,18 @@ impl Demand {
             )
         })
     }
+}
+
+/// A quantile of one meaning of latency, in thousandths. `None` if the list is empty.
+fn quantile(
+    latencies: &[Latency],
+    thousandths: u64,
+    meaning: fn(&Latency) -> Duration,
+) -> Option<Duration> {
+    let mut times: Vec<Duration> = latencies.iter().map(meaning).collect();
+    if times.is_empty() {
+        return None;
+    }
+    let rank = nearest_rank(times.len() as u64, thousandths, 1000);
+    Some(*times.select_nth_unstable(rank as usize - 1).1)
 }

@@ -3,15 +3,10 @@
 use seedbed_interface::AnyProtocol;
 use serde::{Deserialize, Serialize};
 
-use super::convergence::{
-    CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START, IDLE_MESSAGE_RATE, MESSAGES_PER_OPERATION,
-    MESSAGES_UNTIL_IDLE, TIME_UNTIL_IDLE,
-};
-use super::standard::measure_names;
+use super::standard::{MESSAGES, MESSAGES_PER_OPERATION, STANDARD_MEASURES, TIME_TO_CONVERGE};
 
 /// The main measures of every protocol. They follow its own, the most telling first.
-const COSTS: [&str; 4] =
-    [MESSAGES_PER_OPERATION, MESSAGES_UNTIL_IDLE, TIME_UNTIL_IDLE, IDLE_MESSAGE_RATE];
+const COSTS: [&str; 2] = [MESSAGES_PER_OPERATION, MESSAGES];
 
 /// A main measure, as the results of a sweep store it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,18 +24,19 @@ impl MainMeasure {
         COSTS.contains(&self.name.as_str())
     }
 
-    /// Whether this measure counts from the heal, and so says little unless that ends a fault.
+    /// Whether this measure counts from the heal, if the run has one. It then says little unless
+    /// the heal ends a fault.
     #[must_use]
     pub fn follows_heal(&self) -> bool {
-        self.name == CONVERGENCE_AFTER_HEAL
+        self.name == TIME_TO_CONVERGE
     }
 
     /// The measures that a protocol names, then its convergence time, and then the costs.
     /// Panics if the protocol names a measure that does not exist.
     pub fn all_of(protocol: &dyn AnyProtocol) -> Vec<MainMeasure> {
         let words = protocol.vocabulary();
-        let of_history = protocol.service().history_measures();
-        let known = [&words.measures[..], &of_history[..], measure_names()].concat();
+        let mut known = [words.measures, protocol.service().history_measures()].concat();
+        known.extend(STANDARD_MEASURES.iter().map(|measure| (measure.key, measure.about)));
         let describe = |name: &&str| {
             let Some((_, about)) = known.iter().find(|(other, _)| other == name) else {
                 panic!(
@@ -51,14 +47,11 @@ impl MainMeasure {
             MainMeasure { name: (*name).to_owned(), about: (*about).to_owned() }
         };
         let mut all: Vec<MainMeasure> = words.main_measures.iter().map(describe).collect();
-        for (name, since, milestones) in [
-            (CONVERGENCE_AFTER_HEAL, "heal", &words.convergence_after_heal),
-            (CONVERGENCE_FROM_START, "start", &words.convergence),
-        ] {
-            if !milestones.is_empty() {
-                let about = format!("the time from the {since} until {}", milestones.join(" and "));
-                all.push(MainMeasure { name: name.to_owned(), about });
-            }
+        if !words.convergence_after_heal.is_empty() {
+            let milestones = words.convergence_after_heal.join(" and ");
+            let about =
+                format!("the time from the heal, or else from the start, until {milestones}");
+            all.push(MainMeasure { name: TIME_TO_CONVERGE.to_owned(), about });
         }
         all.extend(COSTS.iter().map(describe));
         all

@@ -1,22 +1,24 @@
 //! Computes the measures of a run.
 
 pub(crate) mod convergence;
+pub(crate) mod costs;
 pub(crate) mod counters;
 pub(crate) mod latency;
 pub(crate) mod main_measures;
 pub(crate) mod received;
 pub(crate) mod standard;
+pub(crate) mod timing;
 pub(crate) mod workloads;
 
 use std::time::Duration;
 
-use seedbed_format::Scenario;
+use seedbed_format::{Measure, Scenario, measure_name};
 use seedbed_sim::VecMap;
 
-use self::convergence::{convergence_time, costs, idle_messages, last_activity};
-use self::counters::{Messages, Operations};
+use self::costs::idle_messages;
+use self::counters::{Messages, Operations, messages_of};
 use self::latency::Demand;
-use self::standard::{CLIENTS_FINISHED_TIME, measures, messages_of};
+use self::standard::{STANDARD_MEASURES, StandardMeasure};
 use crate::faults::FaultInjector;
 use crate::outcome::RunEnd;
 use crate::series::meter::open_operations;
@@ -49,33 +51,19 @@ pub(super) struct Measurements {
 
 impl Measurements {
     pub(super) fn of(run: &MeasuredRun<'_>) -> Measurements {
-        let (world, scenario) = (run.world, run.scenario);
-        let demand = Demand::of(world);
+        let world = run.world;
+        let demand = Demand::of(world, run.injector);
         let mut messages = messages_of(world.kinds(), world.messages());
-        if let Some(last) = last_activity(run) {
-            messages.idle_by_kind = idle_messages(world, last);
-        }
+        messages.idle_by_kind = idle_messages(run);
         let ended = world.operations();
         // The outcome of operations in flight at the end of the run is unknown.
         let info = ended.info + open_operations(world.records());
         let operations = Operations { ok: ended.ok, fail: ended.fail, info };
 
-        let mut measures = measures(world, scenario, &messages, &operations, &demand);
-        let mut set = |name: &str, number: f64| measures.insert(name.to_owned(), number);
-        for (name, count) in run.counted {
-            set(name, *count as f64);
-        }
-        if let Some(time) = run.clients_finished_after
-            && world.takes_measure(scenario, CLIENTS_FINISHED_TIME)
-        {
-            set(CLIENTS_FINISHED_TIME, time.as_nanos() as f64);
-        }
-        for (name, number) in costs(run).into_iter().chain(convergence_time(run)) {
-            set(name, number);
-        }
+        let mut measures = shared_measures(run, &demand);
         let mut occurrences = VecMap::new();
         for own in world.simulation.measures() {
-            set(own.key, own.value);
+            measures.insert(own.key.to_owned(), own.value);
             if own.occurrences.len() > 1 {
                 let finished =
                     own.occurrences.iter().map(|value| value.is_finite().then_some(*value));
@@ -92,4 +80,36 @@ impl Measurements {
         measures.retain(|_, number| !number.is_infinite());
         Measurements { messages, operations, demand, measures, unfinished, occurrences }
     }
+}
+
+/// The standard measures, the scenario's parts of them, and the measures of the service.
+fn shared_measures(run: &MeasuredRun<'_>, demand: &Demand) -> VecMap<String, f64> {
+    let (world, scenario) = (run.world, run.scenario);
+    let mut measures = VecMap::new();
+    for standard in STANDARD_MEASURES.iter().filter(|one| one.is_taken(world, scenario)) {
+        if let Some(value) = standard.value(run, demand) {
+            measures.insert(standard.key.to_owned(), value);
+        }
+    }
+    for measure in &scenario.measures {
+        if let Some(part) = &measure.part
+            && let Some(standard) = StandardMeasure::find(&part.of)
+            && let Some(value) = standard.value(run, &demand.part(part))
+        {
+            measures.insert(measure.name.clone(), value);
+        }
+    }
+    let is_wanted = |key: &str| world.takes_measure(scenario, key);
+    for (key, value) in world.service.read(world.records(), &is_wanted) {
+        measures.insert(key.to_owned(), value);
+    }
+    measures
+}
+
+/// Explains why a measure that the scenario names has no value. The description of a measure says
+/// what it needs. `None` for the time of a milestone, which was simply not reached.
+#[must_use]
+pub fn describe_no_value(measure: &Measure) -> Option<String> {
+    let (name, about) = (measure_name(&measure.name), measure.about.as_ref()?);
+    Some(format!("`{name}` has no value, because nothing that it measures happened. It is {about}"))
 }

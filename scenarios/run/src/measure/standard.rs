@@ -1,149 +1,270 @@
-//! The counters and measures that all protocols share.
+//! The measures that mean the same for every protocol.
 
-use std::borrow::Cow;
+use seedbed_format::{MeasureNeed, Scenario};
 
-use seedbed_format::Scenario;
-use seedbed_sim::VecMap;
-use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
-
-use super::convergence::{
-    CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START, IDLE_MESSAGE_RATE, MESSAGES_PER_OPERATION,
-    MESSAGES_UNTIL_IDLE, TIME_UNTIL_IDLE,
+use super::MeasuredRun;
+use super::convergence::convergence_time;
+use super::costs::{Per, Traffic, cost};
+use super::latency::ClientMeasure::{
+    self, Availability, Latency, LongestSilence, ServiceTime, SuccessShare, Successes, Throughput,
 };
-use super::counters::{Messages, Operations};
-use super::latency::{
-    AVAILABILITY, Demand, LATENCY_P50, LATENCY_P99, LATENCY_P999, LONGEST_SILENCE,
-    SERVICE_TIME_P50, SERVICE_TIME_P99, SUCCESS_SHARE,
-};
+use super::latency::Demand;
+use super::latency::Operations::{All, Reads, Writes};
+use crate::series::meter::open_operations;
 use crate::world::World;
 
 /// The measure that counts committed operations. Only runs with a script have it.
 pub const OPERATIONS_COMMITTED: &str = "operations_committed";
-
-/// The measure that counts the visited states.
 pub(crate) const SEARCH_STATES: &str = "search_states";
-
-/// The measure that counts the adversary's deliveries.
 pub(crate) const SEARCH_DELIVERIES: &str = "search_deliveries";
-
-const OPERATIONS_INFO: &str = "operations_info";
-/// The measure of the time from the heal until the clients have finished.
 pub(crate) const CLIENTS_FINISHED_TIME: &str = "clients_finished_ns";
+pub(crate) const TIME_TO_CONVERGE: &str = "time_to_converge_ns";
+pub(super) const MESSAGES: &str = "messages";
+pub(super) const MESSAGES_PER_OPERATION: &str = "messages_per_operation";
 
-/// The name and summary of each measure that all protocols share. A scenario can set bounds on them
-/// in `checks`. A run takes some of them only if its scenario names them.
-pub fn measure_names() -> &'static [(&'static str, &'static str)] {
-    &[
-        (
-            MESSAGES_PER_OPERATION,
-            "messages between hosts per successful operation, with any heartbeats, but without \
-             clients and the idle end",
-        ),
-        (MESSAGES_UNTIL_IDLE, "messages between hosts, without client traffic and the idle end"),
-        (TIME_UNTIL_IDLE, "the time until the work is done and the hosts have converged"),
-        (
-            IDLE_MESSAGE_RATE,
-            "messages between hosts per second after the work, with the final reads",
-        ),
-        (CONVERGENCE_AFTER_HEAL, "the time from the heal until the hosts converge"),
-        (CONVERGENCE_FROM_START, "the time from the start until they do, if no heal applies"),
-        (LATENCY_P50, "the median time from when an operation is due until it ends"),
-        (
-            LATENCY_P99,
-            "the 99th percentile of the latency, with the start of the cluster; in a run of under \
-             100 operations, the longest",
-        ),
-        (SERVICE_TIME_P50, "the median time from sending until an operation ends"),
-        (SERVICE_TIME_P99, "the 99th percentile of the time from sending until an operation ends"),
-        ("messages_sent", "all messages sent in a run, including client traffic and the idle end"),
-        (
-            "bytes_sent",
-            "all bytes sent, including `network.overhead`, client traffic and the idle end",
-        ),
-        ("operations_ok", "successful operations"),
-        (OPERATIONS_COMMITTED, "committed operations; only with a script"),
-        (SEARCH_STATES, "the states that a search has visited"),
-        (SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered"),
-        (OPERATIONS_INFO, "operations with an unknown outcome"),
-        (AVAILABILITY, "the share of due operations that succeed, from 0 to 1"),
-        (SUCCESS_SHARE, "the share of sent operations that succeed, from 0 to 1"),
-        (LONGEST_SILENCE, "the longest time in which clients tried, and none succeeded"),
-        (CLIENTS_FINISHED_TIME, "the time from the heal until clients finish"),
-    ]
+/// Every run takes these measures. It takes the others only if its scenario or its protocol names
+/// them.
+const ALWAYS_TAKEN: [&str; 8] = [
+    "latency_p50_ns",
+    "latency_p99_ns",
+    MESSAGES,
+    MESSAGES_PER_OPERATION,
+    TIME_TO_CONVERGE,
+    "operations_ok",
+    "messages_sent",
+    "bytes_sent",
+];
+
+/// A measure that does not depend on the protocol. A scenario can bound it in `checks`.
+#[derive(Clone, Copy, Debug)]
+pub struct StandardMeasure {
+    /// Its key in the record of a run. A time is in nanoseconds, and its key ends in `_ns`.
+    pub key: &'static str,
+    /// A one-line description.
+    pub about: &'static str,
+    /// What a scenario must have for the measure to apply.
+    pub need: Option<MeasureNeed>,
+    source: Source,
 }
 
-/// Computes the standard measures and those of the service.
-pub(crate) fn measures(
-    world: &World,
-    scenario: &Scenario,
-    messages: &Messages,
-    operations: &Operations,
-    demand: &Demand,
-) -> VecMap<String, f64> {
-    let (service, history) = (world.service, world.records());
-    let mut measures = VecMap::new();
-    let mut set = |name: &str, number: f64| measures.insert(name.to_owned(), number);
-    set("messages_sent", messages.sent as f64);
-    set("bytes_sent", messages.bytes as f64);
-    set("operations_ok", operations.ok as f64);
-    let on_request =
-        [SERVICE_TIME_P50, SERVICE_TIME_P99, AVAILABILITY, SUCCESS_SHARE, LONGEST_SILENCE];
-    let requested = on_request.into_iter().filter(|name| world.takes_measure(scenario, name));
-    for name in [LATENCY_P50, LATENCY_P99].into_iter().chain(requested) {
-        if let Some(value) = demand.measure(name) {
-            set(name, value);
+/// Where the value of a measure comes from.
+#[derive(Clone, Copy, Debug)]
+enum Source {
+    Clients(ClientMeasure),
+    Cost(Traffic, Per),
+    Run(fn(&MeasuredRun<'_>) -> Option<f64>),
+    /// A script or a search has counted it.
+    Counted,
+}
+
+/// The standard measures. Those that answer the usual questions come first, and those that mostly
+/// serve as bounds in tests come last.
+pub const STANDARD_MEASURES: &[StandardMeasure] = &[
+    of_clients("throughput", Throughput, "successful operations per second"),
+    of_clients(
+        "latency_p50_ns",
+        Latency(All, 500),
+        "the median response time, from when an operation is due until it ends",
+    ),
+    of_clients(
+        "latency_p99_ns",
+        Latency(All, 990),
+        "the 99th percentile of the latency; in a run of under 100 operations, the longest",
+    ),
+    of_clients("latency_p999_ns", Latency(All, 999), "the 99.9th percentile of the latency"),
+    of_clients("read_latency_p50_ns", Latency(Reads, 500), "the median latency of reads")
+        .needs(MeasureNeed::Reads),
+    of_clients(
+        "read_latency_p99_ns",
+        Latency(Reads, 990),
+        "the 99th percentile of the latency of reads",
+    )
+    .needs(MeasureNeed::Reads),
+    of_clients(
+        "read_latency_p999_ns",
+        Latency(Reads, 999),
+        "the 99.9th percentile of the latency of reads",
+    )
+    .needs(MeasureNeed::Reads),
+    of_clients("write_latency_p50_ns", Latency(Writes, 500), "the median latency of writes")
+        .needs(MeasureNeed::Reads),
+    of_clients(
+        "write_latency_p99_ns",
+        Latency(Writes, 990),
+        "the 99th percentile of the latency of writes",
+    )
+    .needs(MeasureNeed::Reads),
+    of_clients(
+        "write_latency_p999_ns",
+        Latency(Writes, 999),
+        "the 99.9th percentile of the latency of writes",
+    )
+    .needs(MeasureNeed::Reads),
+    of_clients(
+        "availability",
+        Availability,
+        "the share of due operations that succeed, from 0 to 1",
+    ),
+    of_clients(
+        "longest_silence_ns",
+        LongestSilence,
+        "the longest outage: a time in which clients tried, and none succeeded",
+    ),
+    of_cost(
+        MESSAGES,
+        Traffic::Messages,
+        Per::Run,
+        "the total of messages between hosts until the work is done",
+    ),
+    of_cost(
+        "messages_per_second",
+        Traffic::Messages,
+        Per::Second,
+        "the rate of messages between hosts; without clients, that of an idle cluster",
+    ),
+    of_cost(
+        MESSAGES_PER_OPERATION,
+        Traffic::Messages,
+        Per::Operation,
+        "messages between hosts for each successful operation, including heartbeats",
+    )
+    .needs(MeasureNeed::Clients),
+    of_cost(
+        "bytes",
+        Traffic::Bytes,
+        Per::Run,
+        "the total of bytes between hosts until the work is done",
+    ),
+    of_cost(
+        "bytes_per_second",
+        Traffic::Bytes,
+        Per::Second,
+        "the bandwidth that all hosts together use among themselves",
+    ),
+    of_cost(
+        "bytes_per_operation",
+        Traffic::Bytes,
+        Per::Operation,
+        "bytes between hosts for each successful operation",
+    )
+    .needs(MeasureNeed::Clients),
+    of_run(
+        TIME_TO_CONVERGE,
+        convergence_time,
+        "the time until the hosts converge, from the heal, or from the start if there is none",
+    )
+    .needs(MeasureNeed::Convergence),
+    of_clients("operations_ok", Successes, "successful operations, without the final reads"),
+    of_run("operations_info", unknown_outcomes, "requests with an unknown outcome")
+        .needs(MeasureNeed::Clients),
+    of_clients(
+        "success_share",
+        SuccessShare,
+        "the share of single requests that succeed, from 0 to 1",
+    ),
+    of_clients(
+        "service_time_p50_ns",
+        ServiceTime(500),
+        "the median time from sending a single request until it ends",
+    ),
+    of_clients(
+        "service_time_p99_ns",
+        ServiceTime(990),
+        "the 99th percentile of the time from sending a single request until it ends",
+    ),
+    of_run(
+        CLIENTS_FINISHED_TIME,
+        |run| Some(run.clients_finished_after?.as_nanos() as f64),
+        "the time from the heal until clients finish",
+    ),
+    of_run(
+        "messages_sent",
+        |run| Some(run.world.counts().sent as f64),
+        "every message of the run, including those of clients and of the idle tail",
+    ),
+    of_run(
+        "bytes_sent",
+        |run| Some(run.world.counts().bytes as f64),
+        "every byte of the run, including those of clients and of the idle tail",
+    ),
+    counted(OPERATIONS_COMMITTED, "the operations that a script has seen committed")
+        .needs(MeasureNeed::Script),
+    counted(SEARCH_STATES, "the states that a search has visited").needs(MeasureNeed::Search),
+    counted(SEARCH_DELIVERIES, "the messages that the adversary of a search has delivered")
+        .needs(MeasureNeed::Search),
+];
+
+const fn of_clients(
+    key: &'static str,
+    measure: ClientMeasure,
+    about: &'static str,
+) -> StandardMeasure {
+    StandardMeasure {
+        key,
+        about,
+        need: Some(MeasureNeed::Clients),
+        source: Source::Clients(measure),
+    }
+}
+
+const fn of_cost(
+    key: &'static str,
+    traffic: Traffic,
+    per: Per,
+    about: &'static str,
+) -> StandardMeasure {
+    StandardMeasure { key, about, need: None, source: Source::Cost(traffic, per) }
+}
+
+const fn of_run(
+    key: &'static str,
+    value: fn(&MeasuredRun<'_>) -> Option<f64>,
+    about: &'static str,
+) -> StandardMeasure {
+    StandardMeasure { key, about, need: None, source: Source::Run(value) }
+}
+
+const fn counted(key: &'static str, about: &'static str) -> StandardMeasure {
+    StandardMeasure { key, about, need: None, source: Source::Counted }
+}
+
+/// An operation that is still in flight at the end of the run has an unknown outcome too.
+fn unknown_outcomes(run: &MeasuredRun<'_>) -> Option<f64> {
+    Some((run.world.operations().info + open_operations(run.world.records())) as f64)
+}
+
+impl StandardMeasure {
+    const fn needs(self, need: MeasureNeed) -> StandardMeasure {
+        StandardMeasure { need: Some(need), ..self }
+    }
+
+    pub(crate) fn find(key: &str) -> Option<&'static StandardMeasure> {
+        STANDARD_MEASURES.iter().find(|measure| measure.key == key)
+    }
+
+    pub(super) fn is_taken(&self, world: &World, scenario: &Scenario) -> bool {
+        let is_counted = matches!(self.source, Source::Counted);
+        is_counted || ALWAYS_TAKEN.contains(&self.key) || world.takes_measure(scenario, self.key)
+    }
+
+    /// Whether a client that gives up after one lost request distorts this measure.
+    pub(super) fn depends_on_retries(&self) -> bool {
+        matches!(
+            self.source,
+            Source::Clients(Throughput | Latency(..) | Availability | LongestSilence)
+        )
+    }
+
+    /// `None` if there was nothing to measure, and infinite if the measure never finished.
+    pub(super) fn value(&self, run: &MeasuredRun<'_>, demand: &Demand) -> Option<f64> {
+        match self.source {
+            Source::Clients(measure) => demand.measure(measure),
+            Source::Cost(traffic, per) => cost(run, demand, traffic, per),
+            Source::Run(value) => value(run),
+            Source::Counted => {
+                let (_, count) = run.counted.iter().find(|(key, _)| *key == self.key)?;
+                Some(*count as f64)
+            }
         }
-    }
-    for measure in &scenario.measures {
-        if let Some(part) = &measure.part
-            && let Some(value) = Demand::of_part(world, part).measure(&part.of)
-        {
-            set(&measure.name, value);
-        }
-    }
-    if world.takes_measure(scenario, OPERATIONS_INFO) {
-        set(OPERATIONS_INFO, operations.info as f64);
-    }
-    for (name, number) in service.read(history, &|name| world.takes_measure(scenario, name)) {
-        // The history lacks unsent operations, so such a percentile is unfinished.
-        let is_too_low = name.ends_with(LATENCY_P999) && demand.has_unsent_tail();
-        set(name, if is_too_low { f64::INFINITY } else { number });
-    }
-    measures
-}
-
-/// Names the message counts, and omits those that are zero.
-pub(super) fn count_by_kind(
-    kinds: &[Cow<'static, str>],
-    counts: impl Iterator<Item = u64>,
-    client_requests: u64,
-    client_replies: u64,
-) -> VecMap<String, u64> {
-    let kinds = kinds.iter().map(|kind| kind.to_string());
-    let mut by_kind: VecMap<String, u64> = kinds.zip(counts).collect();
-    by_kind.insert(CLIENT_REQUEST.to_owned(), client_requests);
-    by_kind.insert(CLIENT_REPLY.to_owned(), client_replies);
-    by_kind.retain(|_, count| *count > 0);
-    by_kind
-}
-
-pub(super) fn messages_of(kinds: &[Cow<'static, str>], counts: MessageCounts) -> Messages {
-    let own = counts.by_kind.into_iter();
-    let by_kind = count_by_kind(kinds, own, counts.client_requests, counts.client_replies);
-    Messages {
-        sent: counts.sent,
-        duplicated: counts.duplicated,
-        delivered: counts.delivered,
-        lost: counts.lost,
-        cut: counts.cut,
-        queue_dropped: counts.queue_dropped,
-        undecodable: counts.undecodable,
-        corrupted: counts.corrupted,
-        misdirected: counts.misdirected,
-        host_down: counts.host_down,
-        in_flight_at_end: counts.in_flight_at_end,
-        bytes: counts.bytes,
-        by_kind,
-        idle_by_kind: VecMap::new(),
     }
 }

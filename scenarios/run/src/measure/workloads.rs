@@ -1,14 +1,18 @@
-//! Which operations of each workload have ever succeeded. Every safety check holds for an operation
-//! that the system always refuses, so a pass must say so.
+//! How the clients of each workload have fared.
 
-use seedbed_format::Scenario;
-use seedbed_sim::{ClientRecord, VecMap};
+use seedbed_format::{Scenario, measure_name};
+use seedbed_sim::{ClientRecord, Retry, VecMap};
 use serde::{Deserialize, Serialize};
 
+use super::latency::Demand;
+use super::standard::StandardMeasure;
+use crate::util::text::count_of;
 use crate::world::World;
 
 /// For each workload, the kinds of operation that its clients have sent, and whether any of them
 /// succeeded: `{"workloads[0].kv": {"get": true, "scan": false}}`. Final operations do not count.
+///
+/// Every safety check holds for an operation that the system always refuses, so a pass must say so.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WorkloadSuccesses(VecMap<String, VecMap<String, bool>>);
@@ -67,4 +71,40 @@ impl WorkloadSuccesses {
         }
         sentences
     }
+}
+
+/// Warns if a measure that the scenario asks for mostly shows that its clients give up at once. A
+/// workload that states `retries`, even as `false`, means what it says.
+pub(crate) fn describe_missing_retries(
+    scenario: &Scenario,
+    world: &World,
+    demand: &Demand,
+) -> Option<String> {
+    let mut named = scenario.measures.iter().filter_map(|one| StandardMeasure::find(&one.name));
+    let measure = measure_name(named.find(|one| one.depends_on_retries())?.key);
+    if world.service.retry() != Retry::Never {
+        return None;
+    }
+    let kinds = world.service.workloads();
+    let mut clients = 0..0;
+    for (workload, count) in scenario.workloads.iter().zip(world.finals.client_counts()) {
+        clients = clients.end..clients.end + count as usize;
+        let Some(timeouts) = demand.frequent_timeouts(clients.clone()) else { continue };
+        let (_, schema) = kinds.iter().find(|((name, _), _)| *name == workload.name)?;
+        let can_retry = schema["properties"]["retries"].is_object();
+        let advice = if can_retry && workload.options.get("retries").is_none() {
+            format!("add \"retries\": true to the workload `{}`", workload.name)
+        } else if !can_retry && scenario.network.loss.is_some() {
+            "lose only messages between hosts, with a `loss` in `network.links` from `all` to `all`"
+                .to_owned()
+        } else {
+            continue;
+        };
+        return Some(format!(
+            "{} timed out after a single request, so `{measure}` partly describes the clients: \
+             {advice}",
+            count_of(timeouts as u64, "operation")
+        ));
+    }
+    None
 }

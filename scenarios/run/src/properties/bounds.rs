@@ -10,7 +10,7 @@ use crate::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, 
 use crate::faults::FaultInjector;
 use crate::measure::Measurements;
 use crate::measure::convergence::ConvergenceInterval;
-use crate::measure::standard::CLIENTS_FINISHED_TIME;
+use crate::measure::standard::{CLIENTS_FINISHED_TIME, TIME_TO_CONVERGE};
 use crate::outcome::RunEnd;
 use crate::util::text::{format_measure, is_time_measure};
 use crate::world::World;
@@ -46,8 +46,7 @@ impl MeasureBound {
 
     /// Present if this bounds the convergence time. The runner does not know when others start.
     fn interval(&self, world: &World, injector: &FaultInjector) -> Option<ConvergenceInterval> {
-        ConvergenceInterval::of(world, injector)
-            .filter(|interval| interval.measure() == self.measure)
+        ConvergenceInterval::of(world, injector).filter(|_| self.measure == TIME_TO_CONVERGE)
     }
 
     /// The time that a measure without a value has already taken, if the runner knows its start.
@@ -67,6 +66,10 @@ impl MeasureBound {
                 return Err(format!(
                     "`{name}` must be at most {most}, but the hosts never converged"
                 ));
+            }
+            // Only a time can miss its bound before it has finished.
+            if run.progress.stall.is_some() && !is_time_measure(key) {
+                return Ok(Judgement::skipped("the run went on in a fast world"));
             }
             // The run may have ended just after the interval began, so this is not a violation.
             return Ok(Judgement::Undecided(format!(

@@ -10,7 +10,7 @@ use super::run_record::RunRecord;
 use super::{record_of, stall};
 use crate::drive::FinishedRun;
 use crate::measure::Measurements;
-use crate::measure::convergence::series_end;
+use crate::measure::costs::series_end;
 use crate::trace::recording::Recording;
 use crate::verdict::{Conclusion, FailedRun};
 use crate::world::World;
@@ -22,16 +22,16 @@ pub(crate) fn output_of(
     conclusion: Conclusion,
 ) -> RunOutput {
     let backlog = measured.demand.describe_backlog();
-    let latencies = measured.demand.latencies();
+    let series = run.world.meter.take().map(|meter| {
+        let end = series_end(&run.for_measures());
+        let faults = run.injector.intervals(run.world.now());
+        meter.finish(&*run.world.simulation, &measured.demand, faults, end)
+    });
     let violation = conclusion.violations.first().cloned();
     let mut record = record_of(&run, measured, conclusion);
     // A slow run has continued with faster links, and its record must omit those times.
     let stalled_at = stall::cut_at_stall(&run, &mut record);
-    if let Some(meter) = run.world.meter.take() {
-        let end = series_end(&run.for_measures());
-        let faults = run.injector.intervals(run.world.now());
-        record.series = Some(meter.finish(&*run.world.simulation, &latencies, faults, end));
-    }
+    record.series = series;
 
     let (world, options) = (&run.world, run.request.options);
     let faults_active = run.injector.describe_active(world);

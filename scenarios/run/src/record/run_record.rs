@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::digest::RunDigest;
 use crate::checks::report::CheckReport;
-use crate::measure::convergence::{CONVERGENCE_AFTER_HEAL, CONVERGENCE_FROM_START};
 use crate::measure::counters::{Messages, Operations};
 use crate::measure::received::{KindSet, Received};
+use crate::measure::standard::TIME_TO_CONVERGE;
 use crate::measure::workloads::WorkloadSuccesses;
 use crate::outcome::{Verdict, Warning};
 use crate::series::Series;
@@ -218,9 +218,7 @@ impl RunRecord {
     fn is_unfinished(&self, name: &str) -> bool {
         let lacks = |measure: &str| self.unfinished.iter().any(|other| other == measure);
         match name.split_once('.') {
-            Some(("milestones" | "milestones_after_heal", _)) => {
-                lacks(CONVERGENCE_AFTER_HEAL) || lacks(CONVERGENCE_FROM_START)
-            }
+            Some(("milestones" | "milestones_after_heal", _)) => lacks(TIME_TO_CONVERGE),
             _ => lacks(name),
         }
     }

@@ -4,12 +4,13 @@
 //! counters. So series cost nothing unless they are requested, and they never change a run.
 
 use seedbed_format::{EndShape, Scenario};
-use seedbed_interface::timing::Latency;
 use seedbed_interface::{AnyRun, ClientHistory};
 use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
 use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap, VecSet};
 
 use super::{LatencyByBin, Series, SeriesOptions, bins_together};
+use crate::measure::latency::{Demand, Operations};
+use crate::measure::timing::Latency;
 use crate::util::quantile::percentile;
 
 /// The bins of a finished run are widened until there are at most this many.
@@ -172,11 +173,12 @@ impl Meter {
     pub(crate) fn finish(
         mut self,
         run: &dyn AnyRun,
-        took: &[Latency],
+        demand: &Demand,
         mut faults: Vec<(u64, u64, String)>,
         end: Option<SimTime>,
     ) -> Series {
         self.read(run);
+        let latencies = demand.latencies(Operations::All);
         let sim = run.kernel();
         let count = self.cut_at(end.unwrap_or(SimTime::MAX).min(sim.now()));
         let width_ns = self.bins.width_ns;
@@ -210,8 +212,8 @@ impl Meter {
             bytes,
             flows: self.flows.into_iter().map(|row| (row.name.to_owned(), row.bins)).collect(),
             operations,
-            latency: took.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
-            latency_by_bin: latency_by_bin(took, width_ns),
+            latency: latencies.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
+            latency_by_bin: latency_by_bin(&demand.all_latencies(), width_ns),
             faults,
             host_milestones: host_milestones.collect(),
             hosts: hosts.len() as u64,

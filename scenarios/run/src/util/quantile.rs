@@ -13,12 +13,6 @@ pub fn percentile<T: Copy>(sorted: &[T], percent: u64) -> Option<T> {
     sorted.get(rank as usize - 1).copied()
 }
 
-/// Like [`percentile`], for values in any order. It reorders them.
-pub(crate) fn select_percentile<T: Copy + Ord>(values: &mut [T], percent: u64) -> Option<T> {
-    let index = nearest_rank(values.len() as u64, percent, 100) as usize - 1;
-    (index < values.len()).then(|| *values.select_nth_unstable(index).1)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -30,7 +24,5 @@ mod tests {
         assert_eq!(percentile(&[1, 2, 3, 4], 50), Some(2));
         let hundred: Vec<u64> = (1..=100).collect();
         assert_eq!(percentile(&hundred, 99), Some(99));
-        assert_eq!(select_percentile::<u64>(&mut [], 50), None);
-        assert_eq!(select_percentile(&mut [4, 1, 3, 2], 50), Some(2));
     }
 }

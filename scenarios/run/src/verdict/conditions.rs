@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::drive::progress::saturated_link;
 use crate::faults::{join_cut, list};
-use crate::measure::standard::measure_names;
+use crate::measure::standard::STANDARD_MEASURES;
 use crate::setup::topology::Topology;
 use crate::util::text::count_of;
 use crate::world::{ParamChange, World};
@@ -36,9 +36,10 @@ impl FailedRun<'_> {
         let own =
             [words.measures, words.milestones, self.world.service.history_measures()].concat();
         // The message of a missed bound or milestone has only its name.
-        let about = measure_names()
+        let about = STANDARD_MEASURES
             .iter()
-            .chain(&own)
+            .map(|measure| (measure.key, measure.about))
+            .chain(own)
             .find(|(name, _)| measure_name(name) == self.property);
         let mut lines =
             Vec::from_iter(about.map(|(_, about)| format!("`{}`: {about}", self.property)));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Entry, LoadedScenario, measure_name};
+use seedbed_scenarios::format::{Entry, LoadedScenario, MeasureNeed, measure_name};
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
@@ -184,7 +184,13 @@ fn protocols(testbed: &Testbed) -> Vec<Value> {
             let options = option_lines(&format!("{}.", kind.name), &kind.schema);
             [format!("{}: {}", kind.name, kind.about)].into_iter().chain(options)
         });
-        let measures = entry.measures.iter().chain(&testbed.runner.catalog.measures);
+        // A script and a search come with their own measures, which their guides describe.
+        let applies = |measure: &&Entry| match measure.need {
+            Some(MeasureNeed::Script | MeasureNeed::Search) => false,
+            need => need.is_none_or(|need| need.unmet_by_protocol(entry).is_none()),
+        };
+        let measures =
+            entry.measures.iter().chain(&testbed.runner.catalog.measures).filter(applies);
         let measures = measures.map(|one| format!("{}: {}", measure_name(&one.name), one.about));
         let presets = entry.presets.iter().map(|one| format!("{}: {}", one.name, one.about));
         let transport = entry.transport.iter_names().map(|(need, _)| need.to_lowercase());

@@ -63,7 +63,7 @@ fn the_time_to_converge_includes_the_hosts_that_the_heal_restarts() {
     let time = |fault: &str| {
         write_raft(folder.path(), fault);
         let json = run(folder.path(), "run raft.json --format json", 0);
-        number(&json, "time_to_converge_after_heal_ns").unwrap()
+        number(&json, "time_to_converge_ns").unwrap()
     };
     assert!(time(r#"{ "crash": { "at": "3s", "select": "follower" } }"#) > 0.0);
     assert_eq!(time(r#"{ "crash": { "at": "3s", "select": "follower", "for": "1s" } }"#), 0.0);

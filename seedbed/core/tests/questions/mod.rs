@@ -48,11 +48,11 @@ fn the_default_heal_does_not_cure_a_straggler() {
 #[test]
 fn a_time_after_the_heal_counts_from_the_end_of_the_last_fault() {
     let folder = folder_with(
-        r#"{ "protocol": "gossip", "measures": ["time_to_converge_after_heal"],
+        r#"{ "protocol": "gossip", "measures": ["time_to_converge"],
              "faults": [{ "partition": { "at": "1s", "halves": true, "for": "2s" } }] }"#,
     );
     assert!(run(folder.path(), "validate a.json --print", 0).contains(r#""heal_at": "3s""#));
-    assert!(measure(folder.path(), "nodes=10", "time_to_converge_after_heal_ns") > 0.0);
+    assert!(measure(folder.path(), "nodes=10", "time_to_converge_ns") > 0.0);
 }
 
 #[test]

@@ -147,6 +147,8 @@ impl fmt::Display for SessionEvent {
 
 impl TestableService for Locks {
     const ABOUT: &'static str = "locks with fencing tokens, and small files";
+    const IS_READ: Option<fn(&Self::Op) -> bool> =
+        Some(|op| matches!(op, LocksOp::Read(_) | LocksOp::List(_)));
     const EXAMPLES: &'static [&'static str] =
         &["acquire leader", "release leader 1", "write config v#", "read config"];
 

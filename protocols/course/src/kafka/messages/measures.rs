@@ -13,7 +13,7 @@ pub(super) fn all() -> Vec<HistoryMeasure<Messages>> {
     vec![
         measure("lost_share", "the share of acknowledged messages that are lost", lost_share),
         measure("refused_share", "the share of sends that failed without an effect", refused_share),
-        measure("messages_per_second", "the rate of acknowledged messages", messages_per_second),
+        measure("records_per_second", "the rate of acknowledged records", records_per_second),
         measure("redelivered", "how often the consumer group got a message again", redelivered),
     ]
 }
@@ -33,7 +33,7 @@ fn refused_share(calls: &Calls) -> Option<f64> {
 }
 
 /// The interval begins at the first acknowledgement, so the messages of that one do not count.
-fn messages_per_second(calls: &Calls) -> Option<f64> {
+fn records_per_second(calls: &Calls) -> Option<f64> {
     let times: Vec<_> = acknowledged(calls).iter().map(|message| message.call.ended).collect();
     let first = *times.iter().min()?;
     let last = *times.iter().max()?;

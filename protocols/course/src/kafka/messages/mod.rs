@@ -129,6 +129,9 @@ impl MessagesRet {
 
 impl TestableService for Messages {
     const ABOUT: &'static str = "partitioned logs of messages";
+    const IS_READ: Option<fn(&Self::Op) -> bool> = Some(|op| {
+        matches!(op, MessagesOp::Poll(..) | MessagesOp::Consume | MessagesOp::CommittedOffset(_))
+    });
     const EXAMPLES: &'static [&'static str] = &[r#"send [{"value": #}]"#, "poll 0 0"];
 
     fn workloads() -> Vec<WorkloadKind<Self>> {

@@ -1,6 +1,6 @@
 //! The result of `run` in the terminal, and the command to try next.
 
-use seedbed_scenarios::run::RunOutput;
+use seedbed_scenarios::run::{RunOutput, Verdict, describe_no_value};
 use seedbed_scenarios::sweep::Description;
 
 use super::RunArgs;
@@ -34,6 +34,13 @@ impl RunArgs {
         }
         text += &describe_defaults(&Description::of(&[&run.unit], &[]));
         text += &run_text::facts(output, self.verbose.is_set);
+        if record.verdict == Verdict::Pass {
+            let measures = run.unit.scenario.measures.iter();
+            let missing = measures.filter(|measure| record.values(&measure.name).is_empty());
+            for message in missing.filter_map(describe_no_value) {
+                push_wrapped(&mut text, "warning", &message);
+            }
+        }
         text
     }
 

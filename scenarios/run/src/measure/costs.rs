@@ -1,0 +1,102 @@
+//! The messages and bytes that hosts have sent each other for the work of a run.
+//!
+//! A scenario must allow for its slowest seed, so most runs end with a long *idle tail*. It says
+//! nothing about the cost of the work, which ends with the kernel's latest activity.
+
+use seedbed_sim::control::TrafficMark;
+use seedbed_sim::{SimTime, VecMap};
+
+use super::MeasuredRun;
+use super::convergence::convergence_time;
+use super::counters::count_by_kind;
+use super::latency::{ClientMeasure, Demand};
+use crate::faults::Span;
+use crate::outcome::RunEnd;
+use crate::world::World;
+
+/// What a cost counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Traffic {
+    Messages,
+    Bytes,
+}
+
+/// What a cost is divided by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Per {
+    Run,
+    Second,
+    Operation,
+}
+
+/// The value of a cost. It is infinite if the run has not finished its work, and `None` if there is
+/// nothing to divide by.
+pub(super) fn cost(
+    run: &MeasuredRun<'_>,
+    demand: &Demand,
+    traffic: Traffic,
+    per: Per,
+) -> Option<f64> {
+    let amount = |mark: &TrafficMark| match traffic {
+        Traffic::Messages => mark.messages() as f64,
+        Traffic::Bytes => mark.bytes as f64,
+    };
+    let (start, end) =
+        (TrafficMark::default(), TrafficMark::new(run.world.now(), run.world.counts()));
+    let work_end = run.world.latest_activity().unwrap_or(&end);
+    let value = match per {
+        Per::Run => amount(work_end),
+        Per::Operation => {
+            let successes =
+                demand.measure(ClientMeasure::Successes).filter(|count| *count > 0.0)?;
+            amount(work_end) / successes
+        }
+        Per::Second => {
+            let (from, until) = match run.world.first_success() {
+                Some(success) if demand.has_started() => (success, work_end),
+                Some(_) => (&start, work_end),
+                // Without work, the question is what the hosts send in the background.
+                None => (&start, &end),
+            };
+            if until.time <= from.time {
+                return None;
+            }
+            (amount(until) - amount(from)) / (until.time - from.time).as_secs_f64()
+        }
+    };
+    Some(if is_cut_short(run) { f64::INFINITY } else { value })
+}
+
+/// Whether the run has ended early, or has left its own world for a fast one.
+fn is_cut_short(run: &MeasuredRun<'_>) -> bool {
+    *run.end != RunEnd::End || run.has_stalled
+}
+
+/// The messages of the idle tail, by kind.
+pub(super) fn idle_messages(run: &MeasuredRun<'_>) -> VecMap<String, u64> {
+    let world: &World = run.world;
+    let Some(last) = world.latest_activity().filter(|_| !is_cut_short(run)) else {
+        return VecMap::new();
+    };
+    let all = world.counts();
+    count_by_kind(
+        world.kinds(),
+        all.by_kind.iter().zip(&last.by_kind).map(|(all, active)| all - active),
+        all.client_requests - last.client_requests,
+        all.client_replies - last.client_replies,
+    )
+}
+
+/// The end of the time series, if the run has healed and settled. The series show the start of each
+/// fault, and enough of the idle tail to see its traffic.
+pub(crate) fn series_end(run: &MeasuredRun<'_>) -> Option<SimTime> {
+    let world = run.world;
+    // The clients repeat their final operations only if the hosts were still converging.
+    let has_converged =
+        convergence_time(run).is_none_or(f64::is_finite) && world.finals.last_round.is_none();
+    let has_settled = run.injector.healed && has_converged && world.clients().have_finished();
+    let last = world.latest_activity().filter(|_| has_settled && !is_cut_short(run))?;
+    let onsets = run.injector.spans.iter().filter_map(Span::onset);
+    let busy_ns = onsets.fold(last.time, SimTime::max).nanos();
+    Some(SimTime::from_nanos(busy_ns.saturating_add(busy_ns / 10)))
+}
