@@ -296,7 +296,7 @@ impl Raft {
             }
         }
         // The leader's messages arrive, but it never replies. The link works in one direction only.
-        if has_overdue_read && self.params.pre_vote {
+        if has_overdue_read && self.params.reports_cut_links() {
             self.report_unreachable_leader(ctx, leader);
         }
     }

@@ -64,6 +64,10 @@ fn waivers(params: &RaftParams) -> Vec<Waiver> {
         let reason = "without `pre_vote` and `check_quorum`, a host outside of the core can \
                       disturb it for ever";
         all.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly));
+    } else if !params.avoid_cut_links {
+        let reason = "without `avoid_cut_links`, a leader outside of the core can stay for ever, \
+                      although a host of the core cannot reach it";
+        all.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly));
     }
     let reason = "bit rot stops a host for ever, and the remaining majority may need that host";
     let stopped_host =

@@ -90,7 +90,9 @@ impl Raft {
         };
         self.become_follower(ctx, None);
         self.reset_election_timer(ctx);
-        self.send_to_voters(ctx, |voter| self.pre_vote(hosts_with_leader.contains(&voter)));
+        let reports_to =
+            |voter| self.params.reports_cut_links() && hosts_with_leader.contains(&voter);
+        self.send_to_voters(ctx, |voter| self.pre_vote(reports_to(voter)));
         if let Role::Follower(follower) = &mut self.role {
             follower.pre_votes = Some(VecSet::new());
         }

@@ -27,6 +27,8 @@ pub(crate) fn presets() -> Vec<Preset> {
         "window": 512,
         "batch_size": "1MiB",
         "batch_max": 10_000,
+        // A leader that still hears from a majority stays, even if one link is cut (etcd#8129).
+        "avoid_cut_links": false,
         // etcdserver/api/rafthttp sends each peer 2.2 messages a second: two link heartbeats in
         // 5/3 s, and two probes and two answers in 4 s.
         "keep_alive": "455ms",

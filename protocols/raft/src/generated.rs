@@ -62,6 +62,7 @@ pub fn mixable_options(params: &RaftParams) -> Vec<&'static str> {
         "parallel_write",
         "pre_vote",
         "check_quorum",
+        "avoid_cut_links",
         "snapshot_entries",
         "snapshot_size",
         "snapshot_chunk",
@@ -78,7 +79,7 @@ pub fn options(noop: &Json) -> Json {
     let chunk = one_of([between("32B", "300B"), between("1KiB", "4KiB"), between("4KiB", "1MiB")]);
     let mut alternatives = [
         json!({}),
-        json!({ "pre_vote": true, "check_quorum": true }),
+        json!({ "pre_vote": true, "check_quorum": true, "avoid_cut_links": true }),
         json!({ "snapshot_entries": null, "snapshot_size": null }),
         json!({ "snapshot_entries": between(2, 30), "snapshot_chunk": chunk }),
         json!({ "snapshot_size": between("100B", "2KiB"), "snapshot_chunk": chunk }),

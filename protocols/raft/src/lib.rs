@@ -147,7 +147,8 @@
 //! - The no-op at the start of a term and most extensions from the thesis are optional: see
 //!   [`RaftParams`]. Without pre-vote, check-quorum and the no-op, and with a window of 1, this is
 //!   the Raft of figure 2.
-//! - A leader that cannot reach a voter transfers leadership to a follower that can.
+//! - A leader that cannot reach a voter transfers leadership to a follower that can
+//!   ([`RaftParams::avoid_cut_links`]).
 //! - The leader adapts the size of batches and snapshot chunks to each follower's link.
 //! - With leases, a restarted host ignores candidates as if it had just heard from a leader. The
 //!   thesis does not cover this case.

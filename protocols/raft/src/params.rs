@@ -74,6 +74,11 @@ options! {
         /// candidates (end of section 6). Without this option, a leader that can send but not
         /// receive remains leader, and removed hosts disrupt the cluster.
         pub check_quorum: bool = true,
+        /// Whether a leader that cannot reach a voter hands over to a follower that can. The voter
+        /// reports the cut link in its pre-votes, so this needs `pre_vote`. Neither the paper nor
+        /// etcd has this rule. Without it, the leader stays, and the voter serves no read until the
+        /// link is back.
+        pub avoid_cut_links: bool = true,
         /// How a leader confirms its leadership before it answers a read: `index` (a round of
         /// heartbeats) or `lease` (no messages, but needs bounded clock drift).
         pub reads: Reads = Reads::Index,
@@ -163,6 +168,11 @@ impl RaftParams {
     /// Whether a host that hears from a leader ignores candidates.
     pub fn has_leader_stickiness(&self) -> bool {
         self.check_quorum || self.reads == Reads::Lease
+    }
+
+    /// Whether a voter that is cut off from the leader tells the other voters.
+    pub(crate) fn reports_cut_links(&self) -> bool {
+        self.pre_vote && self.avoid_cut_links
     }
 
     /// The time between two heartbeats.

@@ -29,6 +29,22 @@ fn without_pre_vote_a_returning_follower_replaces_a_healthy_leader() {
     assert_eq!(violated("raft", scenario(false)).as_deref(), Some("stable-leader"));
 }
 
+/// etcd 3.4.23 with `--pre-vote` keeps its leader too (etcd-io/etcd#8129).
+#[test]
+fn the_preset_etcd_keeps_its_leader_when_one_link_is_cut() {
+    let hands_over = |params: Value| {
+        let cut = json!({ "at": "4s", "for": "8s", "groups": ["leader", "leader+1"] });
+        let record = crate::run::stores::run(json!({
+            "protocol": "raft", "preset": "etcd", "params": params, "nodes": 3, "workloads": [],
+            "faults": [{ "partition": cut }], "end": { "heal_at": "12s", "settle": "1s" },
+        }));
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+        record.milestones.contains_key("leader-deposed")
+    };
+    assert!(!hands_over(json!({ "pre_vote": true })));
+    assert!(hands_over(json!({ "pre_vote": true, "avoid_cut_links": true })));
+}
+
 #[test]
 fn growing_traffic_is_found() {
     let record = |grows| {
