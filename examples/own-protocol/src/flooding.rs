@@ -14,18 +14,20 @@
 use std::fmt;
 
 use seedbed::prelude::*;
-use seedbed::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, Publication};
 
-/// The file that holds the values a host knows, eight bytes each.
+/// The file that holds the values a host knows.
 const KNOWN: &str = "known";
+/// A value takes eight bytes in that file, and the size of its payload four more.
+const RECORD_BYTES: usize = 12;
 
 /// The state of one node.
 #[derive(Clone, Debug, Serialize)]
 pub struct Flooding {
     params: Params,
-    known: BTreeSet<u64>,
+    known: BTreeSet<Publication>,
     /// The values that each neighbour has not acknowledged yet.
-    unacknowledged: BTreeMap<NodeId, BTreeSet<u64>>,
+    unacknowledged: BTreeMap<NodeId, BTreeSet<Publication>>,
 }
 
 options! {
@@ -69,17 +71,27 @@ bugs! {
 
 /// The messages between hosts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Message)]
-#[message(display)]
+#[message(display, adjust_size = Gossip::wire_size)]
 pub enum Gossip {
     /// Forwards a value.
-    Value(u64),
+    Value(Publication),
     /// Confirms that the sender has persisted the value.
     Ack(u64),
 }
 
+impl Gossip {
+    /// A value travels with its payload, while an acknowledgement only names the value.
+    fn wire_size(&self, encoded: u64) -> u64 {
+        match self {
+            Gossip::Value(publication) => encoded + u64::from(publication.payload),
+            Gossip::Ack(_) => encoded,
+        }
+    }
+}
+
 impl fmt::Display for Gossip {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Gossip::Value(value) | Gossip::Ack(value)) = self;
+        let (Gossip::Value(Publication { value, .. }) | Gossip::Ack(value)) = self;
         write!(f, "value {value}")
     }
 }
@@ -116,16 +128,16 @@ impl Node for Flooding {
 
     fn on_message(&mut self, ctx: &mut Context<'_, Self>, from: NodeId, message: Gossip) {
         match message {
-            Gossip::Value(value) => {
+            Gossip::Value(publication @ Publication { value, .. }) => {
                 planted!(self, AckBeforeSync => ctx.send(from, Gossip::Ack(value)));
-                self.learn(ctx, value, Some(from));
+                self.learn(ctx, publication, Some(from));
                 // A known value needs this sync too: its write may not be durable yet.
                 ctx.sync();
                 ctx.send(from, Gossip::Ack(value));
             }
             Gossip::Ack(value) => {
                 if let Some(unacknowledged) = self.unacknowledged.get_mut(&from) {
-                    unacknowledged.remove(&value);
+                    unacknowledged.retain(|sent| sent.value != value);
                 }
             }
         }
@@ -141,15 +153,16 @@ impl Node for Flooding {
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: BroadcastOp) {
         match op {
-            BroadcastOp::Publish(value) => {
-                self.learn(ctx, value, None);
+            BroadcastOp::Publish(publication) => {
+                self.learn(ctx, publication, None);
                 ctx.sync();
                 ctx.reply(id, BroadcastRet::Published);
             }
             // This protocol cannot remove values.
             BroadcastOp::Withdraw(_) => ctx.try_elsewhere(id, None),
             BroadcastOp::Read => {
-                ctx.reply(id, BroadcastRet::Values(self.known.iter().copied().collect()));
+                let values = self.known.iter().map(|known| known.value).collect();
+                ctx.reply(id, BroadcastRet::Values(values));
             }
         }
     }
@@ -157,19 +170,19 @@ impl Node for Flooding {
 
 impl Flooding {
     /// Stores a new value and forwards it to all neighbours except the sender.
-    fn learn(&mut self, ctx: &mut Context<'_, Self>, value: u64, from: Option<NodeId>) {
-        let is_new = self.known.insert(value);
+    fn learn(&mut self, ctx: &mut Context<'_, Self>, new: Publication, from: Option<NodeId>) {
+        let is_new = self.known.insert(new);
         if !is_new {
-            planted!(self, DeliverTwice => ctx.deliver(value));
+            planted!(self, DeliverTwice => ctx.deliver(new.value));
             return;
         }
-        ctx.deliver(value);
-        ctx.disk().append(KNOWN, &value.to_le_bytes()).expect("the disk has free space");
+        ctx.deliver(new.value);
+        ctx.disk().append(KNOWN, &record_of(new)).expect("the disk has free space");
         ctx.sync();
         for (host, unacknowledged) in &mut self.unacknowledged {
             if Some(*host) != from {
-                unacknowledged.insert(value);
-                ctx.send(*host, Gossip::Value(value));
+                unacknowledged.insert(new);
+                ctx.send(*host, Gossip::Value(new));
             }
         }
         ctx.set_timer(RetryTimer, self.params.retry.duration());
@@ -190,14 +203,21 @@ impl Flooding {
     }
 }
 
+fn record_of(Publication { value, payload }: Publication) -> Vec<u8> {
+    [&value.to_le_bytes()[..], &payload.to_le_bytes()].concat()
+}
+
 /// Decodes the file of values, ignoring a partial value at the end.
-fn values_in(bytes: &[u8]) -> impl Iterator<Item = u64> + '_ {
-    bytes.as_chunks().0.iter().map(|value| u64::from_le_bytes(*value))
+fn values_in(bytes: &[u8]) -> impl Iterator<Item = Publication> + '_ {
+    bytes.as_chunks::<RECORD_BYTES>().0.iter().map(|&[value @ .., a, b, c, d]| Publication {
+        value: u64::from_le_bytes(value),
+        payload: u32::from_le_bytes([a, b, c, d]),
+    })
 }
 
 /// The size of the file that holds these values.
-fn known_bytes(known: &BTreeSet<u64>) -> u64 {
-    8 * known.len() as u64
+fn known_bytes(known: &BTreeSet<Publication>) -> u64 {
+    (RECORD_BYTES * known.len()) as u64
 }
 
 fn neighbours(
@@ -280,8 +300,8 @@ fn acked_is_durable() -> Box<dyn Invariant<Flooding>> {
         };
         let durable = world.durable(from).read(KNOWN).unwrap_or_default();
         // The invariant is suspended on a host whose disk lost acknowledged writes.
-        let is_kept =
-            world.disk_has_lost_writes(from) || values_in(&durable).any(|known| known == *value);
+        let is_kept = world.disk_has_lost_writes(from)
+            || values_in(&durable).any(|known| known.value == *value);
         ensure(is_kept, || format!("{from} acknowledged {value}, but its disk does not hold it"))
     })
 }

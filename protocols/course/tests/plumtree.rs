@@ -116,3 +116,36 @@ fn a_join_walks_through_the_overlay() {
 pass
 "#]]);
 }
+
+/// n2 misses the second value, and there is no lazy link that could announce it. The comparison
+/// lists the values of both hosts, and sends only the missing one.
+#[test]
+fn a_comparison_sends_only_the_missing_value() {
+    conversation(
+        r#""protocol": "plumtree", "nodes": 2, "params": { "overlay": "total" },
+        "script": [
+            { "wait": "1ms" },
+            { "submit": { "to": "n1", "op": 1 } },
+            { "message": { "kind": "values", "from": "n1", "to": "n2", "do": "lose" } },
+            { "submit": { "to": "n1", "op": 2 } },
+            { "wait": "1s" }
+        ]"#,
+    )
+    .assert_transcript(str![[r#"
+    1 o1#1 submits to n1: publish 1
+    1 n1 reports value 1 as delivered
+    1 n1 -> n2: values (value 1)
+    1 fault: loss of values message number 1 from n1 to n2
+    1 o2#2 submits to n1: publish 2
+    1 n1 reports value 2 as delivered
+    1 n1 -> n2 (lost): values (value 2)
+   11 n2 reports value 1 as delivered
+  647 n1 -> n2: compare (digest 368e)
+  657 n2 -> n1: inventory (value 1)
+  658 n2 -> n1: compare (digest de4a)
+  667 n1 -> n2: repair (value 2)
+  668 n1 -> n2: inventory (value 1, value 2)
+  677 n2 reports value 2 as delivered
+pass
+"#]]);
+}

@@ -4,6 +4,7 @@
 //! rumors. An update that arrives this way does not become a rumor, because most hosts have it.
 
 use seedbed_common::parts::key_cursor::KeyCursor;
+use seedbed_services::broadcast::Publication;
 use seedbed_sim::NodeId;
 
 use super::node::{Gossip, GossipCtx, GossipTimer};
@@ -94,8 +95,10 @@ impl Gossip {
 
     /// The values that arrived in `first_cycle` or later, and all active death certificates.
     fn updates_since(&self, ctx: &GossipCtx<'_>, first_cycle: i64) -> Vec<Update> {
-        let recent = self.known.iter().filter(|(_, arrived_in)| **arrived_in >= first_cycle);
-        let published = recent.map(|(value, _)| Update::published(*value));
+        let recent = self.known.iter().filter(|(_, known)| known.arrived_in >= first_cycle);
+        let published = recent.map(|(&value, known)| {
+            Update::published(Publication { value, payload: known.payload })
+        });
         let withdrawn = self.certificates.active_updates(ctx.monotonic_clock());
         let mut updates = Vec::with_capacity(self.known.len());
         updates.extend(published);

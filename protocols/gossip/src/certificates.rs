@@ -102,7 +102,7 @@ impl Certificates {
         let active = self.0.iter().filter(|(_, certificate)| !certificate.is_dormant);
         active.map(move |(&value, certificate)| {
             let age = now.saturating_sub(certificate.since);
-            Update { value, withdrawn_ns: Some(age.as_nanos() as u64) }
+            Update::withdrawn(value, age)
         })
     }
 

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use seedbed_common::words;
+use seedbed_services::broadcast::Publication;
 use serde::{Deserialize, Serialize};
 
 /// A published value, or the death certificate of a withdrawn one.
@@ -11,14 +12,20 @@ use serde::{Deserialize, Serialize};
 pub struct Update {
     /// The value.
     pub value: u64,
+    /// The size of the value's payload, in bytes. A death certificate has none.
+    pub payload: u32,
     /// Nanoseconds since the withdrawal, or `None` if the value is live. An age, unlike a time,
     /// means the same on every host's clock.
     pub withdrawn_ns: Option<u64>,
 }
 
 impl Update {
-    pub(super) fn published(value: u64) -> Update {
-        Update { value, withdrawn_ns: None }
+    pub(super) fn published(Publication { value, payload }: Publication) -> Update {
+        Update { value, payload, withdrawn_ns: None }
+    }
+
+    pub(super) fn withdrawn(value: u64, age: Duration) -> Update {
+        Update { value, payload: 0, withdrawn_ns: Some(age.as_nanos() as u64) }
     }
 }
 
@@ -33,7 +40,7 @@ pub struct RumorFeedback {
 
 /// Messages between hosts.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-#[message(display)]
+#[message(display, adjust_size = GossipMessage::wire_size)]
 // An explicit tag makes each match on a message cheaper.
 #[repr(u8)]
 pub enum GossipMessage {
@@ -77,6 +84,24 @@ pub enum GossipMessage {
         /// Whether the receiver should send its own list, if the checksums still differ.
         wants_reply: bool,
     },
+}
+
+impl GossipMessage {
+    /// Each update travels with its payload. Feedback and checksums only refer to values.
+    fn wire_size(&self, encoded: u64) -> u64 {
+        let updates = match self {
+            Self::Rumors { updates, .. }
+            | Self::FullState { updates, .. }
+            | Self::RecentUpdates { updates, .. } => updates,
+            Self::Mail(update) => std::slice::from_ref(update),
+            Self::Feedback(_)
+            | Self::Pull
+            | Self::PushRefusal
+            | Self::PullRefusal
+            | Self::Checksum(_) => return encoded,
+        };
+        encoded + updates.iter().map(|update| u64::from(update.payload)).sum::<u64>()
+    }
 }
 
 /// The index of `Rumors` among the message kinds.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, Publication};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, codec};
 use serde::Serialize;
 
@@ -24,9 +24,8 @@ pub struct Gossip {
     /// `params.rumors`, or the defaults. A host without rumors still answers those of its peers.
     #[serde(skip)]
     pub(super) rumor_options: Rumors,
-    /// The known values, each with the cycle in which it arrived. Invariant: none of them has a
-    /// death certificate.
-    pub(super) known: VecMap<u64, i64>,
+    /// The known values. Invariant: none of them has a death certificate.
+    pub(super) known: VecMap<u64, KnownValue>,
     /// An order-independent checksum of the known values.
     #[serde(skip)]
     pub(super) checksum: u64,
@@ -38,6 +37,15 @@ pub struct Gossip {
     pub(super) hunts_left: u32,
     /// Whether the timer `Cycle` is set. Invariant: it is, while any rumor is hot.
     pub(super) is_cycle_scheduled: bool,
+}
+
+/// What a host keeps about a value.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct KnownValue {
+    /// The cycle in which the value arrived.
+    pub(super) arrived_in: i64,
+    /// The size of its payload, in bytes.
+    pub(super) payload: u32,
 }
 
 /// The node's timers.
@@ -112,10 +120,14 @@ impl Node for Gossip {
 
     fn on_request(&mut self, ctx: &mut GossipCtx<'_>, id: OpId, op: BroadcastOp) {
         match op {
-            BroadcastOp::Publish(value) => {
-                self.learn_and_spread(ctx, Update::published(value));
-                self.mail(ctx, Update::published(value));
-                assert!(self.has_update(value), "a value is stored before it is acknowledged");
+            BroadcastOp::Publish(publication) => {
+                let update = Update::published(publication);
+                self.learn_and_spread(ctx, update);
+                self.mail(ctx, update);
+                assert!(
+                    self.has_update(update.value),
+                    "a value is stored before it is acknowledged"
+                );
                 ctx.reply(id, BroadcastRet::Published);
             }
             // Section 2: the death certificate spreads like any other update.
@@ -123,7 +135,7 @@ impl Node for Gossip {
                 self.certificates.issue(value, ctx.monotonic_clock());
                 self.delete_value(ctx, value);
                 self.make_hot(ctx, value);
-                self.mail(ctx, Update { value, withdrawn_ns: Some(0) });
+                self.mail(ctx, Update::withdrawn(value, Duration::ZERO));
                 assert!(!self.known.contains_key(&value), "a withdrawn value is deleted");
                 ctx.reply(id, BroadcastRet::Withdrawn);
             }
@@ -172,16 +184,16 @@ impl Gossip {
     pub(super) fn learn(&mut self, ctx: &mut GossipCtx<'_>, update: Update) -> bool {
         match update.withdrawn_ns {
             Some(age_ns) => self.learn_withdrawal(ctx, update.value, Duration::from_nanos(age_ns)),
-            None => self.learn_value(ctx, update.value),
+            None => self.learn_value(ctx, update.value, update.payload),
         }
     }
 
-    fn learn_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64) -> bool {
-        planted!(self, LearnsWithdrawn => return self.store_value(ctx, value));
+    fn learn_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64, payload: u32) -> bool {
+        planted!(self, LearnsWithdrawn => return self.store_value(ctx, value, payload));
 
         // Section 2: a death certificate cancels every old copy that it meets.
         if !self.certificates.has(value) {
-            return self.store_value(ctx, value);
+            return self.store_value(ctx, value, payload);
         }
         assert!(!self.known.contains_key(&value), "a value with a certificate is not known");
 
@@ -195,11 +207,11 @@ impl Gossip {
     }
 
     /// Returns whether the value is new.
-    fn store_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64) -> bool {
+    fn store_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64, payload: u32) -> bool {
         if self.known.contains_key(&value) {
             return false;
         }
-        self.known.insert(value, self.current_cycle(ctx));
+        self.known.insert(value, KnownValue { arrived_in: self.current_cycle(ctx), payload });
         self.checksum ^= codec::digest_of(&value);
         ctx.deliver(value);
         true
@@ -227,10 +239,11 @@ impl Gossip {
 
     /// The update to send about a value: its death certificate if there is one.
     pub(super) fn update_about(&self, ctx: &GossipCtx<'_>, value: u64) -> Update {
-        // Without its certificate, a withdrawn value would go out as a published one.
-        assert!(self.has_update(value), "a host sends only updates that it has");
-        let age = self.certificates.age(value, ctx.monotonic_clock());
-        Update { value, withdrawn_ns: age.map(|age| age.as_nanos() as u64) }
+        if let Some(age) = self.certificates.age(value, ctx.monotonic_clock()) {
+            return Update::withdrawn(value, age);
+        }
+        let known = self.known.get(&value).expect("a host sends only updates that it has");
+        Update::published(Publication { value, payload: known.payload })
     }
 
     fn expire_certificates(&mut self, ctx: &mut GossipCtx<'_>) {

@@ -11,7 +11,7 @@ use super::bugs::Bug;
 options! {
     /// How values spread.
     pub struct GossipParams {
-        /// How often a host contacts another one.
+        /// The interval at which a host contacts another one, also called a round or period.
         #[range("1ns..1000h", usual = "10ms..10s")]
         pub cycle: Nanos = Nanos::from_millis(100),
         /// The number of different peers that a host contacts about rumors in each cycle.

@@ -284,7 +284,7 @@ impl Gossip {
             return true;
         }
         match self.known.get(&update.value) {
-            Some(&arrived_in) => self.params.synchronous && arrived_in == self.current_cycle(ctx),
+            Some(known) => self.params.synchronous && known.arrived_in == self.current_cycle(ctx),
             None => true,
         }
     }

@@ -71,3 +71,36 @@ fn anti_entropy_reaches_every_host() {
         }
     }
 }
+
+/// The bytes that a run sends, in payloads for each value and host. A perfect broadcast needs one.
+fn copies_of_payload(protocol: &str, params: Value) -> f64 {
+    const HOSTS: u64 = 20;
+    const PAYLOAD: u64 = 1 << 20;
+    let record = run(json!({
+        "protocol": protocol, "nodes": HOSTS, "params": params, "end": { "heal_at": "20s" },
+        "workloads": [{ "broadcast": { "clients": 1, "rate": "2/s", "payload": "1MiB" } }],
+    }));
+    let final_reads = HOSTS;
+    record.messages.bytes as f64 / ((record.operations.ok - final_reads) * HOSTS * PAYLOAD) as f64
+}
+
+#[test]
+fn a_payload_counts_in_each_message_that_carries_its_value() {
+    // The client sends one copy, and its host mails one to each other host.
+    let mail = json!({ "direct_mail": true, "rumors": null, "anti_entropy": null });
+    assert!((1.0..1.01).contains(&copies_of_payload("gossip", mail)));
+    // With k = 2, a host sends about three rumors (table 1), and their feedback has no payload.
+    let copies = copies_of_payload("gossip", json!({ "anti_entropy": null }));
+    assert!((2.5..4.0).contains(&copies), "{copies}");
+    // Anti-entropy sends whole states, and so each value many times.
+    assert!(copies_of_payload("gossip", json!({ "rumors": null })) > 5.0);
+}
+
+/// Flooding sends a value to all of a host's five neighbours but one. A tree needs one copy, and
+/// some more while its links change.
+#[test]
+fn plumtree_saves_most_of_the_bytes_of_flooding() {
+    let [tree, flood] = ["plumtree", "flood"]
+        .map(|spread| copies_of_payload("plumtree", json!({ "spread": spread })));
+    assert!((1.0..1.8).contains(&tree) && (3.3..4.3).contains(&flood), "{tree} and {flood}");
+}

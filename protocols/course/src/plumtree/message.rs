@@ -3,15 +3,16 @@
 use std::fmt;
 
 use seedbed_common::words;
+use seedbed_services::broadcast::Publication;
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// Messages between hosts.
 #[derive(Clone, Debug, Serialize, Deserialize, seedbed_sim::Message)]
-#[message(display)]
+#[message(display, adjust_size = PlumtreeMessage::wire_size)]
 pub enum PlumtreeMessage {
     /// Eager push: values that are new to the sender (GOSSIP in the paper).
-    Values(Vec<u64>),
+    Values(Vec<Publication>),
     /// Lazy push: announces values that the receiver can request (IHAVE in the paper).
     Announce(Vec<u64>),
     /// Requests a missing value and adds the link to the tree.
@@ -21,12 +22,14 @@ pub enum PlumtreeMessage {
     /// The digest of the sender's values.
     Compare(u64),
     /// The reply to a `Compare` whose digest differs.
-    FullState {
-        /// All of the sender's values.
+    Inventory {
+        /// The numbers of all of the sender's values.
         values: Vec<u64>,
-        /// Whether the receiver should send its own values in return.
+        /// Whether the receiver should send its own inventory, if it lacks any of these values.
         wants_reply: bool,
     },
+    /// The values that were missing from the receiver's `Inventory`.
+    Repair(Vec<Publication>),
     /// A HyParView message.
     View(#[message(flatten)] ViewMessage),
 }
@@ -74,11 +77,32 @@ pub enum ViewMessage {
     KeepAlive,
 }
 
+impl PlumtreeMessage {
+    /// Only two kinds of message carry payloads. All others name a value by its number, which is
+    /// how Plumtree saves bandwidth.
+    fn wire_size(&self, encoded: u64) -> u64 {
+        match self {
+            Self::Values(values) | Self::Repair(values) => {
+                encoded + values.iter().map(|sent| u64::from(sent.payload)).sum::<u64>()
+            }
+            Self::Announce(_)
+            | Self::Graft(_)
+            | Self::Prune
+            | Self::Compare(_)
+            | Self::Inventory { .. }
+            | Self::View(_) => encoded,
+        }
+    }
+}
+
 impl fmt::Display for PlumtreeMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::FullState { values, .. } if values.is_empty() => f.write_str("no values"),
-            Self::Values(values) | Self::Announce(values) | Self::FullState { values, .. } => {
+            Self::Values(values) | Self::Repair(values) => {
+                f.write_str(&words::list(values.iter().map(|sent| format!("value {}", sent.value))))
+            }
+            Self::Inventory { values, .. } if values.is_empty() => f.write_str("no values"),
+            Self::Announce(values) | Self::Inventory { values, .. } => {
                 f.write_str(&words::list(values.iter().map(|value| format!("value {value}"))))
             }
             Self::Graft(value) => write!(f, "value {value}"),

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::planted;
-use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet};
+use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, Publication};
 use seedbed_sim::{Context, Node, NodeId, OpId, VecMap, VecSet, codec};
 use serde::Serialize;
 
@@ -20,7 +20,8 @@ pub(super) type PlumtreeCtx<'a> = Context<'a, Plumtree>;
 pub struct Plumtree {
     #[serde(skip)]
     params: PlumtreeParams,
-    pub(super) known: VecSet<u64>,
+    /// The known values, each with the size of its payload.
+    pub(super) known: VecMap<u64, u32>,
     /// Values that this host learned through a comparison. The tree may still deliver such a value
     /// once. That delivery does not count as a duplicate, so it must not prune the link.
     repaired: VecSet<u64>,
@@ -42,7 +43,7 @@ pub struct Plumtree {
 
 #[derive(Clone, Debug, Serialize)]
 struct NewValue {
-    value: u64,
+    publication: Publication,
     /// `None` if a client published the value at this host.
     sender: Option<NodeId>,
 }
@@ -84,7 +85,7 @@ impl Node for Plumtree {
         planted!(in params.bug, OneWayLinks => neighbours.retain(|peer| *peer > ctx.me()));
         Plumtree {
             params: params.clone(),
-            known: VecSet::new(),
+            known: VecMap::new(),
             repaired: VecSet::new(),
             digest: 0,
             // All links start eager, so the first value floods the overlay.
@@ -107,12 +108,13 @@ impl Node for Plumtree {
             PlumtreeMessage::Graft(value) => self.on_graft(ctx, from, value),
             PlumtreeMessage::Compare(digest) => {
                 if digest != self.digest {
-                    self.send_all_values(ctx, from, true);
+                    self.send_inventory(ctx, from, true);
                 }
             }
-            PlumtreeMessage::FullState { values, wants_reply } => {
-                self.on_all_values(ctx, from, &values, wants_reply);
+            PlumtreeMessage::Inventory { values, wants_reply } => {
+                self.on_inventory(ctx, from, &values.into_iter().collect(), wants_reply);
             }
+            PlumtreeMessage::Repair(values) => self.on_repair(ctx, from, &values),
             PlumtreeMessage::View(message) => {
                 self.change_views(ctx, |views, ctx| views.on_message(ctx, from, message));
             }
@@ -132,13 +134,16 @@ impl Node for Plumtree {
 
     fn on_request(&mut self, ctx: &mut PlumtreeCtx<'_>, id: OpId, op: BroadcastOp) {
         match op {
-            BroadcastOp::Publish(value) => {
-                self.learn(ctx, value, None);
-                assert!(self.known.contains(&value), "a value is stored before it is acknowledged");
+            BroadcastOp::Publish(publication) => {
+                self.learn(ctx, publication, None);
+                let is_stored = self.known.contains_key(&publication.value);
+                assert!(is_stored, "a value is stored before it is acknowledged");
                 ctx.reply(id, BroadcastRet::Published);
             }
             BroadcastOp::Withdraw(_) => ctx.reject(id),
-            BroadcastOp::Read => ctx.reply(id, BroadcastRet::Values(self.known.clone())),
+            BroadcastOp::Read => {
+                ctx.reply(id, BroadcastRet::Values(self.known.keys().copied().collect()))
+            }
         }
     }
 
@@ -162,11 +167,11 @@ impl Node for Plumtree {
 
 /// Gossip and tree construction (Plumtree, algorithm 1).
 impl Plumtree {
-    fn on_values(&mut self, ctx: &mut PlumtreeCtx<'_>, from: NodeId, values: &[u64]) {
+    fn on_values(&mut self, ctx: &mut PlumtreeCtx<'_>, from: NodeId, values: &[Publication]) {
         let mut has_new_value = false;
-        for value in values {
+        for Publication { value, .. } in values {
             let was_repaired = self.repaired.remove(value);
-            if was_repaired || !self.known.contains(value) {
+            if was_repaired || !self.known.contains_key(value) {
                 has_new_value = true;
             }
         }
@@ -181,14 +186,20 @@ impl Plumtree {
                 ctx.send(from, PlumtreeMessage::Prune);
             }
         }
-        for &value in values {
-            self.learn(ctx, value, Some(from));
+        for &publication in values {
+            self.learn(ctx, publication, Some(from));
         }
     }
 
     /// A host delivers and forwards each value only the first time. That ends the flood.
-    fn learn(&mut self, ctx: &mut PlumtreeCtx<'_>, value: u64, sender: Option<NodeId>) {
-        let is_new = self.known.insert(value);
+    fn learn(
+        &mut self,
+        ctx: &mut PlumtreeCtx<'_>,
+        publication: Publication,
+        sender: Option<NodeId>,
+    ) {
+        let Publication { value, payload } = publication;
+        let is_new = self.known.insert(value, payload).is_none();
         planted!(self, CopiesAreNews if !is_new => ctx.deliver(value));
         if !is_new {
             return;
@@ -202,7 +213,7 @@ impl Plumtree {
         }
 
         let starts_batch = self.batch.is_empty();
-        self.batch.push(NewValue { value, sender });
+        self.batch.push(NewValue { publication, sender });
         match self.params.gather {
             None => self.forward_batch(ctx),
             Some(delay) if starts_batch => ctx.set_timer(PlumtreeTimer::Batch, delay.duration()),
@@ -215,10 +226,11 @@ impl Plumtree {
     fn forward_batch(&mut self, ctx: &mut PlumtreeCtx<'_>) {
         let batch = std::mem::take(&mut self.batch);
         for new in &batch {
-            assert!(self.known.contains(&new.value), "a host forwards only values that it has");
+            let is_known = self.known.contains_key(&new.publication.value);
+            assert!(is_known, "a host forwards only values that it has");
         }
-        let values_for = |peer: NodeId| -> Vec<u64> {
-            batch.iter().filter(|new| new.sender != Some(peer)).map(|new| new.value).collect()
+        let values_for = |peer: NodeId| -> Vec<Publication> {
+            batch.iter().filter(|new| new.sender != Some(peer)).map(|new| new.publication).collect()
         };
         for &peer in &self.eager {
             let values = values_for(peer);
@@ -228,9 +240,9 @@ impl Plumtree {
         }
         planted!(self, NeverAnnounces => return);
         for &peer in &self.lazy {
-            let values = values_for(peer);
-            if !values.is_empty() {
-                ctx.send(peer, PlumtreeMessage::Announce(values));
+            let numbers = Vec::from_iter(values_for(peer).iter().map(|new| new.value));
+            if !numbers.is_empty() {
+                ctx.send(peer, PlumtreeMessage::Announce(numbers));
             }
         }
     }
@@ -258,7 +270,7 @@ impl Plumtree {
     /// An announcement can be faster than the tree, so the host waits before it requests the value.
     fn on_announce(&mut self, ctx: &mut PlumtreeCtx<'_>, from: NodeId, values: &[u64]) {
         for &value in values {
-            if self.known.contains(&value) {
+            if self.known.contains_key(&value) {
                 continue;
             }
             let announcers = self.missing.entry(value).or_default();
@@ -274,7 +286,7 @@ impl Plumtree {
     /// fires again, it tries the next announcer.
     fn request_missing(&mut self, ctx: &mut PlumtreeCtx<'_>, value: u64) {
         let Some(announcers) = self.missing.get_mut(&value) else { return };
-        assert!(!self.known.contains(&value), "a host requests only values that it lacks");
+        assert!(!self.known.contains_key(&value), "a host requests only values that it lacks");
         ctx.note(|| format!("still lacks the announced value {value}"));
         planted!(self, NeverGrafts => return);
         let Some(peer) = announcers.pop_front() else {
@@ -290,8 +302,8 @@ impl Plumtree {
     /// A graft may close a cycle. The next value then causes a duplicate, which prunes the cycle.
     fn on_graft(&mut self, ctx: &mut PlumtreeCtx<'_>, from: NodeId, value: u64) {
         self.make_eager(from);
-        if self.known.contains(&value) {
-            ctx.send(from, PlumtreeMessage::Values(vec![value]));
+        if let Some(&payload) = self.known.get(&value) {
+            ctx.send(from, PlumtreeMessage::Values(vec![Publication { value, payload }]));
         }
     }
 }
@@ -308,26 +320,37 @@ impl Plumtree {
         ctx.set_timer(PlumtreeTimer::Compare, every.duration());
     }
 
-    fn send_all_values(&self, ctx: &mut PlumtreeCtx<'_>, to: NodeId, wants_reply: bool) {
-        let values = self.known.iter().copied().collect();
-        ctx.send(to, PlumtreeMessage::FullState { values, wants_reply });
+    fn send_inventory(&self, ctx: &mut PlumtreeCtx<'_>, to: NodeId, wants_reply: bool) {
+        let values = self.known.keys().copied().collect();
+        ctx.send(to, PlumtreeMessage::Inventory { values, wants_reply });
     }
 
-    fn on_all_values(
-        &mut self,
+    /// Digests differ whenever a value is still spreading. Sending all values each time would cost
+    /// more than the tree saves, so each host sends only those that the other one lacks.
+    fn on_inventory(
+        &self,
         ctx: &mut PlumtreeCtx<'_>,
         from: NodeId,
-        values: &[u64],
+        theirs: &VecSet<u64>,
         wants_reply: bool,
     ) {
-        for &value in values {
-            if !self.known.contains(&value) {
-                self.repaired.insert(value);
-                self.learn(ctx, value, Some(from));
-            }
+        let lacking = self.known.iter().filter(|(value, _)| !theirs.contains(*value));
+        let values =
+            Vec::from_iter(lacking.map(|(&value, &payload)| Publication { value, payload }));
+        if !values.is_empty() {
+            ctx.send(from, PlumtreeMessage::Repair(values));
         }
-        if wants_reply {
-            self.send_all_values(ctx, from, false);
+        if wants_reply && theirs.iter().any(|value| !self.known.contains_key(value)) {
+            self.send_inventory(ctx, from, false);
+        }
+    }
+
+    fn on_repair(&mut self, ctx: &mut PlumtreeCtx<'_>, from: NodeId, values: &[Publication]) {
+        for &publication in values {
+            if !self.known.contains_key(&publication.value) {
+                self.repaired.insert(publication.value);
+                self.learn(ctx, publication, Some(from));
+            }
         }
     }
 }

@@ -12,6 +12,9 @@
 //!
 //! Every host must accept operations. A protocol that cannot withdraw values rejects `Withdraw`.
 //!
+//! A value is a number, and the workload can give it a payload (see [`Publication`]). `Read` lists
+//! only the numbers, so that the checks do not add to the traffic that is being measured.
+//!
 //! # Delivered items
 //!
 //! A host delivers each value when it first learns it, also if a client has published it there.
@@ -49,6 +52,7 @@
 
 mod invariants;
 mod measures;
+mod publication;
 
 use std::fmt;
 
@@ -58,10 +62,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use invariants::delivered_once;
+pub use publication::Publication;
 
 use super::final_reads::{FinalReads, latency_measures};
 use seedbed_common::compile_once;
-use seedbed_common::units::Probability;
+use seedbed_common::units::{Probability, Size};
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, Measure, OperationMix, OptionsError, Picture,
     Properties, Protocol, ShapeKind, TestableService, Tile, WorkloadKind, WorkloadPlan,
@@ -76,7 +81,7 @@ pub enum Broadcast {}
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BroadcastOp {
     /// Broadcast this value.
-    Publish(u64),
+    Publish(#[serde(with = "publication::in_request")] Publication),
     /// Remove this published value from all hosts.
     Withdraw(u64),
     /// Return the values that the host has.
@@ -185,12 +190,13 @@ impl TestableService for Broadcast {
                     OptionsError::new("withdraw", "expected the number that was published")
                 })
             }
-            Value::Number(number) => number.as_u64().map(BroadcastOp::Publish).ok_or_else(|| {
-                OptionsError::new(
+            Value::Number(number) => match number.as_u64() {
+                Some(value) => Ok(BroadcastOp::Publish(Publication { value, payload: 0 })),
+                None => Err(OptionsError::new(
                     "",
                     format!("invalid value {number}: use an integer of 0 or more"),
-                )
-            }),
+                )),
+            },
             other => Err(OptionsError::new(
                 "",
                 format!(
@@ -218,22 +224,29 @@ workload_options! {
         /// The share of the remaining operations that withdraw one of the client's own values.
         #[range("0%..100%", usual = "0%..100%")]
         pub withdrawals: Probability = Probability::NEVER,
+        /// The size of each value, which counts in every message that carries it. Checksums,
+        /// announcements and the replies to reads only name a value.
+        #[range("0B..1MiB", usual = "0B..64KiB")]
+        pub payload: Option<Size> = None,
     }
 }
 
 fn plan(options: BroadcastOptions) -> Result<WorkloadPlan<Broadcast>, OptionsError> {
+    let payload = options.payload.map_or(0, |size| size.0 as u32);
     let mix = OperationMix::new()
         .share(options.reads, Target::Any, |_| BroadcastOp::Read)
         .share_of_kept(options.withdrawals, Target::Any, BroadcastOp::Withdraw)
-        .rest(Target::Any, |client| BroadcastOp::Publish(client.unique()))
-        .keep(|op, _| if let BroadcastOp::Publish(value) = op { Some(*value) } else { None });
+        .rest(Target::Any, move |client| {
+            BroadcastOp::Publish(Publication { value: client.unique(), payload })
+        })
+        .keep(|op, _| if let BroadcastOp::Publish(sent) = op { Some(sent.value) } else { None });
     Ok(options.plan(mix))
 }
 
 impl fmt::Display for BroadcastOp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            BroadcastOp::Publish(value) => write!(f, "publish {value}"),
+            BroadcastOp::Publish(Publication { value, .. }) => write!(f, "publish {value}"),
             BroadcastOp::Withdraw(value) => write!(f, "withdraw {value}"),
             BroadcastOp::Read => f.write_str("read"),
         }
@@ -255,7 +268,7 @@ impl fmt::Display for BroadcastRet {
 /// Translates the history to set operations: publish is add, and withdraw is remove.
 fn final_reads(records: &[HistoryRecord<Broadcast>]) -> FinalReads {
     let ask = |op: &BroadcastOp| match op {
-        BroadcastOp::Publish(value) => SetOp::Add(*value),
+        BroadcastOp::Publish(Publication { value, .. }) => SetOp::Add(*value),
         BroadcastOp::Withdraw(value) => SetOp::Remove(*value),
         BroadcastOp::Read => SetOp::Read,
     };
