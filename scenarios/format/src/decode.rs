@@ -19,12 +19,27 @@ pub struct Problem {
     pub message: String,
     /// A suggested fix.
     pub help: Option<String>,
+    /// Present if the key is unknown. The user may then have meant a field somewhere else.
+    pub unknown_key: Option<UnknownKey>,
+}
+
+/// What the object with an unknown key can say about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnknownKey {
+    /// The key of that object which is spelt almost alike, if there is one.
+    pub similar: Option<String>,
 }
 
 impl Problem {
     /// An invalid value.
     pub fn value(path: &Path, message: impl Into<String>) -> Problem {
-        Problem { path: path.clone(), in_key: false, message: message.into(), help: None }
+        Problem {
+            path: path.clone(),
+            in_key: false,
+            message: message.into(),
+            help: None,
+            unknown_key: None,
+        }
     }
 
     /// An invalid key.
@@ -101,6 +116,32 @@ pub(super) fn find_problems(
             break;
         }
     }
+    problems
+}
+
+/// The keys that a schema with `"additionalProperties": false` does not list. A protocol closes the
+/// schema of an embedded one in this way, to withhold an option that it sets itself.
+pub(super) fn unlisted_keys(value: &Value, schema: &Value) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    walk(value, schema, &mut |part| {
+        if part.schema["additionalProperties"] == false
+            && let Some(listed) = part.schema["properties"].as_object()
+        {
+            let valid = Vec::from_iter(listed.keys().map(String::as_str));
+            for (key, _) in part.value.as_object().into_iter().flatten() {
+                if !listed.contains_key(key) {
+                    problems.push(describe_unknown_key(
+                        "key",
+                        key,
+                        &valid,
+                        part.path.key(key),
+                        value,
+                    ));
+                }
+            }
+        }
+        Descent::Enter
+    });
     problems
 }
 
@@ -272,10 +313,12 @@ fn describe_unknown_key(
     let present = parent.find(value).and_then(Value::as_object);
     let is_absent = |name: &&str| present.is_none_or(|present| !present.contains_key(*name));
     let absent = valid.iter().copied().filter(is_absent);
-    let help = match (nearest(word, absent), valid) {
+    let meant = nearest(word, absent);
+    let help = match (meant, valid) {
         (Some(meant), _) => Some(format!("did you mean `{meant}`?")),
         (None, []) => Some("this object takes no keys".to_owned()),
         (None, valid) => suggest(word, valid.iter().copied()),
     };
-    Problem::key(&path, format!("unknown {what} `{word}`")).help(help)
+    let problem = Problem::key(&path, format!("unknown {what} `{word}`")).help(help);
+    Problem { unknown_key: Some(UnknownKey { similar: meant.map(str::to_owned) }), ..problem }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use annotate_snippets::{AnnotationKind, Element, Group, Level, Origin, Renderer, Snippet};
 use serde::Serialize;
 
+use super::decode::UnknownKey;
 use super::path::Path;
 use super::position::line_and_column;
 
@@ -30,6 +31,8 @@ pub struct Error {
     path: Path,
     message: String,
     help: Option<String>,
+    /// An unknown key and its path, which differs from `path` if the key is written in `vary`.
+    unknown_key: Option<Box<(Path, UnknownKey)>>,
 }
 
 /// All errors of a scenario, in the order of the file.
@@ -100,7 +103,19 @@ pub struct ErrorReport {
 impl Error {
     /// An error without a location.
     pub fn new(kind: ErrorKind, path: Path, message: impl Into<String>) -> Error {
-        Error { kind, place: None, path, message: printable(&message.into()), help: None }
+        Error {
+            kind,
+            place: None,
+            path,
+            message: printable(&message.into()),
+            help: None,
+            unknown_key: None,
+        }
+    }
+
+    /// Marks the error as one about an unknown key.
+    pub(super) fn of_key(self, unknown_key: Option<(Path, UnknownKey)>) -> Error {
+        Error { unknown_key: unknown_key.map(Box::new), ..self }
     }
 
     /// Adds the location.
@@ -292,6 +307,25 @@ impl Errors {
             error.kind = ErrorKind::CommandLine;
             error.help.get_or_insert_with(|| help.clone());
         }
+        self
+    }
+
+    /// Lets `advise` replace the help about each unknown key. It also gets the help so far.
+    pub(super) fn advise_on_keys(
+        mut self,
+        advise: impl Fn(&Path, &UnknownKey, &str) -> Option<String>,
+    ) -> Errors {
+        let mut misplaced = Vec::new();
+        for error in &mut self.0 {
+            if let Some((path, key)) = error.unknown_key.as_deref()
+                && let Some(help) = advise(path, key, error.help.as_deref().unwrap_or_default())
+            {
+                error.help = Some(printable(&help));
+                misplaced.push(error.path.clone());
+            }
+        }
+        // The decoder has read the value as that of a similar key, which was not the one meant.
+        self.0.retain(|error| error.unknown_key.is_some() || !misplaced.contains(&error.path));
         self
     }
 

@@ -87,7 +87,7 @@ pub struct UncertaintySettings {
     pub poll: Nanos,
     /// The assumed maximum drift between polls.
     pub drift_bound: Drift,
-    /// The maximum error right after a poll.
+    /// The maximum error right after a poll, which is the lowest value of TrueTime's epsilon.
     pub error: Nanos,
 }
 

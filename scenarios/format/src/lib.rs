@@ -77,7 +77,7 @@ pub use catalog::{
     options_of,
 };
 pub use comments::without_comments;
-pub use decode::Problem;
+pub use decode::{Problem, UnknownKey};
 pub use document::Document;
 pub use end::*;
 pub use error::{Error, ErrorKind, ErrorReport, Errors};

@@ -55,7 +55,7 @@ macro_rules! link_struct {
         #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
         #[serde(deny_unknown_fields)]
         pub struct $name {
-            /// The one-way latency of a message.
+            /// The one-way latency, or delay, of a message.
             pub latency: Option<Latency>,
             /// An extra delay per message, uniform between 0 and this value.
             pub jitter: Option<Nanos>,

@@ -18,8 +18,8 @@ use crate::format;
 use crate::format::catalog::GenerateRequest;
 use crate::format::imports::IMPORT_PREFIX;
 use crate::format::{
-    Band, Callback, Catalog, Document, Entry, ErrorKind, OptionsCheck, PROMISED, Path, Problem,
-    ProtocolEntry, Scenario, ServiceEntry,
+    Band, Callback, Catalog, Document, Entry, OptionsCheck, PROMISED, Path, ProtocolEntry,
+    Scenario, ServiceEntry,
 };
 use crate::generate::Generator;
 use crate::load::Reachable;
@@ -354,11 +354,9 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
 fn params_check(protocol: Protocol) -> OptionsCheck {
     let schema = (protocol.info().options)();
     OptionsCheck::new(move |document, path, value| {
-        let mut wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
-        if let Some(misplaced) =
-            misplaced_option(path, value, &schema).filter(|_| !wrong.is_empty())
-        {
-            return vec![document.locate(ErrorKind::Shape, misplaced)];
+        let mut wrong = document.forbidden_keys(path, value, &schema);
+        if wrong.is_empty() {
+            wrong = document.errors_at(path, value, &|value| protocol.params(value).err());
         }
         if wrong.is_empty() {
             wrong = out_of_range(document, path, value, &schema);
@@ -369,17 +367,6 @@ fn params_check(protocol: Protocol) -> OptionsCheck {
             }
             _ => wrong,
         }
-    })
-}
-
-/// Finds an unknown option that a nested object has, such as `heartbeat` for `raft.heartbeat`.
-fn misplaced_option(path: &Path, params: &Value, schema: &Value) -> Option<Problem> {
-    let known = schema["properties"].as_object()?;
-    params.as_object()?.keys().filter(|key| !known.contains_key(*key)).find_map(|key| {
-        let (outer, _) =
-            known.iter().find(|(_, nested)| nested["properties"].get(key).is_some())?;
-        let problem = Problem::key(&path.key(key), format!("unknown key `{key}`"));
-        Some(problem.help(format!("did you mean `{outer}.{key}`? It belongs inside `{outer}`")))
     })
 }
 

@@ -17,6 +17,7 @@ mod schema;
 mod scripts;
 mod steps_page;
 mod units;
+mod unknown_keys;
 
 /// Compares a text with a committed file, whose path is relative to this package.
 fn assert_golden(file: &str, text: &str) {

@@ -95,7 +95,8 @@ impl fmt::Display for Decided {
 
 options! {
     struct Proposals {
-        /// The number of clients. Each proposes in instance 1, then in instance 2, and so on.
+        /// The number of clients, and so of competing proposers. Each proposes in instance 1, then
+        /// in instance 2, and so on.
         #[range("1..1000000", usual = "1..100")]
         clients: u32 = 3,
         /// The rate of proposals, summed over all clients. If omitted, each client proposes again

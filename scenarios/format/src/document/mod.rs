@@ -9,7 +9,7 @@ use seedbed_interface::{DecodeError, DecodeErrorKind, OptionsError};
 use seedbed_sim::VecMap;
 use serde_json::{Map, Value};
 
-use crate::decode::{Problem, decode, explain, find_problems};
+use crate::decode::{Problem, decode, explain, find_problems, unlisted_keys};
 use crate::error::{Error, ErrorKind, Errors};
 use crate::extends::{MergedFiles, read_with_bases};
 use crate::files::Files;
@@ -158,9 +158,22 @@ impl Document {
         problems.map(|problem| self.locate(ErrorKind::Shape, outward(problem))).collect()
     }
 
+    /// Returns an error for each key of raw options that their schema forbids.
+    #[must_use]
+    pub fn forbidden_keys(&self, path: &Path, options: &Value, schema: &Value) -> Vec<Error> {
+        let outward = |problem: Problem| Problem { path: path.join(&problem.path), ..problem };
+        let problems = unlisted_keys(options, schema).into_iter();
+        problems.map(|problem| self.locate(ErrorKind::Shape, outward(problem))).collect()
+    }
+
     /// Finds the file position or `--set` option that caused a problem.
     #[must_use]
     pub fn locate(&self, kind: ErrorKind, problem: Problem) -> Error {
+        let unknown_key = problem.unknown_key.clone().map(|key| (problem.path.clone(), key));
+        self.find_origin(kind, problem).of_key(unknown_key)
+    }
+
+    fn find_origin(&self, kind: ErrorKind, problem: Problem) -> Error {
         // The path may be deeper than the JSON, because a single name is short for a one-item list.
         let path = problem.path.existing(&self.value);
         // A setting also creates the objects on its path.

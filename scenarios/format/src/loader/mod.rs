@@ -7,6 +7,7 @@ mod preset;
 mod stages;
 mod swap;
 mod template;
+mod unknown_keys;
 mod valid;
 
 use std::path::Path as FilePath;

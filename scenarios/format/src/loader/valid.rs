@@ -1,6 +1,6 @@
 //! Turns a complete document into a valid scenario.
 
-use super::defaults;
+use super::{defaults, unknown_keys};
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
@@ -10,6 +10,14 @@ use crate::validate::validate;
 
 /// Stages 2 and 3, for a document that leaves nothing to the seed.
 pub(super) fn decode_valid(document: &mut Document, catalog: &Catalog) -> Result<Scenario, Errors> {
+    decode_and_validate(document, catalog).map_err(|errors| {
+        errors.advise_on_keys(|path, key, help| {
+            unknown_keys::advise(path, key, help, document.value(), catalog)
+        })
+    })
+}
+
+fn decode_and_validate(document: &mut Document, catalog: &Catalog) -> Result<Scenario, Errors> {
     let mut scenario = defaults::decode_completed(document, catalog)?;
     if mark_baselines(document, &scenario) {
         scenario = Scenario { defaulted: scenario.defaulted, ..document.decode()? };

@@ -103,8 +103,9 @@ pub struct Scenario {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(extend("written_by" = "test"))]
     pub imports: BTreeMap<String, Import>,
-    /// The hosts: a number, a list of names, or an object that maps roles to hosts. If the protocol
-    /// needs roles, it divides a number among them.
+    /// The hosts, which are the servers or replicas of the cluster: a number, a list of names, or
+    /// an object that maps roles to hosts. If the protocol needs roles, it divides a number among
+    /// them.
     #[serde(default = "default_nodes")]
     pub nodes: Nodes,
     /// Names for the hosts `n1`, `n2` and so on: `["db", "web"]`. Selectors, name lookups and

@@ -1,0 +1,189 @@
+//! Leads from an unknown key to the setting that the user has probably meant.
+//!
+//! A newcomer cannot know whether something is an option of the protocol, of its workload, of the
+//! network or of a host, nor which of several usual words we have chosen for it. So we search the
+//! names of all those settings, and then their descriptions. To make a setting findable under
+//! another word, use that word in the first sentence of its doc comment.
+
+use std::fmt;
+
+use serde_json::Value;
+
+use crate::catalog::{Catalog, ServiceEntry};
+use crate::decode::UnknownKey;
+use crate::names::nearest;
+use crate::path::{Path, Segment};
+use crate::schema::SCENARIO;
+
+/// The fields of a scenario whose parts are settings. Faults and steps are events instead.
+const SETTING_GROUPS: [&str; 4] = ["network", "hosts", "end", "limits"];
+/// More suggestions than this are no help, and a word in so many descriptions is no clue.
+const SUGGESTIONS_MAX: usize = 3;
+
+/// A field that a scenario can set.
+struct Candidate<'a> {
+    path: Path,
+    description: &'a str,
+}
+
+/// The help for the unknown key at `path`, unless the present `help` is the best there is.
+pub(super) fn advise(
+    path: &Path,
+    key: &UnknownKey,
+    help: &str,
+    scenario: &Value,
+    catalog: &Catalog,
+) -> Option<String> {
+    let written = path.last_key().filter(|_| is_setting(path))?;
+    let mut candidates = candidates(scenario, catalog);
+    // The nearer a setting is to the place of the key, and to the top, the likelier it was meant.
+    candidates.sort_by_key(|one| (one.path.0.first() != path.0.first(), one.path.0.len()));
+    let matching = |fits: &dyn Fn(&Candidate<'_>) -> bool| -> Vec<String> {
+        let found = candidates.iter().filter(|candidate| fits(candidate));
+        found.map(Candidate::to_string).collect()
+    };
+
+    // A similar key of the same object wins, unless the name of another setting is closer.
+    let similar = key.similar.as_deref();
+    let spelling =
+        nearest(written, similar.into_iter().chain(candidates.iter().map(Candidate::name)));
+    let is_beside = |name: &str| candidates.iter().any(|one| one.path == path.parent().key(name));
+    if spelling.is_some_and(|name| Some(name) == similar || is_beside(name)) {
+        return None;
+    }
+    let wanted = singulars_of(written);
+    let mut named = matching(&|one| Some(one.name()) == spelling || one.is_called(&wanted));
+    if !named.is_empty() {
+        named.truncate(SUGGESTIONS_MAX);
+        return Some(format!("did you mean {}?", named.join(" or ")));
+    }
+
+    // The other clues are weaker, so the valid keys stay in the help.
+    let by_description = matching(&|one| one.is_described_by(written));
+    let by_last_word = matching(&|one| wanted.ends_with(&singulars_of(one.name())));
+    let mut guesses = [by_description, by_last_word].into_iter();
+    let guess = guesses.find(|found| (1..=SUGGESTIONS_MAX).contains(&found.len()))?;
+    Some(format!("did you mean {}? If not: {help}", guess.join(" or ")))
+}
+
+fn is_setting(path: &Path) -> bool {
+    let [Segment::Key(group), _, ..] = &path.0[..] else { return true };
+    ["params", "workloads"].iter().chain(&SETTING_GROUPS).any(|known| known == group)
+}
+
+impl Candidate<'_> {
+    fn name(&self) -> &str {
+        self.path.last_key().unwrap_or_default()
+    }
+
+    /// Whether the path has all of these words, and its last word is among them. That holds for
+    /// `timeout` and `election_timeout`, and for `clock_drift` and `clock.drift`.
+    fn is_called(&self, wanted: &[String]) -> bool {
+        let words = singulars_of(&self.path.to_string());
+        words.last().is_some_and(|last| wanted.contains(last))
+            && wanted.iter().all(|word| words.contains(word))
+    }
+
+    /// Only the first sentence says what a setting is, because later ones often mention others. A
+    /// plural matters here: `proposers` asks for their number, and not for a proposer's timeout.
+    fn is_described_by(&self, key: &str) -> bool {
+        let text = self.description.replace('\n', " ");
+        let sentence = text.split(". ").next().unwrap_or_default();
+        words_of(key).all(|wanted| words_of(sentence).any(|word| word == wanted))
+    }
+}
+
+impl fmt::Display for Candidate<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = if self.path.0.len() == 1 { " at the top level" } else { "" };
+        write!(f, "`{}`{place}", self.path)
+    }
+}
+
+/// The words of a name or a text, in lower case.
+fn words_of(text: &str) -> impl Iterator<Item = String> {
+    let words = text.split(|letter: char| !letter.is_alphanumeric());
+    words.filter(|word| !word.is_empty()).map(str::to_lowercase)
+}
+
+/// The words of a name, without the `s` of a plural.
+fn singulars_of(name: &str) -> Vec<String> {
+    words_of(name).map(|word| word.strip_suffix('s').unwrap_or(&word).to_owned()).collect()
+}
+
+/// All settings of a scenario: the options of its protocols and workloads, then the general ones.
+fn candidates<'a>(scenario: &Value, catalog: &'a Catalog) -> Vec<Candidate<'a>> {
+    let mut found = Vec::new();
+    let protocols = match &scenario["protocol"] {
+        Value::Array(names) => &names[..],
+        name => std::slice::from_ref(name),
+    };
+    let mut service = None;
+    for name in protocols.iter().filter_map(Value::as_str) {
+        let Some(protocol) = catalog.protocols.get(name) else { continue };
+        let params = Path::root().key("params");
+        let params = if protocols.len() > 1 { params.key(name) } else { params };
+        add_fields(&params, &protocol.schema, &mut found);
+        service = protocol.service.as_ref().and_then(|name| catalog.services.get(name));
+    }
+    if let Some(service) = service {
+        add_workloads(&scenario["workloads"], service, &mut found);
+    }
+    for (key, field) in fields_of(SCENARIO.as_value()) {
+        let path = Path::root().key(key);
+        if let Some(entry) = field.get("items").filter(|_| SETTING_GROUPS.contains(&key)) {
+            add_fields(&path.index(0), entry, &mut found);
+            continue;
+        }
+        found.push(Candidate { path: path.clone(), description: description_of(field) });
+        if SETTING_GROUPS.contains(&key) {
+            add_fields(&path, field, &mut found);
+        }
+    }
+    found
+}
+
+/// Most workloads share options such as `clients`, so each name counts only once. The workloads
+/// that the scenario has come first.
+fn add_workloads<'a>(written: &Value, service: &'a ServiceEntry, found: &mut Vec<Candidate<'a>>) {
+    let written = written.as_array().map_or(&[][..], Vec::as_slice);
+    let index_of = |name: &str| written.iter().position(|entry| entry.get(name).is_some());
+    let mut workloads = Vec::from_iter(&service.workloads);
+    workloads.sort_by_key(|workload| index_of(&workload.name).unwrap_or(usize::MAX));
+    let first = found.len();
+    for workload in workloads {
+        let index = index_of(&workload.name).unwrap_or(0);
+        let mut options = Vec::new();
+        let path = Path::root().key("workloads").index(index).key(&workload.name);
+        add_fields(&path, &workload.schema, &mut options);
+        options.retain(|option| found[first..].iter().all(|other| other.name() != option.name()));
+        found.extend(options);
+    }
+}
+
+/// Adds the fields of an object, and those of the objects in it.
+fn add_fields<'a>(path: &Path, schema: &'a Value, found: &mut Vec<Candidate<'a>>) {
+    for (key, field) in fields_of(schema) {
+        found.push(Candidate { path: path.key(key), description: description_of(field) });
+        add_fields(&path.key(key), field, found);
+    }
+}
+
+/// The fields that a user may write in an object, which may be optional or refer to a definition.
+fn fields_of(schema: &Value) -> Vec<(&str, &Value)> {
+    if let Some(name) = schema["$ref"].as_str().and_then(|name| name.strip_prefix("#/$defs/")) {
+        return fields_of(&SCENARIO.as_value()["$defs"][name]);
+    }
+    if let Some([present, absent]) = schema["anyOf"].as_array().map(Vec::as_slice)
+        && absent["type"] == "null"
+    {
+        return fields_of(present);
+    }
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    let fields = fields.filter(|(_, field)| field.get("written_by").is_none());
+    fields.map(|(key, field)| (key.as_str(), field)).collect()
+}
+
+fn description_of(field: &Value) -> &str {
+    field["description"].as_str().unwrap_or_default()
+}
