@@ -24,9 +24,11 @@
 //!
 //! # Reads
 //!
-//! A server answers a read from local state. It must first apply all entries committed before the
-//! read arrived. Raft's barrier ([`seedbed_services::log::LogOp::Barrier`]) ensures this
-//! with a heartbeat round or a lease. With `reads: log`, reads go through the log like writes.
+//! A read must see every write that was committed before it arrived, and [`ReadPath`] offers three
+//! ways to ensure that. The simplest sends the read through the log like a write. By default, a
+//! server instead answers from its own state, once Raft's barrier
+//! ([`seedbed_services::log::LogOp::Barrier`]) has brought it up to date. The barrier costs a round
+//! of heartbeats, which a leader can save while it holds a lease.
 //!
 //! # Snapshots
 //!
@@ -77,7 +79,7 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
 
 impl Protocol for Kv {
     const INFO: ProtocolInfo = ProtocolInfo {
-        options: KvParams::schema,
+        options: KvParams::public_schema,
         presets: || (Raft::INFO.presets)().into_iter().map(|one| one.inside("raft")).collect(),
         bugs: BUGS,
         main_measures: Some(failover::MEASURES),
@@ -96,15 +98,16 @@ impl Protocol for Kv {
 
     /// All of the store's guarantees derive from Raft's.
     fn contract(params: &KvParams, hosts: usize) -> Contract {
-        let raft = Raft::contract(&params.raft, hosts);
+        let raft = Raft::contract(&params.for_raft(), hosts);
         let mut guarantees = vec![Guarantee::new("linearizable")];
         guarantees.extend(raft.guarantee(OPERATIONS_RESUME));
         let suitable_options = raft.suitable_options.map_err(|error| error.inside("raft"));
-        Contract { guarantees, suitable_options, ..raft }
+        let serves_reads_on_every_host = params.reads != ReadPath::Log;
+        Contract { guarantees, suitable_options, serves_reads_on_every_host, ..raft }
     }
 
     fn check_params(params: &KvParams) -> Result<(), OptionsError> {
-        Raft::check_params(&params.raft).map_err(|error| error.inside("raft"))
+        Raft::check_params(&params.for_raft()).map_err(|error| error.inside("raft"))
     }
 
     fn status(&self) -> Status {
@@ -138,7 +141,7 @@ impl Protocol for Kv {
         hosts: &[(NodeId, &str)],
         rng: &mut Rng,
     ) -> Option<Vec<NodeId>> {
-        Raft::liveness_core(&params.raft, hosts, rng)
+        Raft::liveness_core(&params.for_raft(), hosts, rng)
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
@@ -151,7 +154,7 @@ impl Protocol for Kv {
         // Without `noop`, reads may wait for ever.
         let raft = generated::options(&json!(true));
         let options = json!({ "raft": raft, "session_timeout": timeout });
-        let of_raft = generated::mixable_options(&params.raft).into_iter();
+        let of_raft = generated::mixable_options(&params.for_raft()).into_iter();
         let mixable = of_raft
             .map(|name| format!("raft.{name}"))
             .chain(["reads", "session_timeout"].map(str::to_owned));

@@ -52,8 +52,7 @@ impl Node for Kv {
     type Params = KvParams;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &KvParams) -> Self {
-        let options = raft::RaftParams { embedded: true, ..params.raft.clone() };
-        let (raft, outputs) = Embedded::boot(ctx, RAFT, &options);
+        let (raft, outputs) = Embedded::boot(ctx, RAFT, &params.for_raft());
         // The state machine is volatile. Raft's snapshot and log rebuild it after a restart.
         let params = params.clone();
         let mut server = Kv { params, raft, machine: Machine::default(), reads: VecMap::new() };
@@ -71,9 +70,7 @@ impl Node for Kv {
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
         planted!(self, ReadsOwnState if op.is_read() => return bugs::read_local(self, ctx, id, op));
-        // Only the leader can append, so other servers always read with the barrier.
-        let uses_barrier = self.params.reads == ReadPath::Barrier || !self.raft.is_leader();
-        if op.is_read() && uses_barrier {
+        if op.is_read() && self.params.reads != ReadPath::Log {
             // Thesis, section 6.4: this server's state may be stale. Raft answers the barrier once
             // the server has applied all that was committed before now.
             self.reads.insert(id, op);
@@ -132,7 +129,6 @@ impl Kv {
     /// Passes a request to Raft, which appends it or redirects the client to the leader. An earlier
     /// attempt may be in the log too, so the state machine checks for duplicates.
     fn append_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: KvOp) {
-        assert!(!op.is_read() || self.raft.is_leader(), "only a leader puts a read into its log");
         let at_ns = ctx.wall_clock().nanos().max(0) as u64;
         let request = Request { id, at_ns, op };
         planted!(self, AnswersOnAppend => bugs::reply_early(self, ctx, &request));

@@ -176,8 +176,7 @@ fn a_retransmission_is_not_a_duplicate() {
 /// With its timers in any order, a correct SWIM suspects a member before it has asked for help.
 #[test]
 fn timers_fire_only_if_the_protocol_tolerates_it() {
-    for (protocol, params) in [("swim", json!({})), ("kv", json!({ "raft": { "reads": "lease" } }))]
-    {
+    for (protocol, params) in [("swim", json!({})), ("kv", json!({ "reads": "lease" }))] {
         let search = |stage: Value| {
             let settings =
                 json!({ "protocol": protocol, "params": params, "search": [stage], "checks": [] });

@@ -71,12 +71,36 @@ fn a_checker_without_relevant_operations_returns_unknown() {
     }
 }
 
-/// A non-leader cannot append, but still serves reads.
+/// The final reads insist on each host only if none of them would redirect a read.
 #[test]
-fn every_server_answers_when_reads_use_the_log() {
-    passes(json!({
-        "protocol": "kv", "nodes": 3, "params": { "reads": "log" },
-        "workloads": [{ "kv": { "clients": 2, "rate": "20/s" } }],
-        "end": { "heal_at": "3s", "settle": "5s" }, "checks": ["linearizable"],
-    }));
+fn clients_finish_if_any_server_reads_through_the_log() {
+    for hosts in ["all", "n1", "n2"] {
+        passes(json!({
+            "protocol": "kv", "nodes": 3,
+            "hosts": [{ "select": hosts, "params": { "reads": "log" } }],
+            "workloads": [{ "kv": { "clients": 2, "rate": "20/s" } }],
+            "end": { "heal_at": "3s", "settle": "5s" }, "checks": ["linearizable"],
+        }));
+    }
+}
+
+/// Each message takes 10 ms. A read through the log takes a round trip to the leader and one to its
+/// followers, and no server asks for a read index. A lease saves the barrier's round of heartbeats.
+#[test]
+fn each_way_to_read_has_its_own_cost() {
+    let read = |reads: &str| {
+        let mix = json!({ "get": 1, "put": 0, "append": 0, "compare_and_set": 0 });
+        let record = run(json!({
+            "protocol": "kv", "nodes": 5, "params": { "reads": reads },
+            "network": { "latency": "10ms" }, "measures": ["latency_p50"],
+            "workloads": [{ "kv": { "clients": 10, "rate": "50/s", "mix": mix } }],
+        }));
+        assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+        let has_barriers = record.messages.by_kind.contains_key("raft/read-index");
+        (record.measures["latency_p50_ns"] / 1e6, has_barriers)
+    };
+    let [log, barrier, lease] = ["log", "barrier", "lease"].map(read);
+    assert_eq!([log.1, barrier.1, lease.1], [false, true, true]);
+    assert!((40.0..43.0).contains(&log.0), "{log:?}");
+    assert!((18.0..22.0).contains(&(barrier.0 - lease.0)), "{barrier:?} {lease:?}");
 }

@@ -67,13 +67,14 @@ impl<'a> Promises<'a> {
         waivers
     }
 
-    /// The contract of the whole cluster: it waits for its slowest host, and has the unsuitable
-    /// options of any host.
+    /// The contract of the whole cluster: it waits for its slowest host, has the unsuitable options
+    /// of any host, and allows a redirect if any host may need one.
     pub(crate) fn common_contract(&self) -> Contract {
         let mut common = self.contract.clone();
         for variant in &self.variants {
             common.convergence_time = common.convergence_time.max(variant.convergence_time);
             common.completion_time = common.completion_time.max(variant.completion_time);
+            common.serves_reads_on_every_host &= variant.serves_reads_on_every_host;
             common.suitable_options = common.suitable_options.and(variant.suitable_options.clone());
         }
         common
