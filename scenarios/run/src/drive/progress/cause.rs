@@ -1,6 +1,6 @@
-//! Names the setting that most likely keeps a system from making progress.
+//! Guesses which setting keeps a system from making progress.
 //!
-//! This is a guess for the reader of a report. No verdict depends on it.
+//! No verdict depends on the guess. A report words it as one, and its evidence states only facts.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -28,7 +28,7 @@ const LARGE_MESSAGE_BITS: f64 = 1e6;
 /// A smaller drift hardly changes a timeout.
 const DRIFT_PPM_MIN: u64 = 50_000;
 
-/// A likely reason for the lack of progress.
+/// A possible reason for the lack of progress.
 pub(super) struct Cause {
     /// The setting, without numbers or hosts.
     pub(super) setting: &'static str,
@@ -43,12 +43,12 @@ impl Cause {
         // A protocol can often avoid single links, so their settings come after the general ones.
         full_disk(world)
             .or_else(|| lossy_link([&config.network.everywhere], HEAVY_LOSS))
+            .or_else(|| unsuitable_option(contract))
             .or_else(|| thin_link(world))
             .or_else(|| longest_delay(world, harmless))
             .or_else(|| lossy_link(link_settings(config), LIGHT_LOSS))
             .or_else(|| slow_link(config, harmless))
             .or_else(|| drifting_clock(config))
-            .or_else(|| unsuitable_option(contract))
             .or_else(|| shared_port(config))
             .or_else(|| low_bandwidth(config, harmless))
             .or_else(|| long_timer(world, contract))
@@ -165,10 +165,7 @@ fn drifting_clock(config: &Config) -> Option<Cause> {
 /// at least the time `least`.
 fn longest_delay(world: &World, least: Duration) -> Option<Cause> {
     let round_trip = slowest_round_trip(world);
-    let evidence = format!(
-        "a round trip takes {} or more; timeouts must be well above that",
-        approximate(round_trip)
-    );
+    let evidence = format!("a round trip takes {} or more", approximate(round_trip));
     let mut delays = vec![(round_trip, Cause { setting: "the network's `latency`", evidence })];
 
     if let Some((id, time)) = slowest_sync(world) {

@@ -112,7 +112,7 @@ impl Stall {
     pub(crate) fn describe(&self) -> String {
         let Stall { time, description, cause: Cause { setting, evidence }, .. } = self;
         format!(
-            "progress resumed only in a fast world; the likely cause is {setting}\n{evidence}\n\
+            "no progress until the world became fast, perhaps because of {setting}\n{evidence}\n\
              at {time}, {description}"
         )
     }
