@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Entry, LoadedScenario, MeasureNeed, measure_name};
+use seedbed_scenarios::format::{Document, Entry, LoadedScenario, MeasureNeed, measure_name};
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
@@ -56,7 +56,8 @@ pub struct ModelList {
 /// The fields of items, in the order in which `--about` shows them.
 const FIELDS: &str = "path kind of service transport roles selectors milestones message_kinds \
                       invariants bugs protocol bug property source area details models fields \
-                      example needs evidence random measures presets params workloads levels";
+                      example needs evidence random measures presets params workloads studies \
+                      levels";
 
 impl ListArgs {
     pub fn execute(
@@ -101,6 +102,9 @@ impl ListArgs {
             }
             if let Some(name) = &self.about {
                 keep_one(&mut items, name)?;
+                if *kind == Kind::Protocols {
+                    items[0]["studies"] = studies_of(testbed, name).into();
+                }
             }
             let name = kind.to_possible_value().map(|value| value.get_name().to_owned());
             lists.push((name.unwrap_or_default(), items));
@@ -169,6 +173,24 @@ fn built_in(testbed: &Testbed, prefix: &str) -> Vec<Value> {
     }
     items.sort_by(|one, other| text_of(one, "name").cmp(text_of(other, "name")));
     items
+}
+
+/// The name and the question of each built-in study that runs a protocol at any of its points.
+fn studies_of(testbed: &Testbed, protocol: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    for path in testbed.files.library.files_named("") {
+        // Loading a scenario takes far longer than reading it.
+        if !Document::read(&testbed.files, &path, &[]).is_ok_and(|read| read.plots.is_some()) {
+            continue;
+        }
+        let Ok(points) = testbed.load_each_value(&path, &[]) else { continue };
+        if points.iter().any(|point| point.scenario.protocol.names().any(|name| name == protocol)) {
+            let scenario = &points[0].scenario;
+            lines.push(format!("{}: {}", scenario.name, one_line(&scenario.about)));
+        }
+    }
+    lines.sort();
+    lines
 }
 
 fn text_of<'a>(item: &'a Value, field: &str) -> &'a str {
