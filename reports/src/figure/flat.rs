@@ -32,6 +32,10 @@ impl Figure {
         if curves.iter().any(|curve| curve.role == Role::Published) {
             return None;
         }
+        // A point without a value, such as one that made no progress, is not part of a flat line.
+        if matches!(first.shape, Shape::Marks | Shape::MarkedLine) && !self.moments.is_empty() {
+            return None;
+        }
         if first.shape == Shape::Steps {
             let parts = curves.iter().map(|curve| self.describe_step(curve, first.points[0].x));
             let parts = parts.collect::<Option<Vec<String>>>()?;

@@ -152,7 +152,11 @@ fn note(context: &PlotContext<'_>, quantity: &Quantity, statistic: PlotStatistic
         PlotStatistic::Mean => "Mean, with 3 standard errors.",
         PlotStatistic::Median => median_and_spread(most.unwrap_or(0)),
     };
-    sentences([context.meaning(quantity), spread.to_owned()])
+    // A point at which most runs made no progress has a label instead.
+    let mut spreads = context.members.iter().map(|member| &member.group.spread);
+    let is_mixed = spreads.any(|runs| runs.runs_without_progress > 0 && !runs.lacks_progress());
+    let caveat = is_mixed.then(|| "Some runs made no progress; see the table.".to_owned());
+    sentences([context.meaning(quantity), spread.to_owned()].into_iter().chain(caveat))
 }
 
 /// Explains a band from p10 to p90. With few values, those are the lowest and the highest.

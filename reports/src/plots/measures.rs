@@ -29,12 +29,16 @@ pub(super) struct Observations<'a> {
     runs: u64,
     /// Whether a run without a value had nothing to measure.
     is_event: bool,
+    /// Whether most runs made no progress. The group then has no values at all.
+    pub lacks_progress: bool,
 }
 
 impl<'a> Observations<'a> {
     pub(super) fn of(source: &Source, group: &'a Group, quantity: &Quantity) -> Self {
         let (spread, key, sample) = (&group.spread, quantity.key(), group.sample(quantity));
-        let unfinished = spread.unfinished.get(&key).copied().unwrap_or(0);
+        let lacks_progress = spread.lacks_progress();
+        let unfinished =
+            spread.unfinished.get(&key).copied().filter(|_| !lacks_progress).unwrap_or(0);
         let occurrences = sample.map_or(0, Sample::count).saturating_add(unfinished);
         let repeats = spread.repeats.get(&key).copied().unwrap_or(0);
         // Only a main measure tells a run that never finished from one with nothing to measure.
@@ -46,6 +50,7 @@ impl<'a> Observations<'a> {
             measured_runs: occurrences.saturating_sub(repeats),
             runs: spread.runs,
             is_event: is_main || key.starts_with("milestones"),
+            lacks_progress,
         }
     }
 
@@ -59,7 +64,9 @@ impl<'a> Observations<'a> {
 
     /// The text in place of a quantile without a value.
     pub(super) fn absence(&self) -> &'static str {
-        if self.unfinished > 0 {
+        if self.lacks_progress {
+            "no progress"
+        } else if self.unfinished > 0 {
             "never"
         } else if self.is_event {
             "did not happen"
@@ -105,7 +112,7 @@ pub struct MeasureRow {
 /// A statistic of a measure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShownValue {
-    /// The value with its unit, `never`, `did not happen` or `no value`.
+    /// The value with its unit, `no progress`, `never`, `did not happen` or `no value`.
     pub text: String,
     /// A run with this value, if it is worth a look.
     pub run: Option<ExampleRun>,
@@ -123,7 +130,7 @@ impl MeasureRow {
             Some(value) => format_value(&key, value),
             None => shown.absence().to_owned(),
         };
-        let examples = group.examples.get(&key);
+        let examples = group.examples.get(&key).filter(|_| !exact.lacks_progress);
         let run_at = |rank| examples?.near(exact.quantile(rank).unwrap_or(f64::INFINITY));
         // Times and costs are worst at their highest. A share of successes is worst at its lowest.
         let is_own = source.measures_of(&group.spread).0.iter().any(|own| own.name == key);

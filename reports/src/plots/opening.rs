@@ -5,7 +5,7 @@ use seedbed_scenarios::sweep::Description;
 use super::context::{Member, PlotContext};
 use super::measures::{MeasureRow, headline};
 use super::table::{StudyTable, table};
-use super::{measure_figures, plotted_contexts, series_figures};
+use super::{measure_figures, plotted_contexts, series_figures, titles};
 use crate::figure::Figure;
 use crate::results::{Group, Quantity, Results};
 
@@ -15,6 +15,8 @@ const FIGURES_MAX: usize = 4;
 /// The content of the page for one scenario.
 pub(crate) struct Opening<'a> {
     pub name: &'a str,
+    /// The question that the first plot answers, if the sweep varies any field.
+    pub headline: Option<String>,
     pub question: &'a str,
     pub description: Option<&'a Description>,
     /// The first two stand above the tables, and the others below.
@@ -56,6 +58,7 @@ fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
     details.retain(|figure| !figures.contains(figure));
     Opening {
         name: &context.members[0].group.spread.scenario,
+        headline: measures.first().and_then(|measure| question_about(context, measure)),
         question: context.question(),
         description: context.description(),
         figures,
@@ -63,6 +66,13 @@ fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
         measures: measures.iter().map(|quantity| at_highest(context, quantity)).collect(),
         details,
     }
+}
+
+fn question_about(context: &PlotContext<'_>, measure: &Quantity) -> Option<String> {
+    let fields = Vec::from_iter(context.varied.iter().map(|path| context.field_title(path)));
+    let (name, measure) = (&context.members[0].group.spread.scenario, titles::label(measure));
+    (!fields.is_empty())
+        .then(|| format!("{name}: how does {measure} depend on {}?", fields.join(" and ")))
 }
 
 /// The plots of a single point. Those over time stand in the left column, and share their axis.

@@ -99,6 +99,10 @@ fn heading(spec: &PlotSpec) -> String {
 /// The facts that qualify all values of a row.
 fn note(group: &Group) -> String {
     let mut parts = Vec::new();
+    if group.spread.runs_without_progress > 0 {
+        let runs = count_of(group.spread.runs, "run");
+        parts.push(format!("no progress in {} of {runs}", group.spread.runs_without_progress));
+    }
     for (property, violation) in &group.spread.violations {
         parts.push(format!("{property} failed in {}", count_of(violation.events.count(), "run")));
     }

@@ -176,6 +176,8 @@ struct Line {
     events: u64,
     verdict: Verdict,
     #[serde(default)]
+    made_no_progress: bool,
+    #[serde(default)]
     warnings: VecMap<Warning, String>,
     property: Option<String>,
     virtual_time_ns: u64,
@@ -206,6 +208,7 @@ impl Line {
             digest: self.digest.unwrap_or_default(),
             events: self.events,
             verdict: self.verdict,
+            made_no_progress: self.made_no_progress,
             warnings: self.warnings,
             occurrences: self.occurrences,
             property: self.property,

@@ -68,6 +68,10 @@ pub fn page(
 ) -> String {
     let sources = || results.sources.iter().zip(overviews);
     let scenarios = openings(results, wanted);
+    let question = match (&scenarios[..], overviews) {
+        ([only], [_]) => only.headline.as_deref(),
+        _ => None,
+    };
     let details = html! {
         @for (source, overview) in sources() {
             @if let Some(overview) = *overview {
@@ -88,7 +92,7 @@ pub fn page(
             @for (source, overview) in sources() {
                 @if overviews.len() > 1 { p.muted.source { (source.label) } }
                 @if let Some(overview) = *overview {
-                    (verdicts::headline(source, overview))
+                    (verdicts::headline(source, overview, question))
                     @if let ([only], [_]) = (&scenarios[..], overviews) { (opening::setup(only)) }
                     (assertions::section(overview))
                     (services::section(overview))

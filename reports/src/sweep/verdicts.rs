@@ -130,8 +130,8 @@ pub(super) fn other_scenarios(overview: Overview<'_>) -> Markup {
 }
 
 /// Renders the worst result, and warnings about missing runs or skipped files. The result is green
-/// only if the sweep exited with 0.
-pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
+/// only if the sweep exited with 0. A question stands above the result, unless something failed.
+pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option<&str>) -> Markup {
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
     let subject = match &source.criteria[..] {
@@ -147,6 +147,10 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>) -> Markup {
     }
     let position = if worst == Standing::Violated { 0 } else { lines.len() };
     lines.insert(position, worst.state(&subject, overview.verdicts));
+    let has_failed = worst == Standing::Violated || source.problems.iter().any(|one| one.is_error);
+    if let Some(question) = question.filter(|_| !has_failed) {
+        lines.insert(0, html! { (question) });
+    }
     html! {
         header {
             h1 { (lines[0]) }

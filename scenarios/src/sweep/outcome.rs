@@ -20,7 +20,7 @@ use super::spread::Spread;
 use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
 use super::tally::{FaultTally, Tally, UnitTally};
 use super::unreached::{Unreached, unreached};
-use super::verdict::{UnitVerdict, evaluate};
+use super::verdict::{UnitVerdict, evaluate, require_some_progress};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
@@ -244,7 +244,18 @@ pub(super) fn evaluate_all(
         evaluate(unit, tally, whole && !(stopped_early && is_open))
     };
     assert_eq!(units.len(), tally.units.len(), "each unit gets a verdict");
-    units.iter().zip(&tally.units).map(evaluate).collect()
+    let mut verdicts: Vec<UnitVerdict> = units.iter().zip(&tally.units).map(evaluate).collect();
+    // Another shard may have made progress, so a single one leaves this to `merge`.
+    if whole {
+        let of_verdicts =
+            verdicts.chunk_by_mut(|one, next| one.unit.scenario == next.unit.scenario);
+        let of_tallies =
+            tally.units.chunk_by(|one, next| one.spread.scenario == next.spread.scenario);
+        for (verdicts, tallies) in of_verdicts.zip(of_tallies) {
+            require_some_progress(verdicts, tallies);
+        }
+    }
+    verdicts
 }
 
 fn convergence_by_protocol(verdicts: &[UnitVerdict]) -> VecMap<String, Convergence> {

@@ -21,6 +21,9 @@ pub struct Spread {
     pub point: Point,
     /// The number of runs. A milestone's sample counts only the runs that reached the milestone.
     pub runs: u64,
+    /// How many of them made no progress.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub runs_without_progress: u64,
     /// When each milestone was first reached, in nanoseconds.
     pub milestones: VecMap<String, Sample>,
     /// The time from the heal until each milestone held, in nanoseconds.
@@ -46,6 +49,10 @@ pub struct Spread {
     pub series: Option<OverTime>,
 }
 
+fn is_zero(count: &u64) -> bool {
+    *count == 0
+}
+
 /// Runs that violated a property.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -63,6 +70,9 @@ impl Spread {
     /// Adds a run. `position` is its index among the unit's seeds.
     pub fn add(&mut self, position: u64, record: &RunRecord, precision: Precision) {
         self.runs += 1;
+        if record.made_no_progress {
+            self.runs_without_progress += 1;
+        }
         for (kind, sent) in &record.messages.by_kind {
             let idle = record.messages.idle_by_kind.get(kind).copied().unwrap_or(0);
             let sample = self.messages.entry(kind.clone()).or_default();
@@ -111,6 +121,13 @@ impl Spread {
     pub fn occurrences(&self, measure: &str) -> u64 {
         let unfinished = self.unfinished.get(measure).copied().unwrap_or(0);
         self.measures.get(measure).map_or(0, Sample::count).saturating_add(unfinished)
+    }
+
+    /// Whether most runs made no progress. Their figures would then describe a few lucky runs, or
+    /// the fast world, so reports show none.
+    #[must_use]
+    pub fn lacks_progress(&self) -> bool {
+        self.runs_without_progress > self.runs / 2
     }
 
     /// Sorts the exact samples. Call this after the last run is added.

@@ -35,6 +35,10 @@ pub struct UnitTally {
     pub cut_short: UnknownRuns,
     /// The unknown runs that were complete, but have tested nothing.
     pub untested: UnknownRuns,
+    /// The unknown runs of a question that made no progress. The two kinds above leave them out.
+    pub no_progress: UnknownRuns,
+    /// Whether some of those were cut short, so that their measures cannot be held to a bound.
+    pub has_stalled_runs: bool,
     /// Runs that failed.
     pub fail: u64,
     /// How many of the first `within_seeds` seeds have finished. Used only if a violation is
@@ -225,13 +229,29 @@ impl UnitTally {
     /// The number of unknown runs.
     #[must_use]
     pub fn unknown(&self) -> u64 {
-        self.cut_short.count + self.untested.count
+        self.cut_short.count + self.untested.count + self.no_progress.count
     }
 
     /// The number of runs that reached a milestone.
     #[must_use]
     pub fn reached(&self, milestone: &str) -> u64 {
         self.spread.milestones.get(milestone).map_or(0, Sample::count)
+    }
+
+    fn add_unknown(&mut self, criteria: &Criteria, position: u64, record: &RunRecord) {
+        let runs = if criteria.accepts_no_progress(record) {
+            self.has_stalled_runs |= record.is_cut_short();
+            &mut self.no_progress
+        } else if record.tested_nothing {
+            &mut self.untested
+        } else {
+            &mut self.cut_short
+        };
+        runs.count += 1;
+        keep_first(&mut runs.first, position, record);
+        if matches!(record.property.as_deref(), Some(INVALID_SCENARIO | NEVER_ENDS | NOT_ALLOWED)) {
+            keep_first(&mut self.first_defect, position, record);
+        }
     }
 
     fn add(&mut self, criteria: &Criteria, position: u64, row: &Row) {
@@ -264,18 +284,7 @@ impl UnitTally {
                     self.workload_gaps.add(record.seed, gap);
                 }
             }
-            Verdict::Unknown => {
-                let runs =
-                    if record.tested_nothing { &mut self.untested } else { &mut self.cut_short };
-                runs.count += 1;
-                keep_first(&mut runs.first, position, record);
-                if matches!(
-                    record.property.as_deref(),
-                    Some(INVALID_SCENARIO | NEVER_ENDS | NOT_ALLOWED)
-                ) {
-                    keep_first(&mut self.first_defect, position, record);
-                }
-            }
+            Verdict::Unknown => self.add_unknown(criteria, position, record),
             Verdict::Fail => self.fail += 1,
         }
         for (warning, message) in &record.warnings {

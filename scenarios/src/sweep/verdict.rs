@@ -7,7 +7,9 @@ use super::bounds::{check_maxima, check_measures};
 use super::checks::CheckTally;
 use super::plan::UnitInfo;
 use super::shares::is_clearly_above;
-use super::tally::{FailureGroup, UnitTally, UnknownRun, WarningTally, first_sentence};
+use super::tally::{
+    FailureGroup, UnitTally, UnknownRun, UnknownRuns, WarningTally, first_sentence,
+};
 use crate::format::{Expect, ExpectedViolation};
 use crate::load::{Criteria, point_plants_bug};
 use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, Warning};
@@ -30,6 +32,8 @@ pub struct UnitVerdict {
     pub passed: u64,
     /// The number of runs that violated a property.
     pub failed: u64,
+    /// The runs of a question that made no progress.
+    pub no_progress: UnknownRuns,
     /// The checked and the skipped properties.
     pub checks: CheckTally,
     /// The assertions in hosted code, the worst first.
@@ -79,15 +83,18 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
     let sum = |count: fn(&UnitVerdict) -> u64| verdicts.iter().map(count).sum::<u64>();
     let seeds = count_of(sum(|unit| unit.runs), "seed");
     let failed = sum(|unit| unit.failed);
-    let counted = match failed {
-        0 => format!("{} of {seeds} passed", sum(|unit| unit.passed)),
+    let (passed, no_progress) = (sum(|unit| unit.passed), sum(|unit| unit.no_progress.count));
+    let counted = match (failed, no_progress) {
+        (0, 0) => format!("{passed} of {seeds} passed"),
+        (0, _) => format!("{passed} of {seeds} passed, {no_progress} made no progress"),
         _ => format!("{failed} of {seeds} failed"),
     };
     let unexpected = sum(|unit| {
         let is_violated = unit.findings.iter().any(|finding| finding.is_violation);
         if is_violated && !unit.unit.criteria.expects_violation() { unit.failed } else { 0 }
     });
-    let undecided = sum(|unit| unit.runs.saturating_sub(unit.passed + unit.failed));
+    let undecided =
+        sum(|unit| unit.runs.saturating_sub(unit.passed + unit.failed + unit.no_progress.count));
     let unmet = sum(|unit| unit.findings.len() as u64);
     if unexpected > 0 {
         let others = failed - unexpected;
@@ -110,16 +117,7 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
 pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict {
     let criteria = &*unit.criteria;
     let mut findings = Vec::new();
-    let mut warnings = describe_known(criteria, tally);
-    warnings.extend(describe_warnings(criteria, tally));
-    if whole {
-        warnings.extend(describe_idle_faults(tally));
-        warnings.extend(workload_gaps(tally).iter().map(|gap| format!("warning: {gap}")));
-    }
-    if !tally.refused_calls.is_empty() {
-        let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
-        warnings.push(format!("system calls refused: {}", calls.join(", ")));
-    }
+    let mut warnings = remarks_on_runs(criteria, tally, whole);
     let mut shown = None;
     match &criteria.expect {
         Expect::Pass => {
@@ -142,8 +140,9 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     let has_all_seeds = whole && tally.runs >= criteria.seeds;
     // A run that was cut short might have changed any statistic. But if a generated sweep tolerates
     // such runs, the others must carry its bounds and assertions too.
-    let are_runs_whole =
-        tally.cut_short.count == 0 || (criteria.is_generated && findings.is_empty());
+    let are_runs_whole = !tally.has_stalled_runs
+        && (tally.cut_short.count == 0 || (criteria.is_generated && findings.is_empty()));
+    findings.extend(check_unchecked_bounds(criteria, tally));
     if has_all_seeds && are_runs_whole {
         check_measures(criteria, tally, &mut findings);
         checks.mark_checked(MEASURES);
@@ -151,10 +150,8 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         check_maxima(criteria, tally, &mut findings);
         warnings.extend(describe_skipped_bounds(criteria));
     }
-    let planted = criteria.planted || point_plants_bug(&unit.point);
-    let has_sometimes = !criteria.sometimes.is_empty() && !planted && !criteria.expects_violation();
-    if !has_sometimes {
-        checks.set_reason(SOMETIMES, "the scenario plants a bug, or expects a violation");
+    if let Some(reason) = why_without_sometimes(unit, tally) {
+        checks.set_reason(SOMETIMES, reason);
     } else if has_all_seeds {
         check_sometimes(criteria, tally, &mut findings);
         checks.mark_checked(SOMETIMES);
@@ -179,6 +176,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         unit: unit.clone(),
         passed: tally.pass,
         failed: tally.fail,
+        no_progress: tally.no_progress.clone(),
         runs: tally.runs,
         checks,
         assertions,
@@ -187,6 +185,64 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         warnings,
         shown,
     }
+}
+
+/// The known bugs and the warnings of a unit's runs.
+fn remarks_on_runs(criteria: &Criteria, tally: &UnitTally, whole: bool) -> Vec<String> {
+    let mut warnings = describe_known(criteria, tally);
+    warnings.extend(describe_warnings(criteria, tally));
+    if whole {
+        warnings.extend(describe_idle_faults(tally));
+        warnings.extend(workload_gaps(tally).iter().map(|gap| format!("warning: {gap}")));
+    }
+    if !tally.refused_calls.is_empty() {
+        let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
+        warnings.push(format!("system calls refused: {}", calls.join(", ")));
+    }
+    warnings
+}
+
+/// The reason why a unit need not reach the milestones of `sometimes`, if there is one.
+fn why_without_sometimes(unit: &UnitInfo, tally: &UnitTally) -> Option<&'static str> {
+    let criteria = &unit.criteria;
+    let planted = criteria.planted || point_plants_bug(&unit.point);
+    if criteria.sometimes.is_empty() || planted || criteria.expects_violation() {
+        Some("the scenario plants a bug, or expects a violation")
+    } else if criteria.is_question && tally.spread.lacks_progress() {
+        Some("most runs made no progress")
+    } else {
+        None
+    }
+}
+
+/// A stalled run goes on in a fast world, so its measures say nothing about a bound.
+fn check_unchecked_bounds(criteria: &Criteria, tally: &UnitTally) -> Option<UnmetCriterion> {
+    let has_bounds = criteria.bounds_each_run || criteria.bounds_statistics();
+    if !has_bounds || !tally.has_stalled_runs {
+        return None;
+    }
+    describe_no_progress("the bounds could not be checked", &tally.no_progress)
+}
+
+/// A question has no answer if none of its points made progress. `verdicts` and `tallies` are those
+/// of one scenario.
+pub(super) fn require_some_progress(verdicts: &mut [UnitVerdict], tallies: &[UnitTally]) {
+    if tallies.iter().any(|tally| tally.runs > 0 && !tally.spread.lacks_progress()) {
+        return;
+    }
+    for verdict in verdicts.iter_mut().filter(|verdict| verdict.findings.is_empty()) {
+        if let Some(finding) = describe_no_progress("no point has figures", &verdict.no_progress) {
+            verdict.findings.push(finding);
+            verdict.as_expected = Some(false);
+        }
+    }
+}
+
+fn describe_no_progress(consequence: &str, runs: &UnknownRuns) -> Option<UnmetCriterion> {
+    let UnknownRun { seed, why, .. } = runs.first.as_ref()?;
+    let runs = count_of(runs.count, "run");
+    let text = format!("{consequence}: {runs} made no progress; seed {seed}: {why}");
+    Some(UnmetCriterion::unknown(text).of_seed(*seed))
 }
 
 fn check_assertions(
@@ -212,7 +268,8 @@ fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> U
     };
     let seeds = count_of(expected.within_seeds, "seed");
     let ran = tally.early;
-    if let Some(UnknownRun { seed, why, .. }) = &tally.cut_short.first {
+    let stalled = tally.no_progress.first.as_ref().filter(|_| tally.has_stalled_runs);
+    if let Some(UnknownRun { seed, why, .. }) = tally.cut_short.first.as_ref().or(stalled) {
         UnmetCriterion::unknown(format!(
             "{property} was not violated; seed {seed} is unknown: {why}"
         ))
@@ -228,9 +285,8 @@ fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> U
 }
 
 fn describe_skipped_bounds(criteria: &Criteria) -> Option<String> {
-    let has_bounds = criteria.measures.iter().any(|measure| measure.bounds().next().is_some());
     let seeds = count_of(criteria.seeds, "seed");
-    has_bounds.then(|| {
+    criteria.bounds_statistics().then(|| {
         format!("warning: `measures` was not checked; it needs {seeds}, each run to its end")
     })
 }

@@ -274,7 +274,7 @@ impl<'a> Work<'a> {
             return;
         }
         let (mut failure_report, mut broken) = (None, None);
-        if record.is_kept() {
+        if record.is_kept() && !unit.criteria.accepts_no_progress(&record) {
             self.begins(job);
             let (again, report) = trace_failure(self.runs, unit, job.seed, self.build);
             if again.record.digest != record.digest {

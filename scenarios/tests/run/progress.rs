@@ -340,6 +340,18 @@ fn raft_promises_no_progress_without_randomized_timeouts() {
     assert!(record.message.unwrap().contains("votes may split for ever"));
 }
 
+/// A round trip of 15 ms suits timeouts of 150 ms, so the latency is not to blame.
+#[test]
+fn split_votes_are_blamed_on_the_timeouts_and_only_as_a_guess() {
+    let changes = json!({
+        "nodes": 5, "network": { "latency": "7.5ms" }, "boot_spread": "1ms",
+        "params": { "election_timeout": ["150ms", "150ms"] },
+    });
+    let record = raft(changes).record;
+    assert_too_slow(&record, "perhaps because of an unsuitable option");
+    assert!(record.made_no_progress && record.message.unwrap().contains("votes may split"));
+}
+
 #[test]
 fn a_bound_on_the_convergence_time_is_a_deadline() {
     let bound = json!({ "time_to_converge_ns": { "at_most": "10min" } });

@@ -20,7 +20,7 @@ fn test_of(report: &UnitReport) -> TestResult {
         TestStatus::Violated
     } else if !verdict.findings.is_empty() {
         TestStatus::Unknown
-    } else if verdict.as_expected.is_none() {
+    } else if verdict.as_expected.is_none() || verdict.no_progress.count > verdict.passed {
         TestStatus::NotJudged
     } else {
         TestStatus::AsExpected
@@ -33,6 +33,9 @@ fn test_of(report: &UnitReport) -> TestResult {
         (&verdict.unit.criteria.expect, verdict.shown)
     {
         evidence = format!("seed {seed} violates `{}`, as expected\n", expected.property);
+    }
+    if verdict.no_progress.count > 0 {
+        evidence += &(describe_result(std::slice::from_ref(verdict)) + "\n");
     }
     evidence += &describe_checks(verdict.checks.to_report().as_ref());
     evidence += &verdict.warnings.join("\n");
@@ -93,9 +96,9 @@ pub fn report_to_github(console: &Console, reports: &[UnitReport], others: &[Tes
     }
     for report in reports {
         let (test, verdict) = (test_of(report), &report.verdict);
-        let cell = annotate(console, &test).unwrap_or_else(|| match test.status {
-            TestStatus::NotJudged => "not judged here".to_owned(),
-            _ => describe_result(std::slice::from_ref(verdict)),
+        let cell = annotate(console, &test).unwrap_or_else(|| match verdict.as_expected {
+            None => "not judged here".to_owned(),
+            Some(_) => describe_result(std::slice::from_ref(verdict)),
         });
         table += &format!("| {} | {} | {cell} |\n", test.name, verdict.runs);
     }

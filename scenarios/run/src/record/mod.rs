@@ -38,6 +38,8 @@ use crate::verdict::Conclusion;
 /// The record without its series.
 fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusion) -> RunRecord {
     let FinishedRun { request, world, injector, .. } = run;
+    let made_no_progress =
+        conclusion.verdict == Verdict::Unknown && lacks_progress(run, &conclusion, &measured);
     let (property, message) =
         conclusion.reason.map(|reason| (reason.property, reason.message)).unzip();
 
@@ -82,6 +84,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         property,
         message,
         tested_nothing: conclusion.tested_nothing,
+        made_no_progress,
         also: further_properties(&conclusion.violations),
         checks: Some(conclusion.checks),
         warnings,
@@ -112,6 +115,12 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         series: None,
         program_files: hash_program_files(&footprint),
     }
+}
+
+/// A run that a limit has cut short may only have lacked the time for its first operation.
+fn lacks_progress(run: &FinishedRun<'_>, conclusion: &Conclusion, measured: &Measurements) -> bool {
+    let has_idle_clients = run.request.scenario.expects_work() && !measured.demand.has_success();
+    run.progress.stall.is_some() || (conclusion.tested_nothing && has_idle_clients)
 }
 
 /// How often each kind of fault took effect. Buggify points that fired count as faults.

@@ -41,6 +41,10 @@ pub struct RunRecord {
     /// effect, or a check had nothing to examine.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tested_nothing: bool,
+    /// Whether an unknown run stalled in the scenario's own world, or completed no operation of its
+    /// workloads.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub made_no_progress: bool,
     /// Further properties that were violated at the same event, or afterwards with `--keep-going`.
     pub also: Vec<String>,
     /// The properties that were checked and skipped. `None` for an aborted run.

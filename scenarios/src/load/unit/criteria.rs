@@ -4,8 +4,8 @@ use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::format::{Check, Expect, KnownBug, Measure, Probability, Scenario};
-use crate::run::RUN_PANICKED;
+use crate::format::{Band, Check, Expect, KnownBug, Measure, Probability, Scenario};
+use crate::run::{RUN_PANICKED, RunRecord};
 
 /// The pass criteria of a scenario. They are stored in the results header, so that `merge` does not
 /// need the scenario file.
@@ -35,6 +35,13 @@ pub struct Criteria {
     /// Whether each seed generates its own scenario.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_generated: bool,
+    /// Whether the sweep varies a field of the scenario. It then asks a question, and a point that
+    /// makes no progress is part of the answer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_question: bool,
+    /// Whether `checks` bounds a measure of each run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bounds_each_run: bool,
 }
 
 impl Criteria {
@@ -45,6 +52,10 @@ impl Criteria {
             Check::Milestone(check) => Some(check.name.clone()),
             Check::Checker(_) | Check::Without(_) => None,
         });
+        let is_bound = |check: &Check| match check {
+            Check::Checker(check) => Band::deserialize(&check.options).is_ok(),
+            Check::Milestone(_) | Check::Without(_) => false,
+        };
         // The faults of one seed say little about those of the others.
         let is_generated = scenario.template.is_some();
         let faults = if is_generated { VecSet::new() } else { scenario.fault_kinds() };
@@ -59,7 +70,21 @@ impl Criteria {
             faults: faults.iter().map(ToString::to_string).collect(),
             known: scenario.known.clone(),
             is_generated,
+            is_question: false,
+            bounds_each_run: scenario.named_checks().iter().any(is_bound),
         }
+    }
+
+    /// Whether `measures` bounds a statistic over all runs.
+    #[must_use]
+    pub fn bounds_statistics(&self) -> bool {
+        self.measures.iter().any(|measure| measure.bounds().next().is_some())
+    }
+
+    /// Whether the run has made no progress, and the sweep takes that for an answer.
+    #[must_use]
+    pub fn accepts_no_progress(&self, record: &RunRecord) -> bool {
+        self.is_question && record.made_no_progress
     }
 
     /// The milestones that `checks` and `sometimes` name, in alphabetical order.

@@ -92,7 +92,7 @@ pub fn plan_units(scenarios: Vec<ScenarioGrid>) -> Result<Vec<Unit>, String> {
 
 fn units_of(points: ScenarioGrid) -> Vec<Unit> {
     let Some((_, first, _)) = points.first() else { return Vec::new() };
-    let criteria = Arc::new(Criteria::of(first));
+    let criteria = Arc::new(Criteria { is_question: points.len() > 1, ..Criteria::of(first) });
     // The variants of a study may have different protocols.
     let names = points.iter().flat_map(|(_, scenario, _)| scenario.protocol.0.clone());
     let protocols: VecSet<String> = names.collect();

@@ -22,8 +22,8 @@ use crate::pages::has_page;
 use crate::progress::seeds_per_second;
 use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
 use crate::text::{
-    failure_block, indented, push_field, push_wrapped, replay_command, seconds, shell_path,
-    wrap_list,
+    failure_block, indented, push_field, push_wrapped, replay_command, run_command, seconds,
+    shell_path, wrap_list,
 };
 use crate::unit_report::{UnitReport, unit_names};
 use crate::{Console, Exit, assertions};
@@ -73,6 +73,7 @@ pub fn describe(
         + &verdict_counts(summary)
         + &evidence
         + &coverage(plan, outcome, is_verbose)
+        + &no_progress_hint(console, plan, outcome)
         + &uncovered_table(plan, outcome)
 }
 
@@ -112,7 +113,20 @@ pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutc
             let _ = writeln!(text, "warning: {}", plain(&warning));
         }
     }
-    text + &counts(&outcome.summary) + &uncovered_table(plan, outcome)
+    text + &counts(&outcome.summary)
+        + &no_progress_hint(console, plan, outcome)
+        + &uncovered_table(plan, outcome)
+}
+
+/// The table says where a question made no progress. One run is enough to find out why.
+fn no_progress_hint(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+    let units = plan.units.iter().zip(&outcome.verdicts);
+    let mut commands =
+        units.filter(|(_, verdict)| verdict.findings.is_empty()).filter_map(|(unit, verdict)| {
+            run_command(console, unit, verdict.no_progress.first.as_ref()?.seed)
+        });
+    let hint = |command| format!("to see why a run made no progress: {command}\n");
+    commands.next().map(hint).unwrap_or_default()
 }
 
 fn service_tables(tallies: &[UnitTally], names: &[String]) -> String {
@@ -274,6 +288,7 @@ fn verdict_lines(
         let is_violated = verdict.findings.iter().any(|finding| finding.is_violation);
         let result = describe_result(std::slice::from_ref(verdict));
         let word = match verdict.as_expected {
+            Some(true) if verdict.no_progress.count > 0 => result,
             Some(true) => console.green(&result),
             Some(false) if is_violated => console.red(&result),
             Some(false) => console.yellow(&format!("unknown: {result}")),

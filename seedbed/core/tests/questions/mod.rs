@@ -1,5 +1,7 @@
 //! Short scenarios, and the ways to vary them.
 
+mod no_progress;
+
 use std::fs;
 use std::path::Path;
 
@@ -127,4 +129,13 @@ fn a_wider_fan_out_spreads_a_value_sooner() {
         folder_with(r#"{ "protocol": "gossip", "nodes": 30, "params": { "rumors": { "k": 8 } } }"#);
     let time = |setting| measure(folder.path(), setting, "spread_time_ns");
     assert!(time("params.fanout=6") < time("params.fanout=1") / 2.0);
+}
+
+#[test]
+fn the_details_of_a_protocol_list_its_studies() {
+    let folder = folder_with("{}");
+    let text = run(folder.path(), "list protocols --about gossip", 0);
+    let (_, studies) = text.split_once("\nstudies:\n").expect(&text);
+    assert!(studies.contains("  studies/gossip-size: ") && !studies.contains("raft/"), "{studies}");
+    assert!(!studies.contains("gossip/quickstart"), "{studies}");
 }
