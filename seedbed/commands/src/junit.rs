@@ -15,7 +15,7 @@ use crate::{CommandError, Console, Exit};
 pub enum TestStatus {
     /// The test passed, or found the violation that it expects.
     AsExpected,
-    /// A shard leaves the verdict to `merge`, or most runs at a point of a question made no progress.
+    /// A shard leaves the verdict to `merge`, or a point of a question made no progress.
     NotJudged,
     /// The test found a violation.
     Violated,

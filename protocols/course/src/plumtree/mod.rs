@@ -15,7 +15,7 @@
 //!
 //! Lazy links carry only announcements. If an announced value does not arrive in time, the host
 //! requests it and *grafts* the link, which makes it eager again (section 3.5). An announcement is
-//! far smaller than a real value, so give the workload a `payload` to see the bytes that this saves.
+//! far smaller than a real value, so give the workload a `payload` to see the saving.
 //!
 //! # Neighbours
 //!
