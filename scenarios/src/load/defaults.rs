@@ -36,9 +36,10 @@ pub(super) fn defaults_of(
 /// They retry if they know how, and are sticky if the protocol promises nothing to other clients.
 fn light_workload(service: &dyn AnyService, contract: &Contract) -> Option<Value> {
     let ((name, _), schema) = service.workloads().into_iter().next()?;
-    let mut light = service.default_options();
-    light["clients"] = json!(CLIENTS);
-    light["rate"] = json!(RATE);
+    let mut light = json!({ "clients": CLIENTS, "rate": RATE });
+    for (option, value) in service.default_options().as_object().into_iter().flatten() {
+        light[option] = value.clone();
+    }
     if schema["properties"]["retries"].is_object() {
         light["retries"] = json!(true);
     }

@@ -4,7 +4,7 @@ use super::tally::UnitTally;
 use super::verdict::UnmetCriterion;
 use crate::format::{Band, Statistic, measure_name};
 use crate::load::Criteria;
-use crate::run::describe_miss;
+use crate::run::{describe_miss, describe_no_value};
 use crate::util::quantile::percentile;
 use crate::util::text::{count_of, format_measure};
 
@@ -29,6 +29,12 @@ pub(super) fn check_measures(
             findings.extend(check_bound(name, values, statistic, band));
         }
     }
+}
+
+/// A warning for each measure that the scenario names, and that no run has a value for.
+pub(super) fn describe_missing_values(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
+    let missing = criteria.measures.iter().filter(|one| !tally.values.contains_key(&one.name));
+    missing.filter_map(describe_no_value).map(|message| format!("warning: {message}")).collect()
 }
 
 /// More seeds cannot lower a maximum, so a few are enough to exceed its bound.

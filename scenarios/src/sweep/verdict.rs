@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::assertions::AssertionSummary;
-use super::bounds::{check_maxima, check_measures};
+use super::bounds::{check_maxima, check_measures, describe_missing_values};
 use super::checks::CheckTally;
 use super::plan::UnitInfo;
 use super::shares::is_clearly_above;
@@ -149,6 +149,9 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     } else if whole && tally.runs > 0 {
         check_maxima(criteria, tally, &mut findings);
         warnings.extend(describe_skipped_bounds(criteria));
+    }
+    if whole && are_runs_whole && tally.runs > tally.failed {
+        warnings.extend(describe_missing_values(criteria, tally));
     }
     if let Some(reason) = why_without_sometimes(unit, tally) {
         checks.set_reason(SOMETIMES, reason);

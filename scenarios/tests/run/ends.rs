@@ -27,7 +27,7 @@ fn a_run_ends_when_it_has_settled_and_clients_have_finished() {
     let idle = record.messages.idle_by_kind.iter().filter(|(kind, _)| !kind.starts_with("client-"));
     let idle: u64 = idle.map(|(_, count)| count).sum();
     assert!(idle > 0);
-    assert_eq!(record.measures["messages_until_idle"], (own - idle) as f64);
+    assert_eq!(record.measures["messages"], (own - idle) as f64);
     // The two final operations count only if they end before the run is idle.
     let counted = ((own - idle) as f64 / record.measures["messages_per_operation"]).round() as u64;
     assert!((counted..=counted + 2).contains(&record.operations.ok));

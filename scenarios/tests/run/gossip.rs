@@ -80,8 +80,7 @@ fn copies_of_payload(protocol: &str, params: Value) -> f64 {
         "protocol": protocol, "nodes": HOSTS, "params": params, "end": { "heal_at": "20s" },
         "workloads": [{ "broadcast": { "clients": 1, "rate": "2/s", "payload": "1MiB" } }],
     }));
-    let final_reads = HOSTS;
-    record.messages.bytes as f64 / ((record.operations.ok - final_reads) * HOSTS * PAYLOAD) as f64
+    record.messages.bytes as f64 / record.measures["operations_ok"] / (HOSTS * PAYLOAD) as f64
 }
 
 #[test]

@@ -67,15 +67,14 @@ fn writes_that_time_out_are_the_slowest() {
 }
 
 #[test]
-fn unsent_operations_leave_the_tail_unfinished() {
+fn unsent_operations_count_in_the_tail_of_reads() {
     let settings = json!({
         "workloads": [{ "kv": { "clients": 1, "rate": "200/s", "timeout": "60s" } }],
         "faults": [{ "pause": { "at": "20s", "select": "all" } }], "end.heal_at": "23s",
         "checks": [{ "read_latency_p999": { "at_most": "1s" } }],
     });
     let record = try_run("kv/quickstart", settings, 0).unwrap().record;
-    assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
-    assert_eq!(record.unfinished, ["read_latency_p999_ns"]);
+    assert!(record.violates("read_latency_p999"), "{:?}", record.message);
 }
 
 /// A delete with a timestamp from the future hides a later put. An old put hides a later delete.

@@ -123,8 +123,8 @@ pub trait TestableService: Service + Sized {
         Vec::new()
     }
 
-    /// The options of the first workload in a scenario without `workloads`. seedbed adds a light
-    /// rate and the number of clients.
+    /// The options of the first workload in a scenario without `workloads`. Unless they say
+    /// otherwise, ten clients share a light rate.
     fn default_options() -> Value {
         Value::Null
     }

@@ -143,6 +143,11 @@ impl TestableService for Consensus {
         })]
     }
 
+    /// Further clients would mostly ask about instances that are already decided.
+    fn default_options() -> Json {
+        json!({ "clients": 1, "rate": "2/s" })
+    }
+
     fn final_operations(members: &[NodeId]) -> Vec<(Propose, Target)> {
         let propose = Propose { instance: 0, value: 1 };
         members.iter().map(|host| (propose, Target::Host(*host))).collect()

@@ -129,10 +129,8 @@ fn an_interval_that_never_ends_is_unfinished() {
     let sweep = "sweep gossip/storm --seeds 2 -v --set params.anti_entropy=null \
                  --set checks=[\"nothing-lost\"]";
     let text = run(folder.path(), sweep, 100);
-    for label in ["spread_time", "time_until_idle"] {
-        let row = text.lines().find(|line| line.contains(label)).expect(&text);
-        assert!(row.ends_with("never finished"), "{row}");
-    }
+    let row = text.lines().find(|line| line.contains("spread_time")).expect(&text);
+    assert!(row.ends_with("never finished"), "{row}");
 }
 
 #[test]
@@ -143,7 +141,7 @@ fn settle_changes_neither_costs_nor_axes() {
             let out = format!("{name}-{settle}");
             let sweep = format!("sweep {name}/quickstart --seeds 2 --set end.settle={settle}");
             let text = run(folder.path(), &format!("{sweep} --out {out}"), 0);
-            let cost = text.lines().find(|line| line.contains("messages_until_idle")).unwrap();
+            let cost = text.lines().find(|line| line.contains(" messages ")).unwrap();
             let opening = opening(folder.path(), &out);
             let figures = opening.split("<figure").skip(1);
             let plots = figures.filter_map(|rest| rest.split("</figure>").next());
@@ -187,15 +185,16 @@ fn a_failover_starts_when_the_disk_of_a_busy_leader_hangs() {
     let json = run(folder.path(), &format!("run raft.json {settings} --format json"), 0);
     // The leader sends heartbeats for four more election timeouts.
     assert!(number(&json, "failover_time_ns").unwrap() > 1.2e9, "{json}");
-    assert!(number(&json, "failover_messages").unwrap() > 100.0, "{json}");
 }
 
 #[test]
-fn a_failover_does_not_count_the_messages_of_a_host_to_itself() {
+fn an_isolated_leader_is_one_change_however_many_elections_it_tries() {
     let folder = tempfile::tempdir().unwrap();
-    write_raft(folder.path(), r#"{ "crash": { "at": "2s", "select": "n1", "for": "500ms" } }"#);
-    let json = run(folder.path(), "run raft.json --set nodes=1 --format json", 0);
-    assert_eq!(number(&json, "failover_messages"), Some(0.0), "{json}");
+    write_raft(folder.path(), r#"{ "partition": { "at": "2s", "isolate": "leader" } }"#);
+    let settings = r#"--set params.pre_vote=false --set measures=["elections"] --until 7s"#;
+    let json = run(folder.path(), &format!("run raft.json {settings} --format json"), 5);
+    assert_eq!(number(&json, "leader_changes"), Some(1.0), "{json}");
+    assert!(number(&json, "elections").unwrap() > 10.0, "{json}");
 }
 
 #[test]

@@ -1,0 +1,175 @@
+//! The standard measures describe the system under its load, and neither its start-up, its idle
+//! tail nor its clients.
+
+use std::path::Path;
+
+use seedbed_scenarios::format::{Errors, LoadedScenario, convergence_warning, load_text};
+use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict, Warning};
+use serde_json::{Value, json};
+
+const MILLISECOND: f64 = 1e6;
+
+fn load(scenario: &Value) -> Result<LoadedScenario, Errors> {
+    load_text(Path::new("a.json"), &scenario.to_string(), &[], &crate::RUNNER.catalog)
+}
+
+fn run(scenario: Value) -> RunRecord {
+    let loaded = load(&scenario).unwrap_or_else(|errors| panic!("{errors}"));
+    let plan = crate::RUNNER.registry.plans(&loaded.scenario).expect("a plan").remove(0);
+    let record = plan.run(0, &RunOptions::default()).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
+    record
+}
+
+/// The value of one measure in a scenario.
+fn measure(key: &str, mut scenario: Value) -> f64 {
+    scenario["measures"] = json!([key]);
+    run(scenario).measures[key]
+}
+
+#[test]
+fn rates_and_latencies_leave_out_the_first_election() {
+    // The first leader comes after two seconds. From then on, an append takes two round trips.
+    let measures = run(json!({
+        "protocol": "raft", "network": { "latency": "5ms" },
+        "params": { "election_timeout": ["2s", "2500ms"] },
+        "workloads": [{ "log": { "clients": 1, "timeout": "5s" } }], "end": { "heal_at": "6s" },
+        "measures": ["throughput", "longest_silence", "messages_per_second"],
+    }))
+    .measures;
+    assert!(measures["latency_p99_ns"] < 22.0 * MILLISECOND, "{measures:?}");
+    assert!(measures["longest_silence_ns"] < 22.0 * MILLISECOND, "{measures:?}");
+    assert!((46.0..51.0).contains(&measures["throughput"]), "{measures:?}");
+    // 50 appends and 20 heartbeats a second need 8 messages each.
+    assert!((500.0..580.0).contains(&measures["messages_per_second"]), "{measures:?}");
+}
+
+#[test]
+fn an_outage_at_the_beginning_shows_with_and_without_a_rate() {
+    for rate in [json!("50/s"), Value::Null] {
+        let measures = run(json!({
+            "protocol": "raft", "workloads": [{ "log": { "clients": 5, "rate": rate } }],
+            "faults": [{ "pause": { "at": "50ms", "select": "all", "for": "10s" } }],
+            "end": { "heal_at": "20s" }, "measures": ["availability", "longest_silence"],
+        }))
+        .measures;
+        assert!((0.35..0.6).contains(&measures["availability"]), "{rate}: {measures:?}");
+        assert!(measures["longest_silence_ns"] > 10_000.0 * MILLISECOND, "{rate}: {measures:?}");
+    }
+}
+
+#[test]
+fn reads_and_writes_have_latencies_of_their_own() {
+    // A lease saves a read the round trip to the followers.
+    let measures = run(json!({
+        "protocol": "kv", "network": { "latency": "10ms" }, "params": { "reads": "lease" },
+        "workloads": [{ "kv": { "clients": 1, "mix": { "get": 1, "put": 1 } } }],
+        "measures": ["read_latency_p50", "write_latency_p50"],
+    }))
+    .measures;
+    assert!((20.0..21.0).contains(&(measures["read_latency_p50_ns"] / MILLISECOND)));
+    assert!((40.0..42.0).contains(&(measures["write_latency_p50_ns"] / MILLISECOND)));
+}
+
+#[test]
+fn a_value_that_misses_a_host_does_not_make_the_idle_tail_count() {
+    let cost = |settle: &str| {
+        let record = run(json!({
+            "protocol": "gossip", "nodes": 30, "end": { "heal_at": "10s", "settle": settle },
+            "params": { "anti_entropy": null, "rumors": { "exchange": "pull", "k": 1 } },
+            "measures": ["reliability", "bytes"],
+        }));
+        assert!(record.measures["reliability"] < 1.0);
+        ["messages", "bytes", "messages_per_operation"].map(|key| record.measures[key])
+    };
+    assert_eq!(cost("30s"), cost("60s"));
+}
+
+#[test]
+fn the_cost_of_a_rumor_includes_its_useless_contacts() {
+    let record = run(json!({
+        "protocol": "gossip", "nodes": 20, "params": { "anti_entropy": null, "rumors": { "k": 9 } },
+        "script": [{ "wait": "20ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "30s" }],
+    }));
+    let by_kind = &record.messages.by_kind;
+    assert_eq!(record.measures["messages"], (by_kind["rumors"] + by_kind["feedback"]) as f64);
+}
+
+#[test]
+fn clients_that_retry_survive_loss_and_the_others_get_a_warning() {
+    let with = |options: Value| {
+        run(json!({
+            "protocol": "raft", "network": { "loss": "10%" }, "workloads": [{ "log": options }],
+            "measures": ["availability"],
+        }))
+    };
+    let retrying = with(json!({ "clients": 10, "rate": "10/s", "retries": true }));
+    assert!(retrying.measures["availability"] > 0.95 && retrying.warnings.is_empty());
+    let others = with(json!({ "clients": 10, "rate": "10/s" }));
+    assert!(others.measures["availability"] < 0.9);
+    assert!(others.warnings[&Warning::NoRetries].contains(r#"add "retries": true"#));
+    assert!(with(json!({ "clients": 10, "rate": "10/s", "retries": false })).warnings.is_empty());
+}
+
+#[test]
+fn retries_do_not_inflate_the_latency_of_a_slow_network() {
+    let scenario = json!({ "protocol": "raft", "network": { "latency": "45ms" } });
+    let record = run(scenario);
+    assert_eq!(record.operations.info, 0);
+    assert!((180.0..185.0).contains(&(record.measures["latency_p50_ns"] / MILLISECOND)));
+}
+
+#[test]
+fn a_transaction_is_one_operation_without_pauses() {
+    let scenario = json!({ "protocol": "spanner" });
+    assert!(measure("update_latency_ns", scenario.clone()) < 200.0 * MILLISECOND);
+    assert!((8.0..12.0).contains(&measure("throughput", scenario)));
+}
+
+#[test]
+fn a_written_mix_replaces_the_default_one() {
+    let record = run(json!({ "protocol": "kv", "workloads": [{ "kv": { "mix": { "get": 1 } } }],
+        "checks": [], "end": { "heal_at": "1s" },
+        "measures": ["read_latency_p50", "write_latency_p50"] }));
+    assert!(record.measures.contains_key("read_latency_p50_ns"));
+    assert!(!record.measures.contains_key("write_latency_p50_ns"));
+}
+
+#[test]
+fn a_large_cluster_is_read_once_and_costs_in_proportion() {
+    let [small, large] = [160, 1600].map(|hosts| {
+        let record = run(json!({ "protocol": "gossip", "nodes": hosts }));
+        let final_reads = record.operations.ok - record.measures["operations_ok"] as u64;
+        assert_eq!(final_reads, hosts);
+        record.events
+    });
+    assert!(large < 12 * small, "{small} and {large} events");
+}
+
+#[test]
+fn an_error_about_a_measure_says_what_to_write() {
+    for (protocol, name, help) in [
+        ("kv", "lost_writes", "it needs the workload `cart`"),
+        ("kv", "search_states", "it needs a `search`"),
+        ("paxos", "read_latency_p50", "does not tell reads from writes"),
+        ("fan-out", "throughput", "has no clients"),
+        ("kv", "ops_per_second", "`throughput`"),
+        ("kv", "bandwidth", "`bytes_per_second`"),
+        ("kv", "median_read_latency", "`read_latency_p50`"),
+        ("gossip", "convergence_time", "`time_to_converge`"),
+        ("raft", "leader_change", "`leader_changes`"),
+    ] {
+        let errors = load(&json!({ "protocol": protocol, "measures": [name] })).expect_err(name);
+        assert!(errors.to_string().contains(help), "{errors}");
+    }
+    let errors = load(&json!({ "protocol": "kv", "measures": ["zzz"] })).unwrap_err().to_string();
+    assert!(errors.contains("throughput") && !errors.contains("most_siblings"), "{errors}");
+}
+
+#[test]
+fn convergence_after_a_heal_without_faults_gets_a_warning() {
+    let mut scenario = json!({ "protocol": "gossip", "measures": ["time_to_converge"] });
+    assert!(convergence_warning(&load(&scenario).unwrap()).is_some());
+    scenario["faults"] = json!([{ "partition": { "at": "1s", "halves": true } }]);
+    assert!(convergence_warning(&load(&scenario).unwrap()).is_none());
+}
