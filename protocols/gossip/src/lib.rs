@@ -89,6 +89,10 @@ impl GossipNode for Gossip {
     fn values_digest(&self) -> Option<u64> {
         self.knows_anything().then_some(self.checksum)
     }
+
+    fn values(&self) -> impl Iterator<Item = u64> {
+        self.known.keys().copied()
+    }
 }
 
 /// The list of guarantees must not depend on the size of the cluster, so it assumes this one.

@@ -1,5 +1,6 @@
 //! The milestones and defaults that gossip shares with the course's Plumtree.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use seedbed_common::generate::json;
@@ -10,13 +11,23 @@ use seedbed_sim::{Milestone, Node};
 pub trait GossipNode: Node {
     /// A digest of the values that the host knows, or `None` if it knows none.
     fn values_digest(&self) -> Option<u64>;
+
+    /// The values that the host knows.
+    fn values(&self) -> impl Iterator<Item = u64>;
 }
 
-/// The milestone of each host's first value.
+/// The milestone at which a host learns the value that was published first. It follows a single
+/// value, because a host hears of any one of several values sooner than of a given one.
 pub fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
-    Milestone::each_host(name, "the host knows a value", |_, _, node: &N| {
-        node.values_digest().is_some()
-    })
+    let first = Cell::new(None);
+    let knows_first = move |node: &N| {
+        if first.get().is_none() {
+            first.set(node.values().next());
+        }
+        node.values().any(|value| Some(value) == first.get())
+    };
+    let about = "the host knows the value that was published first";
+    Milestone::each_host(name, about, move |_, _, node| knows_first(node)).marks_convergence()
 }
 
 /// The milestone `state-converged`.

@@ -134,7 +134,8 @@ impl<N: Node> Milestone<N> {
 
     /// Marks a state that a healthy system settles into, such as having a leader. Convergence plots
     /// draw these milestones, and leave out incidents such as a split vote.
-    /// [`Milestone::everywhere`] and [`Milestone::converged`] are always marked.
+    /// [`Milestone::everywhere`] and [`Milestone::converged`] are always marked. If you mark a
+    /// [`Milestone::each_host`], the page of a sweep opens with its spread over the hosts.
     #[must_use]
     pub fn marks_convergence(mut self) -> Self {
         self.is_convergence = true;

@@ -83,6 +83,9 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
         }
         for milestone in properties.milestones {
             if !milestone.is_run_level() {
+                if milestone.is_convergence() {
+                    words.host_convergence.push((milestone.name, milestone.about));
+                }
                 continue;
             }
             words.milestones.push((milestone.name, milestone.about));

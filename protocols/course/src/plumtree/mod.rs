@@ -73,6 +73,10 @@ impl GossipNode for Plumtree {
     fn values_digest(&self) -> Option<u64> {
         if self.known.is_empty() { None } else { Some(self.digest) }
     }
+
+    fn values(&self) -> impl Iterator<Item = u64> {
+        self.known.iter().copied()
+    }
 }
 
 impl Protocol for Plumtree {

@@ -33,6 +33,9 @@ pub struct Convergence {
     pub first: Vec<String>,
     /// The milestones that should hold again after the heal.
     pub after_heal: Vec<String>,
+    /// The name and the description of each milestone whose spread over the hosts is plotted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub of_hosts: Vec<(String, String)>,
     /// The main measures, in the order in which a sweep shows them.
     pub measures: Vec<MainMeasure>,
 }
@@ -42,9 +45,11 @@ impl Reachable {
         let words = protocol.vocabulary();
         let milestones = words.milestones.iter().map(|&(name, _)| name.to_owned()).collect();
         let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect();
+        let owned_pair = |(name, about): (&str, &str)| (name.to_owned(), about.to_owned());
         let convergence = Convergence {
             first: owned(words.convergence),
             after_heal: owned(words.convergence_after_heal),
+            of_hosts: words.host_convergence.into_iter().map(owned_pair).collect(),
             measures: MainMeasure::all_of(protocol),
         };
         Reachable {
