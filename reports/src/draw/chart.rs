@@ -1,4 +1,4 @@
-//! Draws everything but the curves: the mesh, the fault lanes and the reference lines.
+//! Draws everything but the curves: the mesh, the fault lanes and the guides.
 
 use plotters::element::{PathElement, Rectangle};
 use plotters::series::LineSeries;
@@ -6,20 +6,18 @@ use plotters::style::text_anchor::HPos;
 use plotters::style::{Color, FontTransform};
 use plotters_backend::DrawingBackend;
 
-use super::coordinate::{ZERO_SHARE, shown};
-use super::layout::{LANE_HEIGHT, Layout, TICK_LENGTH};
+use super::coordinate::ZERO_SHARE;
+use super::layout::{LABEL_LINE, LANE_HEIGHT, Layout, NAME_LINE, TICK_LENGTH};
 use super::pen::{
     FAINT, FAULT, GRID, INK, LABEL_SIZE, PAPER, TICK_SIZE, aligned, font, pixels, stroke, units,
     units_of,
 };
 use super::surface::{Area, Drawn, SOLID, Surface};
 use crate::figure::{Figure, Lane, Span};
-use crate::font::text_width;
+use crate::font::shortened;
 
 /// The opacity of the background shading when a fault is active in all runs.
 const SHADE_OPACITY: f64 = 0.14;
-/// The labels of vertical lines take turns on this many rows, so that they do not collide.
-const LABEL_ROWS: usize = 12;
 /// These values map to the lower and the upper edge of the plot area.
 const LOWEST: f64 = f64::NEG_INFINITY;
 const HIGHEST: f64 = f64::INFINITY;
@@ -30,10 +28,21 @@ pub(super) fn draw<S: Surface>(
     layout: &Layout,
 ) -> Drawn<S::Error> {
     draw_mesh(&surface.plain_layer(), figure, layout)?;
+    draw_labels(&surface.plain_layer(), layout)?;
     draw_axis_breaks(&surface.plain_layer(), layout)?;
-    for (index, lane) in figure.lanes.iter().enumerate() {
+    let mut top = layout.lanes_top;
+    for lane in &figure.lanes {
         let area = surface.layer(Some(&format!("fault: {}", lane.name)), SOLID);
-        draw_lane(&area, lane, layout.lanes_top + LANE_HEIGHT * index as f64, layout)?;
+        if layout.has_names_above_lanes {
+            let name = shortened(&lane.name, TICK_SIZE, layout.right - layout.left);
+            area.draw_text(&name, &font(TICK_SIZE), units_of(layout.left, top + NAME_LINE / 2.0))?;
+            top += NAME_LINE;
+        } else {
+            let end = units_of(layout.left - 2.0 * TICK_LENGTH, top + LANE_HEIGHT / 2.0);
+            area.draw_text(&lane.name, &aligned(&font(TICK_SIZE), HPos::Right), end)?;
+        }
+        draw_lane(&area, lane, top, layout)?;
+        top += LANE_HEIGHT;
     }
     draw_guides(&surface.layer(None, &[1.5, 3.0]), figure, layout)
 }
@@ -58,18 +67,39 @@ fn draw_mesh<B: DrawingBackend>(
         .set_all_tick_mark_size(units(TICK_LENGTH))
         .label_style(font(TICK_SIZE))
         .axis_desc_style(font(LABEL_SIZE))
-        .x_desc(layout.x.title(&figure.x))
         .y_desc(layout.y.title(&figure.y));
-    if !layout.has_upward_names {
-        return mesh.draw();
+    if layout.has_upward_names {
+        mesh.x_label_formatter(&no_label);
     }
+    if figure.y.has_names() {
+        mesh.y_label_formatter(&no_label);
+    }
+    mesh.draw()
+}
 
-    // Plotters centres each label on its tick, so a rotated label would cross the axis.
-    mesh.x_label_formatter(&no_label).draw()?;
-    let style = aligned(&font(TICK_SIZE), HPos::Right).transform(FontTransform::Rotate270);
-    for tick in &layout.x.ticks {
-        let (x, _) = chart.backend_coord(&(tick.value, LOWEST));
-        area.draw_text(&tick.label, &style, (x, units(layout.bottom + 2.0 * TICK_LENGTH)))?;
+/// Draws the labels that plotters cannot: it wraps no text, and it centres a label on its tick, so
+/// that a rotated one would cross the axis.
+fn draw_labels<B: DrawingBackend>(area: &Area<B>, layout: &Layout) -> Drawn<B::ErrorType> {
+    let Layout { left, right, top, bottom, .. } = *layout;
+    let name_style = aligned(&font(TICK_SIZE), HPos::Right);
+    if layout.has_upward_names {
+        let style = name_style.transform(FontTransform::Rotate270);
+        for tick in &layout.x.ticks {
+            let x = layout.x.position(tick.value, (left, right));
+            area.draw_text(&tick.label, &style, units_of(x, bottom + 2.0 * TICK_LENGTH))?;
+        }
+    }
+    for (row, lines) in layout.y_names.iter().enumerate() {
+        let middle = layout.y.position(row as f64, (bottom, top));
+        for (index, line) in lines.iter().enumerate() {
+            let y = middle + NAME_LINE * (index as f64 - (lines.len() - 1) as f64 / 2.0);
+            area.draw_text(line, &name_style, units_of(left - 2.0 * TICK_LENGTH, y))?;
+        }
+    }
+    let style = aligned(&font(LABEL_SIZE), HPos::Center);
+    for (index, line) in layout.x_title.iter().rev().enumerate() {
+        let y = layout.legend_top - LABEL_LINE * (index as f64 + 0.5);
+        area.draw_text(line, &style, units_of((left + right) / 2.0, y))?;
     }
     Ok(())
 }
@@ -130,7 +160,7 @@ fn draw_axis_breaks<B: DrawingBackend>(area: &Area<B>, layout: &Layout) -> Drawn
     Ok(())
 }
 
-/// Draws the name and the periods of a fault, in a strip that starts at `top`.
+/// Draws the periods of a fault, in a strip that starts at `top`.
 fn draw_lane<B: DrawingBackend>(
     area: &Area<B>,
     lane: &Lane,
@@ -138,8 +168,6 @@ fn draw_lane<B: DrawingBackend>(
     layout: &Layout,
 ) -> Drawn<B::ErrorType> {
     let chart = layout.chart(area)?;
-    let name_end = units_of(layout.left - 2.0 * TICK_LENGTH, top + LANE_HEIGHT / 2.0);
-    area.draw_text(&shown(&lane.name), &aligned(&font(TICK_SIZE), HPos::Right), name_end)?;
     let (upper, lower) = (units(top + 2.0), units(top + LANE_HEIGHT - 2.0));
     let floor = [(units(layout.left), lower), (units(layout.right), lower)];
     area.draw(&PathElement::new(floor, stroke(GRID, 1.0)))?;
@@ -166,26 +194,6 @@ fn draw_guides<B: DrawingBackend>(
         chart.draw_series(LineSeries::new(ends, stroke(FAINT, 1.0)))?;
         let (_, y) = chart.backend_coord(&ends[1]);
         area.draw_text(&guide.label, &font(TICK_SIZE), (units(layout.right + 5.0), y))?;
-    }
-    Ok(())
-}
-
-/// Draws vertical lines. Each label goes to the right if it fits, and otherwise to the left.
-pub(super) fn draw_moments<B: DrawingBackend>(
-    area: &Area<B>,
-    figure: &Figure,
-    layout: &Layout,
-) -> Drawn<B::ErrorType> {
-    let mut chart = layout.chart(area)?;
-    for (index, moment) in figure.moments.iter().enumerate() {
-        let ends = [(moment.x, HIGHEST), (moment.x, LOWEST)];
-        chart.draw_series(LineSeries::new(ends, stroke(INK, 1.25)))?;
-        let x = pixels(chart.backend_coord(&ends[0]).0);
-        let fits = x + 6.0 + text_width(&moment.label, TICK_SIZE, false) < layout.right;
-        let (x, alignment) = if fits { (x + 5.0, HPos::Left) } else { (x - 5.0, HPos::Right) };
-        let style = aligned(&font(TICK_SIZE), alignment);
-        let y = layout.top + 10.0 + LANE_HEIGHT * (index % LABEL_ROWS) as f64;
-        area.draw_text(&moment.label, &style, units_of(x, y))?;
     }
     Ok(())
 }

@@ -6,8 +6,8 @@ use plotters::coord::combinators::{IntoLogRange, LogCoord};
 use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
 use plotters::coord::types::RangedCoordf64;
 
-use super::pen::{TICK_SIZE, units};
-use crate::figure::{Axis, Scale, grouped};
+use super::pen::{TICK_SIZE, pixels, units};
+use crate::figure::{Axis, Scale, distinct, grouped, grows_by_factors};
 use crate::font::{shortened, text_width};
 
 /// The share of a logarithmic axis that is reserved for the value 0, if it occurs.
@@ -18,7 +18,7 @@ const TICK_DISTANCE: f64 = 60.0;
 const LABEL_GAP: f64 = 12.0;
 /// Room for half a marker, in pixels.
 const MARKER_ROOM: f64 = 7.0;
-/// Wider names of categories and lanes are shortened.
+/// Wider names of categories are shortened.
 const NAME_WIDTH_MAX: f64 = 400.0;
 
 /// The direction of an axis, and its length in pixels.
@@ -63,7 +63,8 @@ impl Coordinate {
         let extent = Extent::of(values);
         let mut coordinate = match &axis.scale {
             Scale::Names(names) => Coordinate::categorical(names, room),
-            Scale::Share => Coordinate::from_zero(0.0, 1.0, room),
+            Scale::Share => Coordinate::from_zero(0.0, 1.0, 0.0, room),
+            Scale::Span if grows_by_factors(values) => Coordinate::of_factors(values, room),
             Scale::Auto | Scale::Span if extent.spans_two_decades() => {
                 Coordinate::logarithmic(&extent, room)
             }
@@ -72,7 +73,9 @@ impl Coordinate {
             }
             Scale::Span => Coordinate::spanning(&extent, room),
             Scale::Linear | Scale::Auto | Scale::Logarithmic => {
-                Coordinate::from_zero(extent.lowest, extent.highest, room)
+                let is_count = extent.is_whole && matches!(room, AxisRoom::Vertical(_));
+                let step_min = if is_count { 1.0 } else { 0.0 };
+                Coordinate::from_zero(extent.lowest, extent.highest, step_min, room)
             }
         };
         if axis.scale == Scale::Span {
@@ -103,8 +106,10 @@ impl Coordinate {
     }
 
     fn categorical(names: &[String], room: AxisRoom) -> Coordinate {
-        let tick =
-            |(index, name): (usize, &String)| Tick { value: index as f64, label: shown(name) };
+        let tick = |(index, name): (usize, &String)| Tick {
+            value: index as f64,
+            label: shortened(name, TICK_SIZE, NAME_WIDTH_MAX),
+        };
         let (first, last) = (-0.5, names.len().max(1) as f64 - 0.5);
         let range = match room {
             AxisRoom::Horizontal(_) => first..last,
@@ -115,10 +120,10 @@ impl Coordinate {
 
     /// A linear axis that includes 0. A vertical one ends at a tick; a horizontal one ends at the
     /// highest value.
-    fn from_zero(lowest: f64, highest: f64, room: AxisRoom) -> Coordinate {
+    fn from_zero(lowest: f64, highest: f64, step_min: f64, room: AxisRoom) -> Coordinate {
         let lowest = lowest.min(0.0);
         let highest = if highest > lowest { highest } else { lowest + 1.0 };
-        let step = tick_step(highest - lowest, room);
+        let step = tick_step(highest - lowest, room).max(step_min);
         let start = (lowest / step).floor() * step;
         let end = match room {
             AxisRoom::Horizontal(_) => highest,
@@ -180,6 +185,34 @@ impl Coordinate {
         coordinate
     }
 
+    /// A logarithmic axis from the lowest to the highest value of a parameter. Its ticks are those
+    /// values, such as 8, 16 and 32, if their labels have room.
+    fn of_factors(values: &[f64], room: AxisRoom) -> Coordinate {
+        let values = distinct(values);
+        let tick = |value: &f64| {
+            let is_whole = value.fract() == 0.0;
+            Tick {
+                value: *value,
+                label: if is_whole { label(*value, 0) } else { value.to_string() },
+            }
+        };
+        let (lowest, highest) = (values[0], values[values.len() - 1]);
+        let mut coordinate = Coordinate::linear(lowest..highest, values.iter().map(tick).collect());
+        coordinate.is_logarithmic = true;
+        let decade = (room.length() - 2.0 * MARKER_ROOM) / libm::log10(highest / lowest);
+        let has_room = coordinate.ticks.windows(2).all(|pair| {
+            let widths = pair.iter().map(|tick| text_width(&tick.label, TICK_SIZE, false));
+            let distance = decade * libm::log10(pair[1].value / pair[0].value);
+            distance >= widths.sum::<f64>() / 2.0 + LABEL_GAP
+        });
+        if has_room { coordinate } else { Coordinate::logarithmic(&Extent::of(&values), room) }
+    }
+
+    /// The position of a value on an axis between these `ends`. All positions are in pixels.
+    pub(super) fn position(&self, value: f64, ends: (f64, f64)) -> f64 {
+        pixels(self.map(&value, (units(ends.0), units(ends.1))))
+    }
+
     /// The width of the widest label, in pixels.
     pub(super) fn label_width(&self) -> f64 {
         self.ticks.iter().map(|tick| text_width(&tick.label, TICK_SIZE, false)).fold(0.0, f64::max)
@@ -227,11 +260,6 @@ impl ValueFormatter<f64> for Coordinate {
         let tick = self.ticks.iter().find(|tick| tick.value == *value);
         tick.map(|tick| tick.label.clone()).unwrap_or_default()
     }
-}
-
-/// Shortens the name of a category or lane to fit.
-pub(super) fn shown(name: &str) -> String {
-    shortened(name, TICK_SIZE, NAME_WIDTH_MAX)
 }
 
 /// The range of the finite values on an axis.
@@ -356,6 +384,7 @@ mod tests {
         let hundred = labels(Scale::Linear, &[3.0, 97.0], 300.0);
         assert_eq!(hundred, ["0", "20", "40", "60", "80", "100"]);
         assert_eq!(labels(Scale::Linear, &[0.31], 300.0), ["0", "0.1", "0.2", "0.3", "0.4"]);
+        assert_eq!(labels(Scale::Linear, &[1.0, 2.0], 300.0), ["0", "1", "2"]);
         let thousands = labels(Scale::Linear, &[11_000.0], 300.0);
         assert_eq!(thousands, ["0", "5,000", "10,000", "15,000"]);
         let below = labels(Scale::Linear, &[-4.0, 4.0], 300.0);
@@ -388,6 +417,23 @@ mod tests {
         assert_eq!(labels(Scale::Logarithmic, &[0.3, 4.0], 300.0), ["0.2", "0.5", "1", "2", "5"]);
         let wide = labels(Scale::Logarithmic, &[1e-6, 1e9], 600.0);
         assert_eq!([&wide[0], &wide[15]], ["10⁻⁶", "10⁹"]);
+    }
+
+    #[test]
+    fn a_parameter_that_grows_by_factors_gets_a_logarithmic_axis() {
+        let is_logarithmic = |values: &[f64]| across(Scale::Span, values, 360.0).is_logarithmic;
+        let doubling = [8.0, 16.0, 32.0, 64.0, 128.0];
+        assert!(is_logarithmic(&doubling) && is_logarithmic(&[10.0, 25.0, 50.0, 100.0]));
+        assert_eq!(
+            labels_of(across(Scale::Span, &doubling, 360.0)),
+            ["8", "16", "32", "64", "128"]
+        );
+        let even = [10.0, 40.0, 70.0, 100.0];
+        for values in [&even[..], &[1.0, 2.0, 4.0], &[0.0, 1.0, 5.0, 20.0], &[3.0, 50.0]] {
+            assert!(!is_logarithmic(values), "{values:?}");
+        }
+        let crowded = labels_of(across(Scale::Span, &[10.0, 11.0, 100.0, 1000.0], 360.0));
+        assert!(!crowded.contains(&"11".to_owned()), "{crowded:?}");
     }
 
     #[test]

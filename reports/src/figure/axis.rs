@@ -17,7 +17,8 @@ pub enum Scale {
     /// Linear from zero, or logarithmic if the values span two decades. A logarithmic axis shows
     /// zero below an axis break.
     Auto,
-    /// Like `Auto`, but a linear axis starts at the lowest value. Used for varied parameters.
+    /// For a varied parameter. Like `Auto`, but a linear axis starts at the lowest value. Values
+    /// that grow by factors, such as 8, 16, 32 and 64, also make it logarithmic.
     Span,
     /// Logarithmic.
     Logarithmic,
@@ -48,6 +49,26 @@ impl Axis {
             Scale::Linear | Scale::Auto | Scale::Span | Scale::Logarithmic | Scale::Share => &[],
         }
     }
+}
+
+/// The finite values in ascending order, without repetitions.
+pub(crate) fn distinct(values: &[f64]) -> Vec<f64> {
+    let mut values: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
+    values.sort_by(f64::total_cmp);
+    values.dedup();
+    values
+}
+
+/// Whether the values double at least three times, and a logarithmic axis spreads them more evenly
+/// than a linear one.
+pub(crate) fn grows_by_factors(values: &[f64]) -> bool {
+    let values = distinct(values);
+    let [lowest, _, .., highest] = values[..] else { return false };
+    let widest_gap = |place: fn(f64) -> f64| {
+        let gaps = values.windows(2).map(|pair| place(pair[1]) - place(pair[0]));
+        gaps.fold(0.0, f64::max) / (place(highest) - place(lowest))
+    };
+    lowest > 0.0 && highest >= 8.0 * lowest && widest_gap(libm::log10) < widest_gap(|value| value)
 }
 
 /// Formats a number with thousands separators: `1,200`.

@@ -25,6 +25,10 @@ impl Figure {
     }
 
     fn describe_flat(&self) -> Option<String> {
+        // The sentence would hide that a series has no values.
+        if !self.describe_empty_curves().is_empty() {
+            return None;
+        }
         let is_drawn = |curve: &&Curve| curve.role != Role::Quantiles && !curve.points.is_empty();
         let curves: Vec<&Curve> = self.curves.iter().filter(is_drawn).collect();
         let first = curves.first()?;

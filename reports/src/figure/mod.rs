@@ -8,6 +8,7 @@ mod style;
 
 pub use self::csv::to_csv;
 pub use axis::{Axis, Scale, grouped};
+pub(crate) use axis::{distinct, grows_by_factors};
 pub use style::{Mark, Style, StyleMap};
 
 /// The data and labels of a plot.
@@ -21,7 +22,7 @@ pub struct Figure {
     pub x: Axis,
     /// The vertical axis.
     pub y: Axis,
-    /// The data series.
+    /// The data series. One without points stays in the list, so that the note can name it.
     pub curves: Vec<Curve>,
     /// The fault periods, shown above the plot area. Only used if x is time.
     pub lanes: Vec<Lane>,
@@ -68,6 +69,24 @@ impl Figure {
             }
         }
         figure
+    }
+
+    /// The note, followed by the names of the series that have no point to draw.
+    #[must_use]
+    pub fn full_note(&self) -> String {
+        let parts = [self.note.clone(), self.describe_empty_curves()];
+        parts.join(" ").trim().to_owned()
+    }
+
+    /// Empty if each series has points, or if none has.
+    fn describe_empty_curves(&self) -> String {
+        let is_left_out = |curve: &&Curve| curve.role == Role::Measured && curve.points.is_empty();
+        let names = self.curves.iter().filter(is_left_out).map(|curve| curve.name.as_str());
+        let names: Vec<&str> = names.collect();
+        if names.is_empty() || self.is_empty() {
+            return String::new();
+        }
+        format!("Not drawn for lack of values: {}.", names.join("; "))
     }
 
     /// Whether there is nothing to draw.
@@ -177,7 +196,7 @@ pub struct Span {
 pub struct Moment {
     /// The x value.
     pub x: f64,
-    /// The label beside the line.
+    /// The label above the line.
     pub label: String,
 }
 

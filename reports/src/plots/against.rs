@@ -6,7 +6,9 @@ use seedbed_scenarios::load::Point as GridPoint;
 use seedbed_scenarios::sweep::in_words;
 use serde_json::Value;
 
-use crate::figure::{Axis, Curve, Figure, Moment, Point, Role, Scale, Shape};
+use crate::figure::{
+    Axis, Curve, Figure, Moment, Point, Role, Scale, Shape, distinct, grows_by_factors,
+};
 use crate::results::{Group, Quantity};
 
 use super::context::{PlotContext, study_label};
@@ -89,6 +91,9 @@ pub(super) fn against(
         (true, _) => Scale::Logarithmic,
         // The error band of a small probability can reach zero, which a log scale would distort.
         (false, PlotStatistic::Mean) => Scale::Linear,
+        (false, PlotStatistic::Median) if follows_factors(&curves) || is_squeezed(&curves) => {
+            Scale::Logarithmic
+        }
         (false, PlotStatistic::Median) => Scale::Auto,
     };
     let file_name = format!("{}-by-{}", titles::file_name(quantity), context.short(path));
@@ -104,6 +109,30 @@ pub(super) fn against(
         if_empty: titles::if_empty(context, quantity),
         ..Figure::new(context.name(&file_name), title, across.axis, y)
     }
+}
+
+/// Whether the parameter grows by factors, and some curve changes at least like its square root.
+/// Against a logarithmic x axis alone, a cost that is proportional to the hosts would look
+/// exponential. A slower curve keeps its linear y axis, on which log n is a straight line.
+fn follows_factors(curves: &[Curve]) -> bool {
+    let ratio = |values: &[f64]| match distinct(values)[..] {
+        [lowest, .., highest] if lowest > 0.0 => highest / lowest,
+        _ => 1.0,
+    };
+    curves.iter().any(|curve| {
+        let (places, values): (Vec<f64>, Vec<f64>) =
+            curve.points.iter().map(|point| (point.x, point.y)).unzip();
+        grows_by_factors(&places) && ratio(&values) >= ratio(&places).sqrt().max(4.0)
+    })
+}
+
+/// Whether most points would lie in the lowest tenth of a linear axis, although none is zero.
+fn is_squeezed(curves: &[Curve]) -> bool {
+    let points: Vec<&Point> = curves.iter().flat_map(|curve| &curve.points).collect();
+    let tops = points.iter().flat_map(|point| [point.y, point.band.map_or(0.0, |(_, high)| high)]);
+    let highest = tops.filter(|top| top.is_finite()).fold(0.0, f64::max);
+    let low = points.iter().filter(|point| 10.0 * point.y < highest).count();
+    2 * low > points.len() && points.iter().all(|point| point.y > 0.0)
 }
 
 /// Plots a quantity for groups that differ only in their protocol or their source.

@@ -7,7 +7,7 @@ use seedbed_scenarios::util::sample::Sample;
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::Quantity;
 
-use super::context::{BYTES_SENT, PlotContext, count_of};
+use super::context::PlotContext;
 use super::measures::supports_quantile;
 use super::titles::sentences;
 use super::unit::Unit;
@@ -35,17 +35,14 @@ pub(super) fn distribution(
     drawn: Option<&PlotSpec>,
 ) -> Figure {
     let (members, note) = context.shown();
+    let never = Sample::new(1);
     let sampled: Vec<NamedSample<'_>> = members
         .iter()
-        .filter_map(|member| {
-            let sample = member.group.sample(quantity)?;
-            let (name, style) = (member.label.clone(), member.style);
-            Some(NamedSample {
-                name,
-                style,
-                sample,
-                runs: context.observations(member.group, quantity).total,
-            })
+        .map(|member| NamedSample {
+            name: member.label.clone(),
+            style: member.style,
+            sample: member.group.sample(quantity).unwrap_or(&never),
+            runs: context.observations(member.group, quantity).total,
         })
         .collect();
     let unit = titles::unit(quantity, highest(&sampled));
@@ -53,23 +50,29 @@ pub(super) fn distribution(
     curves.extend(curves_of(&sampled, unit));
     curves.extend(published::in_distribution(context, quantity, unit));
     let note =
-        sentences([missing(&sampled).unwrap_or(context.meaning(quantity))].into_iter().chain(note));
+        sentences([context.meaning(quantity)].into_iter().chain(missing(&sampled)).chain(note));
     let sources = published::sources(context, quantity, None);
     let scale = match drawn {
         Some(drawn) if drawn.log => Scale::Logarithmic,
+        Some(_) | None if has_squeezed_curve(&sampled) => Scale::Logarithmic,
         Some(_) | None => Scale::Auto,
     };
-    let bytes = (quantity.key() == BYTES_SENT).then(|| context.whose_bytes());
+    let has_repeats =
+        members.iter().any(|one| one.group.spread.repeats.contains_key(&quantity.key()));
+    let title = format!("{}: distribution", titles::title(quantity));
     Figure {
         name: context.name(&titles::file_name(quantity)),
-        title: drawn.and_then(|drawn| drawn.title.clone()).unwrap_or(titles::title(quantity)),
+        title: drawn.and_then(|drawn| drawn.title.clone()).unwrap_or(title),
         x: Axis::new(unit.label(&titles::label(quantity)), scale),
-        y: Axis::new("share of runs", Scale::Share),
+        y: Axis::new(
+            if has_repeats { "share of occurrences" } else { "share of runs" },
+            Scale::Share,
+        ),
         curves,
         lanes: Vec::new(),
         guides: guides(),
         moments: Vec::new(),
-        note: sentences(bytes.into_iter().chain([note])),
+        note,
         source: sentences([context.source_of(&members)].into_iter().chain(sources)),
         if_empty: titles::if_empty(context, quantity),
     }
@@ -154,6 +157,12 @@ fn highest(sampled: &[NamedSample<'_>]) -> f64 {
     sampled.iter().filter_map(last).fold(0.0, f64::max)
 }
 
+/// Whether half of some curve would lie in the first tenth of a linear axis.
+fn has_squeezed_curve(sampled: &[NamedSample<'_>]) -> bool {
+    let mut medians = sampled.iter().filter_map(|one| one.sample.quantile(500, one.sample.count()));
+    medians.any(|median| median > 0.0 && 10.0 * median < highest(sampled))
+}
+
 /// Two curves per sample: the distribution and its marked quantiles.
 pub(super) fn curves_of(sampled: &[NamedSample<'_>], unit: Unit) -> Vec<Curve> {
     let mut curves = Vec::new();
@@ -182,14 +191,14 @@ fn missing(sampled: &[NamedSample<'_>]) -> Option<String> {
         .iter()
         .filter(|one| one.sample.count() < one.runs)
         .map(|one| {
-            let of = count_of(one.runs, "run");
+            let of = grouped(one.runs);
             let whole = format!("{} of {of}", grouped(one.runs - one.sample.count()));
-            if one.name.is_empty() { whole } else { format!("{} {whole}", one.name) }
+            if one.name.is_empty() { whole } else { format!("{} ({whole})", one.name) }
         })
         .collect();
     match parts.len() {
         0 => None,
         1 | 2 => Some(format!("Never reached or not measured: {}.", parts.join("; "))),
-        _ => Some("A curve ends below 1 if some runs have no value.".to_owned()),
+        _ => Some("A curve ends below 1 if some values are missing.".to_owned()),
     }
 }

@@ -3,6 +3,7 @@
 use seedbed_scenarios::util::sample::Sample;
 
 use super::context::PlotContext;
+use super::measures::MeasureRow;
 use super::titles;
 use super::unit::{Unit, format_value};
 use crate::figure::{Axis, Curve, Figure, Moment, Point, Role, Scale, Shape, Style, grouped};
@@ -51,7 +52,9 @@ pub(super) fn histogram(context: &PlotContext<'_>, quantity: &Quantity) -> Figur
     let (name, style) = (String::new(), Style::of_slot(0));
     figure.curves.push(Curve { name, style, shape: Shape::Bars, role: Role::Measured, points });
     if let Some(median) = observed.quantile(500) {
-        let label = format!("median {}", format_value(&key, median));
+        // The table rounds its values, and the label should agree with it.
+        let row = MeasureRow::new(context.first_source(), group, quantity);
+        let label = format!("median {}", row.median.text);
         figure.moments.push(Moment { x: median / unit.size, label });
     }
     figure

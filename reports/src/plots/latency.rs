@@ -4,7 +4,7 @@ use seedbed_scenarios::util::sample::Sample;
 
 use crate::figure::{Axis, Figure, Scale};
 
-use super::context::PlotContext;
+use super::context::{Member, PlotContext};
 use super::distribution::{NamedSample, curves_of, guides};
 use super::titles::sentences;
 use super::unit::Unit;
@@ -15,25 +15,22 @@ const NOTE: &str =
 /// One curve per group. Returns `None` if the sweep recorded no series.
 pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
     let (members, note) = context.shown();
-    let samples: Vec<Option<Sample>> = members
-        .iter()
-        .map(|member| {
-            let latency = &member.group.spread.series.as_ref()?.latency;
-            (!latency.is_empty()).then(|| Sample::of_histogram(latency, 1))
-        })
-        .collect();
+    let latencies = |member: &&Member<'_>| match &member.group.spread.series {
+        Some(series) => Sample::of_histogram(&series.latency, 1),
+        None => Sample::new(1),
+    };
+    let samples: Vec<Sample> = members.iter().map(latencies).collect();
+    if samples.iter().all(|sample| sample.count() == 0) {
+        return None;
+    }
     let sampled: Vec<NamedSample<'_>> = members
         .iter()
         .zip(&samples)
-        .filter_map(|(member, sample)| {
-            let sample = sample.as_ref()?;
+        .map(|(member, sample)| {
             let (name, style) = (member.label.clone(), member.style);
-            Some(NamedSample { name, style, sample, runs: sample.count() })
+            NamedSample { name, style, sample, runs: sample.count() }
         })
         .collect();
-    if sampled.is_empty() {
-        return None;
-    }
     let longest = sampled.iter().filter_map(|one| one.sample.at_rank(one.runs)).fold(0.0, f64::max);
     let unit = Unit::of_time(longest);
     Some(Figure {

@@ -28,16 +28,19 @@ pub(super) fn timeline(context: &PlotContext<'_>) -> Option<Figure> {
         .map(|spec| spec.title.clone().unwrap_or(title_of(&Quantity::parse(&spec.name))))
         .collect();
     let marks = median_and_spread(members[0].group.spread.runs).to_owned();
+    let curves: Vec<Curve> = members.iter().map(curve).collect();
+    let has_gaps = curves.iter().any(|curve| curve.points.len() < context.studied().len());
+    let gaps = has_gaps.then(|| "An event has no mark if most runs lack it.".to_owned());
     Some(Figure {
         name: context.name("timeline"),
         title,
         x: Axis::new("virtual time (s)", Scale::Auto),
         y: Axis::new("event", Scale::Names(rows)),
-        curves: members.iter().map(curve).collect(),
+        curves,
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),
-        note: sentences([marks].into_iter().chain(note)),
+        note: sentences([marks].into_iter().chain(gaps).chain(note)),
         source: context.source_of(&members),
         if_empty: "Fewer than half of the runs have these measures.".to_owned(),
     })

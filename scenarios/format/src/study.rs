@@ -57,7 +57,7 @@ pub struct PlotSpec {
     /// default the plot shows the cumulative distribution over seeds, with one curve per point.
     pub against: Option<String>,
     /// Forces a logarithmic axis for the measure. By default, means use a linear axis. Other
-    /// plots use a logarithmic axis if the values span two orders of magnitude.
+    /// plots use a logarithmic axis if the values call for it.
     #[serde(default)]
     pub log: bool,
     /// The heading in the table. Defaults to the measure's name.
