@@ -13,18 +13,18 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// A temporary result folder, removed on drop.
-struct TempResults {
+pub(super) struct TempResults {
     folder: TempDir,
 }
 
 impl TempResults {
     /// Results with these values of `--vary` and these rows.
-    fn new(vary: Value, rows: &[Value]) -> TempResults {
+    pub(super) fn new(vary: Value, rows: &[Value]) -> TempResults {
         TempResults::headed(json!({ "grid": { "set": [], "vary": vary } }), rows)
     }
 
     /// Results with these fields in the header.
-    fn headed(mut header: Value, rows: &[Value]) -> TempResults {
+    pub(super) fn headed(mut header: Value, rows: &[Value]) -> TempResults {
         let folder = TempDir::new().unwrap();
         header["format_version"] = json!(1);
         let lines = [header].iter().chain(rows).map(|line| format!("{line}\n")).collect::<String>();
@@ -37,23 +37,23 @@ impl TempResults {
         plots::figures(&results::read(&[self.path()]).unwrap(), &wanted)
     }
 
-    fn figures(&self) -> Vec<Figure> {
+    pub(super) fn figures(&self) -> Vec<Figure> {
         self.drawn(&[]).0
     }
 
-    fn path(&self) -> PathBuf {
+    pub(super) fn path(&self) -> PathBuf {
         self.folder.path().join("results.jsonl")
     }
 }
 
 /// The header's entry for a scenario `a` of Raft.
-fn planned(criteria: Value) -> Value {
+pub(super) fn planned(criteria: Value) -> Value {
     let description = Description::default();
     json!({ "name": "a", "description": description, "protocols": ["raft"], "criteria": criteria })
 }
 
 /// A passing run that elected a leader after `elected_ms`.
-fn run(scenario: &str, point: Value, elected_ms: u64) -> Value {
+pub(super) fn run(scenario: &str, point: Value, elected_ms: u64) -> Value {
     json!({
         "scenario": scenario, "protocol": "raft", "point": point, "verdict": "pass",
         "property": null, "virtual_time_ns": 10_000_000_000_u64,
@@ -70,7 +70,7 @@ fn violating(mut run: Value, property: &str) -> Value {
 }
 
 /// Adds a time series with one-second bins.
-fn timed(mut run: Value) -> Value {
+pub(super) fn timed(mut run: Value) -> Value {
     run["series"] = json!({
         "bin_ns": 1_000_000_000, "sent": { "vote": [3, 4, 5] }, "bytes": [30, 40, 50],
         "operations": { "ok": [1, 2] }, "latency": [[100, 3]],
@@ -81,7 +81,7 @@ fn timed(mut run: Value) -> Value {
     run
 }
 
-fn named<'a>(figures: &'a [Figure], name: &str) -> &'a Figure {
+pub(super) fn named<'a>(figures: &'a [Figure], name: &str) -> &'a Figure {
     let found = figures.iter().find(|figure| figure.name == name);
     let names: Vec<&str> = figures.iter().map(|figure| figure.name.as_str()).collect();
     found.unwrap_or_else(|| panic!("there is no {name} among {names:?}"))
@@ -158,8 +158,8 @@ fn one_late_host_does_not_hide_the_others() {
         figure.curves[0].points.iter().map(|point| (point.x, point.y)).collect();
     let shares: Vec<f64> = points.iter().map(|point| point.1).collect();
     assert_eq!(shares, [0.25, 0.5, 0.75, 1.0]);
-    for ((time, _), expected) in points.iter().zip([1.0, 2.0, 3.0, 4.0]) {
-        assert!((time / points[0].0 - expected).abs() < 0.01 * expected, "{points:?}");
+    for ((time, _), expected) in points.iter().zip([0.0, 1.0, 2.0, 3.0]) {
+        assert!((time / points[1].0 - expected).abs() <= 0.01 * expected, "{points:?}");
     }
 }
 
@@ -341,8 +341,7 @@ fn degenerate_plots_show_a_message() {
     let one_bin = named(&figures, "messages-over-time");
     assert!(one_bin.is_empty() && one_bin.if_empty.contains("one bin of 1h"), "{one_bin:?}");
     let reached = named(&figures, "hosts-reached");
-    assert_eq!(reached.curves.len(), 1);
-    assert!(reached.note.contains("rare"), "{:?}", reached.note);
+    assert!(reached.full_note().ends_with("for lack of values: rare."), "{reached:?}");
 }
 
 #[test]
@@ -438,7 +437,7 @@ fn convergence_draws_the_marked_milestones_in_distinct_styles() {
     let first = named(&figures, "convergence");
     assert_eq!(distinct(first, |curve| curve.name.clone()).join(" "), "m0 m1 m2 m3 m4 m5 m6");
     assert_eq!(distinct(first, |curve| format!("{:?}", curve.style.colour())).len(), 7);
-    assert!(first.note.contains("m99 10 of 10 runs"), "{:?}", first.note);
+    assert!(first.note.contains("m99 (10 of 10)"), "{:?}", first.note);
     assert_eq!(
         distinct(named(&figures, "convergence-after-heal"), |curve| curve.name.clone()),
         ["m0"]

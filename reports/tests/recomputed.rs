@@ -98,6 +98,10 @@ fn pointer(name: &str) -> Option<String> {
     match name {
         "bytes-sent" => Some("/measures/bytes_sent".to_owned()),
         "messages-per-operation" => Some("/measures/messages_per_operation".to_owned()),
+        "latency-p50" => Some("/measures/latency_p50_ns".to_owned()),
+        "latency-p99" => Some("/measures/latency_p99_ns".to_owned()),
+        "messages-sent" => Some("/measures/messages_sent".to_owned()),
+        "operations-ok" => Some("/measures/operations_ok".to_owned()),
         _ => None,
     }
 }
@@ -259,7 +263,8 @@ fn check_hosts(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
             let share = |run: &Value| {
                 let times = run["series"]["host_milestones"][milestone].as_object();
                 let times = times.into_iter().flat_map(|times| times.values());
-                let reached = times.filter(|time| time.as_f64().unwrap() <= now);
+                let times = sorted(times.map(|time| time.as_f64().unwrap()).collect());
+                let reached = times.iter().filter(|time| *time - times[0] <= now);
                 reached.count() as f64 / run["series"]["hosts"].as_f64().unwrap()
             };
             let mut shares = sorted(runs.iter().map(share).collect());

@@ -19,7 +19,7 @@ use super::unit;
 /// A plot with more curves is unreadable.
 pub(super) const CURVES_MAX: usize = 12;
 
-pub(super) const BYTES_SENT: &str = "bytes_sent";
+const BYTES_SENT: &str = "bytes_sent";
 
 /// The data shared by all plots of one scenario.
 pub(super) struct PlotContext<'a> {
@@ -38,6 +38,7 @@ pub(super) struct PlotContext<'a> {
 }
 
 /// A group with its label and style.
+#[derive(Clone)]
 pub(super) struct Member<'a> {
     pub group: &'a Group,
     pub label: String,
@@ -47,6 +48,7 @@ pub(super) struct Member<'a> {
 
 /// One component of a label. With a `path`, it names a parameter value. Otherwise it names the
 /// source or the protocol.
+#[derive(Clone)]
 struct Part {
     path: Option<String>,
     text: String,

@@ -14,7 +14,7 @@ use super::unit::Unit;
 /// The maximum number of curves for message kinds. The rarest kinds are merged into one.
 const KINDS_MAX: usize = 8;
 /// With more groups than this, the per-group plots of message kinds are skipped.
-const GROUPS_BY_KIND_MAX: usize = 6;
+const GROUPS_BY_KIND_MAX: usize = 3;
 /// The number of shading levels for faults.
 const SHADES: f64 = 20.0;
 /// The name of the heal event in result files.
@@ -54,11 +54,6 @@ pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
         }
     }
     figures
-}
-
-/// The periods of a group's faults, in seconds.
-pub(super) fn fault_lanes(member: &Member<'_>) -> Vec<Lane> {
-    GroupSeries::new(member).map(|series| series.lanes()).unwrap_or_default()
 }
 
 /// A group with its time series.

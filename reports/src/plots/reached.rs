@@ -1,102 +1,113 @@
-//! The share of hosts that have reached a milestone, over virtual time.
+//! The share of hosts that have reached a milestone, over the time since the first of them did.
 
+use seedbed_scenarios::VecSet;
 use seedbed_scenarios::run::{OverTime, Reach};
 use seedbed_scenarios::util::histogram::Histogram;
 use seedbed_scenarios::util::sample::Sample;
 
-use crate::figure::{Axis, Curve, Figure, Lane, Point, Role, Scale, Shape, Style};
+use crate::figure::{Axis, Curve, Figure, Point, Role, Scale, Shape, Style};
+use crate::results::Group;
 
 use super::against::median_and_spread;
-use super::context::PlotContext;
-use super::over_time::fault_lanes;
+use super::context::{Member, PlotContext, count_of};
 use super::titles::sentences;
 use super::unit::Unit;
 
 /// With more curves than this, bands would cover each other.
 const BANDS_MAX: usize = 3;
+/// With more points than this, a grid of several fields shows only one value of its first field.
+const POINTS_MAX: usize = 6;
 
-/// A single group gets one figure with a curve per milestone. Several groups get one figure per
-/// milestone.
-pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
-    let (members, note) = context.shown();
-    let series = |group: &'_ crate::results::Group| group.spread.series.is_some();
-    let timed: Vec<_> = members.into_iter().filter(|member| series(member.group)).collect();
-    let mut figures = Vec::new();
-    if let [member] = timed.as_slice() {
-        let names = member.group.spread.series.iter().flat_map(|series| series.reached.keys());
-        let styles = context.milestones.distinct(&names.map(String::as_str).collect::<Vec<_>>());
-        let mut reached: Vec<ReachCurve> = member
-            .group
-            .spread
-            .series
-            .iter()
-            .flat_map(|series| {
-                series.reached.iter().map(move |(name, reach)| (series, name, reach))
-            })
-            .map(|(series, name, reach)| {
-                ReachCurve::new(name.clone(), styles.style(name), series, reach)
-            })
-            .collect();
-        // One of two equal curves would hide the other.
-        reached.reverse();
-        reached.dedup_by(|one, other| one.steps == other.steps);
-        if let [only] = &mut reached[..] {
-            only.style = Style::of_slot(0);
-        }
-        if !reached.is_empty() {
-            let milestone = if let [only] = &reached[..] { &only.name } else { "a milestone" };
-            let title = format!("Share of hosts that have reached {milestone}");
-            let mut figure = figure(context, "hosts-reached", title, &reached);
-            add_faults(&mut figure, fault_lanes(member), &reached);
-            figures.push(figure);
-        }
-        return figures;
-    }
-    let mut names: Vec<&str> = Vec::new();
-    let all = timed.iter().flat_map(|member| &member.group.spread.series);
-    for name in all.flat_map(|series| series.reached.keys()) {
-        if !names.contains(&name.as_str()) {
-            names.push(name);
+/// The plot of the milestones that the protocols mark as the convergence of one host. Returns
+/// `None` if they mark none, or if no run has series.
+pub(super) fn convergence(context: &PlotContext<'_>) -> Option<Figure> {
+    let marked = |member: &Member<'_>| {
+        let Group { source, spread, .. } = member.group;
+        let all = context.sources[*source].convergence.get(&spread.protocol);
+        all.map_or(&[][..], |all| &all.of_hosts)
+    };
+    let (members, left_out) = comparable_members(context);
+    let (mut reached, mut meanings) = (Vec::new(), Vec::new());
+    for member in &members {
+        let Some(series) = &member.group.spread.series else { continue };
+        for (name, about) in marked(member) {
+            let mut curve = ReachCurve::new(member.label.clone(), member.style, series, name);
+            if marked(member).len() > 1 {
+                curve.name = format!("{name} {}", member.label).trim().to_owned();
+                curve.style = Style::of_slot(reached.len());
+            }
+            reached.push(curve);
+            if !meanings.contains(&about.as_str()) {
+                meanings.push(about);
+            }
         }
     }
-    for name in names {
-        let reached = timed.iter().filter_map(|member| {
-            let series = member.group.spread.series.as_ref()?;
-            let reach = series.reached.get(name)?;
-            Some(ReachCurve::new(member.label.clone(), member.style, series, reach))
-        });
-        let reached: Vec<ReachCurve> = reached.collect();
-        let title = format!("Share of hosts that have reached {name}");
-        let mut figure = figure(context, &format!("hosts-reached-{name}"), title, &reached);
-        figure.note = sentences([figure.note].into_iter().chain(note.clone()));
-        figure.source = context.source_of(&timed);
-        figures.push(figure);
+    if reached.is_empty() {
+        return None;
     }
-    figures
+    let mut figure = figure(context, "hosts-reached", "Hosts reached over time".into(), &reached);
+    let meaning = format!("Reached means that {}.", meanings.join(", or that "));
+    figure.note = sentences([meaning, figure.note].into_iter().chain(left_out));
+    figure.source = context.source_of(&Vec::from_iter(&members));
+    Some(figure)
 }
 
-/// Shows the faults that began before the median run had reached its last host.
-fn add_faults(figure: &mut Figure, lanes: Vec<Lane>, reached: &[ReachCurve]) {
-    let last_ns = reached.iter().flat_map(ReachCurve::times).fold(0.0, f64::max);
-    let medians = reached.iter().flat_map(|curve| &curve.steps).filter_map(|step| step.middle);
-    let median_ns = medians.fold(0.0, f64::max);
-    let unit = Unit::of_time(last_ns);
-    for mut lane in lanes {
-        lane.spans.retain(|span| span.from * 1e9 < median_ns);
-        for span in &mut lane.spans {
-            span.from = span.from * 1e9 / unit.size;
-            span.until = (span.until * 1e9).min(last_ns) / unit.size;
+/// The points whose curves one plot can tell apart, and a note if others are left out.
+fn comparable_members<'a>(context: &PlotContext<'a>) -> (Vec<Member<'a>>, Option<String>) {
+    let is_crowded = context.members.len() > POINTS_MAX && context.varied.len() > 1;
+    if let Some(path) = context.main_field().filter(|_| is_crowded)
+        && let Some(last) = context.values_of(path).pop()
+    {
+        let mut members = context.members.clone();
+        members.retain(|member| member.group.spread.point.get(path) == Some(last));
+        for member in &mut members {
+            // Each curve looks as it does in the plots against that field.
+            member.style = context.label_styles.style(&member.label_without(path));
         }
-        if !lane.spans.is_empty() {
-            figure.x.scale = Scale::Linear;
-            figure.lanes.push(lane);
-        }
+        let note = format!("Only the points with {} are shown.", context.value_name(path, last));
+        return (members, Some(note));
     }
+    let (members, note) = context.shown();
+    (members.into_iter().cloned().collect(), note)
+}
+
+/// The plot of [`convergence`], if there is one. Otherwise a single group gets one figure with a
+/// curve per milestone, and several groups get one figure per milestone.
+pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
+    if let Some(figure) = convergence(context) {
+        return vec![figure];
+    }
+    let (members, left_out) = comparable_members(context);
+    let timed: Vec<(&Member<'_>, &OverTime)> = members
+        .iter()
+        .filter_map(|member| Some((member, member.group.spread.series.as_ref()?)))
+        .collect();
+    let names = timed.iter().flat_map(|(_, series)| series.reached.keys().map(String::as_str));
+    let names = Vec::from_iter(VecSet::from_iter(names));
+    if let ([(_, series)], [_, ..]) = (&timed[..], &names[..]) {
+        let styles = context.milestones.distinct(&names);
+        let curve =
+            |name: &&str| ReachCurve::new((*name).to_owned(), styles.style(name), series, name);
+        let reached: Vec<ReachCurve> = names.iter().map(curve).collect();
+        let title = "Share of hosts that have reached each milestone".to_owned();
+        return vec![figure(context, "hosts-reached", title, &reached)];
+    }
+    let of_milestone = |name: &&str| {
+        let curve = |(member, series): &(&Member<'_>, &OverTime)| {
+            ReachCurve::new(member.label.clone(), member.style, series, name)
+        };
+        let reached: Vec<ReachCurve> = timed.iter().map(curve).collect();
+        let title = format!("Share of hosts that have reached {name}");
+        let mut figure = figure(context, &format!("hosts-reached-{name}"), title, &reached);
+        figure.note = sentences([figure.note].into_iter().chain(left_out.clone()));
+        figure.source = context.source_of(&Vec::from_iter(&members));
+        figure
+    };
+    names.iter().map(of_milestone).collect()
 }
 
 /// The time until a given share of the hosts reached the milestone. The three times are the p10,
 /// p50 and p90 over all runs.
-#[derive(PartialEq)]
 struct ShareTimes {
     share: f64,
     /// In nanoseconds, or `None` if too few runs reached this share.
@@ -113,14 +124,15 @@ struct ReachCurve {
 }
 
 impl ReachCurve {
-    fn new(name: String, style: Style, series: &OverTime, reach: &Reach) -> ReachCurve {
+    fn new(name: String, style: Style, series: &OverTime, milestone: &str) -> ReachCurve {
         let step = |(share, times): (f64, Histogram)| {
             let times = Sample::of_histogram(&times, 1);
             let [early, middle, late] =
                 [100, 500, 900].map(|thousandths| times.quantile(thousandths, series.runs));
             ShareTimes { share, early, middle, late }
         };
-        ReachCurve { name, style, steps: reach.shares().into_iter().map(step).collect() }
+        let shares = series.reached.get(milestone).map(Reach::shares).unwrap_or_default();
+        ReachCurve { name, style, steps: shares.into_iter().map(step).collect() }
     }
 
     fn times(&self) -> impl Iterator<Item = f64> {
@@ -140,6 +152,9 @@ impl ReachCurve {
         } else {
             self.steps.iter().filter_map(|step| step.middle).collect()
         };
+        if self.steps.iter().all(|step| step.middle.is_none()) {
+            return Vec::new();
+        }
         times.sort_by(f64::total_cmp);
         times.dedup();
         let point = |time: &f64| {
@@ -153,19 +168,14 @@ impl ReachCurve {
 }
 
 fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[ReachCurve]) -> Figure {
-    let last = reached.iter().flat_map(ReachCurve::times).fold(0.0, f64::max);
-    let unit = Unit::of_time(last);
+    let medians = reached.iter().flat_map(|curve| &curve.steps).filter_map(|step| step.middle);
+    let unit = Unit::of_time(medians.fold(0.0, f64::max));
     let has_bands = reached.len() <= BANDS_MAX;
     let series = context.members.iter().filter_map(|member| member.group.spread.series.as_ref());
     let runs = series.map(|series| series.runs).min().unwrap_or(0);
-    let mut note = if has_bands { median_and_spread(runs) } else { "Medians." }.to_owned();
-    let is_seen = |one: &&ReachCurve| one.steps.iter().any(|step| step.middle.is_some());
-    let (seen, unseen): (Vec<&ReachCurve>, Vec<&ReachCurve>) = reached.iter().partition(is_seen);
-    if !unseen.is_empty() {
-        let names: Vec<&str> = unseen.iter().map(|one| one.name.as_str()).collect();
-        note += &format!(" Reached in fewer than half of the runs: {}.", names.join(", "));
-    }
-    let curve = |one: &&ReachCurve| Curve {
+    let statistic = if has_bands { median_and_spread(runs) } else { "Medians." };
+    let note = format!("{statistic} Each curve is from {}.", count_of(runs, "run"));
+    let curve = |one: &ReachCurve| Curve {
         name: one.name.clone(),
         style: one.style,
         shape: Shape::Steps,
@@ -175,9 +185,10 @@ fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[Reach
     Figure {
         name: context.name(name),
         title,
-        x: Axis::new(unit.label("virtual time since start"), Scale::Auto),
+        // A logarithmic axis would distort the S of an epidemic.
+        x: Axis::new(unit.label("time since the first host was reached"), Scale::Linear),
         y: Axis::new("share of hosts", Scale::Share),
-        curves: seen.iter().map(curve).collect(),
+        curves: reached.iter().map(curve).collect(),
         lanes: Vec::new(),
         guides: Vec::new(),
         moments: Vec::new(),

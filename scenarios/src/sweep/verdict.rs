@@ -150,7 +150,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
         check_maxima(criteria, tally, &mut findings);
         warnings.extend(describe_skipped_bounds(criteria));
     }
-    if whole && are_runs_whole && tally.runs > tally.failed {
+    if whole && tally.pass > 0 {
         warnings.extend(describe_missing_values(criteria, tally));
     }
     if let Some(reason) = why_without_sometimes(unit, tally) {

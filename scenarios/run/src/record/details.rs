@@ -32,6 +32,12 @@ pub(crate) fn output_of(
     // A slow run has continued with faster links, and its record must omit those times.
     let stalled_at = stall::cut_at_stall(&run, &mut record);
     record.series = series;
+    if let (Some(series), Some(stall)) = (&mut record.series, &stalled_at) {
+        // A milestone that first spread in the fast world would seem to spread very quickly.
+        for times in series.host_milestones.values_mut() {
+            times.retain(|_, time_ns| *time_ns <= stall.time_ns);
+        }
+    }
 
     let (world, options) = (&run.world, run.request.options);
     let faults_active = run.injector.describe_active(world);

@@ -16,7 +16,7 @@ pub struct OverTime {
     /// The operation latencies of all runs, in nanoseconds. Latency counts from the intended start.
     /// Final operations are excluded.
     pub latency: Histogram,
-    /// The times at which hosts reached each per-host milestone.
+    /// How long each per-host milestone took to spread from its first host to the others.
     pub reached: VecMap<String, Reach>,
     /// Counts over virtual time, summed.
     pub timeline: Timeline,
@@ -29,7 +29,9 @@ impl OverTime {
         self.latency.merge(&series.latency);
         for (name, times) in &series.host_milestones {
             let reach = self.reached.entry(name.clone()).or_default();
-            reach.add(series.hosts, times.values().copied());
+            // The first host's time differs between runs, often by more than the spread takes.
+            let first = times.values().copied().min().unwrap_or(0);
+            reach.add(series.hosts, times.values().map(|time| time - first));
         }
         self.timeline.add(series, until_ns);
     }
