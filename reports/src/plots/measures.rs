@@ -203,6 +203,17 @@ pub(super) fn headline(context: &PlotContext<'_>) -> Vec<Quantity> {
     measures
 }
 
+/// The measures that the scenario names, or else the first main one. Results from elsewhere may
+/// name neither, and then any of their quantities may matter.
+pub(super) fn asked_about(context: &PlotContext<'_>) -> Vec<Quantity> {
+    let named = context.criteria().map_or(0, |criteria| criteria.measures.len());
+    let measures = context.measures();
+    if measures.is_empty() {
+        return context.quantities();
+    }
+    measures.into_iter().take(named.max(1)).collect()
+}
+
 /// The rows of a group: the scenario's own measures, and then the main ones that any run took.
 #[must_use]
 pub fn measure_rows(sources: &[Source], group: &Group) -> Vec<MeasureRow> {

@@ -42,9 +42,7 @@ const SCENARIOS_MAX: usize = 8;
 pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String>) {
     let mut figures = Vec::new();
     for context in plotted_contexts(results, wanted) {
-        figures.extend(measure_figures(&context, &context.measures()));
-        figures.extend(series_figures(&context));
-        figures.extend(further_figures(&context));
+        figures.extend(scenario_figures(&context));
     }
     let mut hints = Vec::new();
     let names: VecSet<&str> =
@@ -161,6 +159,14 @@ fn deduplicate(figures: Vec<Figure>) -> Vec<Figure> {
     kept
 }
 
+/// All figures of one scenario. Its page and `report --plots` show the same ones.
+fn scenario_figures(context: &PlotContext<'_>) -> Vec<Figure> {
+    let mut figures = measure_figures(context, &measures::headline(context));
+    figures.extend(further_figures(context));
+    figures.extend(series_figures(context));
+    figures
+}
+
 /// One figure for each of the `measures`. A study's own list replaces them.
 fn measure_figures(context: &PlotContext<'_>, measures: &[Quantity]) -> Vec<Figure> {
     if !context.studied().is_empty() {
@@ -188,23 +194,24 @@ fn series_figures(context: &PlotContext<'_>) -> Vec<Figure> {
     figures
 }
 
-/// The figures of milestones and of all other quantities. Only `report --plots` draws them.
+/// The times of convergence, and other views of the measures that the scenario asks about: their
+/// distributions, and their values against each varied field.
 fn further_figures(context: &PlotContext<'_>) -> Vec<Figure> {
     if !context.studied().is_empty() {
         return Vec::new();
     }
-    let quantities = context.quantities();
-    let mut figures = distribution::milestones(context, &quantities);
-    for quantity in quantities.iter().filter(|quantity| titles::is_drawn(quantity, context)) {
+    let mut figures = distribution::milestones(context, &context.quantities());
+    let headline = measures::headline(context);
+    for quantity in &measures::asked_about(context) {
         if context.members.len() > 1 {
             figures.push(distribution::distribution(context, quantity, None));
-        } else if let Quantity::Measure(_) = quantity {
+        } else if matches!(quantity, Quantity::Measure(_)) && !headline.contains(quantity) {
             figures.push(histogram::histogram(context, quantity));
         }
         for path in context.numeric_paths() {
-            // A milestone has no median if fewer than half of the runs reach it.
-            let figure = against::against(context, quantity, &path, None);
-            figures.extend(Some(figure).filter(|figure| !figure.is_empty()));
+            if context.main_field() != Some(&path) || !headline.contains(quantity) {
+                figures.push(against::against(context, quantity, &path, None));
+            }
         }
     }
     figures

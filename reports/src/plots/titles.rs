@@ -62,23 +62,3 @@ pub(super) fn unit(quantity: &Quantity, highest: f64) -> Unit {
         Quantity::Measure(_) => Unit::PLAIN,
     }
 }
-
-/// Whether a quantity is plotted by default.
-pub(super) fn is_drawn(quantity: &Quantity, context: &PlotContext<'_>) -> bool {
-    match quantity {
-        Quantity::Milestone(_) => true,
-        // The time from the heal until an incident, such as a split vote, says nothing.
-        Quantity::AfterHeal(name) => context.convergence().after_heal.contains(name),
-        Quantity::Measure(name) => match name.as_str() {
-            // These mostly reflect the length of the run.
-            "messages_sent" | "operations_ok" => false,
-            // Prefer the full latency distribution if it is available.
-            "latency_p50_ns" | "latency_p99_ns" => {
-                let series =
-                    context.members.iter().filter_map(|member| member.group.spread.series.as_ref());
-                series.into_iter().all(|series| series.latency.is_empty())
-            }
-            _ => true,
-        },
-    }
-}

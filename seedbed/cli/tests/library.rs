@@ -255,7 +255,8 @@ fn a_preset_fills_only_what_the_scenario_leaves_open() {
 #[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn a_plot_says_whose_bytes_it_shows() {
     let folder = folder();
-    seedbed(&folder, "sweep raft/calm --set network.overhead=28B --seeds 2 --series --out a", 0);
+    let settings = r#"--set network.overhead=28B --set measures=["bytes_sent"]"#;
+    seedbed(&folder, &format!("sweep raft/calm {settings} --seeds 2 --series --out a"), 0);
     seedbed(&folder, "report a --plots plots", 0);
     for name in ["bytes-sent", "bytes-over-time"] {
         let plot =
