@@ -29,8 +29,9 @@ const INTERVAL: Duration = Duration::from_millis(100);
 const GRACE: Duration = Duration::from_secs(1);
 /// Without `--series`, this many seeds of each unit record time series.
 const SAMPLED_SEEDS: u64 = 20;
-/// The limit for those seeds of all units together. It keeps the results of large sweeps small.
-const SAMPLED_RUNS_MAX: u64 = 400;
+/// Many units share this number of seeds, although each gets at least one. Writing and reading the
+/// series of a short run adds about a sixth to its time.
+const SAMPLED_RUNS_MAX: u64 = 120;
 /// The property reported for a run that times out.
 pub(super) const NEVER_ENDS: &str = "never-ends";
 
@@ -241,7 +242,7 @@ impl<'a> Work<'a> {
     /// The sample depends only on a seed's position, so threads and shards agree on it. A study
     /// that chooses its own plots needs no sample.
     fn series_of(&self, job: Job) -> Option<SeriesOptions> {
-        let seeds = SAMPLED_SEEDS.min(SAMPLED_RUNS_MAX / self.plan.units.len() as u64);
+        let seeds = (SAMPLED_RUNS_MAX / self.plan.units.len() as u64).clamp(1, SAMPLED_SEEDS);
         let is_sampled = self.options.out.is_some() && !self.has_own_plots && job.position < seeds;
         self.options.series.or(is_sampled.then(SeriesOptions::default))
     }
