@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use seedbed_checkers::timeline::{Bar, Mark, Timeline};
 
-use crate::html::document;
+use crate::html::{document, masthead};
 
 /// The width of a label character. All sizes are in pixels.
 const CHARACTER: usize = 8;
@@ -16,19 +16,22 @@ const BASELINE: usize = 4;
 /// Renders a timeline as a self-contained HTML page without scripts.
 #[must_use]
 pub fn history_page(timeline: &Timeline) -> String {
-    let body = html! {
-        h1 { (timeline.title) }
-        div.scroll { (drawing(timeline)) }
-        @for note in &timeline.notes {
-            p { (note) }
+    let content = html! {
+        div.banner.alert { h1 { (timeline.title) } }
+        section.card {
+            div.scroll { (drawing(timeline)) }
+            @for note in &timeline.notes {
+                p { (note) }
+            }
+            p {
+                "Each lane is a process. Each bar is an operation, from invocation to completion. "
+                "Times are in order but not to scale. The numbers show the linearization order. "
+                "A dashed bar marked “blocked” could not come next."
+            }
+            (table(timeline))
         }
-        p {
-            "Each lane is a process. Each bar is an operation, from invocation to completion. "
-            "Times are in order but not to scale. The numbers show the linearization order. "
-            "A dashed bar marked “blocked” could not come next."
-        }
-        (table(timeline))
     };
+    let body = html! { (masthead("History")) main { (content) } };
     document(&timeline.title, include_str!("page.css"), &body)
 }
 

@@ -27,6 +27,11 @@ pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
     })
 }
 
+/// The header of a page without scripts. The viewer builds the same one for itself.
+pub(crate) fn masthead(subject: &str) -> Markup {
+    html! { header.row { b.brand { "seedbed" } span { (subject) } } }
+}
+
 /// Replaces control characters with question marks. XML 1.0 forbids them, and maud keeps them.
 pub(crate) fn printable(markup: &Markup) -> String {
     let is_forbidden = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t');
