@@ -1,7 +1,6 @@
 //! The first screen of a sweep's page: what was run, its convergence time, and its messages.
 
 use maud::{Markup, html};
-use seedbed_scenarios::sweep::Description;
 
 use super::{FindUrl, picture};
 use crate::ShownValue;
@@ -13,11 +12,8 @@ use crate::results::{ExampleRun, Results};
 pub(super) fn setup(opening: &Opening<'_>) -> Markup {
     html! {
         @if !opening.question.is_empty() { p.question { (opening.question) } }
-        @if let Some(Description { written, defaults, .. }) = opening.description {
-            p.setup {
-                @for (key, text) in written { span { b { (key) } " " (text) } " " }
-                @for (key, text) in defaults { span { b { "default " (key) } " " (text) } " " }
-            }
+        @if let Some(description) = opening.description {
+            p.setup { (description.sentences.join(" ")) }
         }
     }
 }

@@ -5,14 +5,13 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::failure::edit::edited;
+use super::sentences;
 use crate::format::{FaultSpec, Path, Scenario, VariedField};
 use crate::load::Unit;
 use crate::util::text::abridge;
 
-/// The fields that say most about a run, in the order in which they are shown.
-const FIELDS: [&str; 9] =
-    ["protocol", "nodes", "params", "network", "inputs", "workloads", "faults", "generate", "end"];
+/// The fields that loading may complete, in the order in which they are shown.
+const FIELDS: [&str; 4] = ["nodes", "inputs", "workloads", "end"];
 const FIELD_CHARS_MAX: usize = 200;
 
 /// The main facts of a scenario.
@@ -20,9 +19,9 @@ const FIELD_CHARS_MAX: usize = 200;
 pub struct Description {
     /// The scenario's own sentence.
     pub about: String,
-    /// The key and the text of each main field that the file gives.
-    pub written: Vec<(String, String)>,
-    /// The same for the fields that have their default.
+    /// What its runs do, in a few sentences.
+    pub sentences: Vec<String>,
+    /// The key and the text of each main field that has its default.
     pub defaults: Vec<(String, String)>,
     /// Whether each fault ends before the heal.
     pub is_calm_at_heal: bool,
@@ -35,15 +34,7 @@ impl Description {
     #[must_use]
     pub fn of(units: &[&Unit], varied: &[VariedField]) -> Description {
         let hide_varied = |unit: &&Unit| {
-            // Only a baseline is optional, so the faults of the points would differ.
-            let mut json = edited(&unit.json, &unit.scenario, &|scenario| {
-                // The faults of a template are those of one seed, and not those of its JSON.
-                if scenario.template.is_none() {
-                    for fault in &mut scenario.faults {
-                        fault.set_optional(None);
-                    }
-                }
-            });
+            let mut json = Value::clone(&unit.json);
             for path in varied.iter().filter_map(|field| Path::parse(&field.path).ok()) {
                 if let Some(value) = path.find_mut(&mut json) {
                     *value = "varied".into();
@@ -56,20 +47,16 @@ impl Description {
         let overhead = |unit: &&Unit| unit.scenario.network.overhead.map_or(0, |size| size.0);
         let mut description = Description {
             about: scenario.about.clone(),
+            sentences: sentences::describe(units),
             is_calm_at_heal: units.iter().all(|unit| is_calm_at_heal(&unit.scenario)),
             overheads: units.iter().map(overhead).collect(),
             ..Description::default()
         };
-        for key in FIELDS {
+        for key in FIELDS.into_iter().filter(|key| scenario.defaulted.contains(key)) {
             let Some(value) = points[0].get(key) else { continue };
             let is_shared = points.iter().all(|point| point[key] == *value);
             let text = if is_shared { in_words(value) } else { "varied".to_owned() };
-            let field = (key.to_owned(), abridge(&text, FIELD_CHARS_MAX));
-            if scenario.defaulted.contains(&key) {
-                description.defaults.push(field);
-            } else {
-                description.written.push(field);
-            }
+            description.defaults.push((key.to_owned(), abridge(&text, FIELD_CHARS_MAX)));
         }
         description
     }

@@ -9,7 +9,7 @@
 //! workers.rs    worker threads and the watchdog
 //! store.rs      results.part.jsonl and results.jsonl
 //! header.rs     the first line of those files
-//! description.rs   a scenario in words, for that line
+//! description.rs, sentences.rs   a scenario in words, for that line
 //! failures.rs   the shortest failures and their files
 //! tally.rs      running totals
 //! checks.rs     the totals of checked and skipped properties
@@ -45,6 +45,7 @@ mod overview;
 mod plan;
 mod program_files;
 mod seeds;
+mod sentences;
 mod services;
 mod shard;
 mod shares;
