@@ -50,18 +50,36 @@ pub fn plot(folder: &OutputFolder, figure: &Figure) -> io::Result<PlotFiles> {
 /// # Errors
 /// If a file cannot be written. The error includes its path.
 pub fn plot_panels(folder: &OutputFolder, name: &str, panels: &[Figure]) -> io::Result<PlotFiles> {
+    let mut written = plot_panels_as_svg(folder, name, panels)?;
+    if !written.files.is_empty() {
+        let png = draw::panels_to_png(&with_values(panels));
+        written.files.push(write(folder, name, "png", &png)?);
+    }
+    Ok(written)
+}
+
+/// Like [`plot_panels`], without the PNG file, which takes many times as long to draw.
+///
+/// # Errors
+/// If a file cannot be written. The error includes its path.
+pub fn plot_panels_as_svg(
+    folder: &OutputFolder,
+    name: &str,
+    panels: &[Figure],
+) -> io::Result<PlotFiles> {
     let title = "All plots of the study in one picture".to_owned();
-    let panels: Vec<Figure> = panels.iter().filter(|panel| !panel.is_empty()).cloned().collect();
+    let panels = with_values(panels);
     if panels.is_empty() {
         remove_earlier(folder, name);
         let sentence = Some("No plot has any values.".to_owned());
         return Ok(PlotFiles { name: name.to_owned(), title, files: Vec::new(), sentence });
     }
-    let files = vec![
-        write(folder, name, "svg", draw::panels_to_svg(name, &panels).as_bytes())?,
-        write(folder, name, "png", &draw::panels_to_png(&panels))?,
-    ];
+    let files = vec![write(folder, name, "svg", draw::panels_to_svg(name, &panels).as_bytes())?];
     Ok(PlotFiles { name: name.to_owned(), title, files, sentence: None })
+}
+
+fn with_values(panels: &[Figure]) -> Vec<Figure> {
+    panels.iter().filter(|panel| !panel.is_empty()).cloned().collect()
 }
 
 /// Writes the timeline of one run into a folder.

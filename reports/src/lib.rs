@@ -33,6 +33,6 @@ mod timeline;
 pub mod viewer;
 
 pub use columns::align_columns;
-pub use files::{PlotFiles, plot, plot_panels, plot_timeline};
+pub use files::{PlotFiles, plot, plot_panels, plot_panels_as_svg, plot_timeline};
 pub use history::history_page;
 pub use plots::measures::{MeasureRow, ShownValue, measure_rows};

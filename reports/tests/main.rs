@@ -2,5 +2,6 @@
 
 mod golden;
 mod history;
+mod legibility;
 mod pictures;
 mod recomputed;

@@ -1,13 +1,15 @@
 //! Chooses the figures and the numbers with which the page of a sweep opens.
 
+use std::ptr;
+
 use seedbed_scenarios::sweep::Description;
 
 use super::context::{Member, PlotContext};
-use super::measures::{MeasureRow, headline};
+use super::measures::{MeasureRow, ShownValue, headline};
 use super::table::{StudyTable, table};
-use super::{measure_figures, plotted_contexts, series_figures, titles};
+use super::{measure_figures, plotted_contexts, reached, scenario_figures, titles};
 use crate::figure::Figure;
-use crate::results::{Group, Quantity, Results};
+use crate::results::{ExampleRun, Group, Quantity, Results};
 
 /// The most plots before the fold of details.
 const FIGURES_MAX: usize = 4;
@@ -23,17 +25,23 @@ pub(crate) struct Opening<'a> {
     pub figures: Vec<Figure>,
     /// One row for each point, if there are several.
     pub table: Option<StudyTable>,
-    pub measures: Vec<ShownMeasure<'a>>,
+    /// One row for each measure, if there is a single point.
+    pub measures: Vec<MeasureRow>,
+    /// At most two runs that deserve a closer look, the more telling first.
+    pub runs: Vec<ShownRun<'a>>,
     /// The figures inside the fold.
     pub details: Vec<Figure>,
 }
 
-/// A measure at the point that has its highest value.
-pub(crate) struct ShownMeasure<'a> {
+/// A run that the page offers for a closer look.
+#[derive(Clone, Debug)]
+pub struct ShownRun<'a> {
+    /// The runs of its point.
     pub group: &'a Group,
-    /// The label of that point. Empty if it is the only one.
-    pub point: String,
-    pub row: MeasureRow,
+    /// Its seed and its digest.
+    pub run: ExampleRun,
+    /// A sentence that says why it was chosen.
+    pub reason: String,
 }
 
 /// The opening of each scenario that `wanted` selects. Empty if there are too many scenarios.
@@ -41,29 +49,42 @@ pub(crate) fn openings<'a>(results: &'a Results, wanted: &[String]) -> Vec<Openi
     plotted_contexts(results, wanted).iter().map(opening).collect()
 }
 
-fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
-    let mut measures = headline(context);
-    if !context.studied().is_empty() {
-        measures = context.studied().iter().map(|spec| Quantity::parse(&spec.name)).collect();
-        measures.dedup();
+/// The runs of all openings.
+pub(crate) fn shown_runs(results: &Results) -> Vec<ShownRun<'_>> {
+    plotted_contexts(results, &[]).iter().flat_map(telling_runs).collect()
+}
+
+fn opening_measures(context: &PlotContext<'_>) -> Vec<Quantity> {
+    match context.studied() {
+        [] => headline(context),
+        specs => specs.iter().map(|spec| Quantity::parse(&spec.name)).collect(),
     }
+}
+
+fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
+    let measures = opening_measures(context);
     let is_comparison = context.members.len() > 1 || !context.studied().is_empty();
     let mut figures = measure_figures(context, &measures);
-    let mut details = measure_figures(context, &context.measures());
-    details.extend(series_figures(context));
+    let mut details = scenario_figures(context);
+    let spread = reached::convergence(context).filter(|figure| !figure.is_empty());
     if !is_comparison {
-        figures = story(context, figures, &details);
+        figures = story(context, figures, spread, &details);
+    } else if let Some(spread) = spread.filter(|_| context.studied().is_empty()) {
+        figures.insert(figures.len().min(2), spread);
     }
     figures.truncate(FIGURES_MAX);
     details.retain(|figure| !figures.contains(figure));
+    let group = context.members[0].group;
+    let row = |quantity| MeasureRow::new(context.first_source(), group, quantity);
     Opening {
-        name: &context.members[0].group.spread.scenario,
+        name: &group.spread.scenario,
         headline: measures.first().and_then(|measure| question_about(context, measure)),
         question: context.question(),
         description: context.description(),
         figures,
         table: is_comparison.then(|| table(context)),
-        measures: measures.iter().map(|quantity| at_highest(context, quantity)).collect(),
+        measures: if is_comparison { Vec::new() } else { measures.iter().map(row).collect() },
+        runs: telling_runs(context),
         details,
     }
 }
@@ -75,14 +96,17 @@ fn question_about(context: &PlotContext<'_>, measure: &Quantity) -> Option<Strin
         .then(|| format!("{name}: how does {measure} depend on {}?", fields.join(" and ")))
 }
 
-/// The plots of a single point. Those over time stand in the left column, and share their axis.
-fn story(context: &PlotContext<'_>, mut histograms: Vec<Figure>, all: &[Figure]) -> Vec<Figure> {
+/// The plots of a single point. Those over time stand in the left column.
+fn story(
+    context: &PlotContext<'_>,
+    mut histograms: Vec<Figure>,
+    spread: Option<Figure>,
+    all: &[Figure],
+) -> Vec<Figure> {
     let find = |name: &str| {
         all.iter().find(|figure| figure.name == context.name(name) && !figure.is_empty())
     };
-    // The spread over the hosts says something about a fault only if the two overlap.
-    let spread = find("hosts-reached").filter(|figure| !figure.lanes.is_empty());
-    let progress = spread.or(find("flows-over-time")).or(find("operations-over-time"));
+    let progress = spread.as_ref().or(find("flows-over-time")).or(find("operations-over-time"));
     let messages = find("messages-over-time").or(find("messages-by-kind"));
     histograms.retain(|figure| !figure.is_empty());
     let mut histograms = histograms.into_iter();
@@ -90,17 +114,38 @@ fn story(context: &PlotContext<'_>, mut histograms: Vec<Figure>, all: &[Figure])
     first.into_iter().flatten().chain(histograms).collect()
 }
 
-fn at_highest<'a>(context: &PlotContext<'a>, quantity: &Quantity) -> ShownMeasure<'a> {
-    let highest = |member: &Member<'_>| {
-        let observed = context.observations(member.group, quantity);
-        let finite = observed.sample.and_then(|sample| sample.at_rank(sample.count()));
-        (observed.unfinished, finite)
+/// The runs of the first measure that has any.
+fn telling_runs<'a>(context: &PlotContext<'a>) -> Vec<ShownRun<'a>> {
+    let measures = opening_measures(context);
+    let mut all = measures.iter().map(|quantity| runs_of(context, quantity));
+    all.find(|runs| !runs.is_empty()).unwrap_or_default()
+}
+
+/// The run with the highest value of a measure, and the median run of its point. If a low value may
+/// be the bad one, the run with the lowest value replaces the median.
+fn runs_of<'a>(context: &PlotContext<'a>, quantity: &Quantity) -> Vec<ShownRun<'a>> {
+    let rows = context.members.iter().map(|member| {
+        (member, MeasureRow::new(&context.sources[member.group.source], member.group, quantity))
+    });
+    let rows: Vec<(&Member<'a>, MeasureRow)> = rows.collect();
+    let shown = |member: &Member<'a>, rank: &str, value: &ShownValue| {
+        let (run, name) = (value.run?, titles::label(quantity));
+        let start = match member.label.as_str() {
+            "" => "Seed".to_owned(),
+            point => format!("With {point}, seed"),
+        };
+        let reason = format!("{start} {} has the {rank} {name}: {}.", run.seed, value.text);
+        Some(ShownRun { group: member.group, run, reason })
     };
-    let member = context
-        .members
-        .iter()
-        .reduce(|worst, next| if highest(next) > highest(worst) { next } else { worst });
-    let Member { group, label, .. } = member.expect("a scenario has a group");
-    let row = MeasureRow::new(&context.sources[group.source], group, quantity);
-    ShownMeasure { group, point: label.clone(), row }
+    let by_value =
+        |one: &ShownRun<'_>, other: &ShownRun<'_>| one.run.value.total_cmp(&other.run.value);
+    let maxima = rows.iter().filter_map(|(member, row)| shown(member, "highest", &row.max));
+    let Some(highest) = maxima.max_by(by_value) else { return Vec::new() };
+    let minima = rows.iter().filter_map(|(member, row)| shown(member, "lowest", &row.min));
+    let other = minima.min_by(by_value).or_else(|| {
+        let (member, row) = rows.iter().find(|(member, _)| ptr::eq(member.group, highest.group))?;
+        shown(member, "median", &row.median)
+    });
+    let other = other.filter(|other| other.run.page_name() != highest.run.page_name());
+    [highest].into_iter().chain(other).collect()
 }

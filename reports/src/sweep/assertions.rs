@@ -21,9 +21,11 @@ pub(super) fn section(overview: Overview<'_>) -> Markup {
 
 fn table(assertions: &[AssertionSummary]) -> Markup {
     html! {
-        table.assertions {
-            tr { th { "result" } th { "property" } th { "kind" } th { "seeds" } }
-            (rows(assertions, row))
+        div.card {
+            table.assertions {
+                tr { th { "result" } th { "property" } th { "kind" } th { "seeds" } }
+                (rows(assertions, row))
+            }
         }
     }
 }

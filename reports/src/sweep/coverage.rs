@@ -61,11 +61,11 @@ pub(super) fn tables(overview: Overview<'_>) -> Markup {
     let [faults, milestones] = count(overview);
     html! {
         div.columns {
-            section {
+            section.card {
                 h2 { "Faults" }
                 (table(["fault", "took effect in", "per run"], &faults, times_per_run))
             }
-            section {
+            section.card {
                 h2 { "Milestones" }
                 (table(["milestone", "reached in", "required"], &milestones, requirement))
             }
@@ -99,7 +99,7 @@ fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String
     }
     let [noun, verb, last] = heads;
     html! {
-        table {
+        table.coverage {
             tr { th { (noun) } th colspan="2" { (verb) } th { (last) } }
             @for (name, row) in rows {
                 tr {

@@ -15,10 +15,11 @@ use seedbed_scenarios::sweep::Overview;
 
 use crate::draw::to_inline_svg;
 use crate::figure::{Figure, Role, grouped};
-use crate::html::document;
+use crate::html::{document, masthead};
+pub use crate::plots::opening::ShownRun;
 use crate::plots::opening::{Opening, openings};
 use crate::plots::{self, count_of};
-use crate::results::{ExampleRun, Group, Results};
+use crate::results::Results;
 
 /// The size limit for the plots of all scenarios together, in bytes.
 const PLOT_BYTES_MAX: usize = 1_500_000;
@@ -37,23 +38,22 @@ pub struct FailureLinks {
 /// Finds the links of a failure file. Returns `None` if the file does not exist.
 pub type FindLinks<'a> = &'a dyn Fn(&Path) -> Option<FailureLinks>;
 
-/// Finds the URL of a file, relative to the page. Returns `None` if the file does not exist.
-pub type FindUrl<'a> = &'a dyn Fn(&Path) -> Option<String>;
+/// The way from the page of a sweep to the page of one of its runs.
+#[derive(Clone, Debug)]
+pub enum RunLink {
+    /// The URL of that page, relative to the sweep's page.
+    Page(String),
+    /// A shell command that writes that page.
+    Command(String),
+}
 
-/// The runs that the page names, the most important first. The page links to each that has a page
-/// in [`ExampleRun::FOLDER`].
+/// Finds the way to the page of a run. Returns `None` if there is none.
+pub type FindRun<'a> = &'a dyn Fn(&ShownRun<'_>) -> Option<RunLink>;
+
+/// The runs that the page offers for a closer look, at most two for each scenario.
 #[must_use]
-pub fn example_runs(results: &Results) -> Vec<(&Group, ExampleRun)> {
-    let mut runs: Vec<(&Group, ExampleRun)> = Vec::new();
-    for measure in openings(results, &[]).into_iter().flat_map(|opening| opening.measures) {
-        let row = measure.row;
-        for run in [row.median.run, row.max.run, row.min.run].into_iter().flatten() {
-            if runs.iter().all(|(_, other)| other.page_name() != run.page_name()) {
-                runs.push((measure.group, run));
-            }
-        }
-    }
-    runs
+pub fn shown_runs(results: &Results) -> Vec<ShownRun<'_>> {
+    plots::opening::shown_runs(results)
 }
 
 /// Renders the page. `overviews` has one entry per source of `results`. The entry is `None` if the
@@ -64,7 +64,7 @@ pub fn page(
     overviews: &[Option<Overview<'_>>],
     wanted: &[String],
     links: FindLinks<'_>,
-    url: FindUrl<'_>,
+    find_run: FindRun<'_>,
 ) -> String {
     let sources = || results.sources.iter().zip(overviews);
     let scenarios = openings(results, wanted);
@@ -76,8 +76,7 @@ pub fn page(
         @for (source, overview) in sources() {
             @if let Some(overview) = *overview {
                 @if overviews.len() > 1 { h2 { (source.label) } }
-                (verdicts::counts(overview))
-                (verdicts::other_scenarios(overview))
+                section.card { (verdicts::counts(overview)) (verdicts::other_scenarios(overview)) }
                 (coverage::tables(overview))
                 // A study answers one question, and does not try to reach all code.
                 @if source.study.is_none() || !source.problems.is_empty() {
@@ -87,7 +86,10 @@ pub fn page(
         }
         (plot_section(results, wanted, &scenarios))
     };
+    let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
+    let title = format!("Sweep: {}", labels.join(", "));
     let body = html! {
+        (masthead(&title))
         main {
             @for (source, overview) in sources() {
                 @if overviews.len() > 1 { p.muted.source { (source.label) } }
@@ -103,7 +105,7 @@ pub fn page(
                 }
             }
             @for (index, scenario) in scenarios.iter().enumerate() {
-                @let answer = opening::answer(scenario, results, url);
+                @let answer = opening::answer(scenario, find_run);
                 @if scenarios.len() == 1 {
                     (answer)
                 } @else {
@@ -115,8 +117,7 @@ pub fn page(
             (fold(summary, scenarios.is_empty(), &details))
         }
     };
-    let labels: Vec<&str> = results.sources.iter().map(|source| source.label.as_str()).collect();
-    document(&format!("Sweep: {}", labels.join(", ")), include_str!("page.css"), &body)
+    document(&title, include_str!("page.css"), &body)
 }
 
 fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>]) -> Markup {
@@ -149,13 +150,21 @@ fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>])
     }
 }
 
-/// The page says what was run, so a figure needs its source only to cite a publication.
+/// A card with a plot. The page says what was run, so a figure needs its source only to cite a
+/// publication.
 fn picture(figure: &Figure) -> Markup {
-    let mut figure = figure.clone();
-    if figure.curves.iter().all(|curve| curve.role != Role::Published) {
-        figure.source.clear();
+    let has_citation = figure.curves.iter().any(|curve| curve.role == Role::Published);
+    html! {
+        figure.card {
+            h2 { (figure.title) }
+            @if figure.is_empty() {
+                p { (figure.if_empty) }
+            } @else {
+                (PreEscaped(to_inline_svg(figure)))
+            }
+            figcaption { (figure.full_note()) @if has_citation { " " (figure.source) } }
+        }
     }
-    html! { figure { (PreEscaped(to_inline_svg(&figure))) } }
 }
 
 /// Draws figures until they exceed `bytes_max`. A figure without a curve becomes a line of text.
@@ -179,8 +188,10 @@ fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
         div.columns {
             @for picture in pictures { (picture) }
         }
-        @for figure in empty {
-            p.flat { b { (figure.title) } br; (figure.if_empty) }
+        @if !empty.is_empty() {
+            section.card {
+                @for figure in empty { p { b { (figure.title) } br; (figure.if_empty) } }
+            }
         }
         @if omitted > 0 {
             p { code { "report --plots" } " draws " (count_of(omitted, "more plot")) "." }

@@ -2,13 +2,15 @@
 
 use maud::{Markup, html};
 
-use super::{FindUrl, picture};
-use crate::ShownValue;
+use super::{FindRun, RunLink, ShownRun, picture};
 use crate::plots::StudyTable;
-use crate::plots::opening::{Opening, ShownMeasure};
-use crate::results::{ExampleRun, Results};
+use crate::plots::opening::Opening;
+use crate::{MeasureRow, ShownValue};
 
-/// The question and the main fields of the scenario.
+/// A table with more columns takes the whole width of the page, instead of half.
+const NARROW_COLUMNS_MAX: usize = 4;
+
+/// The question and a description of the scenario.
 pub(super) fn setup(opening: &Opening<'_>) -> Markup {
     html! {
         @if !opening.question.is_empty() { p.question { (opening.question) } }
@@ -18,75 +20,97 @@ pub(super) fn setup(opening: &Opening<'_>) -> Markup {
     }
 }
 
-/// The plots and the tables.
-pub(super) fn answer(opening: &Opening<'_>, results: &Results, url: FindUrl<'_>) -> Markup {
+/// The plots, the table, and the ways to single runs.
+pub(super) fn answer(opening: &Opening<'_>, find_run: FindRun<'_>) -> Markup {
     let (upper, lower) = opening.figures.split_at(opening.figures.len().min(2));
-    let measures = measure_table(&opening.measures, results, url);
     html! {
-        div.columns { @for figure in upper { (picture(figure)) } }
-        @if let Some(table) = &opening.table { (study_table(table)) } @else { (measures) }
-        div.columns { @for figure in lower { (picture(figure)) } }
-        @if opening.table.is_some() {
-            h2 { "Each measure at the point with its highest single value" }
-            (measures)
+        div.columns {
+            @for figure in upper { (picture(figure)) }
+            @if let Some(table) = &opening.table { (study_table(table)) }
+            (measure_table(&opening.measures))
+            @for figure in lower { (picture(figure)) }
+            (single_runs(&opening.runs, find_run))
         }
+    }
+}
+
+/// A name that may break after each underscore, so that a table fits a narrow window.
+fn breakable(name: &str) -> Markup {
+    html! {
+        @for part in name.split_inclusive('_') { (part) @if part.ends_with('_') { wbr; } }
     }
 }
 
 fn study_table(table: &StudyTable) -> Markup {
     html! {
-        div.study {
-            table {
-                tr { @for heading in &table.headings { th { (heading) } } }
-                @for row in &table.rows {
-                    tr { @for cell in row { td { (cell) } } }
-                }
-            }
-        }
-        p.muted { (table.caption) }
-    }
-}
-
-fn measure_table(measures: &[ShownMeasure<'_>], results: &Results, url: FindUrl<'_>) -> Markup {
-    let has_p99 = measures.iter().any(|measure| measure.row.p99.is_some());
-    let has_points = measures.iter().any(|measure| !measure.point.is_empty());
-    let line = |ShownMeasure { group, point, row }: &ShownMeasure<'_>| {
-        let pages = results.sources[group.source].file.with_file_name(ExampleRun::FOLDER);
-        let cells = |ShownValue { text, run }: &ShownValue| {
-            html! {
-                td.value { (text) }
-                td.seed {
-                    @if let Some(run) = run {
-                        a href=[url(&pages.join(run.page_name()))] { "seed " (run.seed) }
+        section.card.wide[table.headings.len() > NARROW_COLUMNS_MAX] {
+            div.numbers {
+                table {
+                    tr { @for heading in &table.headings { th { (breakable(heading)) } } }
+                    @for row in &table.rows {
+                        tr { @for cell in row { td { (cell) } } }
                     }
                 }
             }
-        };
+            p.muted { (table.caption) }
+        }
+    }
+}
+
+fn measure_table(rows: &[MeasureRow]) -> Markup {
+    let has_p99 = rows.iter().any(|row| row.p99.is_some());
+    let cell = |ShownValue { text, run }: &ShownValue| {
+        html! { td { (text) @if let Some(run) = run { small { "seed " (run.seed) } } } }
+    };
+    let line = |row: &MeasureRow| {
         html! {
             tr {
-                td { b { (row.name) } }
-                @if has_points { td { (point) } }
-                (cells(&row.min)) (cells(&row.median))
-                @if has_p99 { td.value { (row.p99.as_deref().unwrap_or("too few")) } }
-                (cells(&row.max))
                 td {
-                    span.muted { (row.about) }
-                    @if !row.remark.is_empty() { " (" (row.remark) ")" }
+                    b { (breakable(&row.name)) }
+                    small { (row.about) }
+                    @if !row.remark.is_empty() { em { (row.remark) } }
                 }
+                (cell(&row.min)) (cell(&row.median))
+                @if has_p99 { td { (row.p99.as_deref().unwrap_or("too few")) } }
+                (cell(&row.max))
             }
         }
     };
     html! {
-        @if !measures.is_empty() {
-            div.measures {
-                table {
-                    tr {
-                        th { "measure" } @if has_points { th { "point" } }
-                        th.value { "min" } th {} th.value { "median" } th {}
-                        @if has_p99 { th.value { "p99" } }
-                        th.value { "max" } th {} th { "meaning; all times are simulated" }
+        @if !rows.is_empty() {
+            section.card.wide {
+                div.numbers.measures {
+                    table {
+                        tr {
+                            th { "measure" } th { "min" } th { "median" }
+                            @if has_p99 { th { "p99" } }
+                            th { "max" }
+                        }
+                        @for row in rows { (line(row)) }
                     }
-                    @for measure in measures { (line(measure)) }
+                }
+                p.muted { "All times are simulated." }
+            }
+        }
+    }
+}
+
+fn single_runs(runs: &[ShownRun<'_>], find_run: FindRun<'_>) -> Markup {
+    html! {
+        @if !runs.is_empty() {
+            section.card {
+                h2 { "Look at one run" }
+                @for run in runs {
+                    @match find_run(run) {
+                        Some(RunLink::Page(url)) => {
+                            p { (run.reason) " " a href=(url) { "See its timeline" } }
+                        }
+                        Some(RunLink::Command(command)) => {
+                            p { (run.reason) " This command draws its timeline:" }
+                            pre { (command) }
+                        }
+                        None => { p { (run.reason) } }
+                    }
                 }
             }
         }

@@ -9,10 +9,14 @@ pub(super) fn section(overview: Overview<'_>) -> Markup {
     html! {
         @for (tally, verdict) in overview.tallies.iter().zip(overview.verdicts) {
             @if let Some((head, rows)) = service_table(&tally.services, tally.runs).split_first() {
-                h2 { "Services of " (unit_name(&verdict.unit)) }
-                table.services {
-                    tr { @for cell in head { th { (cell) } } }
-                    @for row in rows { tr { @for cell in row { td { (cell) } } } }
+                section.card {
+                    h2 { "Services of " (unit_name(&verdict.unit)) }
+                    div.numbers {
+                        table {
+                            tr { @for cell in head { th { (cell) } } }
+                            @for row in rows { tr { @for cell in row { td { (cell) } } } }
+                        }
+                    }
                 }
             }
         }

@@ -152,7 +152,7 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option
         lines.insert(0, html! { (question) });
     }
     html! {
-        header {
+        div.banner {
             h1 { (lines[0]) }
             p {
                 @if let (Some(report), [_]) = (checks.to_report(), &source.criteria[..]) {

@@ -1,23 +1,30 @@
-//! Writes the pages of the runs that the page of a sweep names: the median and the worst ones.
+//! Leads from the page of a sweep to the runs that it names. Such a run gets its own page if that
+//! is cheap, and otherwise a command that writes the page.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use seedbed_reports::failure::{PageRun, page};
 use seedbed_reports::results::{ExampleRun, Results};
-use seedbed_reports::sweep::example_runs;
+use seedbed_reports::sweep::{ShownRun, shown_runs};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::explain::{Effort, explain_with};
 use seedbed_scenarios::load::Unit;
+use seedbed_scenarios::sweep::Spread;
 use seedbed_scenarios::util::threads::parallel_for;
 
 use crate::pages::{save_pages, trace_outline};
 use crate::signals::STOP;
+use crate::text::{seed_arguments, shell_word};
 use crate::{Console, Testbed};
 
-/// The limit for all pages together. It amounts to about ten CPU seconds, and to 15 MB.
-const EVENTS_MAX: u64 = 200_000;
+/// An event on a page costs about a hundred times as much as one in a sweep. With one such event
+/// for this many of the sweep, the pages add about a tenth to its time.
+const SWEEP_EVENTS_PER_EVENT: u64 = 1000;
+/// The limit for all pages together, however long the sweep. It amounts to about 3 MB.
+const EVENTS_MAX: u64 = 50_000;
 
 /// The means to repeat the runs of a sweep.
 #[derive(Clone, Copy)]
@@ -25,22 +32,18 @@ pub struct SeedPages<'a> {
     pub testbed: &'a Testbed,
     pub units: &'a [Unit],
     pub jobs: usize,
+    /// The events of the whole sweep, or 0 if there is no time for any page.
+    pub sweep_events: u64,
 }
 
 impl SeedPages<'_> {
     /// An error is reported, but does not change the verdict.
     pub fn write(self, console: &Console, out: &OutputFolder, results: &Results) {
-        let SeedPages { testbed, units, jobs } = self;
+        let SeedPages { testbed, units, jobs, sweep_events } = self;
         let mut runs: Vec<(&Unit, ExampleRun)> = Vec::new();
-        let mut events_left = EVENTS_MAX;
-        for (group, run) in example_runs(results) {
-            let spread = &group.spread;
-            let unit = units.iter().find(|unit| {
-                unit.scenario.name == spread.scenario
-                    && unit.protocol == spread.protocol
-                    && unit.point == spread.point
-            });
-            if let Some(unit) = unit.filter(|_| run.events <= events_left) {
+        let mut events_left = EVENTS_MAX.min(sweep_events / SWEEP_EVENTS_PER_EVENT);
+        for ShownRun { group, run, .. } in shown_runs(results) {
+            if let Some(unit) = unit_of(units, &group.spread).filter(|_| run.events < events_left) {
                 events_left -= run.events;
                 runs.push((unit, run));
             }
@@ -57,6 +60,27 @@ impl SeedPages<'_> {
         });
         save_pages(console, pages.into_inner().unwrap_or_default());
     }
+}
+
+fn unit_of<'a>(units: &'a [Unit], runs: &Spread) -> Option<&'a Unit> {
+    units.iter().find(|unit| {
+        unit.scenario.name == runs.scenario
+            && unit.protocol == runs.protocol
+            && unit.point == runs.point
+    })
+}
+
+/// The command that writes the page of a run. Results do not record their scenario's file, so
+/// without the `units` of the sweep, the command has a placeholder for it.
+pub fn page_command(console: &Console, units: &[Unit], shown: &ShownRun<'_>) -> String {
+    let (runs, seed) = (&shown.group.spread, shown.run.seed);
+    let unit = unit_of(units, runs);
+    let file = unit.and_then(|unit| unit.source.as_deref()).unwrap_or(Path::new("SCENARIO"));
+    let mut arguments = seed_arguments(console, file, &runs.protocol, &runs.point, seed);
+    if unit.is_some_and(|unit| unit.scenario.protocol.is_list()) {
+        arguments += &format!(" --protocol {}", shell_word(&runs.protocol));
+    }
+    format!("{} report {arguments} --html seed-{seed}.html", console.program)
 }
 
 /// Returns `None` unless the seed gives the same run again.

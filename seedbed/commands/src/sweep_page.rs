@@ -5,16 +5,17 @@ use std::fs;
 use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
-use seedbed_reports::results::Results;
-use seedbed_reports::sweep::{FailureLinks, page};
-use seedbed_reports::{plot_panels, plots};
+use seedbed_reports::results::{ExampleRun, Results};
+use seedbed_reports::sweep::{FailureLinks, RunLink, ShownRun, page};
+use seedbed_reports::{plot_panels_as_svg, plots};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
 
 use crate::files::read_results;
-use crate::seed_pages::SeedPages;
+use crate::seed_pages::{SeedPages, page_command};
 use crate::sweep_verdict::SweepProblems;
 use crate::text::{permissions, shell_path};
 use crate::{CommandError, Console};
@@ -41,7 +42,8 @@ pub fn write_index(
         if let Some(seed_pages) = seed_pages {
             seed_pages.write(console, out, &results);
         }
-        Ok(file.write(draw(console, &file, &results, &[Some(overview)], &[])?)?)
+        let units = seed_pages.map_or(&[][..], |pages| pages.units);
+        Ok(file.write(draw(console, &file, &results, &[Some(overview)], &[], units)?)?)
     });
     match written {
         Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
@@ -66,7 +68,7 @@ pub fn describe_study(results: &Results, wanted: &[String]) -> String {
 
 fn draw_study(console: &Console, out: &OutputFolder, results: &Results) {
     for (name, panels) in plots::pictures(results, &[]) {
-        match plot_panels(out, &name, &panels) {
+        match plot_panels_as_svg(out, &name, &panels) {
             Ok(written) if written.files.is_empty() => {
                 console.print_stderr("warning: no picture, because no plot has any values\n");
             }
@@ -82,20 +84,28 @@ fn draw_study(console: &Console, out: &OutputFolder, results: &Results) {
     }
 }
 
-/// The page of `results`, with links that start at `file`. See [`page`] for the other arguments.
+/// The page of `results`, with links that start at `file`. `units` are those of the sweep, if it
+/// has just run. See [`page`] for the other arguments.
 pub fn draw(
     console: &Console,
     file: &Path,
     results: &Results,
     overviews: &[Option<Overview<'_>>],
     wanted: &[String],
+    units: &[Unit],
 ) -> Result<String, CommandError> {
     let folder = file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
     let folder = fs::create_dir_all(folder).and_then(|()| folder.canonicalize());
     let folder = folder.map_err(CommandError::disk(file))?;
     let links = |failure: &Path| links_of(&console.program, &folder, failure);
-    let url = |page: &Path| Some(relative_url(&folder, &page.canonicalize().ok()?));
-    Ok(page(results, overviews, wanted, &links, &url))
+    let find_run = |shown: &ShownRun<'_>| {
+        let pages = results.sources[shown.group.source].file.with_file_name(ExampleRun::FOLDER);
+        Some(match pages.join(shown.run.page_name()).canonicalize() {
+            Ok(page) => RunLink::Page(relative_url(&folder, &page)),
+            Err(_) => RunLink::Command(page_command(console, units, shown)),
+        })
+    };
+    Ok(page(results, overviews, wanted, &links, &find_run))
 }
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {

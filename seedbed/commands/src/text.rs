@@ -8,8 +8,8 @@ use seedbed_scenarios::failure::{Failure, FailureReport};
 use seedbed_scenarios::format::imports::name_of;
 use seedbed_scenarios::harness::testbed::GENERATED;
 pub use seedbed_scenarios::harness::text::{panic_help, push_field, shell_path, shell_word};
-use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
+use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
 use seedbed_scenarios::run::{CheckReport, RUN_PANICKED, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{Description, service_table};
@@ -154,19 +154,29 @@ pub fn replay_command(console: &Console, path: &Path) -> String {
 
 /// The command that runs one seed of a sweep again. `None` if the unit has no file.
 pub fn run_command(console: &Console, unit: &Unit, seed: u64) -> Option<String> {
-    let source = unit.source.as_deref()?;
-    let mut point = unit.point.clone();
-    let mut command = format!("{} run ", console.program);
+    let arguments =
+        seed_arguments(console, unit.source.as_deref()?, &unit.protocol, &unit.point, seed);
+    Some(format!("{} run {arguments}", console.program))
+}
+
+/// The arguments that name one seed of the scenario in `source`, at one point of a sweep.
+pub(crate) fn seed_arguments(
+    console: &Console,
+    source: &Path,
+    protocol: &str,
+    point: &Point,
+    seed: u64,
+) -> String {
+    let mut point = point.clone();
+    let mut arguments = shell_path(source);
     if source == Path::new(GENERATED) {
         point.retain(|path, _| path != "name" && path != "protocol");
-        command += &format!("--protocol {}", shell_word(&unit.protocol));
-    } else {
-        command += &shell_path(source);
+        arguments = format!("--protocol {}", shell_word(protocol));
     }
     for (path, value) in &point {
-        command += &format!(" --set {}", shell_word(&format!("{path}={value}")));
+        arguments += &format!(" --set {}", shell_word(&format!("{path}={value}")));
     }
-    Some(format!("{command} --seed {seed}{}", console.permissions))
+    format!("{arguments} --seed {seed}{}", console.permissions)
 }
 
 /// A command on a failure file, with the permissions that it needs.

@@ -1,6 +1,7 @@
 //! Tests the program of `cargo run`: it does the main job, and says how to get the rest.
 
 mod measures;
+mod pages;
 mod questions;
 #[cfg(unix)]
 mod streaming;

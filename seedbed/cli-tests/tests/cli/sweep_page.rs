@@ -36,7 +36,9 @@ fn the_page_links_to_the_failure_that_the_sweep_prints() {
     let replay = format!("replay out/{}", link.replace(".html", ".json"));
     shows(&lab, "out/index.html", &["seeds failed", &failed, &replay]);
     lab.expect(0, "report out --html out/again.html");
-    assert_eq!(lab.read("out/again.html"), lab.read("out/index.html"));
+    // Results do not record their scenario's file, so a command has a placeholder for it.
+    let first = lab.read("out/index.html").replace("report fails.json", "report SCENARIO");
+    assert_eq!(lab.read("out/again.html"), first);
 
     fs::rename(lab.path("out"), lab.path("a#b")).unwrap();
     lab.expect(0, "report a#b --html far/away/page.html");
@@ -69,8 +71,7 @@ fn merged_shards_get_the_page_of_the_whole_sweep() {
     shows(&lab, "one/index.html", &["Incomplete: 30 of 60 runs"]);
     lab.expect_words(100, "merge one two --out merged", "merged/index.html");
     assert!(!links(&lab, "merged/index.html").is_empty());
-    // A merge runs nothing, so it lacks the pages of the median and the worst seeds.
-    fs::remove_dir_all(lab.path("whole/seeds")).unwrap();
+    // Neither a merge nor a report knows the scenario's file.
     lab.expect(0, "report whole --html whole/index.html --overwrite");
     assert_eq!(
         lab.read("merged/index.html").replace("merged", "whole"),

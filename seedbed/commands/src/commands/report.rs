@@ -245,7 +245,7 @@ impl ReportArgs {
             counted.as_ref().map(|(tallies, verdicts)| Overview { tallies, verdicts })
         });
         let overviews = Vec::from_iter(overviews);
-        let html = sweep_page::draw(console, file, results, &overviews, &self.scenario)?;
+        let html = sweep_page::draw(console, file, results, &overviews, &self.scenario, &[])?;
         write_file(file, html.as_bytes())
     }
 }

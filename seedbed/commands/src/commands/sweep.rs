@@ -315,7 +315,8 @@ impl SweepArgs {
         let has_time = is_complete
             && self.many.time_limit.get().is_none()
             && !units.iter().any(|unit| testbed.needs_sandbox(unit));
-        let seed_pages = has_time.then_some(SeedPages { testbed, units, jobs });
+        let sweep_events = if has_time { outcome.summary.events } else { 0 };
+        let seed_pages = Some(SeedPages { testbed, units, jobs, sweep_events });
         let overview = Overview { tallies: &outcome.tallies, verdicts: &outcome.verdicts };
         write_index(console, out, overview, problems, is_complete, seed_pages);
     }

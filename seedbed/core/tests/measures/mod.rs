@@ -37,14 +37,6 @@ fn a_sweep_prints_its_main_measure_and_opens_its_page_with_it() {
             plots.len() <= 4 && plots[0].contains("Messages") && plots[1].contains(title),
             "{name}"
         );
-        let links: Vec<&str> = opening.split("href=\"").skip(1).collect();
-        assert!(links.len() >= 4, "{name}");
-        for (url, _) in links.iter().filter_map(|rest| rest.split_once('"')) {
-            assert!(
-                !url.ends_with(".html") || folder.path().join(name).join(url).exists(),
-                "{url}"
-            );
-        }
     }
 }
 
