@@ -210,7 +210,7 @@ const RUMORS_STOPPED: &str = "rumors-stopped";
 
 fn milestones() -> Vec<Milestone<Gossip>> {
     vec![
-        first_value("rumor-heard"),
+        first_value("rumor-heard").marks_convergence(),
         Milestone::everywhere(
             "rumor-everywhere",
             "every host that is up knows a value",

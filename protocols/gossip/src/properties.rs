@@ -27,7 +27,7 @@ pub fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
         node.values().any(|value| Some(value) == first.get())
     };
     let about = "the host knows the value that was published first";
-    Milestone::each_host(name, about, move |_, _, node| knows_first(node)).marks_convergence()
+    Milestone::each_host(name, about, move |_, _, node| knows_first(node))
 }
 
 /// The milestone `state-converged`.

@@ -27,6 +27,11 @@ pub(super) fn convergence(context: &PlotContext<'_>) -> Option<Figure> {
         all.map_or(&[][..], |all| &all.of_hosts)
     };
     let (members, left_out) = comparable_members(context);
+    let (members, unmarked): (Vec<_>, Vec<_>) =
+        members.into_iter().partition(|member| !marked(member).is_empty());
+    let unmarked = VecSet::from_iter(unmarked.iter().map(|member| &member.group.spread.protocol));
+    let unmarked =
+        unmarked.into_iter().map(|protocol| format!("There is no such curve for {protocol}."));
     let (mut reached, mut meanings) = (Vec::new(), Vec::new());
     for member in &members {
         let Some(series) = &member.group.spread.series else { continue };
@@ -47,7 +52,7 @@ pub(super) fn convergence(context: &PlotContext<'_>) -> Option<Figure> {
     }
     let mut figure = figure(context, "hosts-reached", "Hosts reached over time".into(), &reached);
     let meaning = format!("Reached means that {}.", meanings.join(", or that "));
-    figure.note = sentences([meaning, figure.note].into_iter().chain(left_out));
+    figure.note = sentences([meaning, figure.note].into_iter().chain(left_out).chain(unmarked));
     figure.source = context.source_of(&Vec::from_iter(&members));
     Some(figure)
 }

@@ -90,6 +90,8 @@ impl Protocol for Plumtree {
     fn properties(_: &Self::Params) -> Properties<Self> {
         Properties {
             milestones: vec![
+                // It marks no convergence, because the first value often has to wait for the
+                // overlay, and so is much slower than the others.
                 first_value("value-heard"),
                 state_converged(),
                 Milestone::reported("grafted", "a host has requested a value that the tree missed"),

@@ -68,3 +68,10 @@ fn no_host_counts_as_reached_in_the_fast_world() {
     assert!(json.contains("too-slow"), "{json}");
     assert!(!between(&json, "\"first-commit\":", "}")[0].contains("n1"), "{json}");
 }
+
+#[test]
+fn a_protocol_without_a_curve_of_hosts_reached_is_named() {
+    let folder = folder_with(r#"{ "vary": { "protocol": ["gossip", "raft"] } }"#);
+    run(folder.path(), "sweep a.json --seeds 2 --out out", 0);
+    assert!(opening(folder.path(), "out").contains("There is no such curve for raft."));
+}
