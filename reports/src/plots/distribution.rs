@@ -35,7 +35,7 @@ pub(super) fn distribution(
     drawn: Option<&PlotSpec>,
 ) -> Figure {
     let (members, note) = context.shown();
-    let never = Sample::new(1);
+    let never = Sample::default();
     let sampled: Vec<NamedSample<'_>> = members
         .iter()
         .map(|member| NamedSample {

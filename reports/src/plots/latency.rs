@@ -17,7 +17,7 @@ pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
     let (members, note) = context.shown();
     let latencies = |member: &&Member<'_>| match &member.group.spread.series {
         Some(series) => Sample::of_histogram(&series.latency, 1),
-        None => Sample::new(1),
+        None => Sample::default(),
     };
     let samples: Vec<Sample> = members.iter().map(latencies).collect();
     if samples.iter().all(|sample| sample.count() == 0) {

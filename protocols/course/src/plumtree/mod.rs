@@ -75,7 +75,7 @@ impl GossipNode for Plumtree {
     }
 
     fn values(&self) -> impl Iterator<Item = u64> {
-        self.known.iter().copied()
+        self.known.keys().copied()
     }
 }
 
