@@ -93,6 +93,7 @@
 //! - **Final operations.** After the heal and the protocol's
 //!   [`convergence_time`](crate::prelude::Contract::convergence_time), every client runs the
 //!   service's final operations. It repeats each until it succeeds, so a node must support them.
+//!   In a cluster of more than 16 hosts, each client gets the operations for only 16 of them.
 //!   They should all succeed within [`completion_time`](crate::prelude::Contract::completion_time).
 //! - **Invariants.** The invariants of a service apply to every protocol that offers it.
 //! - **Checks.** A scenario without `checks` runs those that
