@@ -303,7 +303,7 @@ fn run_shortest(protocol: &str, seed: u64) -> RunRecord {
 }
 
 fn default_measures(protocol: &str) -> Vec<MainMeasure> {
-    crate::RUNNER.registry.reachable(protocol).expect("a protocol").measures
+    crate::RUNNER.registry.reachable(protocol).expect("a protocol").convergence.measures
 }
 
 /// The median of a measure's values in one run.
