@@ -30,6 +30,9 @@ pub struct ScenarioDefaults {
     /// Replaces a number in `nodes`, if the protocol needs roles. By the general rule, one host has
     /// the first role, and all others have the second.
     pub roles: Option<Json>,
+    /// Whether `boot_spread` is 0, because the protocol never repeats a message, and so cannot cope
+    /// with a receiver that has not booted yet.
+    pub boots_at_once: bool,
     /// The value of `inputs`. By the general rule there are none.
     pub inputs: Option<Json>,
     /// The value of `workloads`. The general rule is a light load of the service's first workload.

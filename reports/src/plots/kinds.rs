@@ -48,7 +48,7 @@ pub(super) fn messages_by_kind(context: &PlotContext<'_>) -> Option<Figure> {
         }
     });
     let spread = median_and_spread(members[0].group.spread.runs);
-    let mut note = format!("Without the idle end of each run. {spread}");
+    let mut note = format!("Without the idle tail of each run. {spread}");
     if members.len() < context.members.len() {
         note += &format!(" The first {GROUPS_MAX} of {} points.", context.members.len());
     }

@@ -13,7 +13,6 @@ use crate::document::Document;
 use crate::error::Error;
 use crate::faults::RandomKind;
 use crate::generate::{GeneratedField, GeneratorStreams};
-use crate::measure_names::MeasureNeed;
 use crate::names::suggest;
 use crate::path::Path;
 
@@ -129,6 +128,23 @@ impl Entry {
         self.options = Some(options_of::<T>());
         self
     }
+}
+
+/// What a measure needs in order to have a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MeasureNeed {
+    /// Operations, from a workload or a script.
+    Clients,
+    /// Operations of a service that tells reads from writes.
+    Reads,
+    /// A protocol with milestones of convergence.
+    Convergence,
+    /// The workload of this name.
+    Workload(&'static str),
+    /// A script.
+    Script,
+    /// A search over schedules.
+    Search,
 }
 
 /// All names that a scenario can use.

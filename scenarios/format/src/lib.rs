@@ -73,8 +73,8 @@ mod zones;
 
 pub use buggify::BuggifySettings;
 pub use catalog::{
-    Callback, Catalog, Entry, MissingProtocols, OptionsCheck, ProtocolEntry, ServiceEntry,
-    options_of,
+    Callback, Catalog, Entry, MeasureNeed, MissingProtocols, OptionsCheck, ProtocolEntry,
+    ServiceEntry, options_of,
 };
 pub use comments::without_comments;
 pub use decode::{Problem, UnknownKey};
@@ -93,7 +93,7 @@ pub use known::KnownBug;
 pub use latency::*;
 pub use loaded::LoadedScenario;
 pub use loader::{load, load_document, load_from, load_text, share_defaults};
-pub use measure_names::{MeasureNeed, measure_name};
+pub use measure_names::measure_name;
 pub use named::Named;
 pub use network::*;
 pub use placement::*;

@@ -3,7 +3,7 @@
 //! A measure has one name, such as `failover_time`. Its *key* in JSON records adds the unit of a
 //! time: `failover_time_ns`. Files may give either, and a loaded scenario has only keys.
 
-use crate::catalog::{Catalog, Entry, ProtocolEntry};
+use crate::catalog::{Catalog, Entry, MeasureNeed, ProtocolEntry};
 use crate::expect::{Check, Expect};
 use crate::names::{list_names, nearest};
 use crate::spec::Scenario;
@@ -17,23 +17,6 @@ const SUGGESTIONS_MAX: usize = 3;
 #[must_use]
 pub fn measure_name(key: &str) -> &str {
     key.strip_suffix(TIME_UNIT).unwrap_or(key)
-}
-
-/// What a measure needs in order to have a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MeasureNeed {
-    /// Operations, from a workload or a script.
-    Clients,
-    /// Operations of a service that tells reads from writes.
-    Reads,
-    /// A protocol with milestones of convergence.
-    Convergence,
-    /// The workload of this name.
-    Workload(&'static str),
-    /// A script.
-    Script,
-    /// A search over schedules.
-    Search,
 }
 
 impl MeasureNeed {
@@ -66,10 +49,12 @@ impl MeasureNeed {
         match self {
             _ if may_change => None,
             Self::Clients | Self::Reads if scenario.workloads.is_empty() && !is_directed => {
-                Some("no client sends anything; add a workload, or remove `workloads` to get the default one".into())
+                let help = "no client sends anything; add a workload, or remove `workloads` to get \
+                            the default one";
+                Some(help.into())
             }
             Self::Workload(name) if !has_workload(name) => {
-                Some(format!("it needs the workload `{name}`; add {{\"{name}\": {{}}}} to `workloads`"))
+                Some(format!(r#"it needs the workload `{name}`, as in [{{"{name}": {{}}}}]"#))
             }
             Self::Script if !is_directed => Some("it needs a `script`".into()),
             Self::Search if scenario.search.is_empty() => Some("it needs a `search`".into()),

@@ -11,7 +11,7 @@ fn conditions(mut overrides: Value) -> Vec<String> {
     let mut lines = plan(overrides).run(7, &RunOptions::default()).conditions;
     assert_eq!(
         lines.remove(0),
-        "`latency_p50`: the median time from when an operation is due until it ends"
+        "`latency_p50`: the median response time, from when an operation is due until it ends"
     );
     lines
 }

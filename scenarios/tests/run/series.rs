@@ -47,9 +47,9 @@ fn message_counts_match_the_trace() {
     for (seed, bin_ns) in [(1, None), (2, Some(7_000_000)), (3, Some(1_000_000_000))] {
         let output = with_series(storm(), seed, bin_ns, TraceLevel::Full);
         let series = series_of(&output);
-        // The run heals at 2 s and ends at 4 s. Its idle end would need wider bins.
+        // The run heals at 2 s and ends at 4 s. Its idle tail would need wider bins.
         assert_eq!(series.bin_ns, bin_ns.unwrap_or(20_000_000));
-        let until_ns = series.until_ns.expect("the run has an idle end");
+        let until_ns = series.until_ns.expect("the run has an idle tail");
         let sent = super::lines(&output).iter().filter(|line| line.what == TraceKind::Sent);
         let sent = sent.filter(|line| line.time_ns < until_ns);
         assert_eq!(series.sent, binned(sent, series.bin_ns));
@@ -95,6 +95,7 @@ fn operations_and_latencies_match_the_trace() {
     assert_eq!(series.operations, binned(ended, series.bin_ns));
     // The workload is a closed loop, so each operation starts at its intended time.
     let mut begun = VecMap::new();
+    let (mut first_success, mut after_start_up) = (None, Vec::new());
     let mut by_bin: VecMap<usize, Vec<u64>> = VecMap::new();
     for line in super::lines(&output) {
         let Some(op) = line.operation else { continue };
@@ -105,10 +106,13 @@ fn operations_and_latencies_match_the_trace() {
             let Some(start) = begun.remove(&op) else { continue };
             let bin = (line.time_ns / series.bin_ns) as usize;
             by_bin.entry(bin).or_default().push(line.time_ns - start);
+            if start >= *first_success.get_or_insert(line.time_ns) {
+                after_start_up.push(line.time_ns - start);
+            }
         }
     }
     assert!(by_bin.len() > 5);
-    assert_eq!(series.latency, by_bin.values().flatten().copied().collect());
+    assert_eq!(series.latency, after_start_up.into_iter().collect());
     for (bin, latencies) in &mut by_bin {
         latencies.sort_unstable();
         let middle = latencies[latencies.len().div_ceil(2) - 1];

@@ -28,8 +28,7 @@ fn between(name: &'static str, low: u32, high: u32) -> Expected {
 
 /// The cost of an operation, and the total for a load of about this many operations.
 fn cost(low: f64, high: f64, operations: f64) -> Vec<Expected> {
-    let middle = (low + high) / 2.0;
-    let total = low.min(0.7 * middle) * operations..=high.max(1.3 * middle) * operations;
+    let total = 0.8 * low * operations..=1.2 * high * operations;
     vec![("messages_per_operation", low..=high), ("messages", total)]
 }
 

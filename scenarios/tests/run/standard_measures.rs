@@ -13,6 +13,10 @@ fn load(scenario: &Value) -> Result<LoadedScenario, Errors> {
     load_text(Path::new("a.json"), &scenario.to_string(), &[], &crate::RUNNER.catalog)
 }
 
+fn help_of(errors: &Errors) -> String {
+    errors.reports().remove(0).help.expect("a help")
+}
+
 fn run(scenario: Value) -> RunRecord {
     let loaded = load(&scenario).unwrap_or_else(|errors| panic!("{errors}"));
     let plan = crate::RUNNER.registry.plans(&loaded.scenario).expect("a plan").remove(0);
@@ -113,10 +117,10 @@ fn clients_that_retry_survive_loss_and_the_others_get_a_warning() {
 
 #[test]
 fn retries_do_not_inflate_the_latency_of_a_slow_network() {
+    // An append takes 180 ms, which is longer than the least patience of a client.
     let scenario = json!({ "protocol": "raft", "network": { "latency": "45ms" } });
-    let record = run(scenario);
-    assert_eq!(record.operations.info, 0);
-    assert!((180.0..185.0).contains(&(record.measures["latency_p50_ns"] / MILLISECOND)));
+    assert_eq!(measure("success_share", scenario.clone()), 1.0);
+    assert!((180.0..185.0).contains(&(measure("latency_p50_ns", scenario) / MILLISECOND)));
 }
 
 #[test]
@@ -160,9 +164,9 @@ fn an_error_about_a_measure_says_what_to_write() {
         ("raft", "leader_change", "`leader_changes`"),
     ] {
         let errors = load(&json!({ "protocol": protocol, "measures": [name] })).expect_err(name);
-        assert!(errors.to_string().contains(help), "{errors}");
+        assert!(help_of(&errors).contains(help), "{}", help_of(&errors));
     }
-    let errors = load(&json!({ "protocol": "kv", "measures": ["zzz"] })).unwrap_err().to_string();
+    let errors = help_of(&load(&json!({ "protocol": "kv", "measures": ["zzz"] })).unwrap_err());
     assert!(errors.contains("throughput") && !errors.contains("most_siblings"), "{errors}");
 }
 

@@ -224,7 +224,7 @@ macro_rules! workload_options {
                 #[range("1ns..1000h", usual = "50ms..10min")]
                 $vis timeout: $crate::units::Nanos = $crate::units::Nanos::from_secs($timeout),
                 /// Whether a client tries again if a host stays silent, as a real client would. The
-                /// operation may then happen twice. Without this, a lost request costs a whole timeout.
+                /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
                 $vis retries: bool = false,
                 $($fields)*
             }

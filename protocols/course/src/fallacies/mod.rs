@@ -17,7 +17,7 @@ pub mod oral_messages;
 pub mod transfers;
 
 use seedbed_common::generate::{Declaration, RandomKind, json};
-use seedbed_common::{AnyProtocol, Measure, RunTotals, entry};
+use seedbed_common::{AnyProtocol, Measure, RunTotals, ScenarioDefaults, ScenarioOutline, entry};
 use seedbed_sim::{Context, Node, NodeId, Observation, View, Watch};
 
 /// The imports that the protocols of this family share.
@@ -36,7 +36,7 @@ mod prelude {
     };
     pub(crate) use serde::{Deserialize, Serialize};
 
-    pub(crate) use crate::fallacies::{at_end, hosts_with, node_with, require_one};
+    pub(crate) use crate::fallacies::{at_end, boot_at_once, hosts_with, node_with, require_one};
 }
 
 /// The protocols of this module, for the registry.
@@ -60,6 +60,11 @@ fn without_loss() -> Declaration {
         [Bandwidth, Clog, Loss, PartialPartition, Partition, SwizzleClog],
         "the protocol never repeats a message",
     )
+}
+
+/// The defaults of such a protocol, whose first messages would be lost while hosts still boot.
+pub(crate) fn boot_at_once(_: &ScenarioOutline<'_>) -> ScenarioDefaults {
+    ScenarioDefaults { boots_at_once: true, ..ScenarioDefaults::default() }
 }
 
 /// The members that have the role, in order.

@@ -285,10 +285,6 @@ impl TestableService for Files {
         workloads::all()
     }
 
-    fn default_options() -> Value {
-        serde_json::json!({ "reads": "10%" })
-    }
-
     fn final_operations(_: &[NodeId]) -> Vec<(FileOp, Target)> {
         workloads::final_operations()
     }
@@ -326,7 +322,7 @@ impl TestableService for Files {
         vec![
             HistoryMeasure::new(
                 "bytes_read_per_s",
-                "bytes read per second, over all clients",
+                "bytes read per second, over all clients; it needs a workload that reads",
                 |records: &[HistoryRecord<Files>]| {
                     checks::rate(records, |_, ret| match ret {
                         FileRet::Content(content) => content.len(),

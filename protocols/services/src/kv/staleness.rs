@@ -137,7 +137,8 @@ fn require_fresh(staleness: &Staleness<'_>) -> InvariantResult {
 }
 
 const STALE_READS: &str = "the share of reads that missed an acknowledged write; it needs a `mix` \
-                           without `append` and `compare_and_set`, such as {\"get\": 1, \"put\": 1}";
+                           without `append` and `compare_and_set`, such as \
+                           {\"get\": 1, \"put\": 1}";
 const STALENESS: &str = "the age of the oldest write that a read missed; it needs a `mix` without \
                          `append` and `compare_and_set`";
 const STALENESS_VERSIONS: &str = "the most writes that one read missed; it needs a `mix` without \

@@ -462,7 +462,7 @@ options! {
         #[range("1ns..1000h", usual = "50ms..10min")]
         pub timeout: Nanos = Nanos::from_secs(1),
         /// Whether a client tries again if a host stays silent, as a real client would. The
-        /// operation may then happen twice. Without this, a lost request costs a whole timeout.
+        /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
         pub retries: bool = false,
     }
 }

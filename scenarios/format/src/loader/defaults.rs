@@ -65,6 +65,9 @@ fn missing_fields(
     } else if document.value.get("nodes").is_none() {
         fields.push(("nodes", scenario.nodes.count().into()));
     }
+    if defaults.boots_at_once && document.value.get("boot_spread").is_none() {
+        fields.push(("boot_spread", json!("0s")));
+    }
     if !scenario.script.is_empty() || !scenario.search.is_empty() {
         return fields;
     }

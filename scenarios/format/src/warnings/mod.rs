@@ -24,8 +24,8 @@ pub fn convergence_warning(loaded: &LoadedScenario) -> Option<ErrorReport> {
         return None;
     }
     let message = "this measure counts from the heal, but there is no fault to recover from";
-    let help = "add a fault, or measure the work itself: for example, gossip has `spread_time`, and \
-                Raft has `milestones.leader-elected`";
+    let help = "add a fault, or measure the work itself: for example, gossip has `spread_time`, \
+                and Raft has `milestones.leader-elected`";
     let path = Path::root().key("measures").index(index);
     Errors::from(document.error(&path, message, Some(help.to_owned()))).reports().pop()
 }

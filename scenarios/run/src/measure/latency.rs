@@ -10,10 +10,10 @@ use std::time::Duration;
 use seedbed_format::{MeasurePart, Nanos};
 use seedbed_sim::SimTime;
 
-use super::timing::{Ending, Latency, Timing, Timings, latencies};
 use crate::faults::{FaultInjector, Span};
 use crate::util::quantile::nearest_rank;
 use crate::util::text::count_of;
+use crate::util::timing::{Ending, Latency, Timing, Timings, latencies};
 use crate::world::World;
 
 /// A number that describes what the clients have experienced.
@@ -21,7 +21,7 @@ use crate::world::World;
 pub(crate) enum ClientMeasure {
     Throughput,
     /// A quantile of the latency, in thousandths.
-    Latency(Operations, u64),
+    Latency(OperationClass, u64),
     /// A quantile of the time from sending a request until its end, in thousandths.
     ServiceTime(u64),
     Availability,
@@ -32,18 +32,18 @@ pub(crate) enum ClientMeasure {
 
 /// The operations that a latency is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Operations {
+pub(crate) enum OperationClass {
     All,
     Reads,
     Writes,
 }
 
-impl Operations {
+impl OperationClass {
     fn include(self, timing: &Timing) -> bool {
         match self {
-            Operations::All => true,
-            Operations::Reads => timing.is_read,
-            Operations::Writes => !timing.is_read,
+            OperationClass::All => true,
+            OperationClass::Reads => timing.is_read,
+            OperationClass::Writes => !timing.is_read,
         }
     }
 }
@@ -155,7 +155,7 @@ impl Demand {
     }
 
     /// The latencies of the operations that were due after the start-up.
-    pub(crate) fn latencies(&self, operations: Operations) -> Vec<Latency> {
+    pub(crate) fn latencies(&self, operations: OperationClass) -> Vec<Latency> {
         let counts =
             |timing: &&Timing| Some(timing.due) >= self.started && operations.include(timing);
         latencies(&Vec::from_iter(self.timings.iter().filter(counts).copied()))
@@ -273,7 +273,7 @@ impl Demand {
         if self.timings.iter().filter(is_queued).count() * 2 <= self.timings.len() {
             return None;
         }
-        let latency = quantile(&self.latencies(Operations::All), 500, |one| one.total)?;
+        let latency = quantile(&self.latencies(OperationClass::All), 500, |one| one.total)?;
         let sent = self.timings.iter().filter(|timing| timing.ending != Ending::Unsent);
         let sent = latencies(&Vec::from_iter(sent.copied()));
         let service_time = quantile(&sent, 500, |one| one.service_time)?;

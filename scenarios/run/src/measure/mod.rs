@@ -7,7 +7,6 @@ pub(crate) mod latency;
 pub(crate) mod main_measures;
 pub(crate) mod received;
 pub(crate) mod standard;
-pub(crate) mod timing;
 pub(crate) mod workloads;
 
 use std::time::Duration;

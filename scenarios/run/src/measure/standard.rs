@@ -9,7 +9,7 @@ use super::latency::ClientMeasure::{
     self, Availability, Latency, LongestSilence, ServiceTime, SuccessShare, Successes, Throughput,
 };
 use super::latency::Demand;
-use super::latency::Operations::{All, Reads, Writes};
+use super::latency::OperationClass::{All, Reads, Writes};
 use crate::series::meter::open_operations;
 use crate::world::World;
 

@@ -11,6 +11,7 @@ use super::{record_of, stall};
 use crate::drive::FinishedRun;
 use crate::measure::Measurements;
 use crate::measure::costs::series_end;
+use crate::measure::latency::OperationClass;
 use crate::trace::recording::Recording;
 use crate::verdict::{Conclusion, FailedRun};
 use crate::world::World;
@@ -25,7 +26,9 @@ pub(crate) fn output_of(
     let series = run.world.meter.take().map(|meter| {
         let end = series_end(&run.for_measures());
         let faults = run.injector.intervals(run.world.now());
-        meter.finish(&*run.world.simulation, &measured.demand, faults, end)
+        let all = measured.demand.all_latencies();
+        let after_start_up = measured.demand.latencies(OperationClass::All);
+        meter.finish(&*run.world.simulation, &all, &after_start_up, faults, end)
     });
     let violation = conclusion.violations.first().cloned();
     let mut record = record_of(&run, measured, conclusion);

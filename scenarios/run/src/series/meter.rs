@@ -9,15 +9,14 @@ use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
 use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap, VecSet};
 
 use super::{LatencyByBin, Series, SeriesOptions, bins_together};
-use crate::measure::latency::{Demand, Operations};
-use crate::measure::timing::Latency;
 use crate::util::quantile::percentile;
+use crate::util::timing::Latency;
 
 /// The bins of a finished run are widened until there are at most this many.
 const BINS_MAX: usize = 200;
 /// The limit that applies instead of [`BINS_MAX`] if the user chose the bin width.
 const CHOSEN_BINS_MAX: usize = 10_000;
-/// A run records up to this many bins, so that enough remain without its idle end.
+/// A run records up to this many bins, so that enough remain without its idle tail.
 const RECORDED_BINS_MAX: usize = 4_000;
 /// The smallest automatic bin width.
 const NARROWEST_NS: u64 = 1_000_000;
@@ -173,12 +172,12 @@ impl Meter {
     pub(crate) fn finish(
         mut self,
         run: &dyn AnyRun,
-        demand: &Demand,
+        all: &[Latency],
+        after_start_up: &[Latency],
         mut faults: Vec<(u64, u64, String)>,
         end: Option<SimTime>,
     ) -> Series {
         self.read(run);
-        let latencies = demand.latencies(Operations::All);
         let sim = run.kernel();
         let count = self.cut_at(end.unwrap_or(SimTime::MAX).min(sim.now()));
         let width_ns = self.bins.width_ns;
@@ -212,8 +211,8 @@ impl Meter {
             bytes,
             flows: self.flows.into_iter().map(|row| (row.name.to_owned(), row.bins)).collect(),
             operations,
-            latency: latencies.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
-            latency_by_bin: latency_by_bin(&demand.all_latencies(), width_ns),
+            latency: after_start_up.iter().map(|latency| latency.total.as_nanos() as u64).collect(),
+            latency_by_bin: latency_by_bin(all, width_ns),
             faults,
             host_milestones: host_milestones.collect(),
             hosts: hosts.len() as u64,

@@ -25,7 +25,7 @@ pub struct SeriesOptions {
 pub struct Series {
     /// The bin width, in nanoseconds.
     pub bin_ns: u64,
-    /// The end of the last bin, if the series leave out the idle end of the run.
+    /// The end of the last bin, if the series leave out the idle tail of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_ns: Option<u64>,
     /// Messages sent per bin, by kind. Client traffic is `client-request` and `client-reply`.

@@ -7,3 +7,4 @@ pub mod quantile;
 pub mod sample;
 pub mod text;
 pub mod threads;
+pub(crate) mod timing;

@@ -9,8 +9,8 @@ use crate::util::quantile::nearest_rank;
 /// error of up to 0.4 % is then about as large as the sampling error of a median.
 const EXACT_MAX: usize = 10_000;
 
-/// A sample with fractions counts in parts of this size. Because it is a power of two, earlier whole
-/// numbers can move to that scale without a loss, so the order of the values does not matter.
+/// A sample with fractions counts in parts of this size. Because it is a power of two, earlier
+/// whole numbers move to that scale without a loss, so the order of the values does not matter.
 const FINE_PARTS: u64 = 1 << 20;
 /// From this value on, a fraction is smaller than the error of the histogram.
 const FRACTIONS_BELOW: f64 = 256.0;

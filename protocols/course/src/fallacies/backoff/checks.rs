@@ -12,6 +12,7 @@ impl Protocol for Contender {
         options: BackoffParams::schema,
         roles: &[("server", "holds the row"), ("writer", "updates the row once")],
         main_measures: Some(&["completion_time_ns"]),
+        defaults: boot_at_once,
         ..ProtocolInfo::new(
             "backoff",
             "writers that retry a compare-and-set, with backoff and jitter",

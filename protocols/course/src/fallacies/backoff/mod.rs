@@ -73,9 +73,6 @@ struct Writer {
     finished_after: Option<Duration>,
 }
 
-/// Writers never repeat a message, so they wait until the server has booted too.
-const START_DELAY: Duration = Duration::from_millis(10);
-
 impl Node for Contender {
     type Service = ();
     type Message = RowMessage;
@@ -84,13 +81,13 @@ impl Node for Contender {
 
     fn boot(ctx: &mut Context<'_, Self>, params: &BackoffParams) -> Self {
         if ctx.role() == "writer" {
-            ctx.set_timer((), START_DELAY);
+            ctx.set_timer((), Duration::ZERO);
         }
         let writer = Writer { conflicts: 0, sleep: params.base.duration(), finished_after: None };
         Contender { params: params.clone(), server: Server::default(), writer }
     }
 
-    /// A writer starts an attempt: after its boot, or after a sleep.
+    /// A writer starts an attempt: at its boot, or after a sleep.
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
         ctx.send(hosts_with(ctx, "server")[0], RowMessage::Read);
     }
@@ -108,8 +105,7 @@ impl Node for Contender {
                 ctx.send(from, RowMessage::WriteReply { has_succeeded });
             }
             RowMessage::WriteReply { has_succeeded: true } => {
-                self.writer.finished_after =
-                    Some(ctx.monotonic_clock().saturating_sub(START_DELAY));
+                self.writer.finished_after = Some(ctx.monotonic_clock());
             }
             RowMessage::WriteReply { has_succeeded: false } => self.back_off(ctx),
         }

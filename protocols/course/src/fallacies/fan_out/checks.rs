@@ -12,6 +12,7 @@ impl Protocol for FanOut {
         options: FanOutParams::schema,
         roles: &[("web", "builds pages"), ("cache", "returns items")],
         main_measures: Some(&["page_time_ns"]),
+        defaults: boot_at_once,
         ..ProtocolInfo::new(
             "fan-out",
             "pages from cached items: batches, parallel and hedged requests",

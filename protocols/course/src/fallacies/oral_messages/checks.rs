@@ -9,6 +9,7 @@ use crate::fallacies::prelude::*;
 impl Protocol for General {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: GeneralParams::schema,
+        defaults: boot_at_once,
         ..ProtocolInfo::new(
             "oral-messages",
             "Byzantine agreement without signatures (Lamport et al. 1982)",
