@@ -256,9 +256,10 @@ impl Raft {
     pub(crate) fn on_read_at_follower(&mut self, ctx: &mut Ctx<'_>, client: OpId, kind: ReadKind) {
         let Role::Follower(follower) = &mut self.role else { return };
         let Some(leader) = follower.leader else { return ctx.try_elsewhere(client, None) };
+        // If a new read displaced an old one instead, enough clients could keep displacing each
+        // other before any reply of the leader arrives.
         if follower.reads.len() == FOLLOWER_READS_MAX {
-            let oldest = follower.reads.remove(0);
-            ctx.try_elsewhere(oldest.client, None);
+            return ctx.try_elsewhere(client, None);
         }
         self.last_read_id += 1;
         let read_id = self.last_read_id;
