@@ -30,7 +30,12 @@ struct ParameterAxis {
 impl ParameterAxis {
     fn new(context: &PlotContext<'_>, path: &str) -> ParameterAxis {
         let values = context.values_of(path);
-        let (axis, places, word, size) = match numbers(&values) {
+        let lower_ends = lower_ends(context, path, &values);
+        let mut title = context.field_title(path);
+        if lower_ends.is_some() {
+            title += ", lower end";
+        }
+        let (axis, places, word, size) = match lower_ends.or_else(|| numbers(&values)) {
             Some((numbers, word)) => {
                 let is_long = word == "ms" && numbers.iter().any(|number| *number >= 2000.0);
                 let unit = if is_long {
@@ -39,12 +44,7 @@ impl ParameterAxis {
                     Unit { word, size: 1.0 }
                 };
                 let places: Vec<f64> = numbers.iter().map(|number| number / unit.size).collect();
-                (
-                    Axis::new(unit.label(&context.field_title(path)), Scale::Span),
-                    places,
-                    Some(word),
-                    unit.size,
-                )
+                (Axis::new(unit.label(&title), Scale::Span), places, Some(word), unit.size)
             }
             None => {
                 let label = |value| study_label(context.study, path, value);
@@ -53,7 +53,7 @@ impl ParameterAxis {
                     .map(|value| label(value).unwrap_or_else(|| in_words(value)))
                     .collect();
                 let places = (0..values.len()).map(|index| index as f64).collect();
-                (Axis::new(context.field_title(path), Scale::Names(names)), places, None, 1.0)
+                (Axis::new(title, Scale::Names(names)), places, None, 1.0)
             }
         };
         let places = values.into_iter().cloned().zip(places).collect();
@@ -68,6 +68,24 @@ impl ParameterAxis {
         let (found, word) = numbers(&[value])?;
         Some(found.first()? / self.size).filter(|number| self.word == Some(word) || *number == 0.0)
     }
+}
+
+/// Ranges such as election timeouts lie at their lower ends, if these tell them apart. At equal
+/// distances, ranges that double would make a linear law look exponential.
+fn lower_ends(
+    context: &PlotContext<'_>,
+    path: &str,
+    values: &[&Value],
+) -> Option<(Vec<f64>, &'static str)> {
+    let mut ends = Vec::new();
+    for value in values {
+        let [lower, _] = value.as_array()?.as_slice() else { return None };
+        if study_label(context.study, path, value).is_some() {
+            return None;
+        }
+        ends.push(lower);
+    }
+    numbers(&ends).filter(|(ends, _)| ends.len() > 2 && distinct(ends).len() == ends.len())
 }
 
 /// Plots a quantity against `path`, with one curve per combination of the other parameters.
