@@ -218,10 +218,11 @@ fn why_without_sometimes(unit: &UnitInfo, tally: &UnitTally) -> Option<&'static 
     }
 }
 
-/// A stalled run goes on in a fast world, so its measures say nothing about a bound.
+/// The measures of a run without progress say nothing about a bound, because it has either gone on
+/// in a fast world, or only shows how long its clients waited.
 fn check_unchecked_bounds(criteria: &Criteria, tally: &UnitTally) -> Option<UnmetCriterion> {
     let has_bounds = criteria.bounds_each_run || criteria.bounds_statistics();
-    if !has_bounds || !tally.has_stalled_runs {
+    if !has_bounds {
         return None;
     }
     describe_no_progress("the bounds could not be checked", &tally.no_progress)
@@ -392,11 +393,14 @@ fn check_unknown_runs(
     // A run that has ended at a failure could still have become unknown.
     let finished = tally.runs - tally.fail;
     let defect = tally.first_defect.as_ref().filter(|_| criteria.is_generated);
+    let has_bounds = criteria.bounds_each_run || criteria.bounds_statistics();
+    let is_plain_question = criteria.is_question && !has_bounds;
     let kinds = [
-        (&tally.cut_short, "cut short", CUT_SHORT_SHARE, defect),
-        (&tally.untested, "tested nothing", UNTESTED_SHARE, None),
+        (&tally.cut_short, "cut short", CUT_SHORT_SHARE, defect, false),
+        // A question is not a test, and these runs still have true figures.
+        (&tally.untested, "tested nothing", UNTESTED_SHARE, None, is_plain_question),
     ];
-    for (runs, what, share, defect) in kinds {
+    for (runs, what, share, defect, is_accepted) in kinds {
         let Some(UnknownRun { seed, why, .. }) = defect.or(runs.first.as_ref()) else { continue };
         let is_frequent = criteria.is_generated && is_clearly_above(runs.count, finished, share);
         let verb = if runs.count == 1 { "is" } else { "are" };
@@ -405,7 +409,8 @@ fn check_unknown_runs(
             text += &format!(", which is clearly more than {} %", share * 100.0);
         }
         text += &format!("; seed {seed}: {why}");
-        if criteria.is_generated && !is_frequent && tally.pass > 0 && defect.is_none() {
+        let is_rare = criteria.is_generated && !is_frequent && tally.pass > 0 && defect.is_none();
+        if is_accepted || is_rare {
             warnings.push(format!("warning: {}", text.lines().next().unwrap_or_default()));
         } else {
             findings.push(UnmetCriterion::unknown(text).of_seed(*seed));

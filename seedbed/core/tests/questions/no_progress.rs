@@ -68,3 +68,25 @@ fn a_run_that_is_stuck_even_in_a_fast_world_fails_the_question() {
     assert!(text.contains("clients-finished") && !text.contains("made no progress"), "{text}");
     assert!(opening(folder.path(), "out").contains(r#"<h1><b class="bad">"#));
 }
+
+#[test]
+fn a_point_without_a_success_cannot_meet_a_bound() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "nodes": 3, "seeds": 2, "end": { "heal_at": "2s" },
+             "faults": [{ "pause": { "at": "20ms", "select": "all", "for": "1ms" } }],
+             "workloads": [{ "log": { "timeout": "100ms" } }],
+             "vary": { "faults[0].pause.for": ["1ms", "2s"] },
+             "measures": [{ "name": "latency_p99", "max": { "at_most": "5s" } }] }"#,
+    );
+    assert!(run(folder.path(), "sweep a.json", 5).contains("bounds could not be checked"));
+}
+
+#[test]
+fn a_fault_without_an_effect_is_only_a_warning_in_a_question() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "seeds": 2, "end": { "heal_at": "2s" },
+             "faults": [{ "crash": { "at": "1s", "select": "leader" } }],
+             "vary": { "faults[0].crash.at": ["50ms", "1s"] } }"#,
+    );
+    assert!(run(folder.path(), "sweep a.json", 0).contains("warning: 2 runs are unknown"));
+}
