@@ -21,7 +21,7 @@ pub use protocol::history::{
     checker_history, encoded_history, has_observation, process_of, translate_history,
 };
 pub use protocol::measure::{Flow, Measure, RunTotals};
-pub use protocol::mix::{ClientState, OperationMix, client_config, eight_attempts};
+pub use protocol::mix::{ClientState, OperationMix, client_config, eight_attempts, spaced_evenly};
 pub use protocol::properties::Properties;
 pub use protocol::service::{
     CheckKind, CleanupOps, HistoryMeasure, HistoryMeasureFn, HistoryRecord, TestableService,

@@ -12,6 +12,18 @@ const TIME_UNIT: &str = "_ns";
 /// The measure that counts from the heal.
 pub(crate) const TIME_TO_CONVERGE: &str = "time_to_converge";
 const SUGGESTIONS_MAX: usize = 3;
+/// Words that people use, each with the one that our measures use instead.
+const SYNONYMS: [(&str, &str); 9] = [
+    ("ops", "operations"),
+    ("requests", "operations"),
+    ("qps", "throughput"),
+    ("tps", "throughput"),
+    ("get", "read"),
+    ("put", "write"),
+    ("downtime", "outage"),
+    ("uptime", "availability"),
+    ("rtt", "latency"),
+];
 
 /// The name of the measure with this key.
 #[must_use]
@@ -92,7 +104,9 @@ pub(crate) fn suggest_measure(wrong: &str, valid: &[&Entry]) -> String {
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     let all = text.split(|letter: char| !letter.is_alphanumeric());
-    all.filter(|word| word.len() > 2 && !["per", "the"].contains(word))
+    let telling = all.filter(|word| word.len() > 2 && !["per", "the"].contains(word));
+    telling
+        .map(|word| SYNONYMS.iter().find(|(other, _)| *other == word).map_or(word, |(_, own)| own))
 }
 
 /// Whether one word only adds an ending to the other, as `convergence` does to `converge`.

@@ -22,7 +22,7 @@ pub struct LinkFields<'a> {
     pub latency: Option<&'a Latency>,
     /// The maximum random extra delay.
     pub jitter: Option<Nanos>,
-    /// The share of messages that are lost.
+    /// The share of messages that the links drop.
     pub loss: Option<Probability>,
     /// How bursty the losses are.
     pub correlation: Option<Probability>,

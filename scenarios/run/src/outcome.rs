@@ -55,6 +55,8 @@ pub enum Warning {
     OverloadedClients,
     /// Clients have given up after one request, which distorts a measure that the scenario names.
     NoRetries,
+    /// The first success came so late that the start-up lowers the availability.
+    SlowStart,
 }
 
 impl fmt::Display for Warning {
@@ -68,6 +70,7 @@ impl fmt::Display for Warning {
             Warning::SimulationGap => "simulation gap",
             Warning::OverloadedClients => "overloaded clients",
             Warning::NoRetries => "no retries",
+            Warning::SlowStart => "slow start",
         })
     }
 }

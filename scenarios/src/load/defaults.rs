@@ -33,15 +33,18 @@ pub(super) fn defaults_of(
 }
 
 /// The first workload of the service. Without a `rate`, its clients would send as fast as they can.
-/// They retry if they know how, and are sticky if the protocol promises nothing to other clients.
+/// They retry and space their operations evenly if they know how, so that the measures describe the
+/// system. They are sticky if the protocol promises nothing to other clients.
 fn light_workload(service: &dyn AnyService, contract: &Contract) -> Option<Value> {
     let ((name, _), schema) = service.workloads().into_iter().next()?;
     let mut light = json!({ "clients": CLIENTS, "rate": RATE });
     for (option, value) in service.default_options().as_object().into_iter().flatten() {
         light[option] = value.clone();
     }
-    if schema["properties"]["retries"].is_object() {
-        light["retries"] = json!(true);
+    for option in ["retries", "even"] {
+        if schema["properties"][option].is_object() {
+            light[option] = json!(true);
+        }
     }
     if contract.guarantees.iter().any(|guarantee| guarantee.needs_sticky_clients) {
         light["sticky"] = json!(true);

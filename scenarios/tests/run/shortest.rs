@@ -3,9 +3,8 @@
 //! Each range is derived from the defaults. A message takes 1 to 10 ms, so a *hop* takes 5.5 ms on
 //! average and a *round trip* 11 ms. The first answer of several comes sooner, the last of three or
 //! four round trips takes about 15 ms, and the middle one about 10. There are five hosts, and disks
-//! take almost no time. Unless a row says otherwise, ten operations arrive each second at random
-//! times, so their number varies by a fifth or more, and with it the share of background traffic in
-//! the cost of each.
+//! take almost no time. Unless a row says otherwise, about ten operations arrive each
+//! second. Their number varies, and with it the share of background traffic in the cost of each.
 
 use std::ops::RangeInclusive;
 use std::path::Path;

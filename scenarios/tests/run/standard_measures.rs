@@ -54,12 +54,35 @@ fn an_outage_at_the_beginning_shows_with_and_without_a_rate() {
         let measures = run(json!({
             "protocol": "raft", "workloads": [{ "log": { "clients": 5, "rate": rate } }],
             "faults": [{ "pause": { "at": "50ms", "select": "all", "for": "10s" } }],
-            "end": { "heal_at": "20s" }, "measures": ["availability", "longest_silence"],
+            "end": { "heal_at": "20s" }, "measures": ["availability", "longest_silence", "throughput"],
         }))
         .measures;
         assert!((0.35..0.6).contains(&measures["availability"]), "{rate}: {measures:?}");
         assert!(measures["longest_silence_ns"] > 10_000.0 * MILLISECOND, "{rate}: {measures:?}");
+        // Five clients manage about 230 appends a second, but only in half of the time.
+        let most = if rate.is_null() { 130.0 } else { 53.0 };
+        assert!(measures["throughput"] < most, "{rate}: {measures:?}");
     }
+}
+
+#[test]
+fn patient_clients_without_a_rate_do_not_hide_an_outage() {
+    let scenario = json!({
+        "protocol": "kv", "workloads": [{ "kv": { "clients": 3, "timeout": "10s" } }],
+        "faults": [{ "pause": { "at": "2s", "select": "all", "for": "7s" } }],
+        "end": { "heal_at": "10s" },
+    });
+    assert!((0.2..0.45).contains(&measure("availability", scenario)));
+}
+
+#[test]
+fn a_long_start_up_is_named_beside_the_availability_that_it_lowers() {
+    let record = run(json!({
+        "protocol": "kv", "params": { "raft": { "election_timeout": ["3s", "4s"] } },
+        "end": { "heal_at": "10s" }, "measures": ["availability"],
+    }));
+    assert!(record.measures["availability"] < 0.95);
+    assert!(record.warnings.contains_key(&Warning::SlowStart));
 }
 
 #[test]
@@ -120,7 +143,23 @@ fn retries_do_not_inflate_the_latency_of_a_slow_network() {
     // An append takes 180 ms, which is longer than the least patience of a client.
     let scenario = json!({ "protocol": "raft", "network": { "latency": "45ms" } });
     assert_eq!(measure("success_share", scenario.clone()), 1.0);
-    assert!((180.0..185.0).contains(&(measure("latency_p50_ns", scenario) / MILLISECOND)));
+    // Neither a client's search for the leader nor its own queue shows in the tail.
+    assert!((180.0..185.0).contains(&(measure("latency_p99_ns", scenario) / MILLISECOND)));
+}
+
+#[test]
+fn a_cluster_without_clients_costs_its_heartbeats_until_the_heal() {
+    let scenario = json!({ "protocol": "raft", "workloads": [], "end": { "heal_at": "10s" } });
+    assert!((1500.0..1650.0).contains(&measure("messages", scenario.clone())));
+    assert!((150.0..165.0).contains(&measure("messages_per_second", scenario)));
+}
+
+#[test]
+fn many_clients_can_read_one_follower_at_once() {
+    run(json!({
+        "protocol": "raft", "network": { "latency": "5ms" }, "end": { "heal_at": "1s" },
+        "workloads": [{ "log": { "clients": 200, "rate": "10/s" } }],
+    }));
 }
 
 #[test]
@@ -158,6 +197,7 @@ fn an_error_about_a_measure_says_what_to_write() {
         ("paxos", "read_latency_p50", "does not tell reads from writes"),
         ("fan-out", "throughput", "has no clients"),
         ("kv", "ops_per_second", "`throughput`"),
+        ("kv", "get_latency", "`read_latency_p50`"),
         ("kv", "bandwidth", "`bytes_per_second`"),
         ("kv", "median_read_latency", "`read_latency_p50`"),
         ("gossip", "convergence_time", "`time_to_converge`"),

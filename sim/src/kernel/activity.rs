@@ -66,6 +66,7 @@ impl Kernel {
     /// - An operation begins or ends, unless it is a final operation.
     /// - A host delivers an item or reports work before the final operations begin.
     /// - A milestone of convergence begins to hold.
+    /// - The heal comes before any operation.
     pub fn latest_activity(&self) -> Option<&TrafficMark> {
         self.core.latest_activity.as_ref()
     }

@@ -2,7 +2,9 @@
 
 use std::rc::Rc;
 
-use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Service, Target, Workload};
+use seedbed_sim::{
+    ClientConfig, ClientView, Distribution, Next, Outcome, Rng, Service, Target, Workload,
+};
 
 use crate::WorkloadPlan;
 use crate::parts::numbering::unique_value;
@@ -199,8 +201,8 @@ impl<S: Service, K> Workload<S> for MixClient<S, K> {
     }
 }
 
-/// Like [`options!`](crate::options!), but adds the options `clients`, `rate`, `timeout` and
-/// `retries`, and a method `plan` that runs an [`OperationMix`] with them. See
+/// Like [`options!`](crate::options!), but adds the options `clients`, `rate`, `timeout`, `retries`
+/// and `even`, and a method `plan` that runs an [`OperationMix`] with them. See
 /// [`WorkloadKind::new`](crate::WorkloadKind::new) for an example.
 #[macro_export]
 macro_rules! workload_options {
@@ -226,6 +228,9 @@ macro_rules! workload_options {
                 /// Whether a client tries again if a host stays silent, as a real client would. The
                 /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
                 $vis retries: bool = false,
+                /// Whether the operations of a client arrive at nearly even intervals instead of at
+                /// random. They then wait for each other only if the system falls behind the rate.
+                $vis even: bool = false,
                 $($fields)*
             }
         }
@@ -237,7 +242,7 @@ macro_rules! workload_options {
             ) -> $crate::WorkloadPlan<S> {
                 let mut config = $crate::client_config(self.clients, Some(self.rate), self.timeout);
                 config.retries = self.retries;
-                mix.plan(self.clients, config)
+                mix.plan(self.clients, $crate::spaced_evenly(config, self.even))
             }
         }
     };
@@ -248,6 +253,15 @@ macro_rules! workload_options {
 pub fn client_config(clients: u32, rate: Option<Rate>, timeout: Nanos) -> ClientConfig {
     let interval = rate.map(|rate| rate.interval(clients));
     ClientConfig { interval, timeout: timeout.duration(), ..ClientConfig::default() }
+}
+
+/// If `is_even`, each interval between two arrivals lies within half of their mean.
+pub fn spaced_evenly(config: ClientConfig, is_even: bool) -> ClientConfig {
+    let Some(mean) = config.interval.as_ref().filter(|_| is_even).map(Distribution::mean_ns) else {
+        return config;
+    };
+    let interval = Distribution::Uniform { min: mean / 2, max: mean.saturating_add(mean / 2) };
+    ClientConfig { interval: Some(interval), ..config }
 }
 
 /// Sets the attempt timeout to one eighth of the operation timeout.

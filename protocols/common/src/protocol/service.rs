@@ -251,8 +251,8 @@ crate::workload_options! {
 
 impl<S: TestableService> WorkloadKind<S> {
     /// Creates a workload that calls `next` to choose each operation. Its options and their
-    /// defaults are `clients` (3), `rate` (`"10/s"` in total), `timeout` (`"1s"`) and `retries`
-    /// (`false`).
+    /// defaults are `clients` (3), `rate` (`"10/s"` in total), `timeout` (`"1s"`), `retries` and
+    /// `even` (both `false`).
     ///
     /// ```
     /// # use seedbed_services_extra::counter::{Counter, CounterOp};

@@ -147,8 +147,8 @@ impl Crdt for SingleRegister {
     }
 
     fn scenario_defaults() -> ScenarioDefaults {
-        let load =
-            json!({ "clients": 10, "rate": "10/s", "keys": 1, "mix": { "get": 1, "put": 1 } });
+        let load = json!({ "clients": 10, "rate": "10/s", "even": true, "keys": 1,
+ "mix": { "get": 1, "put": 1 } });
         ScenarioDefaults { workloads: Some(json!([{ "kv": load }])), ..ScenarioDefaults::default() }
     }
 

@@ -3,7 +3,7 @@
 use seedbed_common::units::{Nanos, Rate, Size};
 use seedbed_common::{
     ClientState, OperationMix, OptionsError, WorkloadKind, WorkloadPlan, client_config,
-    eight_attempts, options,
+    eight_attempts, options, spaced_evenly,
 };
 use seedbed_sim::{Outcome, Rng, Target, VecSet};
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,9 @@ options! {
         /// client starts its next operation when the previous one completes.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
+        /// Whether the operations of a client arrive at nearly even intervals instead of at
+        /// random. They then wait for each other only if the system falls behind the rate.
+        pub even: bool = false,
         /// The number of keys: `k1`, `k2`, and so on.
         #[range("1..1000000", usual = "1..10000")]
         pub keys: u32 = 3,
@@ -149,7 +152,7 @@ impl LoadOptions {
         if let Some(timeout) = self.attempt_timeout {
             config.attempt_timeout = timeout.duration();
         }
-        let mut plan = operations.plan(self.clients, config);
+        let mut plan = operations.plan(self.clients, spaced_evenly(config, self.even));
         let count = self.final_gets.min(self.keys);
         let is_serial = self.read_level == Some(Consistency::Serial);
         plan.final_operations = Box::new(move |hosts| {

@@ -93,7 +93,7 @@ use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
     CheckKind, ClientValue, HistoryRecord, OperationMix, OptionsError, Picture, Properties,
     Protocol, ShapeKind, TestableService, Tile, WorkloadKind, WorkloadPlan, client_config, options,
-    words,
+    spaced_evenly, words,
 };
 
 /// The `log` service.
@@ -447,6 +447,9 @@ options! {
         /// client starts its next operation when the previous one completes.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         pub rate: Option<Rate> = None,
+        /// Whether the operations of a client arrive at nearly even intervals instead of at
+        /// random. They then wait for each other only if the system falls behind the rate.
+        pub even: bool = false,
         /// The share of operations that read a random host. A read returns the whole log, so it is
         /// slow if the log is long.
         #[range("0%..100%", usual = "0%..100%")]
@@ -494,6 +497,6 @@ impl LogOptions {
                 }
             })
         });
-        Ok(mix.plan(self.clients, config))
+        Ok(mix.plan(self.clients, spaced_evenly(config, self.even)))
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn cost(
     };
     let (start, end) =
         (TrafficMark::default(), TrafficMark::new(run.world.now(), run.world.counts()));
-    let work_end = run.world.latest_activity().unwrap_or(&end);
+    let work_end = end_of_work(run).unwrap_or(&end);
     let value = match per {
         Per::Run => amount(work_end),
         Per::Operation => {
@@ -52,19 +52,21 @@ pub(super) fn cost(
             amount(work_end) / successes
         }
         Per::Second => {
-            let (from, until) = match run.world.first_success() {
-                Some(success) if demand.has_started() => (success, work_end),
-                Some(_) => (&start, work_end),
-                // Without work, the question is what the hosts send in the background.
-                None => (&start, &end),
-            };
-            if until.time <= from.time {
+            let success = run.world.first_success();
+            let from = success.filter(|mark| demand.started() >= Some(mark.time)).unwrap_or(&start);
+            if work_end.time <= from.time {
                 return None;
             }
-            (amount(until) - amount(from)) / (until.time - from.time).as_secs_f64()
+            (amount(work_end) - amount(from)) / (work_end.time - from.time).as_secs_f64()
         }
     };
     Some(if is_cut_short(run) { f64::INFINITY } else { value })
+}
+
+/// `None` for a run with neither clients nor a heal, all of which counts.
+fn end_of_work<'a>(run: &'a MeasuredRun<'_>) -> Option<&'a TrafficMark> {
+    let has_known_work = run.injector.healed || !run.world.records().is_empty();
+    run.world.latest_activity().filter(|_| has_known_work)
 }
 
 /// Whether the run has ended early, or has left its own world for a fast one.
@@ -75,7 +77,7 @@ fn is_cut_short(run: &MeasuredRun<'_>) -> bool {
 /// The messages of the idle tail, by kind.
 pub(super) fn idle_messages(run: &MeasuredRun<'_>) -> VecMap<String, u64> {
     let world: &World = run.world;
-    let Some(last) = world.latest_activity().filter(|_| !is_cut_short(run)) else {
+    let Some(last) = end_of_work(run).filter(|_| !is_cut_short(run)) else {
         return VecMap::new();
     };
     let all = world.counts();

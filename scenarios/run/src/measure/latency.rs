@@ -1,14 +1,14 @@
 //! Throughput, latency and availability, as the clients see them.
 //!
 //! Rates and latencies leave out the *start-up*, which lasts until the first operation succeeds,
-//! because it would otherwise decide the high percentiles of a short run. Availability counts from
-//! the beginning, so that an outage cannot hide in the start-up.
+//! because it would otherwise decide the high percentiles of a short run. If a fault makes it long,
+//! it is an outage from that fault on. Availability always counts from the beginning.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_format::{MeasurePart, Nanos};
-use seedbed_sim::SimTime;
+use seedbed_sim::{NodeId, SimTime, VecMap};
 
 use crate::faults::{FaultInjector, Span};
 use crate::util::quantile::nearest_rank;
@@ -67,9 +67,11 @@ pub(crate) struct Demand {
     /// The end of the start-up. `None` if nothing was due after the first success, as in a run with
     /// a single job. The start-up then cannot be told from the work, and nothing is left out.
     started: Option<SimTime>,
+    /// For each client that has succeeded before any fault, when it first did. Until then it had to
+    /// find the right host, which is a start-up of its own.
+    settled: VecMap<NodeId, SimTime>,
     /// The time until which the workloads have gone on, unless they ran out of operations.
     workloads_until: Option<SimTime>,
-    first_fault: Option<SimTime>,
 }
 
 #[derive(Clone, Copy)]
@@ -92,14 +94,35 @@ impl Demand {
             requests,
             clients: clients.collect(),
             started: None,
+            settled: VecMap::new(),
             workloads_until: world.clients().workloads_until(),
-            first_fault: injector.spans.iter().filter_map(Span::onset).min(),
         };
         demand.add_unsent(world);
-        let has_later_work =
-            |success: &SimTime| demand.timings.iter().any(|timing| timing.due >= *success);
-        demand.started = demand.first_success().filter(has_later_work);
+        let first_fault = injector.spans.iter().filter_map(Span::onset).min();
+        demand.started = demand.end_of_start_up(first_fault);
+        demand.settled = demand.first_successes(first_fault.unwrap_or(SimTime::MAX));
         demand
+    }
+
+    fn end_of_start_up(&self, first_fault: Option<SimTime>) -> Option<SimTime> {
+        let success = self.first_success()?;
+        let outage = first_fault.filter(|fault| fault.saturating_add(BACKLOG_MAX) < success);
+        let has_later_work = self.timings.iter().any(|timing| timing.due >= success);
+        has_later_work.then(|| outage.unwrap_or(success))
+    }
+
+    /// The first success of each client before `until`. Empty if most operations are the first of
+    /// their client, because too few would remain without them.
+    fn first_successes(&self, until: SimTime) -> VecMap<NodeId, SimTime> {
+        let mut times = VecMap::new();
+        for timing in self.successes().filter(|timing| timing.ended < until) {
+            times.entry(timing.client).or_insert(timing.ended);
+        }
+        let is_first = |timing: &&Timing| Some(&timing.due) < times.get(&timing.client);
+        if 2 * self.timings.iter().filter(is_first).count() > self.timings.len() {
+            times.clear();
+        }
+        times
     }
 
     fn add_unsent(&mut self, world: &World) {
@@ -144,9 +167,9 @@ impl Demand {
         self.successes().map(|timing| timing.ended).min()
     }
 
-    /// Whether the run has work after its start-up.
-    pub(super) fn has_started(&self) -> bool {
-        self.started.is_some()
+    /// The end of the start-up, if the run has work after it.
+    pub(super) fn started(&self) -> Option<SimTime> {
+        self.started
     }
 
     /// The latencies of all operations, including those of the start-up.
@@ -156,8 +179,10 @@ impl Demand {
 
     /// The latencies of the operations that were due after the start-up.
     pub(crate) fn latencies(&self, operations: OperationClass) -> Vec<Latency> {
-        let counts =
-            |timing: &&Timing| Some(timing.due) >= self.started && operations.include(timing);
+        let counts = |timing: &&Timing| {
+            let start = self.started.max(self.settled.get(&timing.client).copied());
+            Some(timing.due) >= start && operations.include(timing)
+        };
         latencies(&Vec::from_iter(self.timings.iter().filter(counts).copied()))
     }
 
@@ -187,15 +212,20 @@ impl Demand {
         let from = self.started.unwrap_or(first_due);
         let until = self.workloads_until.unwrap_or(last_end);
         let successes = self.successes().filter(|timing| timing.sent >= from).count();
+        // The backlog of the start-up must not lift the throughput above the rate.
+        let has_not_failed =
+            |timing: &&Timing| !matches!(timing.ending, Ending::Refused | Ending::Unanswered);
+        let due = self.timings.iter().filter(has_not_failed).filter(|timing| timing.due >= from);
+        let successes = successes.min(due.count());
         (from < until).then(|| successes as f64 / (until - from).as_secs_f64())
     }
 
     /// The share of operations that were sent in time and succeeded. An operation that the end of
     /// the run has only just cut off does not count.
     ///
-    /// A client without a rate sends nothing while it waits in vain, which would make a long outage
-    /// look like a few failures. Such a failure counts for all the operations that would usually
-    /// have succeeded in its time.
+    /// A client without a rate sends nothing while it waits, which would make a long outage look
+    /// like a few slow operations. Its lost time therefore counts as all the operations that would
+    /// usually have succeeded in it.
     fn availability(&self) -> Option<f64> {
         let successes = latencies(&Vec::from_iter(self.successes().copied()));
         let usual =
@@ -209,12 +239,16 @@ impl Demand {
             if timing.ending == Ending::Pending && waited <= backlog_max {
                 continue;
             }
+            let usual = usual.filter(|_| client.is_some_and(|client| !client.has_rate));
+            let operations_in =
+                |time: Duration| usual.map_or(0.0, |usual| time.div_duration_f64(usual));
             if timing.ending == Ending::Succeeded && !self.is_overdue(timing) {
                 served += 1.0;
-            } else if let Some(usual) = usual.filter(|_| client.is_some_and(|own| !own.has_rate)) {
-                missed += waited.div_duration_f64(usual).max(1.0);
+                // With a rate, this many would have become overdue behind it.
+                missed +=
+                    operations_in(waited.saturating_sub(backlog_max + usual.unwrap_or_default()));
             } else {
-                missed += 1.0;
+                missed += operations_in(waited).max(1.0);
             }
         }
         (served + missed > 0.0).then(|| served / (served + missed))
@@ -229,7 +263,7 @@ impl Demand {
     }
 
     /// The longest time without a success. It counts only from when an operation is due, because a
-    /// pause of the clients is not an outage, and the start-up counts only from the first fault.
+    /// pause of the clients is not an outage, and neither is the start-up.
     fn longest_silence(&self) -> Option<Duration> {
         let mut timings: Vec<&Timing> = self.timings.iter().collect();
         timings.sort_by_key(|timing| timing.ended);
@@ -245,9 +279,7 @@ impl Demand {
             wanted_since = wanted_since.min(timing.due).min(silence_end);
         }
         // Only the time before the first success remains.
-        if self.has_started() {
-            wanted_since = wanted_since.max(self.first_fault.unwrap_or(silence_end));
-        }
+        let wanted_since = wanted_since.max(self.started.unwrap_or(SimTime::ZERO));
         Some(longest.max(silence_end - wanted_since.min(silence_end)))
     }
 
@@ -282,10 +314,21 @@ impl Demand {
         }
         let shown = |time: Duration| Nanos(time.as_nanos() as u64).approximate();
         Some(format!(
-            "latency_p50 is {}, but only {} without the wait for a busy client: add `clients`, or \
-             lower `rate`",
+            "latency_p50 is {}, but only {} without the wait for a busy client: unless a fault has \
+             stopped the system, add `clients` or lower `rate`",
             shown(latency),
             shown(service_time)
+        ))
+    }
+
+    /// Describes a start-up that is long enough to lower the availability.
+    pub(super) fn describe_slow_start(&self) -> Option<String> {
+        let first_due = self.timings.iter().map(|timing| timing.due).min()?;
+        let started = self.started.filter(|end| first_due.saturating_add(BACKLOG_MAX) < *end)?;
+        Some(format!(
+            "no operation succeeded in the first {}; that lowers `availability`, but rates and \
+             latencies leave it out",
+            Nanos(started.nanos()).approximate()
         ))
     }
 

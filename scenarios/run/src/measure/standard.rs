@@ -19,6 +19,7 @@ pub(crate) const SEARCH_STATES: &str = "search_states";
 pub(crate) const SEARCH_DELIVERIES: &str = "search_deliveries";
 pub(crate) const CLIENTS_FINISHED_TIME: &str = "clients_finished_ns";
 pub(crate) const TIME_TO_CONVERGE: &str = "time_to_converge_ns";
+pub(super) const AVAILABILITY: &str = "availability";
 pub(super) const MESSAGES: &str = "messages";
 pub(super) const MESSAGES_PER_OPERATION: &str = "messages_per_operation";
 
@@ -100,15 +101,11 @@ pub const STANDARD_MEASURES: &[StandardMeasure] = &[
         "the 99.9th percentile of the latency of writes",
     )
     .needs(MeasureNeed::Reads),
-    of_clients(
-        "availability",
-        Availability,
-        "the share of due operations that succeed, from 0 to 1",
-    ),
+    of_clients(AVAILABILITY, Availability, "the share of due operations that succeed, from 0 to 1"),
     of_clients(
         "longest_silence_ns",
         LongestSilence,
-        "the longest outage: a time in which clients tried, and none succeeded",
+        "the longest outage, in which clients tried and none succeeded; at least one latency",
     ),
     of_cost(
         MESSAGES,
@@ -247,8 +244,8 @@ impl StandardMeasure {
         is_counted || ALWAYS_TAKEN.contains(&self.key) || world.takes_measure(scenario, self.key)
     }
 
-    /// Whether a client that gives up after one lost request distorts this measure.
-    pub(super) fn depends_on_retries(&self) -> bool {
+    /// Whether this measure describes the experience of the clients, which their habits can distort.
+    pub(super) fn is_of_clients(&self) -> bool {
         matches!(
             self.source,
             Source::Clients(Throughput | Latency(..) | Availability | LongestSilence)

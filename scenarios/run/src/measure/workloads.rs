@@ -1,11 +1,12 @@
 //! How the clients of each workload have fared.
 
-use seedbed_format::{Scenario, measure_name};
+use seedbed_format::Scenario;
 use seedbed_sim::{ClientRecord, Retry, VecMap};
 use serde::{Deserialize, Serialize};
 
 use super::latency::Demand;
-use super::standard::StandardMeasure;
+use super::standard::{AVAILABILITY, StandardMeasure};
+use crate::outcome::Warning;
 use crate::util::text::count_of;
 use crate::world::World;
 
@@ -73,15 +74,28 @@ impl WorkloadSuccesses {
     }
 }
 
-/// Warns if a measure that the scenario asks for mostly shows that its clients give up at once. A
-/// workload that states `retries`, even as `false`, means what it says.
-pub(crate) fn describe_missing_retries(
+/// The reasons why a measure that the scenario asks for says less than it seems to.
+pub(crate) fn warnings_about_figures(
     scenario: &Scenario,
     world: &World,
     demand: &Demand,
-) -> Option<String> {
+) -> Vec<(Warning, String)> {
+    let mut warnings = Vec::new();
+    if scenario.measures.iter().any(|measure| measure.name == AVAILABILITY) {
+        warnings.extend(demand.describe_slow_start().map(|text| (Warning::SlowStart, text)));
+    }
     let mut named = scenario.measures.iter().filter_map(|one| StandardMeasure::find(&one.name));
-    let measure = measure_name(named.find(|one| one.depends_on_retries())?.key);
+    // A short scenario asks for the default measures.
+    if named.any(StandardMeasure::is_of_clients) || scenario.defaulted.contains(&"workloads") {
+        let missing = describe_missing_retries(scenario, world, demand);
+        warnings.extend(missing.map(|text| (Warning::NoRetries, text)));
+    }
+    warnings
+}
+
+/// Describes clients that give up after one request. A workload that states `retries`, even as
+/// `false`, means what it says.
+fn describe_missing_retries(scenario: &Scenario, world: &World, demand: &Demand) -> Option<String> {
     if world.service.retry() != Retry::Never {
         return None;
     }
@@ -101,7 +115,7 @@ pub(crate) fn describe_missing_retries(
             continue;
         };
         return Some(format!(
-            "{} timed out after a single request, so `{measure}` partly describes the clients: \
+            "{} timed out after a single request, so the figures partly describe the clients: \
              {advice}",
             count_of(timeouts as u64, "operation")
         ));

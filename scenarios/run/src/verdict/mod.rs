@@ -22,7 +22,7 @@ pub(super) use self::conditions::FailedRun;
 use crate::checks::report::CheckReport;
 use crate::drive::{Finding, FinishedRun, Judgement, Property, Scope};
 use crate::measure::Measurements;
-use crate::measure::workloads::describe_missing_retries;
+use crate::measure::workloads::warnings_about_figures;
 use crate::outcome::{Reason, RunEnd, Verdict, Warning};
 
 /// A verdict and its evidence.
@@ -98,10 +98,7 @@ fn warnings_of(
         } else if let Some(message) = measured.demand.describe_overload() {
             warnings.insert(Warning::OverloadedClients, message);
         }
-        let scenario = run.request.scenario;
-        if let Some(message) = describe_missing_retries(scenario, &run.world, &measured.demand) {
-            warnings.insert(Warning::NoRetries, message);
-        }
+        warnings.extend(warnings_about_figures(run.request.scenario, &run.world, &measured.demand));
     }
     warnings
 }

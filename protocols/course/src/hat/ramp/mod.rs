@@ -107,8 +107,8 @@ impl Protocol for Ramp {
         options: RampParams::schema,
         bugs: bugs::BUGS,
         defaults: |_| {
-            let options =
-                json!({ "clients": 10, "rate": "10/s", "keys": 1000, "interactive": false });
+            let options = json!({ "clients": 10, "rate": "10/s", "keys": 1000, "interactive": false,
+                "retries": true });
             let workloads = Some(json!([{ "transactions": options }]));
             ScenarioDefaults { workloads, ..ScenarioDefaults::default() }
         },

@@ -46,6 +46,9 @@ options! {
         /// The client timeout for one request.
         #[range("1ns..1000h", usual = "50ms..10s")]
         timeout: Nanos = Nanos::from_secs(1),
+        /// Whether a client starts over if a host stays silent, as a real client would. Otherwise a
+        /// lost request costs a whole timeout.
+        retries: bool = false,
     }
 }
 
@@ -83,9 +86,9 @@ pub(super) fn workload() -> WorkloadKind<Transactions> {
             return Err(OptionsError::new("interactive", message));
         }
         let config = client_config(options.clients, options.rate, options.timeout);
-        // Only the final reads are repeated. Across regions they need more than the default time.
+        // Across regions, the final reads need more than the default time.
         let attempt_timeout = config.attempt_timeout.max(config.timeout / 4);
-        let config = ClientConfig { attempt_timeout, ..config };
+        let config = ClientConfig { attempt_timeout, retries: options.retries, ..config };
         Ok(WorkloadPlan::new(options.clients, config, move |_| {
             Box::new(TransactionClient {
                 options: options.clone(),
@@ -148,6 +151,20 @@ impl Workload<Transactions> for TransactionClient {
             _ => self.start_transaction(client, rng),
         };
         Next::Invoke(request, Target::Host(self.host))
+    }
+
+    /// A single step cannot be repeated, so the client begins a new transaction.
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        _: (&TransactionRequest, &Outcome<ReadValues>),
+        rng: &mut Rng,
+    ) -> Option<(TransactionRequest, Target)> {
+        if !self.options.retries {
+            return None;
+        }
+        let request = self.start_transaction(client, rng);
+        Some((request, Target::Host(self.host)))
     }
 }
 

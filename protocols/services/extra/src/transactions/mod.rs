@@ -176,8 +176,9 @@ impl TestableService for Transactions {
     }
 
     /// With few keys, the measures would mostly show how often the clients get in each other's way.
+    /// A transaction takes many round trips, so few clients could not keep up with the rate.
     fn default_options() -> Json {
-        json!({ "keys": 1000 })
+        json!({ "clients": 40, "keys": 1000 })
     }
 
     fn final_operations(members: &[NodeId]) -> Vec<(TransactionRequest, Target)> {
