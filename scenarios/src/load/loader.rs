@@ -67,7 +67,8 @@ impl ScenarioLoader for RegistryRunner {
         let files = self.registry.files(vec!["/".into()]);
         let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
         let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
-        if !loaded.scenario.defaulted.is_empty() {
+        // A default would put back what the shrinker has removed.
+        if loaded.scenario.template.is_none() && !loaded.scenario.defaulted.is_empty() {
             return None;
         }
         self.registry.plans(&loaded.scenario).ok()?;

@@ -54,7 +54,8 @@ fn an_outage_at_the_beginning_shows_with_and_without_a_rate() {
         let measures = run(json!({
             "protocol": "raft", "workloads": [{ "log": { "clients": 5, "rate": rate } }],
             "faults": [{ "pause": { "at": "50ms", "select": "all", "for": "10s" } }],
-            "end": { "heal_at": "20s" }, "measures": ["availability", "longest_silence", "throughput"],
+            "end": { "heal_at": "20s" },
+            "measures": ["availability", "longest_silence", "throughput"],
         }))
         .measures;
         assert!((0.35..0.6).contains(&measures["availability"]), "{rate}: {measures:?}");

@@ -13,7 +13,7 @@ use seedbed_sim::{NodeId, SimTime, VecMap};
 use crate::faults::{FaultInjector, Span};
 use crate::util::quantile::nearest_rank;
 use crate::util::text::count_of;
-use crate::util::timing::{Ending, Latency, Timing, Timings, latencies};
+use crate::util::timing::{Latency, OperationEnd, Timing, Timings, latencies};
 use crate::world::World;
 
 /// A number that describes what the clients have experienced.
@@ -133,7 +133,7 @@ impl Demand {
             let (client, due, ended) = (unsent.client, unsent.due, unsent.until);
             let is_read = kinds.next().unwrap_or_default();
             let timing =
-                Timing { client, due, sent: ended, ended, ending: Ending::Unsent, is_read };
+                Timing { client, due, sent: ended, ended, ending: OperationEnd::Unsent, is_read };
             if self.is_overdue(&timing) {
                 self.timings.push(timing);
             }
@@ -156,11 +156,11 @@ impl Demand {
     /// Whether an operation of a workload has succeeded.
     pub(crate) fn has_success(&self) -> bool {
         let mut of_clients = self.timings.iter().filter(|timing| !timing.client.is_operator());
-        of_clients.any(|timing| timing.ending == Ending::Succeeded)
+        of_clients.any(|timing| timing.ending == OperationEnd::Succeeded)
     }
 
     fn successes(&self) -> impl Iterator<Item = &Timing> {
-        self.timings.iter().filter(|timing| timing.ending == Ending::Succeeded)
+        self.timings.iter().filter(|timing| timing.ending == OperationEnd::Succeeded)
     }
 
     fn first_success(&self) -> Option<SimTime> {
@@ -213,8 +213,9 @@ impl Demand {
         let until = self.workloads_until.unwrap_or(last_end);
         let successes = self.successes().filter(|timing| timing.sent >= from).count();
         // The backlog of the start-up must not lift the throughput above the rate.
-        let has_not_failed =
-            |timing: &&Timing| !matches!(timing.ending, Ending::Refused | Ending::Unanswered);
+        let has_not_failed = |timing: &&Timing| {
+            !matches!(timing.ending, OperationEnd::Refused | OperationEnd::Unanswered)
+        };
         let due = self.timings.iter().filter(has_not_failed).filter(|timing| timing.due >= from);
         let successes = successes.min(due.count());
         (from < until).then(|| successes as f64 / (until - from).as_secs_f64())
@@ -236,13 +237,13 @@ impl Demand {
             let client = client.filter(|_| !timing.client.is_operator());
             let waited = timing.ended - timing.due;
             let backlog_max = client.map_or(BACKLOG_MAX, |client| client.backlog_max);
-            if timing.ending == Ending::Pending && waited <= backlog_max {
+            if timing.ending == OperationEnd::Pending && waited <= backlog_max {
                 continue;
             }
             let usual = usual.filter(|_| client.is_some_and(|client| !client.has_rate));
             let operations_in =
                 |time: Duration| usual.map_or(0.0, |usual| time.div_duration_f64(usual));
-            if timing.ending == Ending::Succeeded && !self.is_overdue(timing) {
+            if timing.ending == OperationEnd::Succeeded && !self.is_overdue(timing) {
                 served += 1.0;
                 // With a rate, this many would have become overdue behind it.
                 missed +=
@@ -256,8 +257,8 @@ impl Demand {
 
     /// The share of successes among the requests that have ended.
     fn success_share(&self) -> Option<f64> {
-        let ended = self.requests.iter().filter(|timing| timing.ending != Ending::Pending);
-        let ok = ended.clone().filter(|timing| timing.ending == Ending::Succeeded).count();
+        let ended = self.requests.iter().filter(|timing| timing.ending != OperationEnd::Pending);
+        let ok = ended.clone().filter(|timing| timing.ending == OperationEnd::Succeeded).count();
         let ended = ended.count();
         (ended > 0).then(|| ok as f64 / ended as f64)
     }
@@ -272,7 +273,7 @@ impl Demand {
         let mut wanted_since = silence_end;
         let mut longest = Duration::ZERO;
         for timing in timings.iter().rev() {
-            if timing.ending == Ending::Succeeded {
+            if timing.ending == OperationEnd::Succeeded {
                 longest = longest.max(silence_end - wanted_since.max(timing.ended));
                 silence_end = timing.ended;
             }
@@ -306,7 +307,7 @@ impl Demand {
             return None;
         }
         let latency = quantile(&self.latencies(OperationClass::All), 500, |one| one.total)?;
-        let sent = self.timings.iter().filter(|timing| timing.ending != Ending::Unsent);
+        let sent = self.timings.iter().filter(|timing| timing.ending != OperationEnd::Unsent);
         let sent = latencies(&Vec::from_iter(sent.copied()));
         let service_time = quantile(&sent, 500, |one| one.service_time)?;
         if latency <= 2 * service_time {
@@ -339,7 +340,8 @@ impl Demand {
             !timing.client.is_operator() && clients.contains(&timing.client.index())
         };
         let own = self.timings.iter().filter(is_own);
-        let timeouts = own.clone().filter(|timing| timing.ending == Ending::Unanswered).count();
+        let timeouts =
+            own.clone().filter(|timing| timing.ending == OperationEnd::Unanswered).count();
         (timeouts * 100 > own.count()).then_some(timeouts)
     }
 
@@ -347,8 +349,8 @@ impl Demand {
     pub(crate) fn describe_few_successes(&self) -> Option<String> {
         let of_clients = self.timings.iter().filter(|timing| !timing.client.is_operator());
         let count = |ending| of_clients.clone().filter(|timing| timing.ending == ending).count();
-        let (ok, refused) = (count(Ending::Succeeded), count(Ending::Refused));
-        let (unanswered, unsent) = (count(Ending::Unanswered), count(Ending::Unsent));
+        let (ok, refused) = (count(OperationEnd::Succeeded), count(OperationEnd::Refused));
+        let (unanswered, unsent) = (count(OperationEnd::Unanswered), count(OperationEnd::Unsent));
         // A workload may ask for more than its clients can send. Do not warn of that alone.
         let all = ok + refused + unanswered + unsent;
         let tried = if ok < SUCCESSES_MIN { all } else { all - unsent };

@@ -244,7 +244,7 @@ impl StandardMeasure {
         is_counted || ALWAYS_TAKEN.contains(&self.key) || world.takes_measure(scenario, self.key)
     }
 
-    /// Whether this measure describes the experience of the clients, which their habits can distort.
+    /// Whether this measure describes what the clients experience, which their habits can distort.
     pub(super) fn is_of_clients(&self) -> bool {
         matches!(
             self.source,

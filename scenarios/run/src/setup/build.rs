@@ -16,8 +16,8 @@ use seedbed_sim::{ClientConfig, CrashModel, NodeId, SimTime};
 use serde_json::Value;
 
 use super::network::build_network;
+use super::readers::{Reader, count_readers};
 use super::topology::{NO_ROLE, Topology};
-use crate::world::finals::{Reader, count_readers};
 
 /// The configuration of one run.
 pub(crate) struct RunSetup {

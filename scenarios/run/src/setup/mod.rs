@@ -2,4 +2,5 @@
 
 pub(crate) mod build;
 pub(crate) mod network;
+pub(crate) mod readers;
 pub(crate) mod topology;

@@ -22,14 +22,14 @@ pub(crate) struct Timing {
     /// When the client got an answer, or stopped waiting.
     pub(crate) ended: SimTime,
     /// How the operation ended.
-    pub(crate) ending: Ending,
+    pub(crate) ending: OperationEnd,
     /// Whether the operation only reads.
     pub(crate) is_read: bool,
 }
 
 /// How an operation ended, for its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum OperationEnd {
     /// The operation succeeded.
     Succeeded,
     /// A host refused the operation. Such an operation has no latency.
@@ -62,10 +62,17 @@ impl Timings {
             let ending = match &record.event {
                 HistoryEvent::Invoke { op, intended, is_retry } => {
                     let (due, sent, is_read) = (*intended, record.time, service.is_read(op));
-                    let timing =
-                        Timing { client, due, sent, ended: end, ending: Ending::Pending, is_read };
+                    let timing = Timing {
+                        client,
+                        due,
+                        sent,
+                        ended: end,
+                        ending: OperationEnd::Pending,
+                        is_read,
+                    };
                     let continued = latest_of_client.get(&client).filter(|previous| {
-                        let has_succeeded = requests[previous.request].ending == Ending::Succeeded;
+                        let has_succeeded =
+                            requests[previous.request].ending == OperationEnd::Succeeded;
                         *is_retry || (previous.is_partial && has_succeeded)
                     });
                     let operation = continued.map_or(operations.len(), |last| last.operation);
@@ -79,9 +86,9 @@ impl Timings {
                     requests.push(timing);
                     continue;
                 }
-                HistoryEvent::Ok(_) => Ending::Succeeded,
-                HistoryEvent::Fail if !record.timed_out => Ending::Refused,
-                HistoryEvent::Fail | HistoryEvent::Info => Ending::Unanswered,
+                HistoryEvent::Ok(_) => OperationEnd::Succeeded,
+                HistoryEvent::Fail if !record.timed_out => OperationEnd::Refused,
+                HistoryEvent::Fail | HistoryEvent::Info => OperationEnd::Unanswered,
             };
             // A client has one request in flight, and each request of a script has its own client.
             let Some(latest) = latest_of_client.get(&client) else { continue };
@@ -89,9 +96,9 @@ impl Timings {
                 (&mut requests[latest.request], &mut operations[latest.operation]);
             (request.ended, request.ending) = (record.time, ending);
             // A transaction stays pending if the heal stops its client between two steps.
-            let goes_on = latest.is_partial && ending == Ending::Succeeded;
+            let goes_on = latest.is_partial && ending == OperationEnd::Succeeded;
             whole.ended = record.time;
-            whole.ending = if goes_on { Ending::Pending } else { ending };
+            whole.ending = if goes_on { OperationEnd::Pending } else { ending };
         }
         Timings { requests, operations }
     }
@@ -128,19 +135,19 @@ pub(crate) struct Latency {
 /// client waited, and at least with the service time of the slowest success. A pending operation
 /// counts only if it is already slower than that.
 pub(crate) fn latencies(timings: &[Timing]) -> Vec<Latency> {
-    let successes = timings.iter().filter(|timing| timing.ending == Ending::Succeeded);
+    let successes = timings.iter().filter(|timing| timing.ending == OperationEnd::Succeeded);
     let slowest = successes.map(|timing| timing.ended - timing.sent).max().unwrap_or_default();
     let latency_of = |timing: &Timing| {
         let waited = timing.ended - timing.sent;
         let service_time = match timing.ending {
-            Ending::Succeeded => waited,
-            Ending::Unanswered => waited.max(slowest),
-            Ending::Pending if waited > slowest => waited,
-            Ending::Unsent => Duration::ZERO,
-            Ending::Pending | Ending::Refused => return None,
+            OperationEnd::Succeeded => waited,
+            OperationEnd::Unanswered => waited.max(slowest),
+            OperationEnd::Pending if waited > slowest => waited,
+            OperationEnd::Unsent => Duration::ZERO,
+            OperationEnd::Pending | OperationEnd::Refused => return None,
         };
         let mut total = timing.ended - timing.due;
-        if timing.ending != Ending::Succeeded {
+        if timing.ending != OperationEnd::Succeeded {
             total = total.max(slowest);
         }
         Some(Latency { ended: timing.ended, total, service_time })
@@ -165,12 +172,12 @@ mod tests {
             is_read: false,
         };
         let found = latencies(&[
-            timing(0, 0, 10, Ending::Succeeded),
-            timing(5, 10, 11, Ending::Unanswered),
-            timing(11, 11, 12, Ending::Refused),
-            timing(12, 12, 42, Ending::Unanswered),
-            timing(50, 50, 70, Ending::Pending),
-            timing(65, 65, 70, Ending::Pending),
+            timing(0, 0, 10, OperationEnd::Succeeded),
+            timing(5, 10, 11, OperationEnd::Unanswered),
+            timing(11, 11, 12, OperationEnd::Refused),
+            timing(12, 12, 42, OperationEnd::Unanswered),
+            timing(50, 50, 70, OperationEnd::Pending),
+            timing(65, 65, 70, OperationEnd::Pending),
         ]);
         let nanos = |latency: &Latency| [latency.total.as_nanos(), latency.service_time.as_nanos()];
         assert!(found.iter().map(nanos).eq([[10, 10], [10, 10], [30, 30], [20, 20]]), "{found:?}");

@@ -1,7 +1,7 @@
 //! The interface through which the fault injector and the script use the simulation. It combines
 //! the kernel with a type-erased protocol.
 
-pub(crate) mod finals;
+mod finals;
 mod operator;
 pub(crate) mod options;
 mod params;

@@ -85,8 +85,8 @@ fn a_point_without_a_success_cannot_meet_a_bound() {
 fn a_fault_without_an_effect_is_only_a_warning_in_a_question() {
     let folder = folder_with(
         r#"{ "protocol": "raft", "seeds": 2, "end": { "heal_at": "2s" },
-             "faults": [{ "crash": { "at": "1s", "select": "leader" } }],
-             "vary": { "faults[0].crash.at": ["50ms", "1s"] } }"#,
+             "faults": [{ "crash": { "when": { "milestone": "quorum-lost" }, "select": "n1" } }],
+             "vary": { "nodes": [3, 5] } }"#,
     );
     assert!(run(folder.path(), "sweep a.json", 0).contains("warning: 2 runs are unknown"));
 }
