@@ -106,7 +106,7 @@ fn note(group: &Group) -> String {
     for (property, violation) in &group.spread.violations {
         parts.push(format!("{property} failed in {}", count_of(violation.events.count(), "run")));
     }
-    for warning in [Warning::OverloadedClients, Warning::FewSuccesses] {
+    for warning in [Warning::OverloadedClients, Warning::FewSuccesses, Warning::Timeouts] {
         if group.spread.warnings.get(&warning).is_some_and(|runs| *runs > group.spread.runs / 2) {
             parts.push(warning.to_string());
         }

@@ -57,6 +57,8 @@ pub enum Warning {
     NoRetries,
     /// The first success came so late that the start-up lowers the availability.
     SlowStart,
+    /// So many operations got no answer that a latency which the scenario names is a lower bound.
+    Timeouts,
 }
 
 impl fmt::Display for Warning {
@@ -71,6 +73,7 @@ impl fmt::Display for Warning {
             Warning::OverloadedClients => "overloaded clients",
             Warning::NoRetries => "no retries",
             Warning::SlowStart => "slow start",
+            Warning::Timeouts => "timeouts",
         })
     }
 }

@@ -12,8 +12,9 @@ use super::seeds::Seeds;
 use super::store::{Locator, StoreError, peek_header, read_rows};
 use super::tally::{FailureGroup, Tally, UnitTally, WarningTally};
 use super::verdict::{UnitVerdict, always_idle_faults, notable_warnings, workload_gaps};
+use crate::format::Measure;
 use crate::load::file_stem;
-use crate::run::Warning;
+use crate::run::{Warning, describe_no_value};
 use crate::util::text::count_of;
 
 /// The counts and verdicts of each unit. Invariant: both lists are in plan order.
@@ -65,7 +66,43 @@ impl Overview<'_> {
             let example = &found.iter().max_by_key(|one| one.runs)?.message;
             Some(format!("{warning} in {runs} of {all}; in one of them, {example}"))
         };
-        by_kind.into_iter().filter_map(describe).chain(self.describe_workload_gaps()).collect()
+        let mut lines = Vec::from_iter(by_kind.into_iter().filter_map(describe));
+        lines.extend(self.describe_untested_runs(&all));
+        lines.extend(self.describe_missing_values());
+        lines.extend(self.describe_workload_gaps());
+        lines
+    }
+
+    /// A question accepts runs that have tested nothing, but its figures include them.
+    fn describe_untested_runs(&self, all: &str) -> Option<String> {
+        let units = self.tallies.iter().zip(self.verdicts);
+        let accepted = units.filter(|(_, verdict)| {
+            verdict.unit.criteria.is_question && verdict.findings.is_empty()
+        });
+        let untested = accepted.map(|(tally, _)| &tally.untested);
+        let runs: u64 = untested.clone().map(|runs| runs.count).sum();
+        let why = &untested.filter_map(|runs| runs.first.as_ref()).next()?.why;
+        Some(format!("{runs} of {all} tested nothing; in one of them, {}", why.lines().next()?))
+    }
+
+    /// One line for each named measure that has no value at any point. A baseline alone may well
+    /// lack one.
+    fn describe_missing_values(&self) -> Vec<String> {
+        let Some(first) = self.verdicts.first() else { return Vec::new() };
+        if self.tallies.iter().all(|tally| tally.pass == 0) {
+            return Vec::new();
+        }
+        let is_missing = |measure: &&Measure| {
+            self.tallies.iter().all(|tally| !tally.values.contains_key(&measure.name))
+        };
+        first
+            .unit
+            .criteria
+            .measures
+            .iter()
+            .filter(is_missing)
+            .filter_map(describe_no_value)
+            .collect()
     }
 
     /// One line for each workload of a scenario that has never succeeded, in all or in part.

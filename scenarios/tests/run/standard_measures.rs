@@ -87,6 +87,18 @@ fn a_long_start_up_is_named_beside_the_availability_that_it_lowers() {
 }
 
 #[test]
+fn a_latency_that_timeouts_decide_is_called_a_lower_bound() {
+    let has_warning = |name: &str| {
+        let record = run(json!({
+            "protocol": "kv", "measures": [name], "end": { "heal_at": "30s" },
+            "faults": [{ "pause": { "at": "2s", "select": "all", "for": "4s" } }],
+        }));
+        record.warnings.contains_key(&Warning::Timeouts)
+    };
+    assert!(has_warning("latency_p99") && !has_warning("latency_p50"));
+}
+
+#[test]
 fn reads_and_writes_have_latencies_of_their_own() {
     // A lease saves a read the round trip to the followers.
     let measures = run(json!({

@@ -177,13 +177,28 @@ impl Demand {
         latencies(&self.timings)
     }
 
-    /// The latencies of the operations that were due after the start-up.
-    pub(crate) fn latencies(&self, operations: OperationClass) -> Vec<Latency> {
+    /// The operations of this class that were due after the start-up.
+    fn after_start_up(&self, class: OperationClass) -> Vec<Timing> {
         let counts = |timing: &&Timing| {
             let start = self.started.max(self.settled.get(&timing.client).copied());
-            Some(timing.due) >= start && operations.include(timing)
+            Some(timing.due) >= start && class.include(timing)
         };
-        latencies(&Vec::from_iter(self.timings.iter().filter(counts).copied()))
+        self.timings.iter().filter(counts).copied().collect()
+    }
+
+    /// The latencies of those operations.
+    pub(crate) fn latencies(&self, class: OperationClass) -> Vec<Latency> {
+        latencies(&self.after_start_up(class))
+    }
+
+    /// The number of operations without an answer, if they are enough to decide this quantile.
+    pub(super) fn unanswered_in(&self, class: OperationClass, thousandths: u64) -> Option<u64> {
+        let timings = self.after_start_up(class);
+        let lacks_answer = |timing: &&Timing| {
+            matches!(timing.ending, OperationEnd::Unanswered | OperationEnd::Unsent)
+        };
+        let unanswered = timings.iter().filter(lacks_answer).count() as u64;
+        (unanswered * 1000 > timings.len() as u64 * (1000 - thousandths)).then_some(unanswered)
     }
 
     /// Times are in nanoseconds. `None` if no operation counts.

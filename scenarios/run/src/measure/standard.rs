@@ -1,6 +1,6 @@
 //! The measures that mean the same for every protocol.
 
-use seedbed_format::{MeasureNeed, Scenario};
+use seedbed_format::{MeasureNeed, Scenario, measure_name};
 
 use super::MeasuredRun;
 use super::convergence::convergence_time;
@@ -11,6 +11,7 @@ use super::latency::ClientMeasure::{
 use super::latency::Demand;
 use super::latency::OperationClass::{All, Reads, Writes};
 use crate::series::meter::open_operations;
+use crate::util::text::count_of;
 use crate::world::World;
 
 /// The measure that counts committed operations. Only runs with a script have it.
@@ -61,7 +62,11 @@ enum Source {
 /// The standard measures. Those that answer the usual questions come first, and those that mostly
 /// serve as bounds in tests come last.
 pub const STANDARD_MEASURES: &[StandardMeasure] = &[
-    of_clients("throughput", Throughput, "successful operations per second"),
+    of_clients(
+        "throughput",
+        Throughput,
+        "successful operations per second; hosts have unlimited CPU without a `handler_time`",
+    ),
     of_clients(
         "latency_p50_ns",
         Latency(All, 500),
@@ -250,6 +255,14 @@ impl StandardMeasure {
             self.source,
             Source::Clients(Throughput | Latency(..) | Availability | LongestSilence)
         )
+    }
+
+    /// Describes a latency that only shows how long the clients were willing to wait.
+    pub(super) fn describe_timeouts(&self, demand: &Demand) -> Option<String> {
+        let Source::Clients(Latency(class, thousandths)) = self.source else { return None };
+        let operations = count_of(demand.unanswered_in(class, thousandths)?, "operation");
+        let name = measure_name(self.key);
+        Some(format!("{operations} got no answer, so `{name}` is only a lower bound"))
     }
 
     /// `None` if there was nothing to measure, and infinite if the measure never finished.

@@ -88,5 +88,18 @@ fn a_fault_without_an_effect_is_only_a_warning_in_a_question() {
              "faults": [{ "crash": { "when": { "milestone": "quorum-lost" }, "select": "n1" } }],
              "vary": { "nodes": [3, 5] } }"#,
     );
-    assert!(run(folder.path(), "sweep a.json", 0).contains("warning: 2 runs are unknown"));
+    assert!(run(folder.path(), "sweep a.json", 0).contains("warning: 4 of 4 runs tested nothing"));
+}
+
+#[test]
+fn a_measure_without_a_value_says_what_it_needs() {
+    let folder = folder_with(
+        r#"{ "protocol": "kv", "seeds": 1, "end": { "heal_at": "1s" }, "workloads": [{ "kv": {} }],
+             "measures": ["stale_reads"] }"#,
+    );
+    for command in ["run a.json", "sweep a.json", "sweep a.json --vary nodes=3,5"] {
+        let text = run(folder.path(), command, 0);
+        let words = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(words.contains("has no value, because") && words.contains("it needs a"), "{text}");
+    }
 }
