@@ -54,7 +54,7 @@ fn sentences(scenario: &Value) -> Vec<String> {
     } else if !generated.is_empty() {
         all.push(format!("Each seed generates its own {}.", list(&generated, "and")));
     }
-    all.extend(network(Fields::of(&scenario["network"])));
+    all.extend(network(WrittenFields::of(&scenario["network"])));
     all.extend(each(&scenario["workloads"], "workloads", workload));
     let mut faults = each(&scenario["faults"], "faults", fault);
     if faults.len() > FAULTS_MAX {
@@ -106,11 +106,11 @@ fn keys(value: &Value) -> Vec<String> {
 }
 
 /// The fields of an object that no phrase has used yet.
-struct Fields(Map<String, Value>);
+struct WrittenFields(Map<String, Value>);
 
-impl Fields {
-    fn of(value: &Value) -> Fields {
-        Fields(value.as_object().cloned().unwrap_or_default())
+impl WrittenFields {
+    fn of(value: &Value) -> WrittenFields {
+        WrittenFields(value.as_object().cloned().unwrap_or_default())
     }
 
     fn take_value(&mut self, key: &str) -> Option<Value> {
@@ -168,11 +168,11 @@ fn cluster(scenario: &Value) -> String {
         }
         hosts => format!(" on {}", noun(count(hosts), "")),
     };
-    let options = Fields::of(&scenario["params"]).rest();
+    let options = WrittenFields::of(&scenario["params"]).rest();
     format!("Each run simulates {}{hosts}{options}.", words(&scenario["protocol"]))
 }
 
-fn network(mut fields: Fields) -> Option<String> {
+fn network(mut fields: WrittenFields) -> Option<String> {
     let mut phrases = Vec::new();
     if let Some(latency) = fields.take("latency") {
         phrases.push(format!("delays each message by {latency}"));
@@ -190,16 +190,16 @@ fn network(mut fields: Fields) -> Option<String> {
 }
 
 /// One sentence for each entry of a list, which is an object with its kind as the only key.
-fn each(all: &Value, noun: &str, sentence: fn(&str, Fields) -> String) -> Vec<String> {
+fn each(all: &Value, noun: &str, sentence: fn(&str, WrittenFields) -> String) -> Vec<String> {
     if let Value::String(alternatives) = all {
         return vec![format!("The points have different {noun}: {alternatives}.")];
     }
     let kinds = entries(all).iter().filter_map(Value::as_object).flatten();
     let kinds = kinds.filter(|(kind, _)| !kind.starts_with('$'));
-    kinds.map(|(kind, fields)| sentence(kind, Fields::of(fields))).collect()
+    kinds.map(|(kind, fields)| sentence(kind, WrittenFields::of(fields))).collect()
 }
 
-fn workload(name: &str, mut fields: Fields) -> String {
+fn workload(name: &str, mut fields: WrittenFields) -> String {
     let clients = match fields.take("clients") {
         Some(count) if count == "1" => "One client runs".to_owned(),
         Some(count) => format!("{count} clients run"),
@@ -209,7 +209,7 @@ fn workload(name: &str, mut fields: Fields) -> String {
     format!("{clients} the {name} workload{rate}{}.", fields.rest())
 }
 
-fn fault(kind: &str, mut fields: Fields) -> String {
+fn fault(kind: &str, mut fields: WrittenFields) -> String {
     // These are for reports and verdicts, and do not change the fault.
     fields.take("name");
     fields.take("optional");
@@ -223,12 +223,12 @@ fn fault(kind: &str, mut fields: Fields) -> String {
 }
 
 /// The start of a fault's sentence.
-fn timing(fields: &mut Fields) -> String {
+fn timing(fields: &mut WrittenFields) -> String {
     if let Some(time) = fields.take("at") {
         return format!("At {time}, ");
     }
     if let Some(every) = fields.take_value("every") {
-        let mut schedule = Fields::of(&every);
+        let mut schedule = WrittenFields::of(&every);
         let mut text =
             format!("Every {}", schedule.take("period").unwrap_or_else(|| words(&every)));
         for key in ["from", "until"] {
@@ -240,7 +240,8 @@ fn timing(fields: &mut Fields) -> String {
     let Some(when) = fields.take_value("when") else { return "From the start, ".to_owned() };
     let event = match (&when["milestone"], &when["operations"]) {
         (Value::Null, Value::Null) => {
-            let count = Fields::of(&when["sent"]).take("count").unwrap_or_else(|| "1".to_owned());
+            let count =
+                WrittenFields::of(&when["sent"]).take("count").unwrap_or_else(|| "1".to_owned());
             format!("message {count} of the kind {} is sent", words(&when["sent"]["kind"]))
         }
         (Value::Null, count) => format!("{} operations have ended", words(count)),
@@ -252,7 +253,7 @@ fn timing(fields: &mut Fields) -> String {
     }
 }
 
-fn action(kind: &str, fields: &mut Fields) -> String {
+fn action(kind: &str, fields: &mut WrittenFields) -> String {
     if kind == "partition" {
         return partition(fields);
     }
@@ -278,7 +279,7 @@ fn action(kind: &str, fields: &mut Fields) -> String {
     }
 }
 
-fn partition(fields: &mut Fields) -> String {
+fn partition(fields: &mut WrittenFields) -> String {
     if let Some(isolated) = fields.take_value("isolate") {
         return format!("isolates {}", hosts(&isolated));
     }
@@ -299,7 +300,7 @@ fn partition(fields: &mut Fields) -> String {
     "partitions the network".to_owned()
 }
 
-fn random_faults(mut fields: Fields) -> String {
+fn random_faults(mut fields: WrittenFields) -> String {
     let [from, until, times] =
         ["from", "until", "times"].map(|key| fields.take(key).unwrap_or_default());
     let kinds = match fields.take_value("kinds").unwrap_or_default() {
@@ -312,7 +313,7 @@ fn random_faults(mut fields: Fields) -> String {
 }
 
 fn ending(scenario: &Value) -> Option<String> {
-    let mut end = Fields::of(&scenario["end"]);
+    let mut end = WrittenFields::of(&scenario["end"]);
     if let Some(milestone) = end.take("when") {
         return Some(format!("The run ends when it reaches {milestone}."));
     }

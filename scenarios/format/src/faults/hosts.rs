@@ -154,7 +154,7 @@ fault! {
         /// The affected hosts.
         pub select: Targets,
         /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
-        /// protocol reports no CPU time, also set `handler_time`, here or in an entry of the list `hosts`. Otherwise
+        /// protocol reports no CPU time, also set `handler_time`, here or in `hosts`. Otherwise
         /// there is nothing to slow down.
         #[serde(default, skip_serializing_if = "is_default")]
         pub factor: Speed,

@@ -517,6 +517,6 @@ pub(super) mod tag {
     pub(super) const ARRIVAL: u64 = 16 << 56;
     pub(super) const WAKE: u64 = 17 << 56;
     pub(super) const REPLY: u64 = 19 << 56;
-    pub(in super::super) const RETRY: u64 = 20 << 56;
+    pub(crate) const RETRY: u64 = 20 << 56;
     pub(super) const TIMEOUT: u64 = 21 << 56;
 }
