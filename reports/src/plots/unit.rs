@@ -75,6 +75,12 @@ fn number(value: &Value) -> Option<(f64, &'static str)> {
                 "us" | "\u{3bc}s" | "\u{b5}s" => Some((number / 1e3, "ms")),
                 "ms" => Some((number, "ms")),
                 "s" => Some((number * 1e3, "ms")),
+                "kbit" => Some((number / 1e3, "Mbit/s")),
+                "mbit" => Some((number, "Mbit/s")),
+                "gbit" => Some((number * 1e3, "Mbit/s")),
+                "B" => Some((number / 1024.0, "KiB")),
+                "KiB" => Some((number, "KiB")),
+                "MiB" => Some((number * 1024.0, "KiB")),
                 _ => None,
             }
         }
@@ -97,6 +103,8 @@ mod tests {
         assert_eq!(parse(json!([3, 5])), Some((vec![3.0, 5.0], "")));
         assert_eq!(parse(json!([0, "1%", "2.5%"])), Some((vec![0.0, 1.0, 2.5], "%")));
         assert_eq!(parse(json!(["1ms", "2s"])), Some((vec![1.0, 2000.0], "ms")));
+        assert_eq!(parse(json!(["100kbit", "1gbit"])), Some((vec![0.1, 1000.0], "Mbit/s")));
+        assert_eq!(parse(json!(["512B", "1MiB"])), Some((vec![0.5, 1024.0], "KiB")));
         assert_eq!(parse(json!(["1ms", "2%"])), None);
         assert_eq!(parse(json!([["150ms", "300ms"]])), None);
         assert_eq!(parse(json!(["ring", "full"])), None);

@@ -100,7 +100,7 @@ impl<P: Protocol> Measure<P> for Elections {
     }
 
     fn about(&self) -> &'static str {
-        "the number of elections, including the first and those that nobody won"
+        "all elections of the run, won or not, including the first and those after the load"
     }
 
     fn watches(&self) -> Watch {

@@ -65,7 +65,7 @@ pub const STANDARD_MEASURES: &[StandardMeasure] = &[
     of_clients(
         "throughput",
         Throughput,
-        "successful operations per second; hosts have unlimited CPU without a `handler_time`",
+        "successful operations per second; only a `handler_time` limits the CPU of hosts",
     ),
     of_clients(
         "latency_p50_ns",

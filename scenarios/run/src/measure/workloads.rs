@@ -85,7 +85,8 @@ pub(crate) fn warnings_about_figures(
         warnings.extend(demand.describe_slow_start().map(|text| (Warning::SlowStart, text)));
     }
     let mut named = scenario.measures.iter().filter_map(|one| StandardMeasure::find(&one.name));
-    let timeouts = named.clone().find_map(|measure| measure.describe_timeouts(demand));
+    let main = world.vocabulary.main_measures.iter().filter_map(|key| StandardMeasure::find(key));
+    let timeouts = named.clone().chain(main).find_map(|measure| measure.describe_timeouts(demand));
     warnings.extend(timeouts.map(|text| (Warning::Timeouts, text)));
     // A short scenario asks for the default measures.
     if named.any(StandardMeasure::is_of_clients) || scenario.defaulted.contains(&"workloads") {
