@@ -60,11 +60,11 @@ pub const SOURCES: &[PictureSource] = &[
     source(
         "studies/raft-messages",
         &[
-            ("messages-per-entry-by-nodes", "raft-messages"),
+            ("messages-per-operation-by-nodes", "raft-messages"),
             ("latency-p50-by-nodes", "raft-messages-latency"),
         ],
     ),
-    source("studies/raft-recovery", &[("recovery-time-by-loss", "raft-recovery")]),
+    source("studies/raft-recovery", &[("failover-time-by-loss", "raft-recovery")]),
     source("studies/rumor", &[("rumor", "rumor")]),
     source("papers/backoff/retries", &[("retries", "retries")]),
     source("papers/gossip/hunting", &[("rumor-residue-by-hunt", "gossip-hunting")]),

@@ -72,7 +72,7 @@ impl FinalReads {
     }
 
     /// The successful final reads and their results.
-    fn reads(&self) -> impl Iterator<Item = (OperationId, BTreeSet<u64>)> + '_ {
+    fn reads(&self) -> impl Iterator<Item = (OperationId, VecSet<u64>)> + '_ {
         self.ids.iter().filter_map(|id| match &self.history.operation(*id).outcome {
             Outcome::Ok(SetRet::Members(members)) => Some((*id, members.iter().copied().collect())),
             _ => None,
@@ -84,7 +84,7 @@ impl FinalReads {
     fn judge(
         &self,
         clause: &str,
-        wrong: impl Fn(OperationId, &BTreeSet<u64>) -> Option<(String, Vec<OperationId>)>,
+        wrong: impl Fn(OperationId, &VecSet<u64>) -> Option<(String, Vec<OperationId>)>,
     ) -> Verdict {
         let mut is_checked = false;
         for (id, members) in self.reads() {
@@ -209,8 +209,12 @@ impl FinalReads {
             }
         }
         self.judge("replicas-equal", |_, members| {
-            let mut differing = members.symmetric_difference(&expected);
-            let value = differing.find(|value| !changing.contains(value))?;
+            if *members == expected {
+                return None;
+            }
+            let all = members.iter().chain(&expected);
+            let differing = all.filter(|value| members.contains(value) != expected.contains(value));
+            let value = differing.filter(|value| !changing.contains(value)).min()?;
             Some((format!("final reads disagree: only some contain {value}"), vec![first]))
         })
     }

@@ -4,6 +4,7 @@
 //! because it would otherwise decide the high percentiles of a short run. If a fault makes it long,
 //! it is an outage from that fault on. Availability always counts from the beginning.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use seedbed_format::{MeasurePart, Nanos};
 use seedbed_sim::{NodeId, SimTime, VecMap};
 
 use crate::faults::{FaultInjector, Span};
-use crate::util::quantile::nearest_rank;
+use crate::util::quantile::{nearest_rank, percentile};
 use crate::util::text::count_of;
 use crate::util::timing::{Latency, OperationEnd, Timing, Timings, latencies};
 use crate::world::World;
@@ -243,9 +244,7 @@ impl Demand {
     /// like a few slow operations. Its lost time therefore counts as all the operations that would
     /// usually have succeeded in it.
     fn availability(&self) -> Option<f64> {
-        let successes = latencies(&Vec::from_iter(self.successes().copied()));
-        let usual =
-            quantile(&successes, 500, |one| one.service_time).filter(|time| !time.is_zero());
+        let usual_times = self.usual_times();
         let (mut served, mut missed) = (0.0, 0.0);
         for timing in &self.timings {
             let client = self.clients.get(timing.client.index());
@@ -255,7 +254,8 @@ impl Demand {
             if timing.ending == OperationEnd::Pending && waited <= backlog_max {
                 continue;
             }
-            let usual = usual.filter(|_| client.is_some_and(|client| !client.has_rate));
+            let has_no_rate = client.is_some_and(|client| !client.has_rate);
+            let usual = usual_times(timing.client).filter(|time| has_no_rate && !time.is_zero());
             let operations_in =
                 |time: Duration| usual.map_or(0.0, |usual| time.div_duration_f64(usual));
             if timing.ending == OperationEnd::Succeeded && !self.is_overdue(timing) {
@@ -268,6 +268,24 @@ impl Demand {
             }
         }
         (served + missed > 0.0).then(|| served / (served + missed))
+    }
+
+    /// Returns the median duration of a client's successes. Workloads may differ widely, so that of
+    /// all clients serves only for a client without any.
+    fn usual_times(&self) -> impl Fn(NodeId) -> Option<Duration> {
+        let median = |mut times: Vec<Duration>| {
+            times.sort_unstable();
+            percentile(&times, 50)
+        };
+        let mut by_client: BTreeMap<NodeId, Vec<Duration>> = BTreeMap::new();
+        for timing in self.successes() {
+            by_client.entry(timing.client).or_default().push(timing.ended - timing.sent);
+        }
+        let of_all = median(by_client.values().flatten().copied().collect());
+        let medians =
+            by_client.into_iter().filter_map(|(client, times)| Some((client, median(times)?)));
+        let medians: BTreeMap<NodeId, Duration> = medians.collect();
+        move |client| medians.get(&client).copied().or(of_all)
     }
 
     /// The share of successes among the requests that have ended.
