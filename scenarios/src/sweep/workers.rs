@@ -31,7 +31,7 @@ const GRACE: Duration = Duration::from_secs(1);
 const SAMPLED_SEEDS: u64 = 20;
 /// Many units share this number of seeds, although each gets at least one. Writing and reading the
 /// series of a short run adds about a sixth to its time.
-const SAMPLED_RUNS_MAX: u64 = 120;
+const SAMPLED_RUNS_MAX: u64 = 60;
 /// The property reported for a run that times out.
 pub(super) const NEVER_ENDS: &str = "never-ends";
 

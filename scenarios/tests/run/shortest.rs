@@ -49,9 +49,10 @@ fn converges_within(most: u32) -> Vec<Expected> {
 
 /// A client's round trip to the leader, and the leader's to the middle follower: 21 ms. Nothing
 /// disturbs the first leader, and a heartbeat tells the followers of the last commit within 50 ms.
+/// If final reads go through the log, five of them can keep it changing for 200 ms more.
 fn stable_leader() -> Vec<Expected> {
     let own = vec![between("latency_p50", 18, 27), between("leader_changes", 0, 0)];
-    [own, converges_within(120)].concat()
+    [own, converges_within(250)].concat()
 }
 
 fn consensus() -> Vec<Row> {
@@ -169,10 +170,11 @@ fn weak_stores() -> Vec<Row> {
 fn transactions() -> Vec<Row> {
     vec![
         // Six requests of 11 ms. Two of them read and the commit writes, each at a remote replica
-        // with a chance of two thirds: 66 + 25 ms. That is 5 messages, and replication adds 2 to 4.
+        // with a chance of four fifths: 66 + 28 ms. Four accesses make 6.4 messages, and the
+        // replication of two writes adds up to 4.
         (
             &["hat"],
-            [latency_and_silence(75, 110), converges_within(250), cost(5.0, 10.5, 100.0)].concat(),
+            [latency_and_silence(75, 110), converges_within(250), cost(6.4, 12.0, 100.0)].concat(),
         ),
         // One request, then a round to read two keys and two rounds to write two more: 11 + 3 * 12
         // ms. Four keys in five are remote, so those rounds have up to 3 * 2 * 1.6 messages.
