@@ -8,7 +8,9 @@ use std::mem;
 
 use seedbed_common::planted;
 use seedbed_services::kv::Text;
-use seedbed_services_extra::transactions::{Access, ReadValues, TransactionRequest};
+use seedbed_services_extra::transactions::{
+    Access, ReadValues, TransactionRequest, is_next_request,
+};
 use seedbed_sim::{NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -118,6 +120,7 @@ impl Hat {
         }
         // A crash may have ended the transaction, or its previous request is still in progress.
         let session = self.sessions.get_mut(&id.client);
+        let session = session.filter(|session| is_next_request(session.request, id));
         let Some(session) = session.filter(|session| session.is_open && session.steps.is_empty())
         else {
             ctx.reject(id);

@@ -20,7 +20,8 @@ pub fn convergence_warning(loaded: &LoadedScenario) -> Option<ErrorReport> {
     let is_convergence = |measure: &Measure| measure_name(&measure.name) == TIME_TO_CONVERGE;
     let index = scenario.measures.iter().position(is_convergence)?;
     let heals = scenario.end.as_ref().is_some_and(|end| end.heal_at.is_some());
-    if !heals || !scenario.faults.is_empty() || scenario.template.is_some() {
+    let may_have_faults = !scenario.faults.is_empty() || !scenario.script.is_empty();
+    if !heals || may_have_faults || scenario.template.is_some() {
         return None;
     }
     let message = "this measure counts from the heal, but there is no fault to recover from";

@@ -3,7 +3,9 @@
 
 use std::mem;
 
-use seedbed_services_extra::transactions::{Access, ReadValues, TransactionRequest};
+use seedbed_services_extra::transactions::{
+    Access, ReadValues, TransactionRequest, is_next_request,
+};
 use seedbed_sim::{NodeId, OpId};
 use serde::Serialize;
 
@@ -17,6 +19,7 @@ use crate::sharding::transaction::{ReadSet, TxAddress, TxBuffer, TxId};
 #[derive(Debug, Serialize)]
 pub(super) struct OrderSession {
     tx: TxId,
+    latest_request: OpId,
     buffer: TxBuffer,
     /// The client request in progress. An interactive transaction has none between its steps.
     call: Option<OrderCall>,
@@ -56,7 +59,12 @@ impl Outbox {
             }
             TransactionRequest::Begin | TransactionRequest::Run(_) => {
                 let tx = TxId::begin(ctx, id);
-                let session = OrderSession { tx, buffer: TxBuffer::default(), call: None };
+                let session = OrderSession {
+                    tx,
+                    latest_request: id,
+                    buffer: TxBuffer::default(),
+                    call: None,
+                };
                 self.sessions.insert(id.client, session);
             }
             TransactionRequest::Do(_) | TransactionRequest::Commit => {}
@@ -64,10 +72,11 @@ impl Outbox {
 
         // A crash may have ended the session, or its previous request is still in progress.
         let idle = self.sessions.get_mut(&id.client).filter(|session| session.call.is_none());
-        let Some(session) = idle else {
+        let Some(session) = idle.filter(|idle| is_next_request(idle.latest_request, id)) else {
             ctx.reject(id);
             return;
         };
+        session.latest_request = id;
         session.call = Some(OrderCall {
             id,
             accesses: request.accesses().to_vec(),

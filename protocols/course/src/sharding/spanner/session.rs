@@ -11,7 +11,9 @@
 use std::mem;
 
 use seedbed_common::planted;
-use seedbed_services_extra::transactions::{Access, ReadValues, TransactionRequest};
+use seedbed_services_extra::transactions::{
+    Access, ReadValues, TransactionRequest, is_next_request,
+};
 use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
@@ -24,6 +26,7 @@ use crate::sharding::transaction::{ReadSet, Timestamp, TxBuffer, TxId};
 #[derive(Debug, Serialize)]
 pub(super) struct Session {
     pub(super) tx: TxId,
+    latest_request: OpId,
     /// The timestamp of a read-only transaction. `None` for a read-write transaction.
     read_timestamp: Option<Timestamp>,
     buffer: TxBuffer,
@@ -54,11 +57,6 @@ struct Call {
 impl Session {
     fn is_committing(&self) -> bool {
         self.call.as_ref().is_some_and(|call| call.is_committing)
-    }
-
-    /// The client request in progress, or else the first one of the transaction.
-    fn latest_request(&self) -> OpId {
-        self.call.as_ref().map_or(self.tx.op, |call| call.id)
     }
 
     /// The requests for the keys that `accesses` read, and that the buffer lacks.
@@ -113,7 +111,7 @@ impl Spanner {
     ) {
         // The network has delayed this request, and the client has moved on.
         if let Some(session) = self.sessions.get(&id.client)
-            && session.latest_request().number > id.number
+            && session.latest_request.number > id.number
         {
             ctx.reject(id);
             return;
@@ -133,10 +131,11 @@ impl Spanner {
 
         // An abort or a crash may have ended the session, or its previous request is in progress.
         let idle = self.sessions.get_mut(&id.client).filter(|session| session.call.is_none());
-        let Some(session) = idle else {
+        let Some(session) = idle.filter(|idle| is_next_request(idle.latest_request, id)) else {
             ctx.reject(id);
             return;
         };
+        session.latest_request = id;
         session.call = Some(Call {
             id,
             accesses: request.accesses().to_vec(),
@@ -157,6 +156,7 @@ impl Spanner {
             matches!(request, TransactionRequest::Run(accesses) if accesses.iter().all(is_read));
         let session = Session {
             tx: TxId::begin(ctx, id),
+            latest_request: id,
             read_timestamp: if is_read_only { self.choose_read_timestamp(ctx) } else { None },
             buffer: TxBuffer::default(),
             locked_groups: VecSet::new(),

@@ -16,7 +16,9 @@
 //!
 //! To abort a transaction, a node rejects the request. It also rejects a request of a session
 //! that it has lost in a crash. A client abandons its transaction if a step does not succeed, so
-//! a `Begin` may arrive while the client's previous transaction is still open.
+//! a `Begin` may arrive while the client's previous transaction is still open. The network may also
+//! deliver a `Begin` and steps of different transactions late, so a node must check that a step
+//! belongs to its session, with [`is_next_request`].
 //!
 //! # Delivered items
 //!
@@ -71,7 +73,7 @@ use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, TestableService, WorkloadKind, compile_once, words,
 };
 use seedbed_services::kv::Text;
-use seedbed_sim::{Never, NodeId, Service, Target};
+use seedbed_sim::{Never, NodeId, OpId, Service, Target};
 use serde::{Deserialize, Serialize};
 
 /// The `transactions` service.
@@ -115,6 +117,14 @@ impl TransactionRequest {
             Self::Begin | Self::Commit | Self::Abort => &[],
         }
     }
+}
+
+/// Whether the request `id` belongs to the transaction whose latest request is `latest`. A client
+/// numbers its requests consecutively, and sends nothing else between the steps of a transaction.
+/// The request that has just opened a session is its own latest one.
+#[must_use]
+pub fn is_next_request(latest: OpId, id: OpId) -> bool {
+    id == latest || id.number == latest.number + 1
 }
 
 impl fmt::Display for Access {
