@@ -220,7 +220,7 @@ impl<P: Protocol> Measure<P> for LeaderChanges {
     }
 
     fn about(&self) -> &'static str {
-        "the number of leaders that were elected after the first one"
+        "the leaders elected after the first, even during the final reads after the load"
     }
 
     fn watches(&self) -> Watch {
