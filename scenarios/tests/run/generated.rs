@@ -14,6 +14,12 @@ fn passing_saved(protocol: &str, seed: u64) {
     passing(&format!("../tests/samples/generated/{protocol}-{seed}"), json!({}), seed);
 }
 
+/// A late `begin` reopened a session, and late steps of two other transactions committed in it.
+#[test]
+fn late_steps_of_other_transactions_do_not_join_a_session() {
+    passing_saved("spanner", 4_394_473_779_060_721);
+}
+
 /// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may test nothing.
 fn assert_generated_seeds_pass(settings: &Value) {
     let plan = try_plan("suites/generated.base", settings);
