@@ -24,6 +24,9 @@ use seedbed_raft::{Index, Raft};
 /// The session timeout of the reference, in nanoseconds.
 const NO_EXPIRY: u64 = u64::MAX;
 
+/// A host rarely applies more requests at once, so an older one has not caused a mismatch.
+const BATCH_MAX: usize = 16;
+
 /// All invariants. Raft's come first because they detect problems earlier.
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Kv>>> {
     let reference = Rc::new(RefCell::new(Reference::new()));
@@ -133,13 +136,20 @@ impl Reference {
             message += &format!(", from its snapshot up to index {snapshot_index},");
         }
         message += &format!(" differs from a replay of the log up to index {index}");
-        if let Some(difference) = first_difference(found, &expected, &ids) {
-            message += &format!(": {difference}");
+        let mut fields = vec!["machine.applied".to_owned()];
+        if snapshot_index >= index {
+            fields.push("log.base".to_owned());
         }
-        let error = InvariantError::new(message).hosts(&[host]).item(format!("index {index}"));
-        // If the last request is a duplicate, the explanation should show both of its executions.
-        match ids.split_last() {
-            Some((last, earlier)) if earlier.contains(last) => error.item(last),
+        if let Some(Difference { text, field }) = first_difference(found, &expected, &ids) {
+            message += &format!(": {text}");
+            fields.push(field);
+        }
+        let mut error = InvariantError::new(message).hosts(&[host]).item(format!("index {index}"));
+        error.subject.fields = fields;
+        // The explanation should show both executions of the last write that is in the log twice.
+        let mut repeats = ids.iter().enumerate().filter(|(at, id)| ids[..*at].contains(id));
+        match repeats.rfind(|(_, id)| !self.is_read(**id)) {
+            Some((at, id)) if at + BATCH_MAX >= ids.len() => error.item(id),
             _ => error,
         }
     }
@@ -159,17 +169,26 @@ impl Reference {
             None if *reply == KvRet::NoKey => return Ok(()),
             None => format!("{host} replied to {id} before it was committed"),
         };
-        violation(InvariantError::new(message).hosts(&[host]).item(id))
+        let error = InvariantError::new(message).hosts(&[host]).item(id);
+        violation(error.field(format!("sessions.{}", id.client)).field("commit"))
     }
 }
 
+/// A part of a state machine that is not as expected.
+struct Difference {
+    text: String,
+    /// Its path in the state.
+    field: String,
+}
+
 /// Describes a key that differs, or else the stored reply to the latest of `ids` that differs.
-fn first_difference(found: &Machine, expected: &Machine, ids: &[OpId]) -> Option<String> {
+fn first_difference(found: &Machine, expected: &Machine, ids: &[OpId]) -> Option<Difference> {
     for (key, _) in found.keys.iter() {
         let actual = describe_value(found, key);
         let wanted = describe_value(expected, key);
         if actual != wanted {
-            return Some(format!("{key} is {actual} instead of {wanted}"));
+            let text = format!("{key} is {actual} instead of {wanted}");
+            return Some(Difference { text, field: format!("keys.{key}") });
         }
     }
     for &id in ids.iter().rev() {
@@ -178,10 +197,14 @@ fn first_difference(found: &Machine, expected: &Machine, ids: &[OpId]) -> Option
         let has_expired = found.sessions.latest(id.client) == Some(id.number)
             && found.sessions.cached_reply(id).is_none();
         if actual != wanted && !has_expired {
-            return Some(format!("the stored reply to {id} is `{actual}`, not `{wanted}`"));
+            let text = format!("the stored reply to {id} is `{actual}`, not `{wanted}`");
+            return Some(Difference { text, field: format!("sessions.{}", id.client) });
         }
     }
-    (found.sessions != expected.sessions).then(|| "the sessions differ".to_owned())
+    (found.sessions != expected.sessions).then(|| Difference {
+        text: "the sessions differ".to_owned(),
+        field: "sessions.*".to_owned(),
+    })
 }
 
 fn describe_value(machine: &Machine, key: &Text) -> String {
@@ -250,10 +273,14 @@ impl Replicas {
             return Ok(());
         };
         ensure(self.timeouts.len() > 1, || {
-            let message = format!(
-                "the sessions of {host} at index {index} differ from those that {other} had there"
-            );
-            InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
+            let others = match other == host {
+                true => "it had there before it restarted".to_owned(),
+                false => format!("{other} had there"),
+            };
+            let message =
+                format!("the sessions of {host} at index {index} differ from those that {others}");
+            let error = InvariantError::new(message).hosts(&[host, other]);
+            error.item(format!("index {index}")).field("sessions.*.answer")
         })
     }
 }

@@ -73,7 +73,10 @@ fn commit_once<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
         ensure(first.attempt == attempt, || {
             let message =
                 format!("{task} was committed twice: by {} and by {attempt}", first.attempt);
-            InvariantError::new(message).hosts(&[host, first.host]).item(task.to_string())
+            let error = InvariantError::new(message).hosts(&[host, first.host]);
+            error
+                .item(task)
+                .field(format!("jobs.{}.reduces.tasks.{}.is_completed", task.job, task.number))
         })
     })
 }
@@ -152,7 +155,8 @@ fn outputs_complete<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvar
         let runs = finished_jobs.iter().filter_map(|job| reference.runs.get(job));
         for expected in runs.flat_map(|run| &run.files) {
             ensure(actual.contains_key(&expected.name), || {
-                expected.error(format!("the job has finished, but `{}` is missing", expected.name))
+                let message = format!("the job has finished, but `{}` is missing", expected.name);
+                expected.error(message).field("reduces.completed_count")
             })?;
         }
         Ok(())
@@ -177,7 +181,7 @@ fn counters_exact<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvaria
                 )
             });
             let message = format!("the job's counters are {actual}, but should be {counters}");
-            InvariantError::new(message).item(op)
+            InvariantError::new(message).item(op).field("jobs.*.stage")
         })
     })
 }
@@ -214,7 +218,11 @@ impl ExpectedFile {
     }
 
     fn error(&self, message: String) -> InvariantError {
-        InvariantError::new(message).item(format!("reduce {}", self.reduce))
+        InvariantError::new(message)
+            .item(format!("reduce {}", self.reduce))
+            .item(&self.name)
+            .field(format!("files.{}", self.name))
+            .field(format!("reduces.tasks.{}.is_completed", self.reduce))
     }
 }
 

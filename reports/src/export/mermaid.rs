@@ -29,7 +29,6 @@ struct SequenceRow {
 pub fn mermaid(graph: &EventGraph, explanation: Option<&Explanation>) -> String {
     let mut rows = rows(graph, explanation);
     if let Some(explanation) = explanation {
-        rows.extend(explanation.waits.iter().map(|wait| note(graph, wait.from, &wait.text)));
         rows.push(banner(&format!(
             "VIOLATION at {}: {}",
             seconds(explanation.time_ns),
@@ -70,9 +69,8 @@ fn rows(graph: &EventGraph, explanation: Option<&Explanation>) -> Vec<SequenceRo
     };
     let told = (0..graph.messages.len()).filter(is_told).map(|index| &graph.messages[index]);
     let mut unhandled = told.filter(|message| message.handled.is_none()).peekable();
-    let faults =
-        graph.faults.iter().filter(|fault| explanation.is_none() || fault.is_needed == Some(true));
-    let mut faults = faults.peekable();
+    // An explanation has the faults that matter among its steps.
+    let mut faults = graph.faults.iter().filter(|_| explanation.is_none()).peekable();
     let mut add_faults = |rows: &mut Vec<SequenceRow>, until_ns: u64| {
         while let Some(fault) = faults.next_if(|fault| fault.from_ns <= until_ns) {
             rows.push(banner(&format!("Fault at {}: {}", seconds(fault.from_ns), fault.text)));
@@ -83,19 +81,19 @@ fn rows(graph: &EventGraph, explanation: Option<&Explanation>) -> Vec<SequenceRo
         rows.extend(
             event.received.filter(is_told).map(|received| arrow(graph, &graph.messages[received])),
         );
-        let mut add_note = |text: &str| {
-            rows.push(note(graph, event.lane, &format!("{text} ({})", seconds(event.time_ns))));
+        let timed = |lane, text: &str, time_ns| {
+            note(graph, lane, &format!("{text} ({})", seconds(time_ns)))
         };
         if let Some(explanation) = explanation {
             for (number, step) in
                 (1..).zip(&explanation.steps).filter(|(_, step)| step.event == index)
             {
-                add_note(&format!("{number}. {}", step.text));
+                rows.push(timed(step.lane, &format!("{number}. {}", step.text), step.time_ns));
             }
         } else if let Some(status) = &event.status {
-            add_note(&status.to_string());
+            rows.push(timed(event.lane, &status.to_string(), event.time_ns));
         } else if event.trigger.takes_host_down() || event.trigger == Trigger::Restart {
-            add_note(event_name(graph, event));
+            rows.push(timed(event.lane, event_name(graph, event), event.time_ns));
         }
         while let Some(message) = unhandled.next_if(|next| next.sent <= index) {
             rows.push(arrow(graph, message));
@@ -123,7 +121,7 @@ fn arrow(graph: &EventGraph, message: &Message) -> SequenceRow {
     let late = format!("sent at {}", seconds(graph.events[message.sent].time_ns));
     let remarks = [
         (true, if graph.follows_logs { message.text.as_str() } else { &message.kind }),
-        (message.is_copy, "duplicate"),
+        (message.is_repeat, "duplicate"),
         (message.is_damaged, "damaged"),
         (message.is_late, &late),
         (message.fate != Fate::Delivered, message.fate.phrase()),

@@ -72,7 +72,7 @@ mod tests {
             event: 0,
             text: text.to_owned(),
             details: Vec::new(),
-            is_decisive: true,
+            ..ExplainedStep::default()
         };
         let explanation = Explanation {
             title: text.to_owned(),

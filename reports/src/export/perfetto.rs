@@ -26,7 +26,7 @@ pub fn perfetto(graph: &EventGraph, explanation: Option<&Explanation>) -> String
     let mut trace = ChromeTrace::default();
     trace.push(0, json!({ "ph": "M", "name": "process_name", "args": { "name": "seedbed" } }));
     if let Some(explanation) = explanation {
-        trace.add_explanation(graph, explanation);
+        trace.add_explanation(explanation);
     }
     trace.add_slices("faults", faults(graph));
     let mut tracks = Vec::new();
@@ -76,10 +76,10 @@ impl ChromeTrace {
         }
     }
 
-    fn add_explanation(&mut self, graph: &EventGraph, explanation: &Explanation) {
+    fn add_explanation(&mut self, explanation: &Explanation) {
         let track = self.add_track("explanation");
         for (number, step) in (1..).zip(&explanation.steps) {
-            let at = graph.events[step.event].time_ns / 1000;
+            let at = step.time_ns / 1000;
             let args = json!({ "details": step.details.join("; ") });
             self.push_slice(track, &format!("{number}. {}", step.text), at, at, &args);
         }

@@ -72,6 +72,7 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
         article.document data-anchor=(label.to_lowercase().replace(' ', "-")) data-name=(name) {
             p.muted { (record.scenario) ", seed " (record.seed) ": " (name) }
             h1 { (explanation.title) }
+            @for line in &explanation.damage { pre { (line) } }
             p { (explanation.how) }
             @if let Some(property) = record.property.as_ref().filter(|_| !explanation.is_outline) {
                 p { "Violated: " b { (property) } " at " (seconds(explanation.time_ns)) }
@@ -87,17 +88,18 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
 }
 
 fn details(explained: &ExplainedRun) -> Markup {
-    let ExplainedRun { graph, explanation, .. } = explained;
+    let explanation = &explained.explanation;
     html! {
         ol {
             @for step in &explanation.steps {
                 li {
-                    (step.text) " " time { (seconds(graph.events[step.event].time_ns)) }
+                    (step.text) " " time { (seconds(step.time_ns)) }
+                    @if let Some(label) = step.label() { " " mark { (label) } }
                     p.muted { (step.details.join("\n")) }
                 }
             }
         }
-        @for wait in &explanation.waits { p { (wait.text) } }
+        pre { (explanation.state.lines().join("\n")) }
         h2 { "Faults" }
         p { (explanation.faults.join("\n")) }
         @for section in sections(explained) {

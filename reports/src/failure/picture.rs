@@ -17,10 +17,10 @@ const PROSE: Typeface = ("prose", 13.0, false);
 const STRONG: Typeface = ("prose strong", 13.0, true);
 const NOTE: Typeface = ("note", FONT, false);
 
-/// The decisive stretch as a self-contained SVG picture, 800 pixels wide.
+/// The key events as a self-contained SVG picture, 800 pixels wide.
 #[must_use]
 pub fn picture(explained: &ExplainedRun) -> String {
-    let ExplainedRun { graph, explanation, output, .. } = explained;
+    let ExplainedRun { explanation, output, .. } = explained;
     let mut sheet = Sheet::default();
     sheet.shapes = format!(
         "<style><![CDATA[\n{BASE_CSS}{DIAGRAM_CSS}]]></style>\n\
@@ -42,26 +42,21 @@ pub fn picture(explained: &ExplainedRun) -> String {
         )
     };
     let mut y = 26.0;
-    for (typeface, text) in [(TITLE, &explanation.title), (PROSE, &explanation.how), (NOTE, &facts)]
-    {
+    let paragraphs = [(TITLE, &explanation.title), (PROSE, &explanation.how), (NOTE, &facts)];
+    for (typeface, text) in paragraphs.into_iter().filter(|(_, text)| !text.is_empty()) {
         y = paragraph(&mut sheet, typeface, MARGIN, y, text);
     }
     y = still::draw(&Scene::new(explained), &mut sheet, y) + 16.0;
     let indent = MARGIN + 36.0 + text_width(&seconds(explanation.time_ns), FONT, false);
     for (index, step) in explanation.steps.iter().enumerate() {
-        sheet.badge(index, step.is_decisive, MARGIN + 9.0, y);
-        sheet.text("note", MARGIN + 26.0, y, &seconds(graph.events[step.event].time_ns));
-        y = paragraph(
-            &mut sheet,
-            if step.is_decisive { STRONG } else { PROSE },
-            indent,
-            y,
-            &step.text,
-        );
-    }
-    for wait in &explanation.waits {
-        sheet.text("note", MARGIN, y, "Waiting");
-        y = paragraph(&mut sheet, PROSE, indent, y, &wait.text);
+        sheet.badge(index, step.is_likely_cause, MARGIN + 9.0, y);
+        sheet.text("note", MARGIN + 26.0, y, &seconds(step.time_ns));
+        y = match step.label() {
+            Some(label) => {
+                paragraph(&mut sheet, STRONG, indent, y, &format!("{} ({label})", step.text))
+            }
+            None => paragraph(&mut sheet, PROSE, indent, y, &step.text),
+        };
     }
     let faults = explanation.faults.join("; ").replace(":;", ":");
     y = paragraph(&mut sheet, NOTE, MARGIN, y + 4.0, &faults);

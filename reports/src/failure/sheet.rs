@@ -36,8 +36,8 @@ impl Sheet {
     }
 
     /// Draws a step's number in a circle. `index` counts from 0.
-    pub fn badge(&mut self, index: usize, is_decisive: bool, x: f64, y: f64) {
-        self.circle(if is_decisive { "badge decisive" } else { "badge" }, x, y, 9.5);
+    pub fn badge(&mut self, index: usize, is_cause: bool, x: f64, y: f64) {
+        self.circle(if is_cause { "badge cause" } else { "badge" }, x, y, 9.5);
         self.text("number", x, y, &(index + 1).to_string());
     }
 

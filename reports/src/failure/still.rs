@@ -125,21 +125,17 @@ impl Still<'_> {
         // If two steps on a lane are too close, move the earlier one to the left.
         let mut limits = vec![RIGHT; graph.lanes.len()];
         for (index, step) in explanation.steps.iter().enumerate().rev() {
-            let event = &graph.events[step.event];
-            let earlier = explanation.steps[..index]
-                .iter()
-                .filter(|other| graph.events[other.event].lane == event.lane);
+            let earlier = explanation.steps[..index].iter().filter(|other| other.lane == step.lane);
             let least = LEFT + 10.0 + 21.0 * earlier.count() as f64;
-            let x = self.x(event.time_ns).min(limits[event.lane]).max(least);
-            let y = self.centres[event.lane].unwrap_or_default();
-            limits[event.lane] = x - 21.0;
-            self.sheet.badge(index, step.is_decisive, x, y);
-            if explanation.violation == Some(step.event) {
+            let x = self.x(step.time_ns).min(limits[step.lane]).max(least);
+            let y = self.centres[step.lane].unwrap_or_default();
+            limits[step.lane] = x - 21.0;
+            self.sheet.badge(index, step.is_likely_cause, x, y);
+            if step.is_violation {
                 self.sheet.circle("violation", x, y, 14.0);
             }
         }
-        let is_marked =
-            explanation.steps.iter().any(|step| explanation.violation == Some(step.event));
+        let is_marked = explanation.steps.iter().any(|step| step.is_violation);
         if !is_marked && !explanation.is_outline {
             let x = self.x(explanation.time_ns);
             self.sheet.rect("deadline", (x, x), (top + bottom) / 2.0, bottom - top);

@@ -144,10 +144,17 @@ fn pack_operations(columns: &mut ColumnWriter, EventGraph { operations, .. }: &E
     columns.texts("result", &|row| operations[row].result.as_str().into());
 }
 
-fn pack_steps(columns: &mut ColumnWriter, Explanation { steps, .. }: &Explanation) {
-    columns.table("steps", steps.len());
+fn pack_steps(columns: &mut ColumnWriter, explanation: &Explanation) {
+    let (numbers, steps): (Vec<_>, Vec<_>) = explanation.unfolded().into_iter().unzip();
+    columns.table("allSteps", steps.len());
+    columns.numbers("number", &|row| numbers[row].unwrap_or(0) as u64);
     columns.indices("event", &|row| Some(steps[row].event));
-    columns.numbers("isDecisive", &|row| steps[row].is_decisive.into());
+    columns.indices("lane", &|row| Some(steps[row].lane));
+    columns.numbers("time", &|row| steps[row].time_ns);
+    columns.numbers("isFault", &|row| steps[row].is_fault.into());
+    columns.numbers("isViolation", &|row| steps[row].is_violation.into());
+    columns.numbers("isLikelyCause", &|row| steps[row].is_likely_cause.into());
+    columns.texts("label", &|row| steps[row].label().unwrap_or_default().into());
     columns.texts("text", &|row| steps[row].text.as_str().into());
     columns.texts("details", &|row| steps[row].details.join("\n").into());
 }
@@ -181,7 +188,7 @@ fn timeline_frame(Timeline { axis, height, names, legend, notes, .. }: &Timeline
 pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
     let Scene { graph, explanation, scale, .. } = scene;
     let waits = explanation.waits.iter();
-    let waits = waits.map(|wait| json!({ "from": wait.from, "to": wait.to, "text": wait.text }));
+    let waits = waits.map(|wait| json!({ "from": wait.from, "to": wait.to }));
     let recording = explained.output.recording.as_ref();
     let pictures = recording.map_or(&[][..], |recording| &recording.pictures);
     let timeline = Timeline::new(explained);
@@ -190,7 +197,6 @@ pub(crate) fn pack(explained: &ExplainedRun, scene: &Scene<'_>) -> String {
         "samples": recording.map_or(&[][..], |recording| &recording.picture_samples),
         "milestones": graph.milestones,
         "omission": graph.omission,
-        "origin": explanation.origin,
         "summary": RunSummary::new(explained),
         "waits": waits.collect::<Value>(),
         "cuts": graph.cuts,

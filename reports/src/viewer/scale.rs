@@ -19,9 +19,8 @@ impl TimeScale {
     pub fn new(graph: &EventGraph, explanation: &Explanation) -> TimeScale {
         let time = |event: usize| graph.events[event].time_ns;
         let mut moments = vec![explanation.stretch_ns.0, explanation.stretch_ns.1];
-        moments.extend(explanation.steps.iter().map(|step| time(step.event)));
-        let received =
-            explanation.steps.iter().filter_map(|step| graph.events[step.event].received);
+        moments.extend(explanation.steps.iter().map(|step| step.time_ns));
+        let received = explanation.steps.iter().filter_map(|step| step.received(graph));
         moments.extend(received.map(|index| time(graph.messages[index].sent)));
         let invoked =
             explanation.operations.iter().map(|index| time(graph.operations[*index].invoked));

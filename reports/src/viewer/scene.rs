@@ -115,7 +115,7 @@ impl<'a> Scene<'a> {
         scene
     }
 
-    /// Whether a message appears in the decisive stretch.
+    /// Whether a message appears in the time that the steps cover.
     pub fn shows(&self, message: &Message) -> bool {
         let sent_ns = self.graph.events[message.sent].time_ns;
         self.lanes.contains(&message.from)
@@ -126,10 +126,10 @@ impl<'a> Scene<'a> {
     /// The messages to label, in order of priority. Messages received in a step of the explanation
     /// come first.
     pub fn labelled(&self) -> Vec<usize> {
-        let received = |is_decisive: bool| {
-            let steps =
-                self.explanation.steps.iter().filter(move |step| step.is_decisive == is_decisive);
-            steps.filter_map(|step| self.graph.events[step.event].received)
+        let received = |is_labelled: bool| {
+            let steps = self.explanation.steps.iter();
+            let steps = steps.filter(move |step| step.label().is_some() == is_labelled);
+            steps.filter_map(|step| step.received(self.graph))
         };
         received(true)
             .chain(received(false))
@@ -141,14 +141,11 @@ impl<'a> Scene<'a> {
         let message = &self.graph.messages[index];
         let is_told = self.explanation.messages.contains(&index);
         let is_past = message.handled.is_some_and(|event| self.explanation.past[event]);
-        let is_decisive = self
-            .explanation
-            .steps
-            .iter()
-            .any(|step| step.is_decisive && Some(step.event) == message.handled);
+        let mut causes = self.explanation.steps.iter().filter(|step| step.is_likely_cause);
+        let is_culprit = causes.any(|step| Some(step.event) == message.handled);
         let (tip, quality) = tip(message);
         let weight = match (is_told, is_past) {
-            (true, _) if is_decisive && !quality.is_empty() => "told culprit",
+            (true, _) if is_culprit && !quality.is_empty() => "told culprit",
             (true, _) => "told",
             (false, true) => "past",
             (false, false) => "faint",
@@ -259,7 +256,7 @@ fn tip(message: &Message) -> (&'static str, &'static str) {
         Fate::Lost | Fate::HostDown | Fate::Dropped => (CROSS, "lost"),
         Fate::InFlight => (OPEN_HEAD, "in flight"),
         Fate::Delivered if message.is_damaged => (DIAMOND, "corrupted"),
-        Fate::Delivered if message.is_copy => (DOUBLE_HEAD, "duplicate"),
+        Fate::Delivered if message.is_repeat => (DOUBLE_HEAD, "duplicate"),
         Fate::Delivered if message.is_late => (HEAD, "late"),
         Fate::Delivered => (HEAD, ""),
     }
@@ -295,8 +292,9 @@ fn shown_lanes(graph: &EventGraph, explanation: &Explanation) -> Vec<usize> {
             lanes.push(lane);
         }
     };
-    for event in explanation.steps.iter().map(|step| step.event).chain(explanation.violation) {
-        add(graph.events[event].lane, usize::MAX);
+    let violation = explanation.violation.map(|event| graph.events[event].lane);
+    for lane in explanation.steps.iter().map(|step| step.lane).chain(violation) {
+        add(lane, usize::MAX);
     }
     for lane in explanation.lanes.iter() {
         add(*lane, LANES_MAX);

@@ -1,6 +1,6 @@
 //! The verdict and the explanation of a run, as the texts that a page shows.
 
-use seedbed_scenarios::failure::explain::{ExplainedRun, HostState};
+use seedbed_scenarios::failure::explain::{ExplainedRun, StateTable};
 use seedbed_scenarios::run::{CheckReport, Verdict};
 use seedbed_scenarios::util::text::{plain, seconds};
 use serde::Serialize;
@@ -23,6 +23,8 @@ pub(crate) struct RunSummary<'a> {
     skipped: Vec<String>,
     title: &'a str,
     how: &'a str,
+    damage: &'a [String],
+    state: &'a StateTable,
     clue: Option<&'a str>,
     #[serde(rename = "isApplication")]
     is_application: bool,
@@ -58,6 +60,8 @@ impl RunSummary<'_> {
             checked: record.checks.as_ref().map(CheckReport::describe_checked),
             title: &explanation.title,
             how: &explanation.how,
+            damage: &explanation.damage,
+            state: &explanation.state,
             clue: explanation.clue.as_deref(),
             is_application: explained.graph.follows_logs,
             faults: &explanation.faults,
@@ -75,9 +79,6 @@ pub(crate) fn sections(explained: &ExplainedRun) -> Vec<SummarySection> {
             sections.push(SummarySection { title: title.to_owned(), lines });
         }
     };
-    let state = |host: &HostState| format!("{}\n{}", host.heading(graph), host.fields);
-    let states = explanation.hosts.iter().map(state).collect();
-    add(&format!("State at {}", seconds(explanation.time_ns)), states);
     add("Log", log(explained));
     add("Script", explanation.script.clone());
     let message =

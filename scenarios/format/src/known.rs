@@ -12,8 +12,8 @@ use serde_with::skip_serializing_none;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KnownBug {
-    /// A signature as `sweep` prints it, such as `log-consistent/1f0c93ab`, or a property for all
-    /// of its signatures. A sweep counts these failures, but does not fail.
+    /// A signature as `sweep -v` prints it, such as `log-consistent/1f0c93ab`, or a property for
+    /// all of its signatures. A sweep counts these failures, but does not fail.
     pub failure: Option<String>,
     /// Maps paths to values that avoid the bug, such as `{"params.reads": "index"}`. `--set`
     /// overrides them.

@@ -31,6 +31,8 @@ pub struct RunOptions {
     pub trace: TraceLevel,
     /// The events for which a full trace records state changes.
     pub states: std::ops::Range<u64>,
+    /// How many items those states keep of each list and map. The default is 32.
+    pub items_max: Option<usize>,
     /// The events whose messages, timers and states a full trace omits.
     pub omitted: std::ops::Range<u64>,
     /// The number of events that a full trace is expected to have, or 0. It only saves memory.
@@ -41,6 +43,9 @@ pub struct RunOptions {
     pub keep_going: bool,
     /// Ends the run early, at this virtual time in nanoseconds.
     pub until_ns: Option<u64>,
+    /// Gives up on a stuck system after this many nanoseconds in the fast world, instead of 15
+    /// minutes. The verdict is then only a guess, which a run without this option must confirm.
+    pub fast_world_ns: Option<u64>,
     /// Reports a violation in the history at the time when it first shows, even if the run then
     /// ends early.
     pub checks_growing_history: bool,

@@ -150,9 +150,20 @@ pub struct FailureReport {
     pub faults_active: Vec<String>,
     /// Other facts that may explain the failure.
     pub conditions: Vec<String>,
-    /// The faults and log lines of external programs, as text. They need a traced run, so the
-    /// writer of the page sets them.
-    pub excerpt: OnceLock<String>,
+    /// The part of the explanation that the terminal shows. It needs a traced run, so the writer of
+    /// the page sets it.
+    pub excerpt: OnceLock<Excerpt>,
+}
+
+/// The lines that the terminal shows around the message of a failure.
+#[derive(Clone, Debug, Default)]
+pub struct Excerpt {
+    /// The lines above the message: what is broken in an application.
+    pub damage: String,
+    /// The lines below it: how the failure came about.
+    pub story: String,
+    /// The lines that only `-v` shows.
+    pub details: String,
 }
 
 impl FailureReport {

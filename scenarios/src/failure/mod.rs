@@ -10,6 +10,6 @@ mod trace_file;
 
 pub use self::trace_file::TraceFile;
 pub use file::{
-    Build, CHECKPOINTS_MAX, FAILURE_VERSION, Failure, FailureReport, Sightings, SweptRun, TAIL_MAX,
-    signature,
+    Build, CHECKPOINTS_MAX, Excerpt, FAILURE_VERSION, Failure, FailureReport, Sightings, SweptRun,
+    TAIL_MAX, signature,
 };

@@ -16,7 +16,7 @@ pub const FAILURES_PER_SIGNATURE: usize = 10;
 /// The shortest failures of each signature so far.
 #[derive(Debug, Default)]
 pub(super) struct ShortestFailures {
-    by_signature: BTreeMap<String, BTreeMap<Priority, Candidate>>,
+    by_signature: BTreeMap<String, BTreeMap<Priority, Contender>>,
     /// The shortest unexpected failure of each signature and unit. Each failing test of a report
     /// needs a file for its replay command.
     of_units: BTreeMap<String, BTreeMap<usize, Priority>>,
@@ -27,7 +27,7 @@ pub(super) struct ShortestFailures {
 type Priority = (bool, u64, u64, usize);
 
 /// A failing run. Resumed runs have no report yet.
-type Candidate = (Job, Option<Box<FailureReport>>);
+type Contender = (Job, Option<Box<FailureReport>>);
 
 /// A failure file that was written.
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ impl ShortestFailures {
         signature: &str,
         is_expected: bool,
         record: &RunRecord,
-        new: Candidate,
+        new: Contender,
     ) {
         let best = self.by_signature.entry(signature.to_owned()).or_default();
         let of_units = self.of_units.entry(signature.to_owned()).or_default();
@@ -77,7 +77,7 @@ impl ShortestFailures {
     }
 
     /// The kept failures by signature, shortest first.
-    pub(super) fn best(self) -> impl Iterator<Item = Candidate> {
+    pub(super) fn best(self) -> impl Iterator<Item = Contender> {
         self.by_signature.into_values().flat_map(BTreeMap::into_values)
     }
 

@@ -87,6 +87,7 @@ impl Runner for Fake {
         output.record.events = events;
         output.record.digest = RunDigest(digest);
         output.violation = failed.then(|| ViolationPoint {
+            unsynced: Vec::new(),
             event: events,
             time_ns: 7,
             host: Some("n1".into()),

@@ -19,7 +19,7 @@ use crate::run::{
     Verdict, Warning, WorkloadSuccesses, add_received,
 };
 use crate::util::sample::{Precision, Sample};
-use crate::util::text::abridge;
+use crate::util::text::{abridge, abridge_values};
 
 /// A summary quotes this many characters of a violation's message.
 const SENTENCE_CHARS_MAX: usize = 400;
@@ -128,7 +128,8 @@ pub struct FailureGroup {
 #[must_use]
 pub fn first_sentence(property: &str, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
-    abridge(line.strip_prefix(&format!("{property}: ")).unwrap_or(line), SENTENCE_CHARS_MAX)
+    let line = line.strip_prefix(&format!("{property}: ")).unwrap_or(line);
+    abridge(&abridge_values(line), SENTENCE_CHARS_MAX)
 }
 
 impl FailureGroup {

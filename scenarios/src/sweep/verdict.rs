@@ -57,19 +57,21 @@ pub struct UnmetCriterion {
     pub is_violation: bool,
     /// The seed that shows it best, if a single run can.
     pub seed: Option<u64>,
+    /// The signature of the failures that it is about, if it is about any.
+    pub signature: Option<String>,
 }
 
 impl UnmetCriterion {
     /// A criterion that the runs have violated.
     #[must_use]
     pub fn violated(text: String) -> UnmetCriterion {
-        UnmetCriterion { text, is_violation: true, seed: None }
+        UnmetCriterion { text, is_violation: true, seed: None, signature: None }
     }
 
     /// A criterion for which the runs lack the evidence.
     #[must_use]
     pub fn unknown(text: String) -> UnmetCriterion {
-        UnmetCriterion { text, is_violation: false, seed: None }
+        UnmetCriterion { text, is_violation: false, seed: None, signature: None }
     }
 
     pub(super) fn of_seed(self, seed: u64) -> UnmetCriterion {
@@ -105,6 +107,8 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
         format!("{counted}, with {}", count_of(unmet, "unmet requirement"))
     } else if verdicts.iter().any(|unit| unit.as_expected.is_none()) {
         format!("{counted}; not judged yet")
+    } else if verdicts.iter().all(|unit| unit.shown.is_some()) && failed > 0 {
+        format!("expected to fail, and {failed} of {seeds} did")
     } else if failed > 0 {
         format!("{counted}, as expected")
     } else {
@@ -372,11 +376,12 @@ fn check_failures(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<Unm
     let mut groups = Vec::from_iter(tally.failures.values());
     groups.retain(|group| !group.is_too_slow() && !criteria.is_known(&group.signature));
     groups.sort_by_key(|group| Reverse(group.runs));
-    for FailureGroup { property, runs, seed, message, .. } in groups {
+    for FailureGroup { property, runs, seed, message, signature, .. } in groups {
         let verb = if *runs == 1 { "violates" } else { "violate" };
         let (runs, sentence) = (count_of(*runs, "run"), first_sentence(property, message));
         let text = format!("{runs} {verb} `{property}`; seed {seed}: {sentence}");
-        findings.push(UnmetCriterion::violated(text).of_seed(*seed));
+        let finding = UnmetCriterion::violated(text).of_seed(*seed);
+        findings.push(UnmetCriterion { signature: Some(signature.clone()), ..finding });
     }
     if findings.is_empty() && tally.fail > 0 && tally.fail == tally.runs {
         findings.push(UnmetCriterion::unknown("every run ended at a known failure".to_owned()));

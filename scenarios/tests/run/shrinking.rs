@@ -32,7 +32,10 @@ fn first_failure(runner: &RegistryRunner, scenario: &Value, protocol: &str) -> F
 fn shrunk(runner: &RegistryRunner, failure: &Failure, jobs: usize) -> ShrinkOutcome {
     let options = ShrinkOptions { seconds: f64::MAX, runs: 3000, jobs, stop: None };
     let mut steps = 0;
-    let shrunk = shrink(runner, failure, None, options, &mut |_| steps += 1).expect("a failure");
+    let shrunk = shrink(runner, failure, None, options, &mut |progress| {
+        steps += usize::from(progress.result.is_some())
+    })
+    .expect("a failure");
     assert!(steps > 0, "shrink must report its progress");
     shrunk
 }
@@ -85,7 +88,6 @@ fn a_shrunk_scenario_passes_without_its_bug() {
         let ShrinkOutcome { before, after, .. } =
             shrunk_briefly(runner, &failure(runner, file, protocol));
         assert!(after.record.events <= before.record.events, "{file}");
-        assert_eq!(after.scenario["params"], before.scenario["params"], "{file}");
         assert_eq!(after.scenario["end"]["settle"], before.scenario["end"]["settle"], "{file}");
         let mut correct = after.scenario.clone();
         correct["params"]["bug"] = Value::Null;
@@ -109,8 +111,41 @@ fn an_option_that_decides_a_guarantee_stays() {
     });
     let after = shrunk_briefly(runner, &first_failure(runner, &scenario, "kv")).after;
     assert_eq!(after.scenario["workloads"][0]["cart"]["by"], "compare-and-set");
-    assert_eq!(after.scenario["network"], json!({ "checksum": true }));
+    assert!(after.scenario["network"]["duplicate"].is_null());
     assert_eq!(after.scenario["default_seed"], after.seed);
+}
+
+#[test]
+fn settings_that_the_failure_does_not_need_disappear() {
+    let runner = &*crate::RUNNER;
+    let disk = |latency| json!({ "select": "all", "disk": { "latency": latency } });
+    let scenario = json!({
+        "format_version": 1, "name": "cluttered", "protocol": "raft", "nodes": 3,
+        "params": { "bug": "ack-before-sync", "heartbeat": "20ms", "pre_vote": false },
+        "zones": { "east": ["n1"], "west": ["n2", "n3"] },
+        "hosts": [disk("1ms"), disk("2ms")],
+        "network": {
+            "latency": "3ms", "links": [{ "from": "east", "to": "west", "latency": "9ms" }],
+        },
+        "workloads": [{ "log": { "clients": 1, "rate": "5/s", "timeout": "700ms" } }],
+        "end": { "heal_at": "1s", "settle": "2s" },
+    });
+    let after = shrunk(runner, &first_failure(runner, &scenario, "raft"), 2).after.scenario;
+    assert_eq!(after["params"]["heartbeat"], Value::Null, "{}", text_of(&after));
+    for field in ["zones", "hosts", "network"] {
+        assert_eq!(after[field], Value::Null, "{}", text_of(&after));
+    }
+}
+
+/// Its trials wait only briefly in the fast world, so the result needs a run with the full wait.
+#[test]
+fn a_run_without_progress_is_still_stuck_after_shrinking() {
+    let runner = &*crate::RUNNER;
+    let failure = failure(runner, "mapreduce/bugs/lost-maps-forgotten.json", "mapreduce");
+    let after = shrunk_briefly(runner, &failure).after;
+    let unit = runner.prepare(&after.scenario, "mapreduce").expect("a valid scenario");
+    let record = runner.run(&unit, after.seed, &RunOptions::default()).record;
+    assert_eq!((record.digest, record.property), (after.record.digest, Some(failure.property)));
 }
 
 #[test]
@@ -168,7 +203,7 @@ fn faults_that_replace_each_other_are_still_needed() {
         ],
     });
     let lines = needed_faults(&scenario, "raft");
-    assert!(lines[0].starts_with("The run still fails if any one fault"), "{lines:?}");
+    assert!(lines[0].starts_with("No fault is needed by itself"), "{lines:?}");
 }
 
 fn needed_faults(scenario: &Value, protocol: &str) -> Vec<String> {

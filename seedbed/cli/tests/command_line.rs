@@ -50,7 +50,9 @@ fn a_run_fits_half_a_screen() {
     {
         let short = run(&format!("run {name}"), code);
         assert!(short.lines().count() <= 14 && short.contains("\n  next  "), "{short}");
-        assert_narrow(&short);
+        // A key event stays on one line, however long its message is.
+        let is_field = |line: &&str| !line.starts_with("       ");
+        assert_narrow(&Vec::from_iter(short.lines().filter(is_field)).join("\n"));
         let long = run(&format!("run {name} -v"), code);
         assert!(long.contains("\n  measures  "), "{long}");
         let is_abridged = |line: &str| line.contains("-v adds") || line.contains("skipped");

@@ -65,8 +65,8 @@ impl Shell {
         self.code = output.status.code().expect("an exit code");
         let text = String::from_utf8(output.stdout).expect("UTF-8");
         if command.starts_with("seedbed run ") {
-            let page = text.lines().find_map(|line| line.strip_prefix("page "));
-            self.failure = page.map(|page| page.replace(".html", ".json"));
+            let page = text.lines().find_map(|line| line.strip_prefix("  page "));
+            self.failure = page.map(|page| page.trim().replace(".html", ".json"));
         }
         text
     }

@@ -80,8 +80,8 @@ fn a_failure_with_built_in_inputs_replays_without_permissions() {
     let check = r#"checks=[{"operations_ok":{"at_least":1000}}]"#;
     let inputs = extent(r#"--set inputs=[{"files":"texts/as-you-like-it.txt"}]"#, "");
     let text = seedbed(&folder, &format!("run mapreduce/wc --set {check} {inputs}"), 100);
-    assert!(text.contains("replay failures/mapreduce-wc-") && !text.contains("--allow-read"));
-    let replay = text.lines().find_map(|line| line.split_once("seedbed replay ")).unwrap().1;
+    assert!(text.contains("explain failures/mapreduce-wc-") && !text.contains("--allow-read"));
+    let replay = text.lines().find_map(|line| line.split_once("seedbed explain ")).unwrap().1;
     assert!(seedbed(&folder, &format!("replay {replay}"), 100).contains("replayed exactly"));
 }
 

@@ -19,7 +19,7 @@ use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::program_failure::excerpt;
+use crate::excerpt::excerpt;
 use crate::reruns::Reruns;
 use crate::signals::STOP;
 use crate::text::{allow_inputs, describe_other_result, permissions, shell_path};
@@ -73,15 +73,16 @@ pub(crate) fn explain_runs(
     path: &Path,
     failure: &Failure,
 ) -> Result<Vec<PageRun>, CommandError> {
-    explain_runs_within(testbed, program, path, failure, None)
+    explain_runs_within(testbed, program, path, failure, Effort::Thorough, None)
 }
 
-/// Automatic pages pass the `window` of the original run. They get less effort.
+/// Passing the `window` of the original run saves one run.
 fn explain_runs_within(
     loader: &dyn ScenarioLoader,
     program: &str,
     path: &Path,
     failure: &Failure,
+    effort: Effort,
     window: Option<&TraceWindow>,
 ) -> Result<Vec<PageRun>, CommandError> {
     // Write paths as `failures/NAME`, so the page can be moved. The page's script inserts the
@@ -94,12 +95,13 @@ fn explain_runs_within(
     let explain = |scenario: &Value, seed, window: Option<&TraceWindow>| {
         let unit = loader.prepare(scenario, &failure.protocol)?;
         let found = match window {
-            Some(window) => explain_within(loader, &unit, seed, window, Effort::Quick)?,
+            Some(window) => explain_within(loader, &unit, seed, window, effort)?,
             // Each of the many original faults would cost a run of seconds.
             None if failure.external.is_some() && *scenario == failure.scenario => {
                 explain_with(loader, &unit, seed, Effort::Quick)?
             }
-            None => explain(loader, &unit, seed)?,
+            None if failure.external.is_some() => explain(loader, &unit, seed)?,
+            None => explain_with(loader, &unit, seed, effort)?,
         };
         found.output.record.reproduces(&failure.property).then_some(found)
     };
@@ -142,14 +144,16 @@ fn explain_runs_within(
     Ok(shrunk.into_iter().chain([PageRun { label: "Original run", explained, commands }]).collect())
 }
 
-/// Writes `X.html` beside the failure file `X.json`.
+/// Writes `X.html` beside the failure file `X.json`, with as little effort as `run` would.
 pub fn write_page(
     testbed: &Testbed,
-    program: &str,
+    console: &Console,
     path: &Path,
     failure: &Failure,
 ) -> Result<(), CommandError> {
-    let runs = explain_runs(testbed, program, path, failure)?;
+    let reruns = Reruns::new(testbed, console, "writing the page");
+    let program = &console.portable_program;
+    let runs = explain_runs_within(&reruns, program, path, failure, Effort::Quick, None)?;
     Ok(OutputFile::in_typed_folder(path).with_extension("html").write(page(&runs))?)
 }
 
@@ -182,7 +186,7 @@ pub(crate) fn save_pages(console: &Console, pages: Vec<DrawnPage>) {
     }
 }
 
-/// Draws the pages of failures, and adds the excerpt of its log to each failure of a program.
+/// Draws the pages of failures, and adds an excerpt of its explanation to each.
 pub(crate) fn draw_pages(
     testbed: &Testbed,
     console: &Console,
@@ -198,8 +202,15 @@ pub(crate) fn draw_pages(
         let (path, report) = failures[index];
         let draw = AssertUnwindSafe(|| {
             let window = report.window.as_ref();
-            let runs = explain_runs_within(&reruns, program, path, &report.failure, window)?;
-            if let Some(original) = runs.last().filter(|_| report.failure.external.is_some()) {
+            let runs = explain_runs_within(
+                &reruns,
+                program,
+                path,
+                &report.failure,
+                Effort::Quick,
+                window,
+            )?;
+            if let Some(original) = runs.last() {
                 report.excerpt.get_or_init(|| excerpt(&original.explained));
             }
             Ok((path.with_extension("html"), page(&runs)))

@@ -13,6 +13,7 @@ use seedbed_scenarios::load::{Point, Unit};
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
 use seedbed_scenarios::run::{CheckReport, RUN_PANICKED, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{Description, service_table};
+use seedbed_scenarios::util::text::abridge_values;
 pub use seedbed_scenarios::util::text::{plain, seconds};
 use seedbed_sim::VecMap;
 use seedbed_sim::runtime::Activity;
@@ -26,59 +27,111 @@ const COLUMNS: usize = 100;
 /// The column at which [`push_field`] begins the content.
 const FIELD_COLUMN: usize = 13;
 
-/// Describes a failing run: the message, the conditions, the active faults, its page, the
-/// signature, and the command that replays it.
-///
-/// `frequency` is `(runs with this signature, all runs)`.
-pub fn failure_block(
-    console: &Console,
-    report: &FailureReport,
-    scenario: &str,
-    frequency: Option<(u64, u64)>,
-    path: &Path,
-) -> String {
-    let failure = &report.failure;
-    let (seed, time) = (failure.seed, seconds(failure.virtual_time_ns));
-    let page = shell_path(&path.with_extension("html"));
-    let mut text = match failure.property.as_str() {
-        RUN_PANICKED => String::new(),
-        _ if has_page(report) => format!("page {page}\n"),
-        _ => format!("for a page: {} report {} --html {page}\n", console.program, shell_path(path)),
-    };
-    let verdict =
-        if failure.is_too_slow() { console.yellow("UNKNOWN") } else { console.red("FAIL") };
-    let property = &failure.property;
-    let _ = write!(text, "{verdict} {scenario} seed {seed}   {property}   t={time}");
-    if failure.external.is_none() {
-        let _ = write!(text, "  event {}/{}", failure.event, report.events);
+/// The column at which the message of a failure begins.
+pub(crate) const MESSAGE_COLUMN: usize = 5;
+
+/// A failing run, as the terminal shows it.
+pub struct FailureBlock<'a> {
+    /// The failure.
+    pub report: &'a FailureReport,
+    /// The name of the scenario.
+    pub name: &'a str,
+    /// The failure file, which may not exist yet.
+    pub path: &'a Path,
+    /// In a sweep: the number of seeds that fail in this way, and that of all seeds.
+    pub frequency: Option<(u64, u64)>,
+    /// Whether to add the signature, the faults in force and the other commands.
+    pub is_verbose: bool,
+}
+
+impl<'a> FailureBlock<'a> {
+    /// The short block of a single run.
+    pub fn new(report: &'a FailureReport, name: &'a str, path: &'a Path) -> FailureBlock<'a> {
+        FailureBlock { report, name, path, frequency: None, is_verbose: false }
     }
-    if let Some(host) = &report.host {
-        let _ = write!(text, "   node {host}");
+
+    /// Says what failed, why, and what to run next.
+    pub fn describe(&self, console: &Console) -> String {
+        self.opening(console) + &self.story() + &self.closing(console)
     }
-    text = text + "\n" + &message_lines(&failure.message);
-    text += &indented(&plain(&report.conditions.join("\n")), 5);
-    if let Some(excerpt) = report.excerpt.get() {
-        text += excerpt;
-    } else {
-        let faults = report.faults_active.join("; ");
-        let faults = if faults.is_empty() { "none" } else { &faults };
-        let _ = writeln!(text, "     faults active: {faults}");
+
+    /// What failed. Only for an application does this need the explanation.
+    pub(crate) fn opening(&self, console: &Console) -> String {
+        let FailureReport { failure, conditions, excerpt, .. } = self.report;
+        let mut text = self.headline(console);
+        text.extend(excerpt.get().map(|excerpt| excerpt.damage.as_str()));
+        text += &message_lines(&failure.message);
+        text + &indented(&plain(&conditions.join("\n")), MESSAGE_COLUMN)
     }
-    push_field(&mut text, "help", panic_help(failure));
-    let _ = write!(text, "  signature  {}", failure.signature);
-    if let Some((seeds, of)) = frequency {
-        let verb = if failure.is_too_slow() { "end" } else { "fail" };
-        let _ = write!(text, "  ({seeds} of {of} seeds {verb} this way; shortest: seed {seed})");
+
+    /// The key events. Empty if the failure has no page.
+    pub(crate) fn story(&self) -> String {
+        self.report.excerpt.get().map(|excerpt| excerpt.story.clone()).unwrap_or_default()
     }
-    // The file may not exist yet.
-    let arguments = shell_path(path) + &permissions(failure);
-    let command = |name: &str| format!("{} {name} {arguments}", console.program);
-    let _ = writeln!(text, "\n  replay     {}", command("replay"));
-    push_field(&mut text, "inspect", &command("inspect"));
-    if failure.external.is_some() {
-        push_field(&mut text, "all logs", &command("export --to log"));
-        push_field(&mut text, "shrink", &command("shrink"));
+
+    /// The details, and what to run next.
+    pub(crate) fn closing(&self, console: &Console) -> String {
+        let FailureReport { failure, faults_active, excerpt, .. } = self.report;
+        let mut text = String::new();
+        if self.is_verbose {
+            text.extend(excerpt.get().map(|excerpt| excerpt.details.as_str()));
+        }
+        if self.is_verbose || excerpt.get().is_none() {
+            push_wrapped(&mut text, "in force", &faults_active.join("; "));
+        }
+        push_field(&mut text, "help", panic_help(failure));
+        text + &describe_imports(failure) + &self.commands(console)
     }
+
+    fn headline(&self, console: &Console) -> String {
+        let (name, failure) = (self.name, &self.report.failure);
+        let Failure { seed, property, .. } = failure;
+        let (verdict, verb) = match failure.is_too_slow() {
+            true => (console.yellow("UNKNOWN"), "end"),
+            false => (console.red("FAIL"), "fail"),
+        };
+        let time = seconds(failure.virtual_time_ns);
+        let mut text = format!("{verdict} {name} seed {seed}   {property}   t={time}");
+        match self.frequency {
+            None | Some((_, 1)) => {}
+            Some((1, of)) => _ = write!(text, "   (1 of {of} seeds {verb}s this way)"),
+            Some((seeds, of)) => {
+                _ = write!(
+                    text,
+                    "   ({seeds} of {of} seeds {verb} this way; this is the shortest)"
+                );
+            }
+        }
+        text + "\n"
+    }
+
+    fn commands(&self, console: &Console) -> String {
+        let failure = &self.report.failure;
+        let arguments = shell_path(self.path) + &permissions(failure);
+        let command = |name: &str| format!("{} {name} {arguments}", console.program);
+        let mut text = String::new();
+        if self.is_verbose {
+            push_field(&mut text, "signature", &failure.signature);
+            for name in ["replay", "inspect", "shrink"] {
+                push_field(&mut text, name, &command(name));
+            }
+            if failure.external.is_some() {
+                push_field(&mut text, "all logs", &command("export --to log"));
+            }
+        }
+        if has_page(self.report) {
+            push_field(&mut text, "page", &shell_path(&self.path.with_extension("html")));
+        }
+        // A panic outside a handler leaves no trace to explain.
+        let next = if failure.property == RUN_PANICKED { "replay" } else { "explain" };
+        push_field(&mut text, "next", &command(next));
+        text
+    }
+}
+
+/// Names the variables that a replay needs.
+fn describe_imports(failure: &Failure) -> String {
+    let mut text = String::new();
     let imported = imported_names(&failure.scenario);
     if !imported.is_empty() {
         let note = format!(
@@ -269,10 +322,12 @@ pub fn describe_all_checks(report: Option<&CheckReport>) -> String {
     text
 }
 
-/// A run's message below its headline. The later lines may quote a program, and stay as they are.
+/// A run's message below its headline. The later lines may quote a program, so they keep their
+/// backticks.
 pub fn message_lines(message: &str) -> String {
-    let (first, rest) = message.split_once('\n').unwrap_or((message, ""));
-    indented(&plain(first), 5) + &indented(rest, 5)
+    let message = abridge_values(message);
+    let (first, rest) = message.split_once('\n').unwrap_or((&message, ""));
+    indented(&plain(first), MESSAGE_COLUMN) + &indented(rest, MESSAGE_COLUMN)
 }
 
 /// Says how a run has ended, for a command that expected another result. An unknown run gives its

@@ -23,6 +23,8 @@ pub struct UnitReport {
     pub commands: Vec<Option<String>>,
     /// The time of its runs, unless they ran on other machines.
     pub time: Option<Duration>,
+    /// The signatures of the failures that are described elsewhere.
+    omitted: Vec<String>,
 }
 
 impl UnitReport {
@@ -47,16 +49,17 @@ impl UnitReport {
         reports_of(console, &merged.verdicts, files, &|_, _| None)
     }
 
-    /// Drops the commands for a seed.
-    pub fn omit_command(&mut self, seed: u64) {
-        for (finding, command) in self.verdict.findings.iter().zip(&mut self.commands) {
-            command.take_if(|_| finding.seed == Some(seed));
-        }
+    /// Leaves out the finding about the failures with this signature.
+    pub fn omit_failure(&mut self, signature: &str) {
+        self.omitted.push(signature.to_owned());
     }
 
     /// Each finding with its command.
     pub fn findings(&self) -> impl Iterator<Item = (&UnmetCriterion, Option<&str>)> {
-        self.verdict.findings.iter().zip(self.commands.iter().map(Option::as_deref))
+        let all = self.verdict.findings.iter().zip(self.commands.iter().map(Option::as_deref));
+        all.filter(|(finding, _)| {
+            finding.signature.as_ref().is_none_or(|own| !self.omitted.contains(own))
+        })
     }
 }
 
@@ -74,7 +77,13 @@ fn reports_of<'a>(
             None => run(unit, seed),
         };
         let commands = verdict.findings.iter().map(|finding| command(finding.seed?)).collect();
-        reports.push(UnitReport { name, verdict: verdict.clone(), commands, time: None });
+        reports.push(UnitReport {
+            name,
+            verdict: verdict.clone(),
+            commands,
+            time: None,
+            omitted: Vec::new(),
+        });
     }
     reports
 }

@@ -61,19 +61,21 @@ pub type InvariantResult = Result<(), Box<InvariantError>>;
 pub struct InvariantError {
     /// One sentence that names hosts, terms, indices.
     pub message: String,
-    /// The hosts and items involved.
+    /// The hosts, items and fields involved.
     pub subject: Subject,
     /// The violations of the invariants that [`Invariant::join`] merged, in declared order.
     pub(crate) lifted: Vec<NamedViolation>,
 }
 
-/// The hosts and items involved in a violation. `explain` shows the last messages about them.
+/// What a check has looked at. `explain` shows these fields, and the events that wrote them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
     /// The hosts, starting with the one that violated the property.
     pub hosts: Vec<NodeId>,
     /// Identifiers as they appear in traces, such as `chunk 1` or `c1#3`. Punctuation is ignored.
     pub items: Vec<String>,
+    /// The parts of the hosts' state that the check has read. See [`InvariantError::field`].
+    pub fields: Vec<String>,
 }
 
 impl InvariantError {
@@ -104,6 +106,19 @@ impl InvariantError {
     #[must_use]
     pub fn item(mut self, item: impl ToString) -> InvariantError {
         self.subject.items.push(item.to_string());
+        self
+    }
+
+    /// Names a part of the hosts' state that the check has read, such as `log.entries.18`.
+    ///
+    /// `path` follows the node's `Serialize` output. It may start at any depth, and `*` stands for
+    /// any key, as in `progress.*.matched`. Two more names are known: `status` is the role and term
+    /// that the protocol reports, and `disk` stands for the host's files. If a violation names no
+    /// field, its explanation looks for fields that its message and its items mention.
+    #[cold]
+    #[must_use]
+    pub fn field(mut self, path: impl ToString) -> InvariantError {
+        self.subject.fields.push(path.to_string());
         self
     }
 }

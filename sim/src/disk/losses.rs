@@ -8,7 +8,7 @@ use super::names::EntryName;
 use crate::util::vec_map::VecMap;
 
 /// The text names this many different losses. It never omits the first lost rename.
-const LOSSES_MAX: usize = 3;
+const LOSSES_MAX: usize = 24;
 
 impl Contents {
     /// Names the lost operations, as in `write to a.tmp, rename of a.tmp to a`. Call it before the
@@ -62,6 +62,12 @@ impl Contents {
         }
         losses.extend(is_abridged.then(|| "…".to_owned()));
         losses.join(", ")
+    }
+
+    /// Names the operations that no sync has made durable yet.
+    pub(super) fn describe_unsynced(&self) -> String {
+        let operations = Vec::from_iter(self.journal.live());
+        self.describe_losses(&operations, &vec![crash::LOST; operations.len()])
     }
 
     fn last_known_path(&self, entry: &EntryName) -> String {

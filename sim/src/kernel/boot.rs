@@ -1,6 +1,7 @@
 //! Boots hosts, and handles the faults that reach a host before its first boot.
 
 use crate::check::observer::ObserverEvent;
+use crate::disk::listing::Listing;
 use crate::kernel::Kernel;
 use crate::kernel::events::tag;
 use crate::kernel::simulation::RESTARTED;
@@ -26,7 +27,11 @@ impl Kernel {
         host.machine.incarnation += 1;
         let incarnation = host.machine.incarnation;
         self.core.event(tag::BOOT | u64::from(id.number()), u64::from(incarnation));
-        self.core.trace(Some(id), TraceEvent::Boot { incarnation }, &"");
+        let files = match incarnation > 1 && self.core.shared.tracing {
+            true => Listing::of(&self.disk(id).view()),
+            false => Listing::default(),
+        };
+        self.core.trace(Some(id), TraceEvent::Boot { incarnation }, &files);
         if let Some(address) = address {
             self.core.trace(
                 Some(id),
@@ -47,6 +52,11 @@ impl Kernel {
             }
             nodes.booted(id, core);
         });
+        if self.is_up(id)
+            && let Some(discarded) = files.describe_discarded(&self.disk(id).view())
+        {
+            self.core.trace(Some(id), TraceEvent::Note, &discarded);
+        }
     }
 
     /// Whether the first boot of the host is scheduled, and no fault has delayed it.

@@ -11,7 +11,8 @@ fn a_strict_crash_keeps_only_durable_state() {
     disk.append("new", b"file").unwrap();
     let loss = crash_strictly(&mut disk);
     assert_eq!((loss.operations, loss.bytes), (4, 8));
-    assert_eq!(loss.description, "write to log, rename of log to moved, creation of new, …");
+    let losses = "write to log, rename of log to moved, creation of new, write to new";
+    assert_eq!(loss.description, losses);
     assert_eq!(files(disk.view()), [("log", &b"durable"[..])]);
     assert_eq!(files(disk.durable()), files(disk.view()));
     assert!(!disk.complete_sync(id));

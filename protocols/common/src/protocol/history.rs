@@ -40,7 +40,7 @@ pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> 
                 process.acts_for(process_of(record)) && time_ns == record.time.nanos()
             })
     });
-    Subject { hosts: Vec::new(), items: cited.map(|record| record.op.to_string()).collect() }
+    Subject { items: cited.map(|record| record.op.to_string()).collect(), ..Subject::default() }
 }
 
 /// Translates a history to another model. Drops the operations for which `ask` returns `None`.

@@ -4,11 +4,11 @@ use std::mem::replace;
 
 use seedbed_sim::Observation::Handled;
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, View, ensure, invariant, state_invariant,
-    violation,
+    Invariant, InvariantResult, NodeId, View, ensure, invariant, state_invariant, violation,
 };
 
 use super::elections::Victories;
+use super::entry_error;
 use super::history::{History, SharedHistory};
 use crate::log::{EntryId, Index};
 use crate::members::Members;
@@ -60,7 +60,7 @@ fn check_own_term(host: NodeId, node: &Raft) -> InvariantResult {
             "{host}, leader of term {term}, committed up to index {index}, an entry of term \
              {entry_term}"
         );
-        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+        entry_error(message, &[host], index).field("commit").field("status")
     })
 }
 
@@ -90,7 +90,7 @@ fn check_complete(host: NodeId, node: &Raft, history: &mut History) -> Invariant
              committed by term {}",
             committed.term
         );
-        InvariantError::new(message).hosts(&[host, committed.host]).item(format!("index {index}"))
+        entry_error(message, &[host, committed.host], index).field("status")
     })
 }
 
@@ -120,7 +120,7 @@ pub(super) fn committed_prefix(history: SharedHistory) -> Box<dyn Invariant<Raft
                     committed.term
                 )
             };
-            InvariantError::new(message).hosts(&[host, other]).item(format!("index {index}"))
+            entry_error(message, &[host, other], index).field("commit")
         })
     })
 }
@@ -184,12 +184,11 @@ fn check_candidates(
         let grants = |host| voter_at(host).is_some_and(would_grant);
         ensure(!members.is_quorum(grants), || {
             let message = format!(
-                "{host} commits up to index {index}, but {} lacks that entry and could be elected",
+                "{host} commits up to index {index}, but {} lacks that entry on its disk and could \
+                 be elected",
                 candidate.host
             );
-            InvariantError::new(message)
-                .hosts(&[host, candidate.host])
-                .item(format!("index {index}"))
+            entry_error(message, &[host, candidate.host], index).field("commit").field("disk")
         })?;
     }
     Ok(())

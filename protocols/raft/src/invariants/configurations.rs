@@ -7,11 +7,15 @@ use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, ensure, state_invariant, violation,
 };
 
+use super::entry_error;
 use super::history::{History, SharedHistory};
 use crate::compaction::Snapshot;
 use crate::log::{Index, LogCursor, Payload};
 use crate::members::Members;
 use crate::node::Raft;
+
+/// The field in which a host keeps its configurations.
+const CONFIGURATIONS: &str = "configs.changes.*";
 
 /// Members from the log (section 6): a server always uses the latest configuration in its log,
 /// committed or not.
@@ -36,24 +40,24 @@ fn check_latest(host: NodeId, node: &Raft, from: Index) -> InvariantResult {
     };
     let later = (from.max(used + 1)..log.last_index() + 1).find(|index| is_members(*index));
     if let Some(later) = later {
-        return violation(format!(
+        let message = format!(
             "{host} uses the configuration from index {used}, but its log has a newer one at \
              index {later}"
-        ));
+        );
+        return violation(entry_error(message, &[host], later).field(CONFIGURATIONS));
     }
     // Section 7: without a later entry, the configuration is that of the snapshot.
     let (members, snapshot) = (node.configs().latest(), node.snapshot());
     let is_from_snapshot = 0 < used && used <= snapshot.index && !node.has_disk_failed;
     if is_from_snapshot && *members != snapshot.members {
         let stored = &snapshot.members;
-        return violation(format!(
-            "{host} uses the members {members}, but its snapshot has {stored}"
-        ));
+        let message = format!("{host} uses the members {members}, but its snapshot has {stored}");
+        return violation(InvariantError::new(message).field(CONFIGURATIONS).field("log.base"));
     }
     ensure(used <= log.base() || is_members(used), move || {
         let message =
             format!("{host} uses the configuration from index {used}, which is not in its log");
-        InvariantError::new(message).hosts(&[host]).item(format!("index {used}"))
+        entry_error(message, &[host], used).field(CONFIGURATIONS)
     })
 }
 
@@ -85,14 +89,23 @@ fn check_change(host: NodeId, node: &Raft) -> InvariantResult {
             "{host} changes the members at index {index}, before the change at {} is committed",
             old.index
         );
-        InvariantError::new(message).hosts(&[host]).item(format!("index {}", old.index))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("index {}", old.index))
+            .field(CONFIGURATIONS)
+            .field("commit")
     })?;
     ensure(node.log().term_at(node.commit()) == Some(term), || {
         let message = format!(
             "{host} changes the members at index {index}, before it has committed an entry of its \
              own term {term}"
         );
-        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("index {index}"))
+            .field(CONFIGURATIONS)
+            .field("commit")
+            .field("status")
     })?;
     ensure(quorums_overlap(&old.members, &new.members), || {
         format!(
@@ -150,7 +163,7 @@ fn check_snapshot(host: NodeId, snapshot: &Snapshot, history: &History) -> Invar
         let message = format!(
             "{host} has a snapshot up to index {index} that differs from the committed log"
         );
-        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+        entry_error(message, &[host], index).field("log.base").field("commit")
     })?;
     let Some(members) = history.members_at(index) else { return Ok(()) };
     ensure(*members == snapshot.members, || {
@@ -159,6 +172,10 @@ fn check_snapshot(host: NodeId, snapshot: &Snapshot, history: &History) -> Invar
             "{host} has a snapshot up to index {index} with the members {wrong}, but the members \
              at that index are {members}"
         );
-        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("index {index}"))
+            .field("log.base")
+            .field(CONFIGURATIONS)
     })
 }

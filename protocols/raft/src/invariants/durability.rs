@@ -9,6 +9,7 @@ use seedbed_sim::{
 };
 
 use super::commitment::{Decisions, may_decide};
+use super::entry_error;
 use super::history::{History, SharedHistory};
 use crate::log::{Index, Term};
 use crate::members::Members;
@@ -112,7 +113,11 @@ fn check_vote(
     ensure(is_durable || world.disk_has_lost_writes(host), || {
         let message =
             format!("{host} votes for {candidate} in term {term}, but has not persisted the vote");
-        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("term {term}"))
+            .field("voted_for")
+            .field("disk")
     })
 }
 
@@ -128,7 +133,11 @@ fn check_term(host: NodeId, term: Term, world: &View<'_, Raft>) -> InvariantResu
         let message = format!(
             "{host} acknowledges entries in term {term}, but only term {stored} is on its disk"
         );
-        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("term {term}"))
+            .field("term")
+            .field("disk")
     })
 }
 
@@ -146,7 +155,7 @@ fn check_entries(
     ensure(len >= index, move || {
         let message =
             format!("{host} acknowledges entries up to {index}, but its durable log ends at {len}");
-        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+        entry_error(message, &[host], index).field("disk")
     })?;
     // A deposed leader's log may have changed since it sent the entries.
     let Some(node) = world.node(leader).filter(|node| node.leading_term() == Some(term)) else {
@@ -157,7 +166,7 @@ fn check_entries(
             "{host} acknowledges entries up to {index}, but its durable log differs from the log \
              of {leader}"
         );
-        InvariantError::new(message).hosts(&[host, leader]).item(format!("index {index}"))
+        entry_error(message, &[host, leader], index).field("disk")
     })
 }
 
@@ -266,7 +275,8 @@ impl Copies {
             words::bracketed(holders),
             self.members
         );
-        InvariantError::new(message).item(format!("index {index}"))
+        let members = Vec::from_iter(self.members.hosts());
+        entry_error(message, &members, index).field("disk")
     }
 }
 

@@ -61,7 +61,10 @@ fn check_vote(
     let first = *granted.entry((voter, term)).or_insert(candidate);
     ensure(first == candidate, || {
         let message = format!("{voter} voted in term {term} for {first} and for {candidate}");
-        InvariantError::new(message).hosts(&[voter, first, candidate]).item(format!("term {term}"))
+        InvariantError::new(message)
+            .hosts(&[voter, first, candidate])
+            .item(format!("term {term}"))
+            .field("voted_for")
     })
 }
 
@@ -71,7 +74,9 @@ pub(super) fn election_safety() -> Box<dyn Invariant<Raft>> {
     let mut shared = service::election_safety();
     invariant::<Raft>(shared.name(), shared.about(), Watch::HANDLED, move |seen, world| match *seen
     {
-        Handled { host, node } if victories.is_new(host, node) => shared.observe(seen, world),
+        Handled { host, node } if victories.is_new(host, node) => {
+            shared.observe(seen, world).or_else(|error| violation(error.field("votes")))
+        }
         _ => Ok(()),
     })
 }
@@ -100,7 +105,9 @@ fn check_leases(host: NodeId, term: Term, world: &View<'_, Raft>) -> InvariantRe
             let message = format!(
                 "{host} leads term {term}, while the lease of {other} lasts for another {remaining}"
             );
-            return violation(InvariantError::new(message).hosts(&[host, other]));
+            let error = InvariantError::new(message).hosts(&[host, other]).field("status");
+            let error = error.field("rounds.confirmed_at").field("has_sent_timeout_now");
+            return violation(error.field("progress.*.round"));
         }
     }
     Ok(())

@@ -3,10 +3,10 @@
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_sim::Observation::{Crashed, Handled};
 use seedbed_sim::{
-    Invariant, InvariantError, InvariantResult, NodeId, VecMap, Watch, ensure, invariant,
-    state_invariant,
+    Invariant, InvariantResult, NodeId, VecMap, Watch, ensure, invariant, state_invariant,
 };
 
+use super::entry_error;
 use super::history::{HashedEntry, HashedLog, SharedHistory};
 use crate::log::{Index, LogCursor, Term};
 use crate::node::Raft;
@@ -52,7 +52,7 @@ impl LeaderLog {
                 "{host}, leader of term {term}, rewrote its log from index {from} (last \
                  index: {previous_last})"
             );
-            InvariantError::new(message).hosts(&[host]).item(format!("index {from}"))
+            entry_error(message, &[host], from).field("status")
         })
     }
 }
@@ -123,9 +123,8 @@ impl SeenPrefixes {
                      have an entry of term {} there",
                     entry.term
                 );
-                InvariantError::new(message)
-                    .hosts(&[host, first.host])
-                    .item(format!("index {index}"))
+                entry_error(message, &[host, first.host], index)
+                    .field(format!("log.entries.{}", index - 1))
             })?;
             index += 1;
         }

@@ -69,8 +69,9 @@ mod progress;
 mod quorums;
 
 use seedbed_services::log::state_machine_safety;
-use seedbed_sim::{Invariant, Premise};
+use seedbed_sim::{Invariant, InvariantError, NodeId, Premise};
 
+use crate::log::Index;
 use crate::node::Raft;
 use history::SharedHistory;
 
@@ -103,4 +104,11 @@ pub fn all() -> Vec<Box<dyn Invariant<Raft>>> {
         durability::quorum_log(history).given(LEADER_ELECTED),
         state_machine_safety().given(LEADER_ELECTED),
     ]
+}
+
+/// A violation that concerns the entry at `index` in the logs of `hosts`.
+#[cold]
+fn entry_error(message: String, hosts: &[NodeId], index: Index) -> InvariantError {
+    let error = InvariantError::new(message).hosts(hosts);
+    error.item(format!("index {index}")).field(format!("log.entries.{index}"))
 }

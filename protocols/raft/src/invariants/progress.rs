@@ -8,6 +8,7 @@ use seedbed_sim::{
     Invariant, InvariantError, InvariantResult, NodeId, VecMap, View, Watch, ensure, invariant,
 };
 
+use super::entry_error;
 use super::history::{History, SharedHistory};
 use crate::log::{Index, Term};
 use crate::node::{Leader, Raft};
@@ -46,11 +47,14 @@ impl Counters {
     fn check(&mut self, host: NodeId, node: &Raft) -> InvariantResult {
         let term = replace(&mut self.term, node.term());
         ensure(node.term() >= term, move || {
-            format!("the term of {host} fell from {term} to {}", node.term())
+            let message = format!("the term of {host} fell from {term} to {}", node.term());
+            InvariantError::new(message).field("status")
         })?;
         let commit = replace(&mut self.commit, node.commit());
         ensure(node.commit() >= commit, move || {
-            format!("the commit index of {host} fell from {commit} to {}", node.commit())
+            let message =
+                format!("the commit index of {host} fell from {commit} to {}", node.commit());
+            InvariantError::new(message).field("commit")
         })?;
         if node.term() > term {
             self.matches.clear();
@@ -69,10 +73,12 @@ impl Counters {
         for ((_, known), progress) in self.matches.iter_mut().zip(followers) {
             let before = replace(known, progress.matched);
             ensure(progress.matched >= before, move || {
-                format!(
+                let message = format!(
                     "{host} leads term {term}, and its match index for {} fell from {before} to {}",
                     progress.host, progress.matched
-                )
+                );
+                let field = format!("progress.{}.matched", progress.host);
+                InvariantError::new(message).hosts(&[host]).field(field)
             })?;
         }
         Ok(())
@@ -136,7 +142,8 @@ impl VerifiedMatches {
                     "{host} has match index {matched} for {holder}, whose durable log does not \
                      match up to that index"
                 );
-                InvariantError::new(message).hosts(&[host, holder])
+                let error = entry_error(message, &[host, holder], matched);
+                error.field(format!("progress.{holder}.matched")).field("disk")
             })
         };
         for progress in &leader.progress {

@@ -69,7 +69,11 @@ fn check_votes(
     ensure(is_quorum(node.members(), has_voted), || {
         let voters = describe_minority(node.members(), has_voted);
         let message = format!("{host} leads term {term} with the votes of {voters}");
-        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("term {term}"))
+            .field("status")
+            .field("votes")
     })
 }
 
@@ -115,7 +119,11 @@ fn check_acks(
         let senders = describe_minority(node.configs().at(index), has_acknowledged);
         let message =
             format!("{host} commits index {index} with the acknowledgements of {senders}");
-        InvariantError::new(message).hosts(&[host]).item(format!("index {index}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("index {index}"))
+            .field("commit")
+            .field("progress.*.matched")
     })
 }
 
@@ -175,7 +183,11 @@ fn check_round(host: NodeId, node: &Raft, replies: &mut HighestReplies) -> Invar
         let senders = describe_minority(node.members(), has_replied);
         let message =
             format!("{host} confirms heartbeat round {round} of term {term} with {senders}");
-        InvariantError::new(message).hosts(&[host]).item(format!("term {term}"))
+        InvariantError::new(message)
+            .hosts(&[host])
+            .item(format!("term {term}"))
+            .field("rounds.confirmed")
+            .field("progress.*.round")
     })
 }
 
@@ -217,7 +229,10 @@ impl FollowerReads {
                 "{host} confirms a read of {follower}, but the only hosts that have accepted its \
                  leadership since that read are {senders}"
             );
-            InvariantError::new(message).hosts(&[host, follower])
+            InvariantError::new(message)
+                .hosts(&[host, follower])
+                .field("rounds.current")
+                .field("rounds.confirmed")
         })
     }
 }

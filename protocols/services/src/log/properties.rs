@@ -48,7 +48,7 @@ pub fn election_safety<P: Protocol>() -> Box<dyn Invariant<P>> {
         let first = *leaders.entry(term).or_insert(host);
         ensure(first == host, || {
             let message = format!("{first} and {host} were both elected leader in term {term}");
-            InvariantError::new(message).hosts(&[host, first])
+            InvariantError::new(message).hosts(&[host, first]).field("status")
         })
     })
 }

@@ -25,7 +25,9 @@ export function readRun([head, ...columns], signs = new Map()) {
     }
   }
   run.hosts = run.lanes.filter((lane) => !lane.isClient);
-  for (const step of run.steps) step.isAlarming = step.event === (run.origin ?? run.violation);
+  run.allSteps ??= [];
+  // Only the steps that are shown without unfolding have a number.
+  run.steps = run.allSteps.filter((step) => step.number > 0);
   chooseSigns(run, signs);
   linkMessages(run);
   linkEvents(run);

@@ -177,30 +177,32 @@ export class Diagram {
   }
 
   drawBadges() {
-    const { events, violation, violationTime } = this.run;
+    const { violationTime } = this.run;
     if (violationTime === null) return;
-    const steps = this.run.steps.filter((step) => this.shows(events[step.event].time));
+    const steps = this.run.steps.filter((step) => this.shows(step.time));
     // Steps that are too close on one lane move to the left. In a wider view, that would
     // misstate their times, so they are omitted.
     const isWide = this.positions[1] - this.positions[0] > 1.01;
     const limits = [];
+    let isMarked = false;
     while (steps.length) {
       const step = steps.pop();
-      const { lane, time } = events[step.event];
+      const { lane, time } = step;
       if (isWide && Math.max(this.x(time), this.left + 10) > limits[lane]) continue;
-      const earlier = steps.filter((other) => events[other.event].lane === lane).length;
+      const earlier = steps.filter((other) => other.lane === lane).length;
       const least = this.left + 10 + (isWide ? 0 : 21 * earlier);
       const x = clamp(this.x(time), least, limits[lane] ?? this.right - 10);
-      const [y, radius] = [this.centres[lane], step.event === violation ? 14 : 10];
+      const [y, radius] = [this.centres[lane], step.isViolation ? 14 : 10];
       limits[lane] = x - 21;
-      this.badges.set(step.event, x);
+      isMarked ||= step.isViolation;
+      if (!step.isFault) this.badges.set(step.event, x);
       this.taken.push([x - radius, y, 2 * radius, 2 * radius]);
       this.texts.push(html`<g data-event=${step.event}>
-        ${step.event === violation && circle("violation", x, y, radius)}
-        ${circle(step.isAlarming ? "badge decisive" : "badge", x, y, 9.5)}
-        ${caption("number", x, y, `${step.index + 1}`)}</g>`);
+        ${step.isViolation > 0 && circle("violation", x, y, radius)}
+        ${circle(step.isLikelyCause ? "badge cause" : "badge", x, y, 9.5)}
+        ${caption("number", x, y, `${step.number}`)}</g>`);
     }
-    if (this.badges.has(violation) || !this.shows(violationTime)) return;
+    if (isMarked || !this.shows(violationTime)) return;
     const [x, y] = [this.x(violationTime), this.bottom];
     this.shapes.push(rect("deadline", [x, x], y / 2, y), circle("violation", x, y + 4, 5));
     this.label("needed", "violation", (width) => [[x + 9, y + 17], [x - 9 - width, y + 17]]);

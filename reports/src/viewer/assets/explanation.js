@@ -1,7 +1,7 @@
 // The verdict, and the explanation of a violation.
 
 import { isViolated, seconds, violationMoment } from "./data.js";
-import { html, useRef } from "./preact.js";
+import { html, useRef, useState } from "./preact.js";
 import { Fold, Icon, useKeys } from "./ui.js";
 
 // Longer titles get a smaller font.
@@ -35,8 +35,9 @@ export function Cause({ run: { summary } }) {
   return html`
     <section id="cause" role="alert">
       <h1 class=${summary.title.length > SHORT_TITLE_MAX ? "long" : ""}>${summary.title}</h1>
+      ${summary.damage.length > 0 && html`<pre class="damage">${summary.damage.join("\n")}</pre>`}
       ${details && html`<pre>${details}</pre>`}
-      <p class="how">${summary.how}</p>
+      ${summary.how && html`<p class="how">${summary.how}</p>`}
     </section>`;
 }
 
@@ -51,58 +52,66 @@ export function Caveats({ run: { summary } }) {
   return lines.length > 0 && html`<p id="caveats" class="muted">${lines.join("\n")}</p>`;
 }
 
-function Step({ run, step, moment, select }) {
-  const event = run.events[step.event];
-  const tags = [
-    step.event === run.origin && "likely cause",
-    step.event === run.violation && "the check fails here",
-  ];
-  const styles = [step.isDecisive && "decisive", step.isAlarming && "alarming"];
+function Step({ step, moment, show }) {
+  const styles = [step.label && "labelled", step.isLikelyCause && "cause", !step.number && "folded"];
   return html`
-    <li>
-      <button class=${styles.filter(Boolean).join(" ")} onClick=${() => select(event)}
-        aria-current=${String(step.event === moment.event)}>
-        <b>${step.index + 1}</b>
+    <li data-step=${step.index}>
+      <button class=${styles.filter(Boolean).join(" ")} onClick=${() => show(step)}
+        aria-current=${String(!step.isFault && step.event === moment.event)}>
+        <b>${step.number || ""}</b>
         <span>
-          <time>${seconds(event.time, 3)}</time>${step.text}
-          ${tags.map((tag) => tag && html`${" "}<mark>${tag}</mark>`)}
+          <time>${seconds(step.time, 3)}</time>${step.text}
+          ${step.label && html`${" "}<mark>${step.label}</mark>`}
         </span>
         <small>${step.details}</small>
       </button>
     </li>`;
 }
 
-export function Steps(props) {
-  const { steps, waits, summary } = props.run;
-  const [sentence, ...faults] = summary.faults;
-  const alarming = steps.find(({ isAlarming }) => isAlarming);
+// The fields that the check has read, on each host that is involved.
+function Evidence({ state: { time_ns: time, hosts, rows } }) {
+  return rows.length > 0 && html`
+    <section class="card evidence">
+      <h2>State at ${seconds(time, 3)}</h2>
+      <table>
+        <tr><td></td>${hosts.map((host) => html`<th>${host}</th>`)}</tr>
+        ${rows.map(({ field, values }) => html`
+          <tr><th>${field}</th>${values.map((value) => html`<td>${value}</td>`)}</tr>`)}
+      </table>
+    </section>`;
+}
+
+export function Steps({ run, moment, select }) {
+  const [isUnfolded, setUnfolded] = useState(false);
+  const steps = isUnfolded ? run.allSteps : run.steps;
+  const foldedCount = run.allSteps.length - run.steps.length;
+  const [sentence, ...faults] = run.summary.faults;
   const panel = useRef();
   useKeys({ ArrowUp: () => step(-1), ArrowDown: () => step(1) });
   function step(direction) {
-    const isBeyond = ({ event }) => direction * (event - props.moment.event) > 0;
+    const isBeyond = ({ event }) => direction * (event - moment.event) > 0;
     show(direction > 0 ? steps.find(isBeyond) : steps.findLast(isBeyond));
   }
   function show(next) {
-    props.select(props.run.events[next?.event]);
-    panel.current.children[next?.index]?.scrollIntoView({ block: "nearest" });
+    select(run.events[next?.event]);
+    panel.current.querySelector(`[data-step="${next?.index}"]`)?.scrollIntoView({ block: "nearest" });
   }
   return html`
     <section class="card steps">
       <h2 class="row">
         How it happened
-        ${alarming && html`
-          <button class="plain trailing" onClick=${() => show(alarming)}>
-            Go to event ${alarming.index + 1}
+        ${foldedCount > 0 && html`
+          <button id="unfold" class="plain trailing" aria-expanded=${String(isUnfolded)}
+            onClick=${() => setUnfolded(!isUnfolded)}>
+            ${isUnfolded ? "Show only the key events" : `Show ${foldedCount} more`}
           </button>`}
       </h2>
-      <ol ref=${panel}>${steps.map((one) => html`<${Step} step=${one} ...${props} />`)}</ol>
+      <ol ref=${panel}>
+        ${steps.map((one) => html`<${Step} step=${one} moment=${moment} show=${show} />`)}
+      </ol>
       ${!steps.length && html`<p>No single event explains this violation.</p>`}
     </section>
-    ${waits.length > 0 && html`
-      <section class="card waits">
-        <h2>Who waits for whom</h2>
-        ${waits.map((wait) => html`<p>${wait.text}</p>`)}
-      </section>`}
+    <${Evidence} state=${run.summary.state} />
     <section class="card faults">
       <h2>${sentence}</h2>
       ${faults.map((fault) => html`<p>${fault}</p>`)}

@@ -15,7 +15,7 @@ const SWITCHES = {
   lanes: "All lanes",
 };
 
-const decisiveView = ({ knots }) => ({ span: [knots.times[0], knots.times.at(-1)], stretch: true });
+const storyView = ({ knots }) => ({ span: [knots.times[0], knots.times.at(-1)], stretch: true });
 const wholeView = ({ end }) => ({ span: [-0.02 * end, 1.03 * end + 1000], stretch: false });
 const offsetX = (pointer) => pointer.clientX - pointer.currentTarget.getBoundingClientRect().left;
 
@@ -54,7 +54,7 @@ function Tools({ run, event, view, change, camera, matches, select, show }) {
     () => [...new Set(run.events.concat(run.messages).map(({ kind }) => kind))].sort(), [run]);
   const flip = (name) => () => change({ [name]: !view[name] });
   const keys = {
-    0: () => change(decisiveView(run)),
+    0: () => change(storyView(run)),
     9: () => change(wholeView(run)),
     "+": () => camera.zoom(2),
     "=": () => camera.zoom(2),
@@ -78,7 +78,7 @@ function Tools({ run, event, view, change, camera, matches, select, show }) {
   }
   return html`
     <div class="row tools" onKeyDown=${({ key, target }) => key === "Escape" && target.blur()}>
-      <button data-action="decisive" onClick=${keys[0]}>
+      <button data-action="story" onClick=${keys[0]}>
         ${run.violationTime === null ? "Start" : "Key events"}
       </button>
       <button onClick=${keys[9]}>Whole run</button>
@@ -166,7 +166,7 @@ function Legend({ run, diagram, view: { stretch: isStretched } }) {
 export function Explorer({ run, event, select, hasTools, setTools }) {
   const [stage, { width, height }] = useSize();
   const [view, setView] =
-    useState({ ...decisiveView(run), past: true, lanes: false, kind: "", search: "" });
+    useState({ ...storyView(run), past: true, lanes: false, kind: "", search: "" });
   const change = (fields) => setView((old) => ({ ...old, ...fields }));
   const matches = useMemo(() => findMatches(run, view), [run, view.kind, view.search]);
   const extraLane = event && !run.lanes[event.lane].isShown && run.lanes[event.lane];

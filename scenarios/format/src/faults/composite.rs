@@ -133,8 +133,8 @@ impl RandomFaults {
              seed.",
         example: r#"{ "random": { "from": "1s", "until": "4s", "kinds": ["crash", "pause",
             "partition"], "times": [2, 4], "for": ["100ms", "1s"] } }"#,
-        evidence: "Each fault is counted under its own kind. The failure report lists the chosen \
-             faults.",
+        evidence: "Each fault is counted under its own kind. The page of a failure lists the \
+             chosen faults.",
         fault_class: None,
     );
 

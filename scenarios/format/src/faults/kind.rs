@@ -70,13 +70,12 @@ impl KindTraits {
 pub enum Symptom {
     /// It only ends other faults, so it is not listed as a cause.
     None,
-    /// A host loses state. The explanation shows the crash and the restart, however early they are.
+    /// A host loses state. The explanation shows the restart that follows the crash.
     Crash,
-    /// The fault adds a delay to chosen messages. The explanation shows the last such message, and
-    /// its reply.
+    /// The fault adds a delay to chosen messages. If it delays only a few, the explanation shows
+    /// the last one, and its reply.
     LateMessages,
-    /// The default for a new kind. The explanation lists the fault if the failure needs it. The
-    /// general rules show its effects, such as lost messages, pauses and disk errors.
+    /// The default for a new kind. The explanation shows the fault if the failure needs it.
     General,
 }
 

@@ -113,7 +113,13 @@ fn locate(world: &World, violation: Violation) -> ViolationPoint {
     let recorder = world.tracing.recorder.as_ref().filter(|_| is_invariant);
     let host = recorder.and_then(|recorder| recorder.borrow().host_of(event));
     let host = host.map(|host| world.host_names().of(host));
-    ViolationPoint { event, time_ns: time.nanos(), host, subject, is_invariant }
+    // The disks are as the check saw them only if the run has ended here.
+    let has_ended_here = recorder.is_some() && world.now() == time;
+    let describe =
+        |host: &NodeId| (world.host_names().of(*host), world.disk(*host).describe_unsynced());
+    let hosts = subject.hosts.iter().filter(|host| has_ended_here && !host.is_client());
+    let unsynced = hosts.map(describe).collect();
+    ViolationPoint { event, time_ns: time.nanos(), host, subject, is_invariant, unsynced }
 }
 
 /// The node on a host, as JSON; `null` while the host is down.

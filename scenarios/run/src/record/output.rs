@@ -103,6 +103,9 @@ pub struct ViolationPoint {
     pub subject: Subject,
     /// Whether the event itself violated the property. False for deadlines and history checks.
     pub is_invariant: bool,
+    /// The name of each host of the subject, and its disk operations that were not durable yet.
+    /// Only known for an invariant in a traced run.
+    pub unsynced: Vec<(String, String)>,
 }
 
 /// Reads a record as a sweep does, so that its large reader is compiled only once.

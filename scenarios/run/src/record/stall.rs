@@ -27,6 +27,7 @@ pub(super) fn cut_at_stall(
         host: None,
         subject: Subject::default(),
         is_invariant: false,
+        unsynced: Vec::new(),
     })
 }
 

@@ -133,6 +133,9 @@ impl TraceWindow {
             let cause = write.map_or(self.idle.start, |event| event.min(self.idle.start));
             start = cause.saturating_sub(STATES_MAX / 2);
         }
+        // The write that a read has missed may lie a little further back.
+        let write = self.first_cited.filter(|event| event + 2 * STATES_MAX >= self.focus);
+        start = start.min(write.map_or(start, |event| event.saturating_sub(STATES_MAX / 10)));
         start..self.focus + STATES_MAX / 10
     }
 

@@ -7,8 +7,8 @@ use seedbed_interface::{Part, PartKey};
 use super::recording::Change;
 use crate::util::text::{abridge, abridge_difference};
 
-/// A trace keeps only this many items from the end of each list and map. Without a limit, the cost
-/// of a trace would grow with the square of a log's length.
+/// By default, a trace keeps only this many items from the end of each list and map. Without a
+/// limit, the cost of a trace would grow with the square of a log's length.
 pub(crate) const ITEMS_MAX: usize = 32;
 /// The maximum number of characters in a value.
 const VALUE_MAX: usize = 160;

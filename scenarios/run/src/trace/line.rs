@@ -73,7 +73,9 @@ fn text_of(entry: &TraceEntry<'_>) -> String {
     match details_of(entry.what) {
         None => text,
         Some(details) if text.is_empty() => details,
-        Some(details) if matches!(entry.what, TraceEvent::Crash { .. }) => {
+        Some(details)
+            if matches!(entry.what, TraceEvent::Crash { .. } | TraceEvent::Boot { .. }) =>
+        {
             format!("{details}: {text}")
         }
         Some(details) => [&text, " (", &details, ")"].concat(),

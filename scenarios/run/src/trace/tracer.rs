@@ -31,6 +31,7 @@ pub(crate) struct Recorder {
     protocol: &'static dyn AnyProtocol,
     level: TraceLevel,
     states: Range<u64>,
+    items_max: usize,
     omitted: Range<u64>,
     /// The last event that made progress, as [`Recording::idle`] defines it.
     last_progress: u64,
@@ -160,6 +161,7 @@ impl Recorder {
             protocol,
             level: options.trace,
             states: options.states.clone(),
+            items_max: options.items_max.unwrap_or(ITEMS_MAX),
             omitted: options.omitted.clone(),
             last_progress: 0,
             recording: Recording { lines, ..Recording::default() },
@@ -452,7 +454,7 @@ impl Recorder {
         }
         if records_state {
             if self.next_state.root().is_none() {
-                self.next_state = Snapshot::readable(ITEMS_MAX);
+                self.next_state = Snapshot::readable(self.items_max);
             }
             self.protocol.snapshot(node, &mut self.next_state);
             let changed = diff(known.state.root(), self.next_state.root());

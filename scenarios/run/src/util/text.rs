@@ -1,6 +1,7 @@
 //! Formatting of values for people.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use seedbed_format::Nanos;
 use seedbed_sim::Probability;
@@ -123,6 +124,67 @@ pub fn abridge_difference(text: &str, other: &str, room: usize) -> String {
     keep_words(&words, room, &wanted)
 }
 
+/// A quoted text or a list in a message keeps about this many characters.
+const VALUE_CHARS_MAX: usize = 72;
+
+/// Shortens the long values in a message, which are its quoted texts and its lists. Each keeps the
+/// items that the message itself names, or else the part that differs from the most similar value.
+#[must_use]
+pub fn abridge_values(message: &str) -> String {
+    let values = find_values(message);
+    let mut prose = message.lines().next().unwrap_or_default().to_owned();
+    for value in values.iter().filter(|value| value.len() > VALUE_CHARS_MAX) {
+        prose = prose.replace(&message[value.clone()], "");
+    }
+    fn bare(word: &str) -> &str {
+        word.trim_matches(|letter: char| !letter.is_alphanumeric())
+    }
+    let named = BTreeSet::from_iter(prose.split(' ').map(bare));
+    let is_named = |word: &str| word.contains(char::is_numeric) && named.contains(bare(word));
+
+    let (mut text, mut position) = (String::new(), 0);
+    for range in values.iter().filter(|value| value.len() > VALUE_CHARS_MAX) {
+        let value = &message[range.clone()];
+        let common =
+            |other: &&str| value.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+        let others = values.iter().map(|other| &message[other.clone()]);
+        let similar =
+            others.filter(|other| *other != value && common(other) > 0).max_by_key(common);
+        text += &message[position..range.start];
+        text += &match similar.filter(|_| !value.split(' ').any(is_named)) {
+            Some(other) => abridge_difference(value, other, VALUE_CHARS_MAX),
+            None => abridge_around(value, VALUE_CHARS_MAX, is_named),
+        };
+        position = range.end;
+    }
+    text + &message[position..]
+}
+
+/// The places of the contents of the outermost quotes and square brackets. None spans two lines.
+fn find_values(message: &str) -> Vec<Range<usize>> {
+    let mut values = Vec::new();
+    let (mut start, mut depth, mut is_quoted) = (0, 0_u32, false);
+    for (at, letter) in message.char_indices() {
+        let was_inside = is_quoted || depth > 0;
+        match letter {
+            '\n' => {
+                (depth, is_quoted) = (0, false);
+                continue;
+            }
+            '"' if !message[..at].ends_with('\\') => is_quoted = !is_quoted,
+            '[' if !is_quoted => depth += 1,
+            ']' if !is_quoted => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        match (was_inside, is_quoted || depth > 0) {
+            (false, true) => start = at + 1,
+            (true, false) => values.push(start..at),
+            _ => {}
+        }
+    }
+    values
+}
+
 /// Keeps the words at the positions `wanted`, then the first and the last word, then the neighbours
 /// of all those, as long as they fit.
 fn keep_words(words: &[&str], room: usize, wanted: &[usize]) -> String {
@@ -194,6 +256,20 @@ mod tests {
         assert_eq!(abridge_difference(&after, &before, 24), "100 ... 119 121 122 ... 139");
         let [one, other] = ["a", "b"].map(|middle| format!("{middle:-^400}"));
         assert!(abridge_difference(&one, &other, 24).contains("-a-"));
+    }
+
+    #[test]
+    fn the_values_of_a_message_keep_what_differs_or_what_it_names() {
+        let all = Vec::from_iter((100..900).map(|item| format!("c1-{item}"))).join(" ");
+        let message = format!("k1 is \"{all}\" instead of \"{}\"", all.replace("c1-500 ", ""));
+        let short = abridge_values(&message);
+        assert!(short.len() < 200 && short.matches('"').count() == 4, "{short}");
+        assert!(
+            short.contains("c1-499 c1-500 c1-501") && short.contains("c1-499 c1-501"),
+            "{short}"
+        );
+        let short = abridge_values(&format!("c1-321 was removed\n  read: [{all}]"));
+        assert!(short.ends_with("[c1-100 ... c1-320 c1-321 c1-322 ... c1-899]"), "{short}");
     }
 
     #[test]

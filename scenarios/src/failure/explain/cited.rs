@@ -6,7 +6,7 @@ use super::graph::{EventGraph, Operation};
 use super::read::OPERATORS;
 use super::topic::identifiers;
 use crate::run::ViolationPoint;
-use crate::util::text::{abridge, count_of, plain};
+use crate::util::text::{abridge, abridge_values, count_of, plain};
 
 /// The preferred maximum length of a title.
 const TITLE_MAX: usize = 120;
@@ -77,7 +77,8 @@ impl Citation {
         // A checker's message starts with the name of its rule.
         let is_checker = message.lines().nth(1).is_some() && !self.operations.is_empty();
         let sentence = line.split_once(": ").filter(|(rule, _)| is_checker || *rule == property);
-        abridge(&plain(sentence.map_or(line, |(_, sentence)| sentence)), 2 * TITLE_MAX)
+        let sentence = abridge_values(sentence.map_or(line, |(_, sentence)| sentence));
+        abridge(&plain(&sentence), 3 * TITLE_MAX)
     }
 }
 

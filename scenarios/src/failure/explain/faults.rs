@@ -1,10 +1,12 @@
 //! Finds the faults that a failure needs, by repeating the run without them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 use super::FaultRemoval;
+use super::disruptions::FEW_FAULTS;
 use super::graph::{EventGraph, Fate, FaultSpan};
 use super::read::OPERATORS;
 use crate::failure::edit::{Section, disable_step, edited, entries, remove};
@@ -16,8 +18,8 @@ use crate::util::text::{count_of, seconds};
 
 /// The maximum number of faults to test one by one. Earlier faults are tested together.
 const REMOVALS_MAX: u64 = 16;
-/// If no single fault is needed, the explanation lists this many of the latest faults.
-const LATEST_FAULTS_MAX: usize = 3;
+/// The maximum number of faults that an explanation lists below its steps.
+const LISTED_MAX: usize = 4;
 /// The maximum number of lines in [`Explanation::script`](super::Explanation::script).
 const SCRIPT_LINES_MAX: usize = 16;
 /// Follows a line that blames no fault, if the scenario's own network is lossy.
@@ -58,15 +60,20 @@ pub(super) fn test(
     time_ns: u64,
     effort: Effort,
 ) -> Vec<FaultRemoval> {
+    let sources = graph.earlier_sources(time_ns);
     let violated = |scenario: &Value| {
         let record = rerun(loader, unit, output, scenario)?;
         // A script that stops early has not reached its expectations.
         if record.property.as_deref() == Some(SCRIPT) {
             return None;
         }
+        // Without the only fault, a run can reach a later one, and fail because of that.
+        let has_later_fault = sources.len() == 1 && record.faults.values().any(|times| *times > 0);
+        if has_later_fault && record.property == output.record.property {
+            return None;
+        }
         Some(record.property.clone().filter(|_| record.is_kept()))
     };
-    let sources = graph.earlier_sources(time_ns);
     let count = (effort.events_max() / rerun_events_max(output)).clamp(1, REMOVALS_MAX) as usize;
     // A group of one fault would cost as much as a test of that fault.
     let count = if sources.len() > count + 1 { count } else { sources.len() };
@@ -105,7 +112,7 @@ pub(super) fn test_without_any(
     time_ns: u64,
 ) -> Option<String> {
     let sources = graph.earlier_sources(time_ns);
-    let may_need_one = graph.earlier_faults(time_ns).any(|fault| fault.is_needed != Some(false));
+    let may_need_one = graph.earlier_faults(time_ns).any(FaultSpan::may_be_needed);
     if may_need_one || sources.len() < 2 {
         return None;
     }
@@ -245,9 +252,35 @@ impl EventGraph {
         sources
     }
 
-    /// The lines of [`Explanation::faults`](super::Explanation::faults).
-    pub(super) fn needed_faults(&self, time_ns: u64) -> Vec<String> {
-        // The latest fault is the most likely cause, so it comes first.
+    /// The faults without which the failure disappears, latest first. Of a fault that has fired
+    /// several times, only the last firing is listed.
+    pub(super) fn needed_faults(&self, time_ns: u64) -> Vec<usize> {
+        let mut needed: Vec<usize> = Vec::new();
+        for (index, fault) in self.faults.iter().enumerate().rev() {
+            let is_new = needed.iter().all(|known| self.faults[*known].source != fault.source);
+            let is_cause = fault.symptom() != Symptom::None && fault.from_ns <= time_ns;
+            // One step of a script can crash a host and restart it. The crash then stands for both.
+            let is_twin =
+                |other: &FaultSpan| other.source == fault.source && !other.kind.is_repair();
+            let is_cause = is_cause && !(fault.kind.is_repair() && self.faults.iter().any(is_twin));
+            if fault.is_needed == Some(true) && is_cause && is_new {
+                needed.push(index);
+            }
+        }
+        needed
+    }
+
+    /// How often the source of a fault has fired, up to and including this time.
+    pub(super) fn firings(&self, fault: &FaultSpan) -> usize {
+        let is_alike =
+            |other: &&FaultSpan| (other.source, other.kind) == (fault.source, fault.kind);
+        let alike = self.earlier_faults(fault.from_ns).filter(is_alike);
+        BTreeSet::from_iter(alike.map(|other| other.from_ns)).len()
+    }
+
+    /// The lines of [`Explanation::faults`](super::Explanation::faults). A run without a fault
+    /// shows only what this seed needs, so no sentence claims more.
+    pub(super) fn describe_needed_faults(&self, time_ns: u64) -> Vec<String> {
         let faults: Vec<&FaultSpan> = self.earlier_faults(time_ns).rev().collect();
         if faults.is_empty() {
             // TCP loses a write only if its connection has closed.
@@ -256,59 +289,42 @@ impl EventGraph {
             let loss = if is_lossy { LOSS_REMARK } else { "" };
             return vec![format!("No fault was injected before the violation{loss}.")];
         }
-        // The code of a test injects these faults, so no edit of the scenario removes one.
-        if self.is_directed_by_test {
-            let mut lines =
-                vec!["The test injected these faults. Some may not be needed:".to_owned()];
-            lines.extend(faults.into_iter().take(REMOVALS_MAX as usize).map(describe));
-            return lines;
-        }
-        let mut lines = Vec::new();
-        for (index, fault) in faults.iter().enumerate() {
-            let is_same = |other: &&&FaultSpan| other.source == fault.source;
-            if fault.is_needed == Some(true) && !faults[..index].iter().any(|other| is_same(&other))
-            {
-                lines.push(match faults.iter().filter(is_same).count() {
-                    1 => describe(fault),
-                    count => format!("{} (the last of {count} such faults)", describe(fault)),
-                });
+        let needed = self.needed_faults(time_ns);
+        let mut lines = Vec::from_iter(needed.iter().map(|index| {
+            let fault = &self.faults[*index];
+            match self.firings(fault) {
+                1 => describe(fault),
+                count => format!("all {count} firings of a fault, the last {}", describe(fault)),
             }
-        }
+        }));
         let grouped: Vec<_> = faults.iter().filter(|fault| fault.is_in_needed_group).collect();
         if let Some(last) = grouped.first() {
             let count = count_of(grouped.len() as u64, "earlier fault");
-            lines.push(format!("until {}: at least one of {count}", seconds(last.from_ns)));
+            lines.push(format!("until {}: {count}, taken together", seconds(last.from_ns)));
         }
-        if !lines.is_empty() {
-            let noun = if lines.len() == 1 { "this fault" } else { "these faults" };
-            lines.insert(0, format!("The failure needs {noun}:"));
-        } else if let [only] = faults[..]
-            && only.is_needed == Some(false)
-        {
-            lines.push(format!("The run also fails without its only fault ({}).", only.text));
-        } else if faults.iter().any(|fault| fault.is_needed == Some(false)) {
-            lines.push(
-                "The run still fails if any one fault is removed. The latest are:".to_owned(),
-            );
-            lines.extend(faults.iter().take(LATEST_FAULTS_MAX).map(|fault| describe(fault)));
+        let sentence = match lines.len() {
+            0 if faults.iter().any(|fault| fault.may_be_needed()) => {
+                lines.extend(
+                    faults.iter().filter(|one| one.may_be_needed()).map(|one| describe(one)),
+                );
+                "No run has shown whether the failure needs these faults:"
+            }
+            0 if faults.len() == 1 => "The run also fails without its only fault.",
+            0 => "No fault is needed by itself, perhaps because another one can take its place.",
+            1 => "With this seed, the failure disappears without this fault:",
+            2..=FEW_FAULTS => {
+                "With this seed, the failure disappears without either of these faults:"
+            }
+            _ => {
+                "With this seed, the failure disappears without any one of these faults. Some may \
+                 only shift the timing, which shrinking can show:"
+            }
+        };
+        if lines.len() > LISTED_MAX {
+            let others = lines.drain(LISTED_MAX - 1..).len();
+            lines.push(format!("and {others} more, which are earlier"));
         }
-        // The scenario is invalid without such a fault, for example because a later step names it.
-        let fixed =
-            faults.iter().find(|fault| fault.is_needed.is_none() && !fault.is_in_needed_group);
-        lines.extend(fixed.map(|fault| {
-            format!("The scenario does not run without the fault {}", describe(fault))
-        }));
-        lines
-    }
-
-    /// Like [`Self::needed_faults`], if no run has tested the faults.
-    pub(super) fn untested_faults(&self, time_ns: u64) -> Vec<String> {
-        let latest = self.earlier_faults(time_ns).rev().take(REMOVALS_MAX as usize);
-        let mut lines = Vec::from_iter(latest.map(describe));
-        if lines.is_empty() {
-            return self.needed_faults(time_ns);
-        }
-        lines.insert(0, "Some of these faults may not be needed; shrinking tests them:".to_owned());
+        lines.insert(0, sentence.to_owned());
         lines
     }
 

@@ -48,6 +48,8 @@ pub struct EventGraph {
     /// Whether the explanation follows the logs of external programs, because the trace has no
     /// operation of a client to follow.
     pub follows_logs: bool,
+    /// Whether the hosts run external programs.
+    pub has_programs: bool,
 }
 
 /// A call or an event of a TCP socket, other than a message.
@@ -266,6 +268,8 @@ pub struct Message {
     pub accepts: Option<bool>,
     /// Whether the network made it as a duplicate.
     pub is_copy: bool,
+    /// Whether its receiver had already handled it, as the original or as another copy.
+    pub is_repeat: bool,
     /// Whether the network changed its content or its receiver.
     pub is_damaged: bool,
     /// The request that this message answers. A message from A to B counts as a reply if A produced
@@ -334,6 +338,19 @@ impl FaultSpan {
     pub(super) fn symptom(&self) -> Symptom {
         self.kind.traits().symptom
     }
+
+    /// Whether no run has shown that the failure can do without it.
+    pub(super) fn may_be_needed(&self) -> bool {
+        self.is_needed != Some(false)
+    }
+
+    /// Whether this fault has taken a host down in that event.
+    pub(super) fn has_caused(&self, event: &Event) -> bool {
+        self.symptom() == Symptom::Crash
+            && event.trigger.takes_host_down()
+            && self.lanes.contains(&event.lane)
+            && (self.from_ns..=self.until_ns).contains(&event.time_ns)
+    }
 }
 
 impl EventGraph {
@@ -369,19 +386,6 @@ impl EventGraph {
     /// Whether an event belongs to a client or an operator.
     pub(super) fn is_client(&self, event: usize) -> bool {
         self.lanes[self.events[event].lane].is_client
-    }
-
-    /// The start of the first fault, apart from those that are active from the beginning.
-    pub(super) fn first_fault_ns(&self) -> Option<u64> {
-        self.faults.iter().map(|fault| fault.from_ns).find(|from_ns| *from_ns > 0)
-    }
-
-    /// The number of the scenario's faults that the failure needs.
-    pub(super) fn needed_sources(&self) -> usize {
-        let needed = self.faults.iter().filter(|fault| fault.is_needed == Some(true));
-        let mut sources: Vec<_> = needed.map(|fault| fault.source).collect();
-        sources.dedup();
-        sources.len()
     }
 
     /// The events of a lane up to and including `until`, latest first.

@@ -1,157 +1,147 @@
-//! The rules for a failed check of the history.
+//! Starts the walk for a failed check of the history, from the operations that it cites.
 
 use std::cmp::Reverse;
 
 use super::cited::Citation;
-use super::graph::Trigger;
-use super::select::{IDENTIFIERS_MAX, Selection, Weight, some_identifiers};
-use super::topic::{Topic, request_identifiers};
-use crate::run::RoleKind;
-use crate::util::text::{abridge, seconds};
+use super::evidence::Evidence;
+use super::fields::is_evicted;
+use super::graph::{EventGraph, Operation};
+use super::topic::{Topic, identifiers, request_identifiers};
+use super::walk::{DIRECT, INDIRECT, VIOLATION, Walk};
 
-impl Selection<'_> {
-    /// Sets the topic of a failed check of the history. `hosts` are the hosts that it names.
-    fn set_history_topic(&mut self, hosts: &[String], citation: &Citation, line: &str) {
-        let graph = self.graph;
-        let named = some_identifiers(line);
-        // Of many operations, only those matter that the message names and the latest ones.
-        let topic = Topic::new(&named);
-        let count = |index: &usize| {
-            let operation = &graph.operations[*index];
-            (topic.find(&operation.request) | topic.find(&operation.result)).count_ones()
-        };
-        let mut traced = citation.operations.clone();
-        traced
-            .sort_by_key(|index| Reverse((Some(*index) == citation.culprit, count(index), *index)));
-        traced.truncate(4);
-        self.subject = Topic::new(hosts);
-        self.topic = Topic::new(&[hosts, &named].concat());
-        for operation in traced.iter().take(3).map(|index| &graph.operations[*index]) {
-            let mut items = request_identifiers(&operation.request);
-            // A request that writes a whole list repeats the values of many other requests.
-            if items.len() > IDENTIFIERS_MAX {
-                items.retain(|item| !item.starts_with(char::is_numeric));
-            }
-            items.truncate(IDENTIFIERS_MAX / 2);
-            self.topic.extend(&items);
-            // Short identifiers are keys, which many other operations use too.
-            items.retain(|item| item.len() > 3 || item.starts_with(char::is_numeric));
-            items.retain(|item| !item.contains(' '));
-            items.retain(|item| item.contains(char::is_numeric));
-            self.subject.extend(&items);
-            self.topic.extend(std::slice::from_ref(&operation.id));
-        }
-        // Hosts know a transaction by the id of its first operation.
-        let firsts = citation.operations.iter().map(|index| &graph.operations[*index]);
-        let firsts = firsts.filter(|operation| !operation.request.contains(' ')).take(3);
-        self.topic.extend(&firsts.map(|operation| operation.id.clone()).collect::<Vec<String>>());
-        self.traced = traced;
-        self.refine_topic();
+/// This many cited operations are shown. The others are folded away.
+const OPERATIONS_MAX: usize = 3;
+/// A text adds at most this many identifiers to the evidence.
+const IDENTIFIERS_MAX: usize = 4;
+
+/// The operation whose result the check has rejected.
+pub(super) fn rejected(graph: &EventGraph, citation: &Citation) -> Option<usize> {
+    graph.events[citation.event?].ended
+}
+
+/// Walks back from the answer to the `rejected` operation. `line` is the first of the message.
+/// Also returns the operation that has written the rejected value, if the check has not cited it.
+pub(super) fn walk<'a>(
+    graph: &'a EventGraph,
+    citation: &Citation,
+    rejected: usize,
+    line: &str,
+) -> (Walk<'a>, Option<usize>) {
+    let named = Topic::new(&identifiers(line));
+    let mentions = |index: usize| {
+        let Operation { request, result, .. } = &graph.operations[index];
+        (named.find(request) | named.find(result)).count_ones()
+    };
+    let mut operations = citation.operations.clone();
+    operations.sort_by_key(|index| Reverse((*index == rejected, mentions(*index), *index)));
+    let shown = &operations[..operations.len().min(OPERATIONS_MAX)];
+
+    let answer = graph.place_of(rejected);
+    let mut walk = Walk::new(graph, evidence(graph, shown, line, answer));
+    walk.reach(answer, VIOLATION);
+    for operation in &operations {
+        let distance = if shown.contains(operation) { DIRECT } else { INDIRECT };
+        walk.visit(graph.place_of(*operation), distance);
+        // A request that has been accepted twice may have taken effect twice.
+        let is_repeated = graph.accepted_attempts(*operation).len() > 1;
+        let distance = if is_repeated || *operation == rejected { distance } else { distance + 1 };
+        walk.visit_attempts(*operation, answer, distance);
     }
-
-    /// Starts from the operations that contradict each other, and adds the hosts that served them.
-    /// Returns those hosts.
-    pub(super) fn history(
-        &mut self,
-        names: Vec<String>,
-        named: &[usize],
-        citation: &Citation,
-        line: &str,
-    ) -> Vec<usize> {
-        let graph = self.graph;
-        self.proposals.push((Weight::Decisive, self.last));
-        self.set_history_topic(&names, citation, line);
-        let mut answers = Vec::new();
-        for (age, index) in self.traced.clone().into_iter().enumerate() {
-            let operation = &graph.operations[index];
-            let weight = if age < 3 { Weight::Essential } else { Weight::Helpful };
-            let ended = operation.ended.filter(|index| *index <= self.last);
-            self.propose(weight, ended.unwrap_or(operation.invoked));
-            let answer = ended.and_then(|index| {
-                graph.received(index).map(|message| message.producer).or(graph.events[index].cause)
-            });
-            if let Some(answer) = answer.filter(|answer| age < 3 && !graph.is_client(*answer)) {
-                self.propose(Weight::Helpful, answer);
-                if self.findings.is_empty() {
-                    self.stale_server(answer, graph.actor(operation.invoked));
-                }
-                answers.push((answer, operation));
-            }
-            if age < 2 && ended.is_some() && self.subject.is_in(&operation.request) {
-                self.attempts(index);
-            }
-        }
-        self.traced.truncate(3);
-        let mut lanes = named.to_vec();
-        for (answer, _) in answers.iter().take(2).rev() {
-            lanes.push(graph.events[*answer].lane);
-            self.outage(graph.events[*answer].lane, *answer);
-        }
-        // If a stale server already explains the failure, the explanation need not trace the
-        // written values.
-        if self.start(Weight::Decisive) < self.last {
-            self.is_solved = true;
-            if graph.needed_sources() <= 3 {
-                self.needed_restarts();
-            }
-            return lanes;
-        }
-        for (answer, _) in &answers {
-            self.next_power_failure(*answer);
-        }
-        self.last_changes();
-        self.mentions(&lanes);
-        self.needed_restarts();
-        answers.truncate(2);
-        answers.sort_by_key(|(answer, _)| *answer);
-        let served = answers.iter().map(|(answer, operation)| {
-            let (host, client) = (graph.actor(*answer), graph.actor(operation.invoked));
-            let (request, time) = (abridge(&operation.request, 40), seconds(self.time(*answer)));
-            format!("At {time}, {host} answered '{request}' for {client}")
-        });
-        let served = served.collect::<Vec<String>>().join(". ");
-        self.findings.extend(answers.first().map(|_| served + "."));
-        if self.findings.is_empty() {
-            self.summarize(self.last);
-        }
-        lanes
+    let mut server = answer;
+    // A host that cannot answer at once has often asked another one, whose reply it then uses.
+    if let Some(arrival) = graph.accepted_attempts(rejected).pop()
+        && let [question] = graph.events[arrival].produced[..]
+        && let Some(asked) = graph.messages[question].handled.filter(|asked| *asked < answer)
+    {
+        walk.visit(asked, DIRECT);
+        server = asked;
     }
+    // If other hosts have served the other operations, it matters how this one came to its role.
+    let lane = graph.events[server].lane;
+    let mut answers = shown.iter().skip(1).filter_map(|operation| graph.answer(*operation));
+    if answers.any(|answer| graph.events[answer].lane != lane)
+        && let Some((takeover, _)) = graph.status(lane, server)
+    {
+        walk.visit(takeover, DIRECT);
+    }
+    if let Some(source) = graph.source(answer) {
+        walk.visit(source, INDIRECT);
+    }
+    for (position, lane) in walk.evidence.hosts.clone().into_iter().enumerate() {
+        walk.read(lane, answer, if position == 0 { DIRECT } else { INDIRECT });
+    }
+    if let Some(loss) = last_sight_of_missing_value(graph, rejected, line) {
+        walk.visit(loss, DIRECT);
+    }
+    let writer = writer_of_result(graph, rejected).filter(|writer| !operations.contains(writer));
+    if let Some(writer) = writer {
+        walk.visit(graph.place_of(writer), DIRECT);
+    }
+    (walk, writer)
+}
 
-    /// Adds the first power failure of a host after its answer. If the host had answered before its
-    /// sync, that failure is the most likely one to lose the write.
-    fn next_power_failure(&mut self, answer: usize) {
-        let events = &self.graph.events;
-        let later = self.graph.history(events[answer].lane, self.last);
-        let failures = later
-            .take_while(|index| *index > answer)
-            .filter(|index| events[*index].trigger == Trigger::PowerFailure);
-        // The history runs backwards. A power failure without a text has lost nothing.
-        if let Some(first) = failures.last().filter(|index| !events[*index].text.is_empty()) {
-            self.propose(Weight::Essential, first);
+/// If the message is about a value that the `rejected` result lacks, returns the last event in
+/// which any host has dropped that value.
+fn last_sight_of_missing_value(graph: &EventGraph, rejected: usize, line: &str) -> Option<usize> {
+    let value = Topic::new(identifiers(line).first_chunk::<1>()?);
+    let Operation { request, result, .. } = &graph.operations[rejected];
+    if value.is_in(request) || value.is_in(result) {
+        return None;
+    }
+    let has_value = |text: &Option<String>| text.as_deref().is_some_and(|text| value.is_in(text));
+    (0..graph.place_of(rejected)).rev().find(|event| {
+        let changes = &graph.events[*event].changes;
+        let mut dropped = changes.iter().filter(|change| has_value(&change.before));
+        dropped.any(|change| !is_evicted(change, changes))
+            && !changes.iter().any(|change| has_value(&change.after))
+    })
+}
+
+/// The hosts that have answered the operations, and the keys and values in question.
+fn evidence(graph: &EventGraph, operations: &[usize], line: &str, answer: usize) -> Evidence {
+    let mut evidence = Evidence::default();
+    let answers = operations.iter().filter_map(|operation| graph.answer(*operation));
+    for lane in answers.map(|event| graph.events[event].lane).chain(graph.hosts_named_in(line)) {
+        if !evidence.hosts.contains(&lane) {
+            evidence.hosts.push(lane);
         }
     }
+    evidence.items.extend(&some_of(identifiers(line)));
+    for operation in operations {
+        evidence.items.extend(&some_of(request_identifiers(&graph.operations[*operation].request)));
+    }
+    // The words of a checker describe operations, and say nothing about the names of fields.
+    evidence.guess_fields(graph, "", answer);
+    evidence
+}
 
-    /// Reports a host that answered a client although another host had taken over.
-    fn stale_server(&mut self, answer: usize, client: &str) {
-        let (graph, lane) = (self.graph, self.graph.events[answer].lane);
-        let Some((since, own)) = graph.status(lane, answer) else { return };
-        let is_local = graph.received(answer).is_some_and(|request| request.operation.is_some());
-        let others = (0..graph.lanes.len()).filter(|other| *other != lane && own.epoch.is_some());
-        let rival =
-            others.filter_map(|other| graph.status(other, answer)).find(|(_, rival_status)| {
-                rival_status.kind == RoleKind::Leader
-                    && (rival_status.epoch > own.epoch
-                        || (is_local && rival_status.epoch == own.epoch))
-            });
-        let manner = if is_local { " from its own state," } else { "" };
-        let text = format!("{} answered {client}{manner} as {own}", graph.actor(answer));
-        if let Some((event, status)) = rival {
-            self.propose(Weight::Essential, since);
-            self.propose(Weight::Decisive, event);
-            self.blame(answer);
-            self.findings.insert(0, format!("{text}, while {} was {status}.", graph.actor(event)));
-        } else if is_local && own.epoch.is_some() {
-            self.findings.push(format!("{text}, without waiting for another host."));
-        }
+/// The first identifier, which is often a key, and the last ones, at which lists differ.
+fn some_of(mut identifiers: Vec<String>) -> Vec<String> {
+    if identifiers.len() > IDENTIFIERS_MAX {
+        identifiers.drain(1..identifiers.len() + 1 - IDENTIFIERS_MAX);
+    }
+    identifiers
+}
+
+/// The operation that has written the value which `read` returned, if exactly one has.
+fn writer_of_result(graph: &EventGraph, read: usize) -> Option<usize> {
+    let Operation { request, result, ended, .. } = &graph.operations[read];
+    // An appended value comes last. The order of a list of values need not mean anything.
+    let value = identifiers(result).pop();
+    let value = value.filter(|value| !request.contains(value) && !result.contains(','))?;
+    let value = Topic::new(&[value]);
+    let is_earlier = |index: &usize| Some(graph.operations[*index].invoked) < *ended;
+    let earlier = (0..graph.operations.len()).filter(is_earlier);
+    let mut writers = earlier.filter(|index| value.is_in(&graph.operations[*index].request));
+    writers.next().filter(|_| writers.next().is_none())
+}
+
+impl EventGraph {
+    /// The event that stands for an operation: its answer, its last accepted attempt, or else the
+    /// client's last event for it.
+    pub(super) fn place_of(&self, operation: usize) -> usize {
+        let Operation { invoked, ended, .. } = self.operations[operation];
+        let served = self.answer(operation).or_else(|| self.accepted_attempts(operation).pop());
+        served.or(ended).unwrap_or(invoked)
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use seedbed_sim::LogLevel;
 
 use super::Explanation;
-use super::graph::{EventGraph, Fate, FaultSpan, Trigger};
+use super::graph::{Event, EventGraph, Fate, FaultSpan, Trigger};
 use crate::format::{FaultKind, Symptom};
 use crate::util::text::seconds;
 
@@ -56,12 +56,12 @@ impl MergedLine<'_> {
 }
 
 /// Describes an event that takes its host away or brings it back.
-pub(super) fn outage_phrase(trigger: Trigger, losses: &str) -> Option<String> {
-    let phrase = match trigger {
-        Trigger::PowerFailure if !losses.is_empty() => {
-            return Some(format!("loses power ({losses})"));
-        }
-        Trigger::PowerFailure => "loses power",
+pub(super) fn outage_phrase(event: &Event) -> Option<String> {
+    let phrase = match event.trigger {
+        Trigger::PowerFailure => match event.describe_losses() {
+            Some(losses) => return Some(format!("loses power; {losses}")),
+            None => "loses power",
+        },
         Trigger::ProcessCrash => "is killed",
         Trigger::Reboot => "reboots",
         Trigger::Stop => "stops",
@@ -87,7 +87,7 @@ impl EventGraph {
             // The notes on a program, such as that on its exit, follow from its output.
             let (after, before): (Vec<_>, Vec<_>) =
                 event.own_notes().cloned().partition(|_| self.follows_logs);
-            for note in outage_phrase(event.trigger, &event.text).into_iter().chain(before) {
+            for note in outage_phrase(event).into_iter().chain(before) {
                 add(LineKind::Note, index, None, note.into());
             }
             for entry in &event.log {

@@ -1,53 +1,54 @@
 //! Explains a failure. The command `explain`, the page and the picture all show this result.
 //!
+//! A check reads a few fields. The explanation shows those fields, and walks back through the
+//! events that wrote them, the messages that led to those events, and the faults in between.
+//!
 //! ```text
-//! read      trace -> graph of events and messages (`graph`)
-//! cited     violation -> its event and its client operations
-//! faults    which faults the failure needs
-//! select    graph and violation -> the few events that matter
-//! rules     the rules that propose those events
-//! topic     the identifiers in question, such as a key or a transaction
-//! thread    the events that did something to them
-//! layers    which messages and fields belong to an embedded protocol
-//! history   the rules for operations that contradict each other
-//! liveness  the rules for a run that makes no progress
-//! waits     who waits for whom
-//! steps     the details of each step
-//! fields    the state changes that matter
-//! states    the state of the hosts at the end
-//! envelope  the fields of a foreign message that matter
-//! phrases   events -> sentences
-//! exchanges requests on TCP connections, with their replies
-//! trail     the steps for programs that make their own load
-//! log       the logs of all hosts on one time line
-//! outline   the first steps of a run without a violation
+//! read         trace -> graph of events and messages (`graph`)
+//! faults       which faults the failure needs, from runs without them
+//! story        puts the explanation together, from these parts:
+//!   cited        the event and the client operations of the violation
+//!   evidence     the hosts, fields and items that the check has read
+//!   walk         the events on which the evidence depends
+//!   history      where the walk starts if operations contradict each other
+//!   stuck        where it starts if the run makes no progress (with `waits`)
+//!   causes       the mistakes that a trace can show
+//!   disruptions  the faults that belong to the story
+//!   steps        events -> steps (with `phrases`, `envelope`, `fields` and `files`)
+//!   states       the evidence, as a table
+//! trail        the story of programs that make their own load (with `exchanges`, `services`)
+//! topic        finds identifiers, such as a key, in texts
+//! log          the logs of all hosts on one time line
+//! outline      the first steps of a run without a violation
 //! ```
 //!
-//! The rules are independent of the protocol. A protocol can improve its explanations with
-//! `Protocol::status`, `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
+//! None of this knows a protocol. A protocol can improve its explanations with `Protocol::status`,
+//! `Context::note` and the [`Subject`](seedbed_sim::Subject) of its violations.
 
+mod causes;
 mod cited;
+mod disruptions;
 mod envelope;
+mod evidence;
 mod exchanges;
 mod faults;
 mod fields;
+mod files;
 mod graph;
 mod history;
-mod layers;
-mod liveness;
 mod log;
-mod lost_files;
 mod outline;
 mod phrases;
 mod read;
-mod rules;
-mod select;
+mod services;
 mod states;
 mod steps;
-mod thread;
+mod story;
+mod stuck;
 mod topic;
 mod trail;
 mod waits;
+mod walk;
 
 use std::ops::Range;
 
@@ -63,9 +64,14 @@ pub use self::graph::{
 };
 pub use self::log::{LineKind, MergedLine};
 pub use self::outline::outline;
+pub use self::states::{StateRow, StateTable};
+use self::story::Story;
 use crate::failure::replay::run_with_digests;
 use crate::load::{ScenarioLoader, Unit};
-use crate::run::{FaultSource, RunOutput, TraceWindow};
+use crate::run::{FaultSource, RunOptions, RunOutput, TraceWindow};
+
+/// If the evidence lies deep in a list, another trace keeps this many items of each list and map.
+const LONG_ITEMS_MAX: usize = 2_000;
 
 /// A failing run and its causes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -88,53 +94,98 @@ pub struct ExplainedRun {
 pub struct Explanation {
     /// The violation in one sentence.
     pub title: String,
-    /// How the violation came about, in one or two sentences.
+    /// What the trace shows about the cause, in a few sentences. Empty if it shows nothing.
     pub how: String,
+    /// For an application: the services that are not up, and what the last power failure lost.
+    pub damage: Vec<String>,
     /// Whether the run has no violation, so that the steps only show how it begins.
     pub is_outline: bool,
     /// The value from the violation's message that the steps follow through the traffic.
     pub clue: Option<String>,
     /// The violating event. `None` if a deadline passed or a check of the whole run failed.
     pub violation: Option<usize>,
-    /// The first step that shows a known kind of mistake, such as acting on a late reply. Later
-    /// steps are probably its symptoms. `None` if the trace shows no such step.
-    pub origin: Option<usize>,
     /// The time of the violation. If a history check failed, this is the end of the last
     /// conflicting operation.
     pub time_ns: u64,
     /// The lanes that take part, in order.
     pub lanes: Vec<usize>,
-    /// The steps in order.
+    /// The steps that tell the story, in order. The output calls them key events.
     pub steps: Vec<ExplainedStep>,
+    /// The steps on which the violation depends less directly, in order. A reader can unfold them.
+    pub folded: Vec<ExplainedStep>,
     /// The messages that the steps mention.
     pub messages: Vec<usize>,
     /// The operations that contradict each other, or that never succeeded.
     pub operations: Vec<usize>,
     /// The requests that made no progress. Empty if there is a violating event.
     pub waits: Vec<Wait>,
-    /// The state of the hosts at the violation. A liveness failure lists all hosts.
-    pub hosts: Vec<HostState>,
+    /// The fields that the check has read, on each host that is involved.
+    pub state: StateTable,
     /// The latest operations and faults of the scenario's script, one per line.
     pub script: Vec<String>,
     /// For each event, whether the violation depends on it.
     pub past: Vec<bool>,
-    /// The decisive stretch: the times of the first step and of the violation.
+    /// The times of the first step and of the violation.
     pub stretch_ns: (u64, u64),
     /// A sentence that says whether the failure needs faults, and then one line for each.
     pub faults: Vec<String>,
 }
 
-/// One numbered step of an explanation.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// One step of an explanation: an event of a host, or the start of a fault.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ExplainedStep {
-    /// The event.
+    /// The event. For the start of a fault, this is the last event before it.
     pub event: usize,
-    /// One sentence, which starts with the host.
+    /// The lane on which a diagram draws it.
+    pub lane: usize,
+    /// Its time, in nanoseconds.
+    pub time_ns: u64,
+    /// One sentence, which starts with the host or the word `fault`.
     pub text: String,
-    /// A few short lines: state changes, and messages that were sent or lost.
+    /// A few short lines: changes of the evidence, and messages that were sent or lost.
     pub details: Vec<String>,
-    /// Whether this step is the violation, or is mentioned in [`Explanation::how`].
-    pub is_decisive: bool,
+    /// Whether it is the start of a fault that has no event. A crash has one.
+    pub is_fault: bool,
+    /// Whether the check fails because of this step's handler.
+    pub is_violation: bool,
+    /// Whether it shows the mistake that [`Explanation::how`] describes.
+    pub is_likely_cause: bool,
+}
+
+impl ExplainedStep {
+    /// Sorts steps by time. A fault follows the event that it refers to.
+    #[must_use]
+    pub fn order(&self) -> (u64, usize, bool) {
+        (self.time_ns, self.event, self.is_fault)
+    }
+
+    /// The message that its event has handled.
+    #[must_use]
+    pub fn received(&self, graph: &EventGraph) -> Option<usize> {
+        graph.events[self.event].received.filter(|_| !self.is_fault)
+    }
+
+    /// The remark that points this step out, if it has one.
+    #[must_use]
+    pub fn label(&self) -> Option<&'static str> {
+        match (self.is_likely_cause, self.is_violation) {
+            (true, true) => Some("the likely cause, and the check fails here"),
+            (true, false) => Some("the likely cause"),
+            (false, true) => Some("the check fails here"),
+            (false, false) => None,
+        }
+    }
+}
+
+impl Explanation {
+    /// All steps in order, including the folded ones. Only the others have a number, from 1.
+    #[must_use]
+    pub fn unfolded(&self) -> Vec<(Option<usize>, &ExplainedStep)> {
+        let mut all = Vec::from_iter((1..).map(Some).zip(&self.steps));
+        all.extend(self.folded.iter().map(|step| (None, step)));
+        all.sort_by_key(|(_, step)| step.order());
+        all
+    }
 }
 
 /// A host or client that keeps sending requests without making progress.
@@ -144,29 +195,6 @@ pub struct Wait {
     pub from: usize,
     /// The lanes that it asks.
     pub to: Vec<usize>,
-    /// The requests and their outcomes, in one sentence.
-    pub text: String,
-}
-
-/// The state of a host at the end of an explanation.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct HostState {
-    /// The host. In a large cluster, several hosts with the same status share an entry.
-    pub lanes: Vec<usize>,
-    /// Its role and status, such as `broker, down since 1.500s`.
-    pub status: String,
-    /// The most relevant fields of its state. May be empty.
-    pub fields: String,
-}
-
-impl HostState {
-    /// The hosts and their status, such as `n2 (follower in term 3)`.
-    #[must_use]
-    pub fn heading(&self, graph: &EventGraph) -> String {
-        let names: Vec<String> =
-            self.lanes.iter().map(|lane| graph.lanes[*lane].name.clone()).collect();
-        format!("{} ({})", phrases::join(&names), self.status)
-    }
 }
 
 /// A run without one of its faults.
@@ -213,27 +241,18 @@ pub fn explain_within(
         Effort::Quick => &window.shortened(),
         Effort::Thorough => window,
     };
-    let trace = |window: &TraceWindow| {
-        let options = window.options();
-        let mut output = loader.run(unit, seed, &options);
-        let graph = EventGraph::new(&output, &unit.scenario.nodes);
-        // The lines are the largest part of the memory, and the later work can reuse it.
-        if let Some(recording) = &mut output.recording {
-            recording.lines = Vec::new();
-        }
-        (graph, output, options.states)
-    };
-    let (mut graph, mut output, mut states) = trace(window);
-    let message = output.record.message.clone().unwrap_or_default();
+    let mut traced = TracedRun::new(loader, unit, seed, window.options());
+    let message = traced.output.record.message.clone().unwrap_or_default();
+    let point = traced.output.violation.clone()?;
     // The window only estimates where a failed check of the history shows.
-    let last = Citation::new(&graph, output.violation.as_ref()?, &message).event;
-    if effort.allows_reruns(&output)
-        && let Some(moved) = last.and_then(|index| window.moved_to(graph.events[index].number))
+    let last = Citation::new(&traced.graph, &point, &message).event;
+    if effort.allows_reruns(&traced.output)
+        && let Some(moved) = last.and_then(|last| window.moved_to(traced.graph.events[last].number))
     {
-        drop((graph, output));
-        (graph, output, states) = trace(&moved);
+        drop(traced);
+        traced = TracedRun::new(loader, unit, seed, moved.options());
     }
-    explain_graph(loader, unit, (output, graph), states, effort)
+    traced.explain(loader, unit, effort)
 }
 
 /// Explains a run that already has a full trace. A run without a violation gets an [`outline`].
@@ -248,32 +267,57 @@ pub fn explain_traced(
         return outline(unit, output, states);
     }
     let graph = EventGraph::new(&output, &unit.scenario.nodes);
-    explain_graph(loader, unit, (output, graph), states, Effort::Quick).expect("a violation")
+    let traced = TracedRun { output, graph, states, options: None };
+    traced.explain(loader, unit, Effort::Quick).expect("a violation")
 }
 
-fn explain_graph(
-    loader: &dyn ScenarioLoader,
-    unit: &Unit,
-    (output, mut graph): (RunOutput, EventGraph),
+struct TracedRun {
+    output: RunOutput,
+    graph: EventGraph,
     states: Range<u64>,
-    effort: Effort,
-) -> Option<ExplainedRun> {
-    graph.is_directed_by_test = unit.scenario.names.is_empty() && !graph.host_names.is_empty();
-    let point = output.violation.as_ref()?;
-    let message = output.record.message.as_deref().unwrap_or_default();
-    let last = Citation::new(&graph, point, message).event;
-    let time_ns = last.map_or(point.time_ns, |index| graph.events[index].time_ns);
-    if !effort.allows_reruns(&output) {
-        let mut explanation = select::explanation(&graph, point, &output.record);
-        explanation.faults = graph.untested_faults(time_ns);
-        return Some(ExplainedRun { output, graph, states, explanation, without: Vec::new() });
+    /// The options that repeat it, if they are known.
+    options: Option<RunOptions>,
+}
+
+impl TracedRun {
+    fn new(loader: &dyn ScenarioLoader, unit: &Unit, seed: u64, options: RunOptions) -> TracedRun {
+        let mut output = loader.run(unit, seed, &options);
+        let graph = EventGraph::new(&output, &unit.scenario.nodes);
+        // The lines are the largest part of the memory, and the later work can reuse it.
+        if let Some(recording) = &mut output.recording {
+            recording.lines = Vec::new();
+        }
+        TracedRun { output, graph, states: options.states.clone(), options: Some(options) }
     }
-    let without = faults::test(loader, unit, &output, &mut graph, time_ns, effort);
-    let mut explanation = select::explanation(&graph, point, &output.record);
-    if effort == Effort::Thorough
-        && let Some(line) = faults::test_without_any(loader, unit, &output, &graph, time_ns)
-    {
-        explanation.faults = vec![line];
+
+    fn explain(
+        self,
+        loader: &dyn ScenarioLoader,
+        unit: &Unit,
+        effort: Effort,
+    ) -> Option<ExplainedRun> {
+        let TracedRun { output, mut graph, states, options } = self;
+        graph.is_directed_by_test = unit.scenario.names.is_empty() && !graph.host_names.is_empty();
+        let point = output.violation.as_ref()?;
+        let message = output.record.message.as_deref().unwrap_or_default();
+        let last = Citation::new(&graph, point, message).event;
+        let time_ns = last.map_or(point.time_ns, |index| graph.events[index].time_ns);
+        let without = match effort.allows_reruns(&output) {
+            true => faults::test(loader, unit, &output, &mut graph, time_ns, effort),
+            false => Vec::new(),
+        };
+        let Story { mut explanation, lacks_evidence } = story::tell(&graph, point, &output.record);
+        if let Some(options) = options.filter(|_| lacks_evidence && effort.allows_reruns(&output)) {
+            let options = RunOptions { items_max: Some(LONG_ITEMS_MAX), ..options };
+            // The run is the same, so only its states can differ.
+            graph.events = TracedRun::new(loader, unit, output.record.seed, options).graph.events;
+            explanation = story::tell(&graph, point, &output.record).explanation;
+        }
+        if effort == Effort::Thorough
+            && let Some(line) = faults::test_without_any(loader, unit, &output, &graph, time_ns)
+        {
+            explanation.faults = vec![line];
+        }
+        Some(ExplainedRun { output, graph, states, explanation, without })
     }
-    Some(ExplainedRun { output, graph, states, explanation, without })
 }

@@ -19,12 +19,7 @@ pub fn outline(unit: &Unit, output: RunOutput, states: Range<u64>) -> ExplainedR
     let mut lanes: Vec<usize> = events().map(|event| event.lane).chain(senders).collect();
     lanes.sort_unstable();
     lanes.dedup();
-    let step = |event: &usize| ExplainedStep {
-        event: *event,
-        text: graph.sentence(*event),
-        details: Vec::new(),
-        is_decisive: false,
-    };
+    let step = |event: &usize| ExplainedStep::at(&graph, *event, graph.sentence(*event));
     let from_ns = events().next().map_or(0, |event| event.time_ns);
     let time_ns = events().next_back().map_or(graph.end_ns, |event| event.time_ns);
     let explanation = Explanation {

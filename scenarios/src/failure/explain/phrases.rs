@@ -3,10 +3,11 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
-use super::graph::{Event, EventGraph, Message, Operation, Trigger};
+use super::graph::{Event, EventGraph, FaultSpan, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
+use crate::format::Nanos;
 use crate::run::RoleKind;
-use crate::util::text::{abridge_around, plain};
+use crate::util::text::{abridge_around, plain, seconds};
 use seedbed_sim::control::OutcomeKind;
 
 /// The maximum number of characters of a message or value in a sentence.
@@ -212,7 +213,7 @@ impl EventGraph {
         if let Some(message) = event.received.map(|index| &self.messages[index]) {
             let quality = match message {
                 Message { is_damaged: true, .. } => "a corrupted or misdirected ",
-                Message { is_copy: true, .. } => "a duplicate ",
+                Message { is_repeat: true, .. } => "a duplicate ",
                 Message { is_late: true, .. } => "a late ",
                 _ => "",
             };
@@ -222,9 +223,9 @@ impl EventGraph {
         match event.trigger {
             Trigger::Boot => "boots".to_owned(),
             Trigger::Restart => "restarts".to_owned(),
-            Trigger::PowerFailure => with_details("loses power", &text),
-            Trigger::Reboot => with_details("reboots its machine", &text),
-            Trigger::ProcessCrash => with_details("is killed", &text),
+            Trigger::PowerFailure => "loses power".to_owned(),
+            Trigger::Reboot => "reboots its machine".to_owned(),
+            Trigger::ProcessCrash => "is killed".to_owned(),
             Trigger::Stop => "stops".to_owned(),
             Trigger::Pause => "is paused".to_owned(),
             Trigger::Resume => "resumes".to_owned(),
@@ -241,6 +242,31 @@ impl EventGraph {
             Trigger::Invoke => format!("invokes {text}"),
             Trigger::Continue if self.lanes[event.lane].is_client => "sends a request".to_owned(),
             Trigger::Continue => "finishes a slow handler".to_owned(),
+        }
+    }
+
+    /// A fault in the words of the scenario, and what it means. `outage` is the event of a crash.
+    pub(super) fn fault_sentence(&self, fault: &FaultSpan, outage: Option<usize>) -> String {
+        let meaning = outage.map(|outage| match self.events[outage].trigger {
+            Trigger::PowerFailure => " (a power failure)".to_owned(),
+            Trigger::ProcessCrash => " (only the process dies)".to_owned(),
+            _ => format!(" ({})", self.sentence(outage)),
+        });
+        let end = self.describe_unplanned_end(fault).unwrap_or_default();
+        format!("fault: {}{}{end}", fault.text, meaning.unwrap_or_default())
+    }
+
+    /// A heal can end a fault before the time that its text states, and `core_only` can prolong it.
+    fn describe_unplanned_end(&self, fault: &FaultSpan) -> Option<String> {
+        let Nanos(stated_ns) = Nanos::parse(fault.text.rsplit_once(" for ")?.1).ok()?;
+        let planned_ns = fault.from_ns.saturating_add(stated_ns);
+        // The text has rounded the duration.
+        if planned_ns.abs_diff(fault.until_ns) <= stated_ns / 20 {
+            None
+        } else if fault.until_ns < self.end_ns {
+            Some(format!(", but it ends at {}", seconds(fault.until_ns)))
+        } else {
+            (planned_ns < self.end_ns).then(|| ", but it lasts to the end of the run".to_owned())
         }
     }
 
@@ -272,10 +298,6 @@ pub(super) fn join(parts: &[String]) -> String {
         [most @ .., last] if !most.is_empty() => format!("{} and {last}", most.join(", ")),
         _ => parts.concat(),
     }
-}
-
-fn with_details(phrase: &str, details: &str) -> String {
-    if details.is_empty() { phrase.to_owned() } else { format!("{phrase} ({details})") }
 }
 
 #[cfg(test)]

@@ -28,6 +28,8 @@ struct GraphBuilder {
     operations: BTreeMap<OpId, usize>,
     /// The index of each message, by its number in the trace minus 1.
     messages: Vec<usize>,
+    /// The original of each copy that the network has made.
+    originals: BTreeMap<usize, usize>,
 }
 
 impl EventGraph {
@@ -56,6 +58,7 @@ impl EventGraph {
             builder.add(line);
             builder.add_socket_note(line);
         }
+        builder.mark_repeats();
         let mut graph = builder.graph;
         if let Some(recording) = &output.recording {
             graph.omission.clone_from(&recording.omission);
@@ -63,10 +66,9 @@ impl EventGraph {
             graph.milestones.clone_from(&recording.milestones);
             graph.cuts.clone_from(&recording.cuts);
         }
-        graph.follows_logs = !output.programs.is_empty() && graph.operations.is_empty();
-        if graph.follows_logs {
-            graph.drop_replaced_crashes();
-        }
+        graph.has_programs = !output.programs.is_empty();
+        graph.follows_logs = graph.has_programs && graph.operations.is_empty();
+        graph.drop_replaced_crashes();
         graph.mark_snapshots(0);
         if let Some(end) = graph.omission.as_ref().map(|omission| omission.events.end) {
             graph.mark_snapshots(end);
@@ -353,14 +355,34 @@ impl GraphBuilder {
         match line.what {
             TraceKind::Copied => {
                 let copy = Message { is_copy: true, fate: Fate::InFlight, ..message.clone() };
-                let index = self.push(copy);
-                self.number(index, line);
+                let copy = self.push(copy);
+                self.originals.insert(copy, *self.originals.get(&index).unwrap_or(&index));
+                self.number(copy, line);
             }
             TraceKind::Dropped => {
                 message.fate = fate(line);
                 message.arrived_ns = Some(line.time_ns);
             }
             _ => message.is_damaged = true,
+        }
+    }
+
+    /// A copy can overtake its original, and either can be lost. So only the order of arrival says
+    /// which one is the duplicate.
+    fn mark_repeats(&mut self) {
+        let messages = &mut self.graph.messages;
+        let mut families: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        for (copy, original) in &self.originals {
+            families.entry(*original).or_insert_with(|| vec![*original]).push(*copy);
+        }
+        for family in families.values() {
+            for index in family {
+                let Message { to, handled, .. } = messages[*index];
+                let mut others = family.iter().map(|other| &messages[*other]);
+                messages[*index].is_repeat = others.any(|other| {
+                    other.to == to && other.handled.is_some() && other.handled < handled
+                });
+            }
         }
     }
 

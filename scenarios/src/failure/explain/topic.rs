@@ -37,15 +37,8 @@ impl Topic {
         }
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.0.len()
-    }
-
-    /// Removes the identifiers in `mask`.
-    pub(super) fn remove(&mut self, mask: TopicMask) {
-        for index in members(mask).rev() {
-            self.0.remove(index);
-        }
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(super) fn is_in(&self, text: &str) -> bool {
@@ -54,13 +47,14 @@ impl Topic {
 
     /// The identifiers that occur in a text.
     pub(super) fn find(&self, text: &str) -> TopicMask {
-        self.matching(|item| occurs(item, text))
+        let found = self.0.iter().enumerate().filter(|(_, item)| occurs(item, text));
+        found.fold(0, |mask, (index, _)| mask | 1 << index)
     }
 
-    /// The identifiers that occur in the path of a field. `shard 6` also occurs in `shards.6.keys`,
-    /// and `slot 184` in `votes.184`.
-    pub(super) fn find_in_path(&self, path: &str) -> TopicMask {
-        self.matching(|item| match item {
+    /// Whether an identifier occurs in the path of a field. `shard 6` also occurs in
+    /// `shards.6.keys`, and `slot 184` in `votes.184`.
+    pub(super) fn is_in_path(&self, path: &str) -> bool {
+        self.0.iter().any(|item| match &item[..] {
             [noun, number] if path.contains(number.as_str()) => {
                 let mut pairs = path.split('.').zip(path.split('.').skip(1));
                 // In `log.35.term`, the number is an index and not `term 35`.
@@ -71,17 +65,6 @@ impl Topic {
             _ => occurs(item, path),
         })
     }
-
-    fn matching(&self, matches: impl Fn(&[String]) -> bool) -> TopicMask {
-        let found = self.0.iter().enumerate().filter(|(_, item)| matches(item));
-        found.fold(0, |mask, (index, _)| mask | 1 << index)
-    }
-}
-
-/// The positions of the identifiers in a mask.
-pub(super) fn members(mask: TopicMask) -> impl DoubleEndedIterator<Item = usize> {
-    let end = (TopicMask::BITS - mask.leading_zeros()) as usize;
-    (0..end).filter(move |index| mask & 1 << index != 0)
 }
 
 fn occurs(item: &[String], text: &str) -> bool {
@@ -112,7 +95,7 @@ fn tokens(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Whether a word is the name of a host or client.
-pub(super) fn is_lane_name(token: &str) -> bool {
+fn is_lane_name(token: &str) -> bool {
     token.strip_prefix(['n', 'c']).is_some_and(|rest| rest.parse::<u32>().is_ok())
 }
 
@@ -161,14 +144,8 @@ pub(super) fn request_identifiers(request: &str) -> Vec<String> {
     found
 }
 
-/// The ids of client operations in a text, such as `c1#7`.
-pub(super) fn operation_ids(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_alphanumeric() && letter != '#')
-        .filter(|token| token.starts_with(['c', 'o']) && token.contains('#'))
-}
-
 /// The words of a text, without numbers and hosts.
-pub(super) fn plain_words(text: &str) -> impl Iterator<Item = &str> {
+fn plain_words(text: &str) -> impl Iterator<Item = &str> {
     words(text).filter(|word| !word.contains(char::is_numeric))
 }
 
@@ -203,9 +180,8 @@ mod tests {
     #[test]
     fn a_path_names_an_item_by_its_collection() {
         let topic = Topic::new(&["shard 6", "slot 184"].map(String::from));
-        assert_eq!(topic.find_in_path("machine.shards.6.keys"), 0b01);
-        assert_eq!(topic.find_in_path("votes.184.ballot"), 0b10);
-        assert_eq!(topic.find_in_path("progress.6.next"), 0);
+        assert!(topic.is_in_path("machine.shards.6.keys") && topic.is_in_path("votes.184.ballot"));
+        assert!(!topic.is_in_path("progress.6.next"));
     }
 
     #[test]

@@ -8,11 +8,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::exchanges::Exchange;
-use super::graph::{Event, EventGraph, FaultSpan};
-use super::log::outage_phrase;
-use super::lost_files::missed_losses;
-use super::rules::{RECENT_STALL_NS, STALLS_MAX};
+use super::graph::{EventGraph, FaultSpan, Trigger};
+use super::services::{describe_damage, missed_losses};
 use super::topic::Topic;
+use super::walk::{RECENT_STALL_NS, STALLS_MAX};
 use super::{ExplainedStep, Explanation};
 use crate::format::Symptom;
 use crate::run::ViolationPoint;
@@ -24,11 +23,9 @@ const REQUESTS_MAX: usize = 14;
 const MENTIONS_MAX: usize = 100;
 /// Without a clue, the steps have this many of the failing host's last requests.
 const LAST_REQUESTS: usize = 4;
-/// The most crashes, pauses and returns among the steps.
-const OUTAGES_MAX: usize = 8;
 /// The most log lines among the steps.
 const LOG_LINES_MAX: usize = 4;
-/// The summary names this many faults.
+/// The story has this many faults during the requests, and as many after them.
 const FAULTS_MAX: usize = 2;
 /// The search for a clue tries this many values of the message.
 const CANDIDATES_MAX: usize = 20;
@@ -60,11 +57,12 @@ pub(super) fn follow(
         if !replies.is_empty() {
             places += &format!(" and {}", count_of(replies.len() as u64, "answer"));
         }
-        trail.explanation.how = format!("These events follow '{clue}', which is in {places}.");
+        trail.explanation.how = format!("The key events follow '{clue}', which is in {places}.");
         let mut readers = trail.add_log_lines(&topic, lane);
         readers.extend(replies.iter().map(|reply| graph.messages[reply.requests[0]].from));
         trail.explanation.clue = Some(clue.to_owned());
-        trail.add_nearby_faults(&readers);
+        let store = graph.messages[chosen[chosen.len() - 1].requests[0]].to;
+        trail.add_nearby_faults(&readers, store);
     } else {
         let is_own = |exchange: &&Exchange<'_>| {
             let request = &graph.messages[exchange.requests[0]];
@@ -72,18 +70,20 @@ pub(super) fn follow(
         };
         let own: Vec<&Exchange<'_>> = exchanges.iter().filter(is_own).collect();
         trail.add_requests(&own[own.len().saturating_sub(LAST_REQUESTS)..]);
-        trail.add_outages((0..graph.events.len()).rev());
+        let is_outage = |event: &usize| graph.events[*event].trigger.takes_host_down();
+        trail.add_outages((0..graph.events.len()).rev().filter(is_outage).take(FAULTS_MAX));
     }
     if let Some(lane) = lane {
         trail.add_stalls(lane);
         for (event, loss) in missed_losses(graph, lane) {
-            let text = format!("the power failure of {} loses the {loss}", graph.actor(event));
-            trail.steps.entry(event).or_default().push(text);
+            trail.add_outages([event]);
             let (time, host) = (seconds(graph.events[event].time_ns), &graph.lanes[lane].name);
             trail.explanation.how +=
                 &format!(" A power failure at {time} lost the {loss}, which {host} then names.");
         }
     }
+    trail.explanation.how = trail.explanation.how.trim().to_owned();
+    trail.explanation.damage = describe_damage(graph, trail.explanation.time_ns, lane);
     trail.finish(lane)
 }
 
@@ -127,15 +127,11 @@ fn mentions<'a>(
     (1..=REQUESTS_MAX.max(exchanges.len() / 2)).contains(&found.len()).then_some(found)
 }
 
-/// Omits the files of a power failure. The trace names the first ones, which may be irrelevant.
-fn brief_outage_phrase(event: &Event) -> Option<String> {
-    let counts = event.text.split(": ").next().unwrap_or_default();
-    outage_phrase(event.trigger, counts)
-}
-
 /// A further sentence, if there are any faults.
 fn list_faults(label: &str, faults: &[&FaultSpan]) -> String {
-    let mut texts: Vec<&str> = faults.iter().take(FAULTS_MAX).map(|fault| &*fault.text).collect();
+    let mut listed = Vec::from_iter(faults.iter().take(FAULTS_MAX));
+    listed.sort_by_key(|fault| fault.from_ns);
+    let mut texts = Vec::from_iter(listed.iter().map(|fault| &*fault.text));
     if faults.len() > FAULTS_MAX {
         texts.push("and others");
     }
@@ -188,12 +184,26 @@ impl Trail<'_> {
         }
     }
 
-    fn add_outages(&mut self, events: impl Iterator<Item = usize>) {
+    /// Adds crashes, each with its restart.
+    fn add_outages(&mut self, outages: impl IntoIterator<Item = usize>) {
         let graph = self.graph;
-        let outages =
-            events.filter_map(|event| Some((event, brief_outage_phrase(&graph.events[event])?)));
-        for (event, phrase) in outages.take(OUTAGES_MAX) {
-            self.steps.entry(event).or_default().push(format!("{} {phrase}", graph.actor(event)));
+        for outage in outages {
+            let text = match graph.fault_of(outage) {
+                Some(fault) => graph.fault_sentence(fault, Some(outage)),
+                None => graph.sentence(outage),
+            };
+            let mut lines = vec![text];
+            // The damage of the application lists the files of the last such power failure.
+            let is_listed =
+                graph.events[outage + 1..].iter().all(|later| later.losses().is_empty());
+            lines.extend(graph.events[outage].describe_losses().filter(|_| !is_listed));
+            let own = &graph.lanes[graph.events[outage].lane].events;
+            let mut later =
+                own.iter().filter(|event| **event > outage).map(|event| &graph.events[*event]);
+            if let Some(restart) = later.find(|event| event.trigger == Trigger::Restart) {
+                lines.push(format!("it restarts at {}", seconds(restart.time_ns)));
+            }
+            self.steps.entry(outage).or_insert(lines);
         }
     }
 
@@ -232,48 +242,56 @@ impl Trail<'_> {
     }
 
     /// Adds the faults during the requests. Of the later ones, only a crash can undo a request.
-    /// The `readers` have fetched or logged the value, so they may have had its only copy.
-    fn add_nearby_faults(&mut self, readers: &BTreeSet<usize>) {
+    /// The `readers` have fetched or logged the value, so they may have had its only copy. The
+    /// last request has gone to `store`.
+    fn add_nearby_faults(&mut self, readers: &BTreeSet<usize>, store: usize) {
         let graph = self.graph;
         let told = self.explanation.messages.iter().map(|index| &graph.messages[*index]);
         let times = told.clone().map(|message| graph.events[message.sent].time_ns);
         let (from_ns, until_ns) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(0));
+        // If no fault is needed by itself, several may each be enough.
+        let is_one_needed = !graph.needed_faults(self.explanation.time_ns).is_empty();
         let mut receivers: BTreeSet<usize> = told.map(|message| message.to).collect();
         receivers.extend(readers);
 
         let (mut during, mut crashes) = (Vec::new(), Vec::new());
         for fault in &graph.faults {
-            let is_harmless = fault.symptom() == Symptom::None || fault.is_needed == Some(false);
+            let is_harmless =
+                fault.symptom() == Symptom::None || (is_one_needed && !fault.may_be_needed());
             if is_harmless || fault.until_ns < from_ns {
                 continue;
             }
             if fault.from_ns <= until_ns {
                 during.push(fault);
             } else if fault.symptom() == Symptom::Crash
-                && fault.lanes.iter().any(|lane| receivers.remove(lane))
+                && fault.lanes.iter().any(|lane| receivers.contains(lane))
             {
                 crashes.push(fault);
             }
         }
+        // A crash is the more likely to have undone a request if it has lost writes, or has hit a
+        // host that held the value.
+        let outage_of =
+            |fault: &FaultSpan| graph.events.iter().position(|event| fault.has_caused(event));
         for faults in [&mut during, &mut crashes] {
-            faults.sort_by_key(|fault| {
-                let hits_reader = fault.lanes.iter().any(|lane| readers.contains(lane));
-                Reverse(hits_reader && fault.symptom() == Symptom::Crash)
+            faults.sort_by_cached_key(|fault| {
+                let mut events = graph.events.iter().filter(|event| fault.has_caused(event));
+                let has_lost_writes = events.any(|event| !event.losses().is_empty());
+                let hits = |lanes: &BTreeSet<usize>| {
+                    fault.symptom() == Symptom::Crash
+                        && fault.lanes.iter().any(|lane| lanes.contains(lane))
+                };
+                Reverse((hits(readers), hits(&BTreeSet::from([store])), has_lost_writes))
             });
         }
         self.explanation.how += &list_faults("Faults at that time", &during);
         self.explanation.how += &list_faults("Later", &crashes);
-
-        // If there are too many, the latest matter most: they follow the request that succeeded.
-        self.add_outages((0..graph.events.len()).rev().filter(|index| {
-            let event = &graph.events[*index];
-            let is_cause = |fault: &&FaultSpan| {
-                fault.lanes.contains(&event.lane)
-                    && (fault.from_ns..=fault.until_ns).contains(&event.time_ns)
-            };
-            during.iter().any(is_cause)
-                || (event.trigger.takes_host_down() && crashes.iter().any(is_cause))
-        }));
+        for fault in during.iter().take(FAULTS_MAX).chain(crashes.iter().take(FAULTS_MAX)) {
+            match outage_of(fault) {
+                Some(outage) => self.add_outages([outage]),
+                None => self.explanation.steps.push(ExplainedStep::of_fault(graph, fault, &[])),
+            }
+        }
     }
 
     fn finish(self, failing_lane: Option<usize>) -> Explanation {
@@ -284,25 +302,13 @@ impl Trail<'_> {
                 if title.starts_with(actor) { title.clone() } else { format!("{actor}: {title}") };
             steps.entry(event).or_default().insert(0, text);
         }
-        let events: Vec<usize> = steps.keys().copied().collect();
         for (event, mut details) in steps {
-            let is_decisive = Some(event) == explanation.violation;
-            explanation.steps.push(ExplainedStep {
-                event,
-                text: details.remove(0),
-                details,
-                is_decisive,
-            });
+            let step = ExplainedStep::at(graph, event, details.remove(0));
+            let is_violation = Some(event) == explanation.violation;
+            explanation.steps.push(ExplainedStep { details, is_violation, ..step });
         }
-
-        let receivers = explanation.messages.iter().map(|index| graph.messages[*index].to);
-        let actors = events.iter().map(|event| graph.events[*event].lane);
-        explanation.lanes = actors.chain(receivers).chain(failing_lane).collect();
-        for list in [&mut explanation.lanes, &mut explanation.messages] {
-            list.sort_unstable();
-            list.dedup();
-        }
-        explanation.stretch_ns.0 = events.first().map_or(0, |event| graph.events[*event].time_ns);
-        Explanation { past: graph.past(&events), ..explanation }
+        explanation.steps.sort_by_key(ExplainedStep::order);
+        explanation.add_scope(graph, failing_lane.as_slice());
+        explanation
     }
 }

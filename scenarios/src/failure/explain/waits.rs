@@ -1,83 +1,70 @@
-//! Explains a liveness failure by finding requests that are resent without progress.
+//! Finds the requests that hosts and clients still repeat at the end of a run.
 
-use super::Wait;
 use super::graph::{EventGraph, Fate, Message};
 use super::phrases::join;
 use super::topic::Topic;
-use crate::util::text::{count_of, seconds};
+use crate::util::text::seconds;
 
-/// The maximum number of waits in an explanation.
-const WAITS_MAX: usize = 4;
+/// The maximum number of repeated requests in an explanation.
+const REQUESTS_MAX: usize = 4;
 /// The search examines this many messages at the end of the run.
 const MESSAGES_MAX: usize = 2000;
 /// This many messages of a kind show whether it gets a reply.
 const SAMPLE_MAX: usize = 20;
 
-/// Finds the first client whose last operation did not succeed, and returns that operation.
-pub(super) fn stuck_operation(graph: &EventGraph) -> Option<usize> {
-    let mut last = vec![None; graph.lanes.len()];
-    for (index, operation) in graph.operations.iter().enumerate() {
-        last[graph.events[operation.invoked].lane] = Some(index).filter(|_| !operation.is_ok());
-    }
-    let name = |operation: &usize| graph.actor(graph.operations[*operation].invoked);
-    last.into_iter().flatten().min_by_key(|index| (name(index).len(), name(index)))
+/// The requests of one kind that one host or client keeps sending.
+pub(super) struct RepeatedRequest {
+    /// The last one that has met its fate.
+    pub(super) last: usize,
+    /// The lanes that were asked.
+    pub(super) receivers: Vec<usize>,
+    /// The request and its outcomes, in a few sentences.
+    pub(super) text: String,
 }
 
-/// Finds the hosts and clients that are stuck at the end of a run. Each result includes the last
-/// request that arrived.
-///
-/// Requests are grouped by sender and kind. The search starts at one stuck client and follows the
-/// requests from host to host. It reports each message kind once.
-pub(super) fn waits(graph: &EventGraph, topic: &Topic) -> Vec<(Wait, usize)> {
-    let groups = final_requests(graph);
-    let first = |group: &[usize]| &graph.messages[group[0]];
-    let stuck = stuck_operation(graph).map(|index| graph.operations[index].invoked);
-    let mut lanes = Vec::from_iter(stuck.map(|event| graph.events[event].lane));
-    let mut others = groups.iter().map(|group| first(group).from);
-    let mut found: Vec<(Wait, usize)> = Vec::new();
-    for position in 0.. {
-        if position == lanes.len() {
-            lanes
-                .extend(others.find(|lane| !graph.lanes[*lane].is_client && !lanes.contains(lane)));
-        }
-        let Some(lane) = lanes.get(position).copied() else { break };
-        for group in groups.iter().filter(|group| first(group).from == lane) {
-            let is_told =
-                found.iter().any(|known| graph.messages[known.1].kind == first(group).kind);
-            let is_repeated = group.len() > 1 || graph.lanes[lane].is_client;
-            // An embedded protocol whose requests are all answered is only keeping itself alive.
-            let is_answered = |request: &usize| reply(graph, *request).is_some();
-            let is_routine = first(group).is_embedded()
-                && group.iter().filter(|request| !is_answered(request)).count() * 4 < group.len()
-                && found.len() > 1;
-            if is_repeated && !is_told && !is_routine && found.len() < WAITS_MAX {
-                let (wait, last) = describe(graph, group, topic);
-                lanes.extend(wait.to.iter().filter(|to| !lanes.contains(to)).collect::<Vec<_>>());
-                found.push((wait, last));
-            }
-        }
+/// Starts with the requests of the `stuck` operation, and follows the requests of their receivers
+/// from host to host. Reports each kind of message once.
+pub(super) fn repeated_requests(
+    graph: &EventGraph,
+    stuck: Option<usize>,
+    items: &Topic,
+) -> Vec<RepeatedRequest> {
+    let mut found = Vec::new();
+    if let Some(operation) = stuck {
+        let mut attempts = graph.operations[operation].messages.clone();
+        attempts.retain(|index| graph.lanes[graph.messages[*index].from].is_client);
+        attempts.retain(|index| !graph.messages[*index].is_copy);
+        found.extend((!attempts.is_empty()).then(|| describe(graph, &attempts, items)));
+    }
+    let mut groups = final_requests(graph);
+    groups.retain(|group| group.len() > 1 && !is_served(graph, group));
+    while !groups.is_empty() && found.len() < REQUESTS_MAX {
+        let sender = |group: &Vec<usize>| graph.messages[group[0]].from;
+        let mut asked = found.iter().flat_map(|request| &request.receivers);
+        let next = asked.find_map(|lane| groups.iter().position(|group| sender(group) == *lane));
+        let group = groups.remove(next.unwrap_or(0));
+        groups.retain(|other| graph.messages[other[0]].kind != graph.messages[group[0]].kind);
+        found.push(describe(graph, &group, items));
     }
     found
 }
 
-/// The recent requests, grouped by sender and kind. The window starts halfway between the last
-/// fault and the end of the run. Replies are excluded.
+/// The requests of hosts in the second half of the time after the last fault, grouped by sender
+/// and kind.
 fn final_requests(graph: &EventGraph) -> Vec<Vec<usize>> {
     let calm_ns = graph.faults.last().map_or(0, |fault| fault.from_ns).midpoint(graph.end_ns);
     let first =
         graph.messages.partition_point(|message| graph.events[message.sent].time_ns < calm_ns);
+    let first = first.max(graph.messages.len().saturating_sub(MESSAGES_MAX));
     let mut is_reply = Vec::with_capacity(graph.messages.len());
     let mut groups: Vec<Vec<usize>> = Vec::new();
     for (index, message) in graph.messages.iter().enumerate() {
         // In an endless exchange, each message answers the previous one. Count every second one as
         // a request.
         let answers = message.reply_to.is_some_and(|request| is_reply.get(request) == Some(&false));
-        is_reply.push(answers || graph.lanes[message.to].is_client);
-        let is_open =
-            message.operation.is_some_and(|index| graph.operations[index].ended.is_none());
-        let is_recent = index >= first
-            && (index + MESSAGES_MAX >= graph.messages.len() || message.operation.is_some());
-        if is_reply[index] || message.is_copy || !(is_recent || is_open) {
+        is_reply.push(answers || message.accepts.is_some());
+        let has_client = graph.lanes[message.from].is_client || graph.lanes[message.to].is_client;
+        if index < first || is_reply[index] || message.is_copy || has_client {
             continue;
         }
         let is_alike = |other: &Message| other.from == message.from && other.kind == message.kind;
@@ -87,6 +74,17 @@ fn final_requests(graph: &EventGraph) -> Vec<Vec<usize>> {
         }
     }
     groups
+}
+
+/// Whether each receiver has lately accepted one of these requests, as it does with heartbeats.
+fn is_served(graph: &EventGraph, requests: &[usize]) -> bool {
+    let is_accepted = |request: &&usize| {
+        let reply = reply(graph, **request).map(|reply| &graph.messages[reply]);
+        reply.is_some_and(|reply| reply.accepts == Some(true) && reply.fate == Fate::Delivered)
+    };
+    let receiver = |request: &usize| graph.messages[*request].to;
+    let served = Vec::from_iter(requests.iter().filter(is_accepted).map(receiver));
+    requests.iter().all(|request| served.contains(&receiver(request)))
 }
 
 /// The message with which the receiver of a request answered it.
@@ -109,56 +107,65 @@ fn expects_reply(graph: &EventGraph, kind: &str) -> bool {
     2 * sample.clone().filter(|index| reply(graph, *index).is_some()).count() > sample.count()
 }
 
-fn describe(graph: &EventGraph, requests: &[usize], topic: &Topic) -> (Wait, usize) {
-    let settled =
-        || requests.iter().rev().filter(|index| graph.messages[**index].fate != Fate::InFlight);
-    let mut to: Vec<usize> = requests.iter().map(|index| graph.messages[*index].to).collect();
-    to.sort_unstable();
-    to.dedup();
-    // Group the receivers by outcome, and keep the last request of each group.
-    let mut outcomes: Vec<(String, Vec<String>, usize)> = Vec::new();
-    for lane in &to {
-        let mut sent = settled().filter(|index| graph.messages[**index].to == *lane);
-        let arrived = sent.clone().find(|index| graph.messages[**index].handled.is_some());
-        let Some(last) = arrived.or(sent.next()).copied() else { continue };
-        let outcome = match (
-            reply(graph, last).map(|index| &graph.messages[index]),
-            graph.messages[last].fate,
-        ) {
-            (Some(reply), _) if reply.fate.is_loss() => {
-                format!("replied, but the reply did not arrive ({})", reply.fate.phrase())
-            }
-            (Some(reply), _) => format!("replied with {}", reply.phrase(topic)),
-            (None, Fate::Delivered) => "did not reply directly".to_owned(),
-            (None, fate) => format!("did not receive it ({})", fate.phrase()),
-        };
-        let name = graph.lanes[*lane].name.clone();
-        match outcomes.iter_mut().find(|known| known.0 == outcome) {
-            Some(known) => known.1.push(name),
-            None => outcomes.push((outcome, vec![name], last)),
+/// The receivers whose last request had the same outcome.
+struct Outcome {
+    phrase: String,
+    receivers: Vec<String>,
+    request: usize,
+}
+
+fn describe(graph: &EventGraph, requests: &[usize], items: &Topic) -> RepeatedRequest {
+    let mut receivers: Vec<usize> =
+        requests.iter().map(|index| graph.messages[*index].to).collect();
+    receivers.sort_unstable();
+    receivers.dedup();
+    let mut outcomes: Vec<Outcome> = Vec::new();
+    for lane in &receivers {
+        let latest = requests.iter().rev().filter(|index| graph.messages[**index].to == *lane);
+        let mut settled = latest.filter(|index| graph.messages[**index].fate != Fate::InFlight);
+        // A random loss says nothing about the receiver, if other requests have arrived.
+        let telling = settled.clone().find(|index| graph.messages[**index].fate != Fate::Lost);
+        let Some(request) = telling.or(settled.next()).copied() else { continue };
+        let (phrase, name) = (outcome_of(graph, request, items), graph.lanes[*lane].name.clone());
+        match outcomes.iter_mut().find(|known| known.phrase == phrase) {
+            Some(known) => known.receivers.push(name),
+            None => outcomes.push(Outcome { phrase, receivers: vec![name], request }),
         }
     }
     // A host that differs from the others is the most likely to be stuck.
-    let unusual =
-        outcomes.iter().min_by_key(|outcome| (reply(graph, outcome.2).is_some(), outcome.1.len()));
-    let last = unusual.map_or(requests[requests.len() - 1], |outcome| outcome.2);
+    outcomes.sort_by_key(|outcome| outcome.receivers.len());
+    let last = outcomes.first().map_or(requests[requests.len() - 1], |outcome| outcome.request);
     let message = &graph.messages[last];
-    let since = seconds(graph.events[graph.messages[requests[0]].sent].time_ns);
-    let (from, count) = (&graph.lanes[message.from], count_of(requests.len() as u64, "time"));
-    let sent = format!("has sent {} {count} since {since}", message.short_kind());
-    // A host whose requests are all answered may only be sending heartbeats.
-    let is_unanswered = message.fate.is_loss() || expects_reply(graph, &message.kind);
-    let mut text = match from.is_client || (is_unanswered && reply(graph, last).is_none()) {
-        true => format!("{} waits for {}. It {sent}", from.name, graph.lanes[message.to].name),
-        false => format!("{} {sent}", from.name),
-    };
-    if let Some(content) = message.phrase(topic).strip_prefix(message.short_kind()) {
-        text += &format!("{}{content}.", if content.is_empty() { "" } else { ", last with" });
+    let mut text = format!("{} sends {}", graph.lanes[message.from].name, message.phrase(items));
+    let repeats = requests.iter().filter(|index| graph.messages[**index].to == message.to);
+    text += &format!(" to {}", graph.lanes[message.to].name);
+    if let [first, ..] = Vec::from_iter(repeats.clone())[..]
+        && repeats.clone().count() > 1
+    {
+        let since = seconds(graph.events[graph.messages[*first].sent].time_ns);
+        text += &format!(", one of {} since {since}", repeats.count());
     }
-    let (unusual, usual): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.2 == last);
-    let usual = usual.into_iter().max_by_key(|outcome| outcome.1.len());
-    for (outcome, names, _) in unusual.into_iter().chain(usual.filter(|_| outcomes.len() <= 3)) {
-        text += &format!(" {} {outcome}.", join(names));
+    for Outcome { phrase, receivers, request } in outcomes.iter().take(3) {
+        let is_same = graph.messages[*request].producer == message.producer;
+        let when = if is_same { "" } else { "Asked at another time, " };
+        text += &format!(". {when}{} {phrase}", join(receivers));
     }
-    (Wait { from: message.from, to, text }, last)
+    RepeatedRequest { last, receivers, text }
+}
+
+fn outcome_of(graph: &EventGraph, request: usize, items: &Topic) -> String {
+    let Message { fate, kind, .. } = &graph.messages[request];
+    match (reply(graph, request).map(|reply| &graph.messages[reply]), fate) {
+        (Some(reply), _) if reply.fate.is_loss() && reply.fate != Fate::Lost => {
+            format!("replied, but the reply did not arrive ({})", reply.fate.phrase())
+        }
+        (Some(reply), _) if reply.accepts.is_some() || reply.operation.is_some() => {
+            format!("replied with {}", reply.phrase(items))
+        }
+        // The real reply may follow in a later event.
+        (Some(reply), _) => format!("then sent {}", reply.phrase(items)),
+        (None, Fate::Delivered) if expects_reply(graph, kind) => "did not reply".to_owned(),
+        (None, Fate::Delivered) => "received it".to_owned(),
+        (None, fate) => format!("did not receive it ({})", fate.phrase()),
+    }
 }

@@ -6,7 +6,8 @@
 //! The same violation can have another cause: a correct protocol also gets stuck if its hosts never
 //! restart. Three rules keep the cause, and none of them knows the protocol or its bug:
 //!
-//! 1. A reduction never makes the scenario harsher, and never changes an option.
+//! 1. A reduction never makes the scenario harsher. A setting returns to its default only if the
+//!    protocol then still promises the violated property.
 //! 2. A candidate fails with the same message, apart from numbers, and is not longer in events.
 //! 3. Without its faults, a candidate does no worse than the current scenario.
 //!
@@ -19,6 +20,7 @@
 //! script.rs      shortens the script
 //! hosts.rs       removes hosts
 //! values.rs      lowers the load, and heals earlier
+//! settings.rs    returns options and settings to their defaults
 //! control.rs     describes the run without faults
 //! trials.rs      runs candidates in parallel
 //! ```
@@ -33,6 +35,7 @@ mod losses;
 mod noise;
 mod reductions;
 mod script;
+mod settings;
 mod strategy;
 mod trials;
 mod values;
@@ -52,6 +55,7 @@ use crate::format::{ContractMode, Expect, ExpectedViolation, Protocols, Scenario
 use crate::load::reference::pretty;
 use crate::load::{RegistryRunner, ScenarioLoader};
 use crate::run::{CLIENTS_FINISHED, Decision, RunRecord, TOO_SLOW};
+use crate::util::text::abridge_values;
 
 /// With more lost messages than this, a loss rate is easier to read than explicit faults.
 const NAMED_MAX: usize = 12;
@@ -196,16 +200,31 @@ pub struct ShrinkOutcome {
     pub is_done: bool,
 }
 
+/// The state of shrinking after some trials.
+#[derive(Clone, Copy, Debug)]
+pub struct ShrinkProgress<'a> {
+    /// The number of runs so far.
+    pub runs: u64,
+    /// The current pass, from 1.
+    pub pass: usize,
+    /// The number of passes.
+    pub passes: usize,
+    /// The smallest failure so far. That of a run without progress may still be unconfirmed.
+    pub smallest: &'a Case,
+    /// A new result, which the caller can save.
+    pub result: Option<&'a Case>,
+}
+
 /// Shrinks a failure. Returns `None` if the original run no longer fails.
 ///
-/// `watch` receives every improvement, so that the caller can save progress. To resume, pass a
+/// `watch` is called often, and gets each new result. To resume, pass a
 /// saved scenario and seed as `from`. Shrinking ignores a saved scenario that no longer fails.
 pub fn shrink(
     loader: &RegistryRunner,
     failure: &Failure,
     from: Option<(Value, u64)>,
     options: ShrinkOptions<'_>,
-    watch: &mut dyn FnMut(&Case),
+    watch: &mut dyn FnMut(ShrinkProgress<'_>),
 ) -> Option<ShrinkOutcome> {
     let parsed = loader.prepare(&failure.scenario, &failure.protocol)?.scenario;
     let strategy = Strategy::of(loader.shrink_policy(&failure.protocol), &parsed);
@@ -225,11 +244,23 @@ pub fn shrink(
     };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
     let case = step.or_else(tidied).unwrap_or_else(|| before.clone());
-    let within_seeds =
-        if failure.external.is_some() { WITHIN_SEEDS_OF_PROGRAMS } else { WITHIN_SEEDS };
-    let mut shrinker = Shrinker { trials, case, within_seeds, watch };
+    let has_programs = failure.external.is_some();
+    let mut shrinker = Shrinker {
+        trials,
+        case,
+        confirmed: before.clone(),
+        has_programs,
+        expected_text: expected_text(&parsed),
+        pass: 0,
+        watch,
+    };
+    shrinker.confirm();
     for pass in strategy.passes {
+        shrinker.pass += 1;
         shrinker.run_pass(*pass);
+        if !shrinker.confirm() {
+            shrinker.run_pass(*pass);
+        }
     }
     let after = shrinker.result();
     let trials = shrinker.trials;
@@ -238,9 +269,16 @@ pub fn shrink(
 
 struct Shrinker<'a> {
     trials: Trials<'a>,
+    /// The smallest failure so far.
     case: Case,
-    within_seeds: u64,
-    watch: &'a mut dyn FnMut(&Case),
+    /// The same, unless that has only been [screened](Trials).
+    confirmed: Case,
+    has_programs: bool,
+    /// The `message_contains` of the original scenario.
+    expected_text: Option<&'a str>,
+    /// The number of the current pass.
+    pass: usize,
+    watch: &'a mut dyn FnMut(ShrinkProgress<'_>),
 }
 
 impl Shrinker<'_> {
@@ -250,9 +288,48 @@ impl Shrinker<'_> {
             Pass::Once { reductions, more_seeds } => {
                 self.reduce_by(reductions, more_seeds);
             }
+            // The options of a real program are its command line, which has no defaults.
+            Pass::ResetSettings { .. } if self.has_programs => {}
+            Pass::ResetSettings { more_seeds } => self.reset_settings(more_seeds),
             Pass::UnrollRepeats => self.unroll_repeats(),
             Pass::MakeLossesExplicit => self.make_losses_explicit(),
             Pass::LowerSeed => self.lower_seed(),
+        }
+    }
+
+    /// Makes the current case the result. Returns false if it does not fail with the full wait, and
+    /// then goes back to the last result.
+    fn confirm(&mut self) -> bool {
+        if (&self.case.scenario, self.case.seed) == (&self.confirmed.scenario, self.confirmed.seed)
+        {
+            return true;
+        }
+        let Some(confirmed) = self.trials.confirm(&self.case) else {
+            self.case = self.confirmed.clone();
+            return false;
+        };
+        self.confirmed = confirmed;
+        self.report(Some(&self.result()));
+        true
+    }
+
+    fn reset_settings(&mut self, more_seeds: u64) {
+        // Once the scenario checks only promises, every candidate that still fails is sound.
+        let promised = settings::with_only_promises(&self.case);
+        let promised = promised.and_then(|scenario| self.trials.same_run(&self.case, &scenario));
+        let is_promised = promised.is_some();
+        self.case = promised.unwrap_or_else(|| self.case.clone());
+        for place in settings::places(&self.case) {
+            let Some(scenario) = settings::without(&self.case.scenario, &place) else { continue };
+            let smaller = match is_promised {
+                _ if self.trials.is_over() => return,
+                true => self.trials.first(&self.case, &[scenario], &self.seeds(more_seeds)),
+                false => self.trials.same_run(&self.case, &scenario),
+            };
+            match smaller {
+                Some(case) => self.accept(case),
+                None => self.report(None),
+            }
         }
     }
 
@@ -317,7 +394,10 @@ impl Shrinker<'_> {
             loop {
                 let seeds = self.seeds(more_seeds);
                 let candidates = reduction.propose(&self.case);
-                let Some(case) = self.trials.first(&self.case, &candidates, &seeds) else { break };
+                let Some(case) = self.trials.first(&self.case, &candidates, &seeds) else {
+                    self.report(None);
+                    break;
+                };
                 self.accept(case);
                 has_helped = true;
             }
@@ -328,15 +408,32 @@ impl Shrinker<'_> {
     fn accept(&mut self, case: Case) {
         assert!(case.record.is_kept(), "each step of shrinking still fails");
         self.case = case;
-        let result = self.result();
-        (self.watch)(&result);
+        if self.trials.is_screening() {
+            self.report(None);
+        } else {
+            self.confirm();
+        }
     }
 
-    /// The current case, as the caller gets it.
+    fn report(&mut self, result: Option<&Case>) {
+        let (runs, passes) = (self.trials.runs(), self.trials.strategy.passes.len());
+        (self.watch)(ShrinkProgress {
+            runs,
+            pass: self.pass.max(1),
+            passes,
+            smallest: &self.case,
+            result,
+        });
+    }
+
+    /// The confirmed case, as the caller gets it.
     fn result(&self) -> Case {
+        let within_seeds = if self.has_programs { WITHIN_SEEDS_OF_PROGRAMS } else { WITHIN_SEEDS };
         match self.trials.strategy.tidying {
-            Tidying::InTrial | Tidying::AtStart => titled(&self.case, self.within_seeds),
-            Tidying::Never => self.case.clone(),
+            Tidying::InTrial | Tidying::AtStart => {
+                titled(&self.confirmed, within_seeds, self.expected_text)
+            }
+            Tidying::Never => self.confirmed.clone(),
         }
     }
 }
@@ -378,11 +475,11 @@ fn expectation(property: &str, within_seeds: u64, text: Option<&str>) -> Expect 
 }
 
 /// Sets `name`, `about`, `default_seed` and `expect` of the shrunk scenario.
-fn titled(case: &Case, within: u64) -> Case {
+fn titled(case: &Case, within: u64, expected_text: Option<&str>) -> Case {
     let message = case.record.message.as_deref().unwrap_or_default();
-    let sentence = message.lines().next().unwrap_or_default();
+    let sentence = abridge_values(message.lines().next().unwrap_or_default());
     let property = case.record.property.as_deref().unwrap_or_default();
-    let text = expected_text(&case.parsed).filter(|text| message.contains(text));
+    let text = expected_text.filter(|text| message.contains(text));
     let mut scenario = case.edited(&|scenario| {
         scenario.name = format!("{}-shrunk", scenario.name.trim_end_matches("-shrunk"));
         scenario.about = format!("With seed {}: {sentence}.", case.seed);

@@ -1,7 +1,6 @@
 //! Removes noise: the settings of network and hosts that act like permanent faults.
 //!
-//! All other settings stay. `checksum` or `transport` protects the protocol, and the default of
-//! `latency` may be worse than the scenario's value.
+//! These only hurt, so they can go from any scenario. [`super::settings`] removes the others.
 
 use serde_json::Value;
 

@@ -4,8 +4,8 @@
 //! discarded later. But it must never propose a harsher scenario: if a correct protocol passes the
 //! current scenario, it must pass the candidate too.
 //!
-//! A field that no reduction names therefore stays. Examples are `params`, `contract`, `settle`,
-//! timeouts, deadlines and the transport.
+//! A field that no reduction names therefore stays, such as `contract`, `settle` or a deadline.
+//! Options need more care, so they have [a pass of their own](super::settings).
 
 use serde_json::Value;
 

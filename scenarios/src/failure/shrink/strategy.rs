@@ -24,6 +24,8 @@ pub(super) enum Pass {
     Reduce { more_seeds: u64 },
     /// Applies each of these reductions in turn, and does not return to an earlier one.
     Once { reductions: &'static [Reduction], more_seeds: u64 },
+    /// Tries once to do without each option and setting.
+    ResetSettings { more_seeds: u64 },
     /// Replaces a repeated fault by single firings.
     UnrollRepeats,
     /// Replaces random loss by explicit faults.
@@ -66,6 +68,11 @@ const EVERYTHING: Strategy = Strategy {
         Pass::Reduce { more_seeds: 100 },
         Pass::UnrollRepeats,
         Pass::MakeLossesExplicit,
+        // Unusual options often make a failure likely, so they help until the faults have gone.
+        Pass::ResetSettings { more_seeds: 100 },
+        // Zones have kept all hosts until now.
+        Pass::Reduce { more_seeds: 12 },
+        Pass::ResetSettings { more_seeds: 12 },
         Pass::LowerSeed,
     ],
     reductions: ALL,

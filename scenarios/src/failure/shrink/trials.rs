@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "shrinking has a real-time limit")]
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
 
 use seedbed_sim::control::NODE_PANICKED;
@@ -17,6 +17,7 @@ use crate::format::Scenario;
 use crate::load::{RegistryRunner, Runner, ScenarioLoader, Unit};
 use crate::run::{
     CLIENTS_FINISHED, LIMITS, RUN_PANICKED, RunOptions, RunOutput, RunRecord, TraceLevel,
+    ViolationPoint,
 };
 use crate::util::canonical;
 use crate::util::threads::parallel_for;
@@ -29,7 +30,13 @@ const CONTROL_EVENTS: u64 = 1_000_000;
 /// The event limit also counts the steps of a script, so a trial gets this many events more.
 const SCRIPT_STEPS: u64 = 1_000;
 
+/// While screening, a run counts as stuck after this time in the fast world.
+const SCREENING_NS: u64 = 10_000_000_000;
+
 /// Runs candidates and checks whether they fail the same way.
+///
+/// A run without progress spends most of its events on proving that it stays stuck. Such candidates
+/// are only *screened* with a shorter wait, and [`Trials::confirm`] then checks the best one.
 pub(super) struct Trials<'a> {
     loader: &'a RegistryRunner,
     failure: &'a Failure,
@@ -45,10 +52,25 @@ pub(super) struct Trials<'a> {
     signature: String,
     /// The most events that a candidate may have.
     pub(super) events_max: u64,
+    /// While screening: the same for a run with the full wait.
+    confirmed_events_max: Option<u64>,
+}
+
+/// A scenario that is loaded at most once, for all of its seeds.
+struct Candidate<'a> {
+    scenario: &'a Value,
+    hash: u64,
+    unit: OnceLock<Option<Unit>>,
+}
+
+impl Candidate<'_> {
+    fn new(scenario: &Value) -> Candidate<'_> {
+        Candidate { scenario, hash: canonical::hash_value(scenario), unit: OnceLock::new() }
+    }
 }
 
 /// A scenario and a seed.
-type Trial<'a> = (&'a Value, u64);
+type Trial<'a> = (&'a Candidate<'a>, u64);
 
 impl<'a> Trials<'a> {
     /// Repeats the original failure. Returns `None` if it no longer violates its property.
@@ -66,7 +88,7 @@ impl<'a> Trials<'a> {
         if !record.is_kept() || record.property.as_ref() != Some(&failure.property) {
             return None;
         }
-        let trials = Trials {
+        let mut trials = Trials {
             loader,
             failure,
             strategy,
@@ -77,10 +99,45 @@ impl<'a> Trials<'a> {
             controls: Mutex::default(),
             signature: signature_of(record),
             events_max: record.events.saturating_mul(strategy.growth_max),
+            confirmed_events_max: None,
         };
+        trials.screen_if_cheaper(&unit, &output);
         let case = trials.case((scenario, failure.seed), &unit, output);
         trials.mark_tried((canonical::hash_value(scenario), failure.seed));
         Some((trials, case))
+    }
+
+    /// Begins to screen if that saves at least half of the original failure's events.
+    fn screen_if_cheaper(&mut self, unit: &Unit, original: &RunOutput) {
+        let is_late = |at: &ViolationPoint| !at.is_invariant && at.time_ns > 2 * SCREENING_NS;
+        if self.failure.external.is_some() || !original.violation.as_ref().is_some_and(is_late) {
+            return;
+        }
+        self.confirmed_events_max = Some(self.events_max);
+        let record = self.run(unit, self.failure.seed, RunOptions::default()).record;
+        if self.is_same(&record) && 2 * record.events <= original.record.events {
+            self.events_max = record.events.saturating_mul(self.strategy.growth_max);
+        } else {
+            self.confirmed_events_max = None;
+        }
+    }
+
+    pub(super) fn is_screening(&self) -> bool {
+        self.confirmed_events_max.is_some()
+    }
+
+    /// Repeats a screened case with the full wait, even if the budget is exhausted. If the failure
+    /// disappears, then the shorter wait has misled, and later trials get the full one.
+    pub(super) fn confirm(&mut self, case: &Case) -> Option<Case> {
+        let Some(events_max) = self.confirmed_events_max.take() else { return Some(case.clone()) };
+        let screened_events_max = std::mem::replace(&mut self.events_max, events_max);
+        let confirmed = self.run_trial((&Candidate::new(&case.scenario), case.seed));
+        if confirmed.is_some() {
+            (self.events_max, self.confirmed_events_max) = (screened_events_max, Some(events_max));
+        } else {
+            self.known.get_mut().expect("the lock is not poisoned").clear();
+        }
+        confirmed
     }
 
     pub(super) fn runs(&self) -> u64 {
@@ -97,7 +154,7 @@ impl<'a> Trials<'a> {
     /// Runs the scenario that shrinking starts from. Ignores the budget, so that saved progress is
     /// never lost.
     pub(super) fn beginning(&self, scenario: &Value, seed: u64) -> Option<Case> {
-        let case = self.fails((scenario, seed))?;
+        let case = self.fails((&Candidate::new(scenario), seed))?;
         self.mark_tried((canonical::hash_value(scenario), seed));
         Some(case)
     }
@@ -106,12 +163,19 @@ impl<'a> Trials<'a> {
     /// seed before it tries other seeds.
     pub(super) fn first(&self, current: &Case, scenarios: &[Value], seeds: &[u64]) -> Option<Case> {
         let (own, others) = seeds.split_first()?;
+        let scenarios = Vec::from_iter(scenarios.iter().map(Candidate::new));
         let tasks: Vec<Trial<'_>> = scenarios.iter().map(|scenario| (scenario, *own)).collect();
         let with_others = || {
             let task = |scenario| others.iter().map(move |seed| (scenario, *seed));
             self.first_of(current, &scenarios.iter().flat_map(task).collect::<Vec<Trial<'_>>>())
         };
         self.first_of(current, &tasks).or_else(with_others)
+    }
+
+    /// Returns the case for `scenario` if its run has exactly the events of `current`.
+    pub(super) fn same_run(&self, current: &Case, scenario: &Value) -> Option<Case> {
+        let case = self.run_trial((&Candidate::new(scenario), current.seed))?;
+        (case.record.digest == current.record.digest).then_some(case)
     }
 
     /// The first failing trial in list order, so the result does not depend on the thread count.
@@ -144,8 +208,8 @@ impl<'a> Trials<'a> {
         self.known.lock().expect("the lock is not poisoned").insert(run);
     }
 
-    fn fails(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
-        let run = (canonical::hash_value(scenario), seed);
+    fn fails(&self, trial @ (candidate, seed): Trial<'_>) -> Option<Case> {
+        let run = (candidate.hash, seed);
         if self.known.lock().expect("the lock is not poisoned").contains(&run) {
             return None;
         }
@@ -156,22 +220,32 @@ impl<'a> Trials<'a> {
         case
     }
 
-    fn run_trial(&self, trial @ (scenario, seed): Trial<'_>) -> Option<Case> {
-        let unit = self.loader.prepare(scenario, &self.failure.protocol)?;
+    fn run_trial(&self, (candidate, seed): Trial<'_>) -> Option<Case> {
+        let load = || self.loader.prepare(candidate.scenario, &self.failure.protocol);
+        let unit = candidate.unit.get_or_init(load).as_ref()?;
         // A longer run would be discarded, so stop it early.
-        let limited = with_event_limit(&unit, self.events_max.saturating_add(SCRIPT_STEPS));
-        let output = self.run(&limited, seed, &RunOptions::default());
-        let record = &output.record;
-        let is_same = record.is_kept() && signature_of(record) == self.signature;
-        (is_same && record.events <= self.events_max).then(|| self.case(trial, &unit, output))
+        let limited = with_event_limit(unit, self.events_max.saturating_add(SCRIPT_STEPS));
+        let output = self.run(&limited, seed, RunOptions::default());
+        let is_wanted = self.is_same(&output.record) && output.record.events <= self.events_max;
+        is_wanted.then(|| self.case((candidate.scenario, seed), unit, output))
     }
 
-    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
+    fn is_same(&self, record: &RunRecord) -> bool {
+        record.is_kept() && signature_of(record) == self.signature
+    }
+
+    fn run(&self, unit: &Unit, seed: u64, options: RunOptions) -> RunOutput {
         self.runs.fetch_add(1, Ordering::Relaxed);
-        self.loader.run(unit, seed, options)
+        let fast_world_ns = self.is_screening().then_some(SCREENING_NS);
+        self.loader.run(unit, seed, &RunOptions { fast_world_ns, ..options })
     }
 
-    fn case(&self, trial @ (scenario, seed): Trial<'_>, unit: &Unit, output: RunOutput) -> Case {
+    fn case(
+        &self,
+        trial @ (scenario, seed): (&Value, u64),
+        unit: &Unit,
+        output: RunOutput,
+    ) -> Case {
         Case {
             scenario: scenario.clone(),
             seed,
@@ -186,7 +260,7 @@ impl<'a> Trials<'a> {
     }
 
     /// The result of a trial without its faults. Candidates that differ only in faults share it.
-    fn control(&self, (scenario, seed): Trial<'_>, parsed: &Scenario) -> Control {
+    fn control(&self, (scenario, seed): (&Value, u64), parsed: &Scenario) -> Control {
         if !self.strategy.has_control_run {
             return Control::SKIPPED;
         }
@@ -200,7 +274,7 @@ impl<'a> Trials<'a> {
         let unit = unit
             .map(|unit| with_event_limit(&unit, self.events_max.saturating_add(CONTROL_EVENTS)));
         let options = RunOptions { keep_going: true, ..RunOptions::default() };
-        let run = |seed| Some(self.run(unit.as_ref()?, seed, &options).record);
+        let run = |seed| Some(self.run(unit.as_ref()?, seed, options.clone()).record);
         // A run that is invalid, too slow or reaches a limit shows nothing.
         let holds = |record: &Option<RunRecord>, property: &str| {
             record.as_ref().is_some_and(|record| {
@@ -229,7 +303,7 @@ impl<'a> Trials<'a> {
     pub(super) fn traced(&self, case: &Case) -> Option<RunOutput> {
         let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
         let unit = self.loader.prepare(&case.scenario, &self.failure.protocol)?;
-        Some(self.loader.run(&unit, case.seed, &options))
+        Some(self.run(&unit, case.seed, options))
     }
 }
 

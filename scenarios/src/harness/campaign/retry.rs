@@ -125,7 +125,7 @@ struct Retry<'a> {
 
 /// What the runs of an entry have shown.
 #[derive(Default)]
-struct Evidence {
+struct RetryEvidence {
     /// The number of runs that were wanted, and of those that have finished.
     planned: u64,
     runs: u64,
@@ -138,9 +138,9 @@ struct Evidence {
     may_be_fixed: bool,
 }
 
-impl Evidence {
+impl RetryEvidence {
     fn into_status(self) -> EntryStatus {
-        let Evidence { planned, runs, .. } = self;
+        let RetryEvidence { planned, runs, .. } = self;
         if let Some((_, record)) = self.same {
             EntryStatus::Ongoing(record)
         } else if let Some((_, record)) = self.other {
@@ -162,7 +162,7 @@ struct Witness<'a> {
     unit: &'a Unit,
     /// `None` if the entry is a scenario.
     failure: Option<&'a Failure>,
-    evidence: Mutex<&'a mut Evidence>,
+    evidence: Mutex<&'a mut RetryEvidence>,
     watch: &'a dyn SweepObserver,
 }
 
@@ -229,7 +229,7 @@ impl Retry<'_> {
             other => other?,
         };
         let further = if external.is_some() { FURTHER_SEEDS_OF_PROGRAMS } else { FURTHER_SEEDS };
-        let mut evidence = Evidence::default();
+        let mut evidence = RetryEvidence::default();
         let count = 1 + further.min(u64::MAX - failure.seed);
         self.sweep(
             &unit,
@@ -242,7 +242,7 @@ impl Retry<'_> {
 
     /// The `expect` of a shrunk scenario names the failure that must not return.
     fn retry_scenario(&self, path: &Path) -> Result<EntryStatus, CommandError> {
-        let mut evidence = Evidence::default();
+        let mut evidence = RetryEvidence::default();
         for unit in self.record.testbed.load_units(path, &[], &|_| ())? {
             let own = Seeds::Range { from: 0, count: unit.criteria.own_seeds() };
             let shrunk = unit.scenario.default_seed.map(|from| Seeds::Range { from, count: 1 });
@@ -261,7 +261,7 @@ impl Retry<'_> {
         unit: &Unit,
         failure: Option<&Failure>,
         seeds: Seeds,
-        evidence: &mut Evidence,
+        evidence: &mut RetryEvidence,
     ) -> Result<(), CommandError> {
         let plan = SweepPlan::new(vec![unit.clone()], seeds, Shard::WHOLE);
         evidence.planned = evidence.planned.saturating_add(plan.counts[0]);

@@ -9,7 +9,7 @@ use crate::failure::{FailureReport, TraceFile};
 use crate::format::Nanos;
 use crate::load::ScenarioLoader;
 use crate::output::OutputFile;
-use crate::util::text::{abridge, seconds};
+use crate::util::text::{abridge, abridge_values, seconds};
 
 use super::inspect::INSPECT;
 use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
@@ -86,7 +86,7 @@ pub(super) fn describe(
     let (failure, seed) = (&report.failure, report.failure.seed);
     // The message of a checker begins with its name.
     let prefix = format!("{}: ", failure.property);
-    let message = failure.message.strip_prefix(&prefix).unwrap_or(&failure.message);
+    let message = abridge_values(failure.message.strip_prefix(&prefix).unwrap_or(&failure.message));
     let mut text = format!("seed {seed} violates {prefix}{message}\n");
     text.extend([steps, log, how, next_steps]);
     let seeds = format!("{SEEDS}={seed}..{}", seed.saturating_add(1));
@@ -123,11 +123,10 @@ fn write_page_or_trace(
     Ok(format!("seedbed report {} --html {page}", shell_path(&path)))
 }
 
-fn steps(ExplainedRun { graph, explanation, .. }: &ExplainedRun) -> String {
+fn steps(ExplainedRun { explanation, .. }: &ExplainedRun) -> String {
     let mut lines = Vec::new();
     for step in &explanation.steps {
-        let time = seconds(graph.events[step.event].time_ns);
-        lines.push(format!("{time} {}", abridge(&step.text, STEP_CHARS_MAX)));
+        lines.push(format!("{} {}", seconds(step.time_ns), abridge(&step.text, STEP_CHARS_MAX)));
     }
     section("key events", &lines)
 }

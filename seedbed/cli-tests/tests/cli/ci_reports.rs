@@ -15,7 +15,8 @@ fn junit_github_and_merge_give_the_same_name_property_message_and_command() {
         let junit = lab.read("junit.xml");
         assert!(junit.contains(r#"<testcase name="fails" "#), "{junit}");
         for report in [&said.stdout, annotation.expect("an annotation"), &junit] {
-            for part in ["no-99", "said 99", " replay ", "/failures/fails-"] {
+            assert!(report.contains(" replay ") || report.contains(" explain "), "{report}");
+            for part in ["no-99", "said 99", "/failures/fails-"] {
                 assert!(report.contains(part), "{line} lacks `{part}`:\n{report}");
             }
         }

@@ -174,7 +174,7 @@ fn an_expected_violation_is_judged_by_sweeps_and_not_by_runs() {
     let fields = json!({ "params": { "say_99_in": 20 }, "expect": expect });
     lab.scenario("bug.json", "tiny", fields);
     let text = lab.expect(0, "sweep bug.json --out out");
-    assert!(text.contains("failed, as expected"), "{text}");
+    assert!(text.contains("expected to fail, and 5 of 30 seeds did"), "{text}");
     assert_eq!(lab.read_json("out/summary.json")["seeds"], 30);
     let seed =
         lab.read_json(&format!("out/failures/{}", crate::first_failure(&lab.path("out/failures"))));

@@ -143,11 +143,13 @@ fn a_wrong_scenario_inside_is_a_wrong_file() {
 #[test]
 fn printed_commands_work_when_pasted() {
     let (lab, _) = with_failure();
-    let output = lab.command("sweep fails.json --seeds 40").output().unwrap();
+    let output = lab.command("sweep fails.json --seeds 40 -v").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let commands: Vec<&str> = text
         .lines()
-        .filter_map(|line| line.trim().strip_prefix("replay "))
+        .filter_map(|line| {
+            line.trim().strip_prefix("replay ").or(line.trim().strip_prefix("next "))
+        })
         .map(str::trim)
         .collect();
     assert!(!commands.is_empty(), "{text}");

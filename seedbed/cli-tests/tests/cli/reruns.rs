@@ -30,10 +30,13 @@ fn a_failure_of_a_program_and_its_page_cost_two_more_runs() {
 }
 
 #[test]
-fn a_failure_of_a_node_is_shown_before_its_page_tests_each_fault() {
-    for command in COMMANDS {
-        let output = fail(command, &[]);
-        let (before, after) = output.split_once("said 99").unwrap();
-        assert_eq!([count_runs(before), count_runs(after)], [2, 4], "{output}");
-    }
+fn run_shows_a_failure_of_a_node_before_it_tests_each_fault() {
+    let output = fail(COMMANDS[0], &[]);
+    let (before, after) = output.split_once("said 99").unwrap();
+    assert_eq!([count_runs(before), count_runs(after)], [2, 4], "{output}");
+}
+
+#[test]
+fn the_key_events_and_the_page_of_a_sweep_share_their_runs() {
+    assert_eq!(count_runs(&fail(COMMANDS[1], &[])), 6);
 }

@@ -72,7 +72,7 @@ fn inputs_lie_below_the_scenario_unless_allowed() {
     }
     write("own");
     let replay = "replay failures/s-a-0.json --allow-read s/own";
-    lab.expect_words(100, "sweep s/a.json --seeds 1 --check-determinism", replay);
+    lab.expect_words(100, "sweep s/a.json --seeds 1 --check-determinism -v", replay);
     lab.expect(100, replay);
     for command in ["replay", "shrink", "explain"] {
         lab.expect_words(3, &format!("{command} failures/s-a-0.json"), "--allow-read");

@@ -75,7 +75,7 @@ fn similar_names_do_not_share_a_failure_file() {
         lab.scenario(file, "tiny", json!({ "name": name, "params": { "say_99_in": 1 } }));
         lab.expect(100, &format!("run {file}"));
     }
-    lab.expect_words(100, "run two.json", "replay failures/a-b@2-0.json");
+    lab.expect_words(100, "run two.json", "explain failures/a-b@2-0.json");
     assert_eq!(lab.read_json("failures/a-b-0.json")["scenario"]["name"], "a/b");
 }
 

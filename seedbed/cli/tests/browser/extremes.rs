@@ -3,7 +3,7 @@
 use seedbed_reports::failure::{PageRun, page, picture};
 use seedbed_scenarios::failure::explain::{
     Event, EventGraph, ExplainedRun, ExplainedStep, Explanation, Fate, FaultSpan, Lane, Message,
-    Operation, Wait,
+    Operation, StateRow, Wait,
 };
 use seedbed_scenarios::format::FaultKind;
 use seedbed_scenarios::run::{Change, RunOutput, Status};
@@ -57,12 +57,10 @@ fn crowded() -> ExplainedRun {
             ..Message::default()
         }));
         explanation.messages.extend(cause);
-        explanation.steps.push(ExplainedStep {
-            event: index,
-            text: text(),
-            details: vec![text()],
-            is_decisive: false,
-        });
+        let step =
+            ExplainedStep { details: vec![text()], ..ExplainedStep::at(graph, index, text()) };
+        explanation.folded.push(step.clone());
+        explanation.steps.push(step);
     }
     graph.operations.push(Operation { request: text(), ..Operation::default() });
     graph.faults.push(FaultSpan {
@@ -80,7 +78,10 @@ fn crowded() -> ExplainedRun {
     (explanation.lanes, explanation.operations, explanation.past) =
         ((0..300).collect(), vec![0], vec![true; 12]);
     (explanation.time_ns, explanation.stretch_ns) = (graph.end_ns, (graph.end_ns, graph.end_ns));
-    explanation.waits.push(Wait { from: 0, to: (1..300).collect(), text: text() });
+    explanation.waits.push(Wait { from: 0, to: (1..300).collect() });
+    explanation.damage.push(text());
+    explanation.state.hosts = vec![text()];
+    explanation.state.rows = vec![StateRow { field: text(), values: vec![text()] }];
     let record = &mut output.record;
     (record.scenario, record.property, record.message) = (text(), Some(text()), Some(text()));
     explained
@@ -110,7 +111,7 @@ fn extreme_runs_stay_readable_and_their_texts_stay_text() {
             assert_eq!(browser.eval("$$('q, img').length"), 0);
         }
     }
-    for part in ["h1", ".command", ".steps", ".waits", "#diagram", "#event", "#changes", "#state"] {
+    for part in ["h1", ".command", ".steps", "#diagram", "#event", "#changes", "#state"] {
         assert_shows(&mut browser, part, HOSTILE);
     }
     assert_eq!(browser.texts("#diagram .number").len(), 12);

@@ -116,7 +116,7 @@ fn select_events(browser: &mut Browser) {
     assert_ne!(browser.text("#event"), violation);
     browser.press("ArrowRight");
     assert_eq!(browser.text("#event"), violation);
-    browser.click(".steps .decisive");
+    browser.click(".steps .cause");
     browser.press("ArrowUp");
     browser.press("ArrowDown");
     assert_shows(browser, "#event", "late vote-reply");
@@ -144,7 +144,7 @@ fn move_the_view(browser: &mut Browser) {
     }
     browser.drag("#stage", 150.0);
     assert_ne!(browser.text(TICKS), home);
-    browser.click("[data-action=decisive]");
+    browser.click("[data-action=story]");
     assert_eq!(browser.text(TICKS), home);
     let colour = "getComputedStyle($('#diagram .faint')).color";
     let grey = browser.eval(colour);
@@ -181,14 +181,14 @@ fn the_first_screen_tells_the_explanation_without_overlaps() {
     let mut browser = Browser::start(&folder);
     for (name, seed, sign) in [
         ("raft/bugs/stale-vote-counted", "409", "#diagram .culprit.late circle"),
-        ("raft/bugs/deaf-leader-stays", "1", ".waits"),
+        ("raft/bugs/deaf-leader-stays", "1", ".evidence"),
         ("kv/bugs/reads-own-state", "0", "#diagram .band.cited"),
         ("mapreduce/bugs/over-forgotten", "1", "#diagram .band.down"),
     ] {
         let page = fail(&folder, name, seed, &[]);
         browser.resize(1366);
         open(&mut browser, &page, "");
-        for part in ["h1", ".how", "#stage", ".steps li", "#verdict"] {
+        for part in ["h1", "#stage", ".steps li", "#verdict"] {
             let bottom = browser.eval(&format!("$('{part}').getBoundingClientRect().bottom"));
             assert!((1.0..=800.0).contains(&bottom.as_f64().unwrap()), "{name}: {part}");
         }
@@ -197,7 +197,7 @@ fn the_first_screen_tells_the_explanation_without_overlaps() {
         browser.assert_no_overlaps(&[400, 1366]);
         browser.click("#show-cluster");
         browser.settle();
-        assert_eq!(browser.texts(".wait").is_empty(), browser.texts(".waits").is_empty());
+        assert_eq!(browser.texts(".wait").is_empty(), !name.ends_with("deaf-leader-stays"));
         browser.assert_no_overlaps(&[400, 1280]);
         browser.click(".host-name");
         assert_eq!(browser.texts("#menu .fields").len(), 1);
@@ -218,6 +218,22 @@ fn the_first_screen_tells_the_explanation_without_overlaps() {
     browser.open(&Path::new(ROOT).join("docs/pictures/two-leaders.svg"), "");
     browser.assert_no_overlaps(&[800]);
     browser.assert_no_requests();
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn the_reader_can_unfold_the_other_events() {
+    let folder = scratch("unfold");
+    let mut browser = Browser::start(&folder);
+    open(&mut browser, &two_leaders(&folder), "");
+    assert_shows(&mut browser, ".evidence", "leader in term 3");
+    assert_shows(&mut browser, ".steps li", "fault: delay");
+    let key_events = browser.texts(".steps li").len();
+    browser.click("#unfold");
+    assert!(browser.texts(".steps li").len() > key_events);
+    browser.assert_no_overlaps(&[400, 1366]);
+    browser.click("#unfold");
+    assert_eq!(browser.texts(".steps li").len(), key_events);
 }
 
 #[test]

@@ -77,13 +77,13 @@ fn a_failure_opens_on_its_cause_and_clips_no_card() {
     let folder = scratch("cause");
     let browser = &mut Browser::start(&folder);
     open(browser, &fail(&folder, "mapreduce/bugs/late-report-wins", "0", &[]), "");
-    assert_eq!(browser.texts(".alarming b"), ["4"]);
+    assert_shows(browser, ".steps", "cannot be fetched from n2");
     assert_shows(browser, "#timeline", "unfinished attempt");
     browser.assert_no_overlaps(&[400, 1366]);
 
     // The check itself notices a crushed card.
-    browser.eval("$('.waits').style = 'flex: none; height: 30px; overflow: auto'");
-    assert_eq!(browser.layout_defects(), json!(["clipped: card waits"]));
+    browser.eval("$('.evidence').style = 'flex: none; height: 30px; overflow: auto'");
+    assert_eq!(browser.layout_defects(), json!(["clipped: card evidence"]));
 
     open(browser, &two_leaders(&folder), "");
     assert!(browser.texts("#picture .shape-row").is_empty(), "empty logs take no room");

@@ -69,11 +69,11 @@ fn a_driver_must_exit_with_zero_in_time() {
     let drive = |script| run_calmly(json!({ "test": driver(script) }));
     assert_says(&drive("sleep 400"), 0, &["PASS"]);
     assert_says(&drive("echo lost; exit 3"), 100, &["drivers-succeed", "code 3", "lost"]);
-    let after_retry = drive("echo 500 Error; sleep 1; echo lost; exit 3");
+    let services = json!({ "test": driver("echo 500 Error; sleep 1; echo lost; exit 3") });
+    let after_retry = execute(&ready_folder(), &scenario(services, json!([])), "run -v");
     assert_says(&after_retry, 100, &["code 3: lost"]);
-    assert!(
-        after_retry.stdout.find("| lost").unwrap() < after_retry.stdout.find("* exited").unwrap()
-    );
+    let log = &after_retry.stdout;
+    assert!(log.find("| lost").unwrap() < log.find("* exited").unwrap());
     assert_says(&drive(IDLE), 100, &["drivers-finish", "driver_timeout"]);
     let retried =
         service(&first_then("exit 1", ":"), json!({ "driver": true, "restart": "always" }));

@@ -86,7 +86,7 @@ fn a_fault_in_the_same_step_loses_no_line() {
     let at = format!("{}ns", time_ns.unwrap() + 1);
     for kind in ["crash", "pause"] {
         let faults = json!([{ kind: { "at": at, "select": "n1" } }]);
-        let line = format!("run s.json --keep-going --until 1s --set 'faults={faults}'");
+        let line = format!("run s.json -v --keep-going --until 1s --set 'faults={faults}'");
         assert_says(&execute(&folder, &line), 100, &["assertion failed: paid", kind]);
     }
 }
@@ -165,7 +165,7 @@ fn a_sweep_lists_each_property_also_from_shards_and_after_a_resume() {
 #[ignore = "needs the process runtime"]
 fn failures_are_grouped_by_their_exact_id() {
     let folder = folder_with("say always $(coin) 'rule 1'; sleep 1; say always false 'rule 2'");
-    assert_says(&execute(&folder, "sweep s.json --out out --set nodes=2"), 100, &["2 violated"]);
+    assert_says(&execute(&folder, "sweep s.json -v --out out --set nodes=2"), 100, &["2 violated"]);
     assert_eq!(summary(&folder, "out")["signatures"].as_array().unwrap().len(), 2);
 }
 

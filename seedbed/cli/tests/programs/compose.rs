@@ -231,7 +231,7 @@ fn a_service_with_a_client_gets_a_history_check() {
 #[ignore = "needs python3"]
 fn a_restart_does_not_hide_an_error_without_faults() {
     let output = test_set_with("DATA:", "LIMIT: 4, DATA:");
-    assert_says(&output, 100, &["keeps-running", "it had worked", "4 0 1 1 x code 3"]);
+    assert_says(&output, 100, &["keeps-running", "it had worked", "db exited with code 3"]);
 }
 
 #[test]
@@ -253,7 +253,7 @@ services:
     command: sh -ec 'mkdir /lock; trap "sleep 200; rmdir /lock; exit 9" USR1; sleep 9999 & wait'
     {keys}"#
         ));
-        folder.run(&format!("{TEST} --trust"))
+        folder.run(&format!("{TEST} --trust -v"))
     };
     assert_says(&test("stop_signal: USR1\n    stop_grace_period: 5m"), 0, &["code 9 at a stop"]);
     assert_says(&test("stop_signal: USR1"), 100, &["SIGKILL at a stop", "File exists"]);

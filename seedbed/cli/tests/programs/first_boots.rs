@@ -52,7 +52,9 @@ fn a_warm_run_follows_a_clean_stop_and_repeats_no_job() {
 
     // The cached boot has not read this file.
     folder.write("scripts/extra", "");
-    assert_says(&folder.run(WARM_SEED), 100, &["The boot was warm"]);
+    let output = folder.run(&format!("{WARM_SEED} -v"));
+    assert_says(&output, 100, &["The boot was warm"]);
+    assert!(!output.stdout.contains("server is not up"), "{}", output.stdout);
 }
 
 #[test]

@@ -13,16 +13,16 @@ fn a_double_payment_is_explained_and_shrunk_by_name() {
     let run = |command: &str| folder.run(&format!("{command} --allow-run {PYTHON}"));
     let parts = [
         "1.000s pause bank for 700ms: all its processes freeze",
-        "These events follow 'bill-4', which is in 2 requests.",
-        "driver -> bank: POST /bill-4 no reply: driver closes its connection to bank:80 after",
+        "The key events follow 'bill-4', which is in 2 requests.",
+        "driver -> bank: POST /bill-4; no reply: driver closes its connection to bank:80 after",
         "bank still answers after",
         "sent 2 times",
         "bank | <b>open</b> for business",
         "driver | timeout; n1 stays as it is",
         "seedbed shrink",
     ];
-    assert_says(&run("run ledger.json"), 100, &parts);
-    assert_says(&run("sweep ledger.json --seeds 1 --out swept"), 100, &parts);
+    assert_says(&run("run ledger.json -v"), 100, &parts);
+    assert_says(&run("sweep ledger.json -v --seeds 1 --out swept"), 100, &parts);
 
     let traffic = run("export failures/ledger-0.json --to traffic");
     assert_says(&traffic, 0, &["FAULT * pause bank", "driver * :", "-> bank:80: POST /bill-11"]);

@@ -122,7 +122,7 @@ fn the_explanation_of_a_lost_write_shows_the_next_power_failure() {
     tiny["faults"] = json!([crash("600ms"), crash("1200ms"), crash("1800ms")]);
     folder.write("tiny.json", tiny.to_string());
     let output = folder.run(&format!("explain tiny.json --seed 0 --allow-run {PYTHON}"));
-    assert!(output.stdout.contains("0.600s  n1 loses power"), "{}", output.stdout);
+    assert!(output.stdout.contains("0.600s  fault: crash n1"), "{}", output.stdout);
 }
 
 #[test]

@@ -81,7 +81,7 @@ socket().setsockopt(SOL_SOCKET, SO_RCVLOWAT, 9)" 2>&1 | grep 'Protocol not avail
 fn any_command_runs_in_virtual_time_on_a_copy_of_the_folder() {
     let folder = ready_folder();
     folder.write("flaky.sh", "sleep 600; : >made; [ $((SRANDOM % 2)) = 0 ]");
-    assert_says(&folder.run("test --seeds 12 -- bash flaky.sh"), 100, &["seedbed replay"]);
+    assert_says(&folder.run("test --seeds 12 -- bash flaky.sh"), 100, &["seedbed explain"]);
     assert!(!folder.path("made").exists());
     assert_says(&folder.run("test --seeds 2 -- sleep 600"), 0, &[]);
     let busy = "test --seeds 1 --set params.process.call_limit=5000 -- cp /dev/zero /dev/null";

@@ -50,7 +50,7 @@ fn an_upgrade_does_not_excuse_an_error_on_old_data() {
         json!({ "job": service(fails_once), "db": service(IDLE) }),
         "",
     );
-    assert_says(&output, 100, &["jobs-succeed", "Deployment:", "job starts the new version"]);
+    assert_says(&output, 100, &["jobs-succeed", "deployment", "job starts the new version"]);
 
     let mut web = service(&format!("{fails_once}; {IDLE}"));
     web["restart"] = json!("always");

@@ -18,7 +18,7 @@ use crate::flags::{JobsFlag, TimeLimitFlag, with_note};
 use crate::pages::write_pages;
 use crate::progress::new_bar;
 use crate::signals::STOP;
-use crate::text::failure_block;
+use crate::text::FailureBlock;
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The flags of `run` that do not apply to crash points.
@@ -195,7 +195,7 @@ fn report_failures(
         let (_, report) = trace_failure(testbed, &unit, record.seed, &build);
         let path = save_failure(&failures_folder(None), &unit.file_stem, &report.failure)?;
         write_pages(testbed, console, &[(&path, &report)], 1);
-        text += &failure_block(console, &report, &unit.scenario.name, None, &path);
+        text += &FailureBlock::new(&report, &unit.scenario.name, &path).describe(console);
         let crashes = describe_case(case);
         text += &format!("  crash      {crashes}; {} of the points fail this way\n\n", group.len());
     }

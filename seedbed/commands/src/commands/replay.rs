@@ -23,8 +23,8 @@ use crate::flags::{
 };
 use crate::pages::write_pages;
 use crate::progress::new_bar;
+use crate::text::{FailureBlock, failure_command, indented, push_field};
 use crate::text::{describe_checks, message_lines};
-use crate::text::{failure_block, failure_command, indented, push_field};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// The most changed inputs of an external program that `replay` names.
@@ -184,7 +184,7 @@ impl ReplayArgs {
             let (_, report) = trace_failure(testbed, unit, found.seed, &testbed.build()?);
             let path = save_failure(&failures_folder(None), &unit.file_stem, &report.failure)?;
             write_pages(testbed, console, &[(&path, &report)], 1);
-            let block = failure_block(console, &report, &unit.scenario.name, None, &path);
+            let block = FailureBlock::new(&report, &unit.scenario.name, &path).describe(console);
             console.print_aside(&format!("reproduced with another seed:\n{block}"));
             console.conclude(conclusion(found.seed, failure, true));
             return Ok(self.exit_of_repetition(found));

@@ -40,21 +40,18 @@ fn describe_measure(record: &RunRecord, key: &str) -> String {
     format!("{} {text}", measure_name(key))
 }
 
-/// The lines below the headline. A fact that qualifies the verdict never depends on `is_verbose`.
+/// The lines below the headline. A fact that qualifies a pass never depends on `is_verbose`.
 pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     let record = &output.record;
     let has_failed = record.verdict == Verdict::Fail;
     let mut text = String::new();
     let mut line = |name: &str, content: &str| push_wrapped(&mut text, name, content);
     line("also fails", &record.also.join(", "));
-    // A failure needs the room for its message, and its file has the digest.
-    if is_verbose || !has_failed {
-        line("digest", &record.digest.to_string());
-        line("messages", &count_messages(record));
-    }
+    line("digest", &record.digest.to_string());
+    line("messages", &count_messages(record));
     let operations = &record.operations;
     let (ok, fail, info) = (operations.ok, operations.fail, operations.info);
-    if ok + fail + info > 0 && (is_verbose || !has_failed) {
+    if ok + fail + info > 0 {
         line("operations", &format!("{ok} ok, {fail} failed, {info} with unknown outcome"));
     }
     line(
@@ -91,12 +88,21 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
             line("warning", &plain(&gap));
         }
     }
-    for (index, searched) in output.searched.iter().enumerate() {
-        line(if index == 0 { "search" } else { "" }, searched);
+    if output.violation.is_none() {
+        text += &describe_search(output);
     }
     let describe = if is_verbose { describe_all_checks } else { describe_checks };
     text + &describe(record.checks.as_ref())
         + &crate::text::describe_services("services:", &record.services, 1)
+}
+
+/// The stages of a search, and the schedule that it has found.
+pub fn describe_search(output: &RunOutput) -> String {
+    let mut text = String::new();
+    for (index, searched) in output.searched.iter().enumerate() {
+        push_wrapped(&mut text, if index == 0 { "search" } else { "" }, searched);
+    }
+    text
 }
 
 fn count_messages(record: &RunRecord) -> String {

@@ -2,23 +2,28 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use clap::Args;
+use indicatif::ProgressBar;
 use seedbed_reports::align_columns;
 use seedbed_scenarios::OutputFile;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::failure::shrink::{
-    Case, Extent, ShrinkOptions, ShrinkOutcome, shrink, text_of,
+    Case, Extent, ShrinkOptions, ShrinkOutcome, ShrinkProgress, shrink, text_of,
 };
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::util::canonical;
+use seedbed_scenarios::util::text::count_of;
 use serde_json::json;
 
 use crate::flags::{JobsFlag, OneRunArgs, OutputFlags, StoredFailure, TimeLimitFlag, with_note};
 use crate::pages::{ShrunkRun, write_page};
+use crate::progress::new_bar;
+use crate::signals::{self, STOP};
 use crate::text::{describe_other_result, permissions, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
@@ -68,13 +73,13 @@ impl ShrinkArgs {
         let default =
             if failure.external.is_some() { TIME_LIMIT_OF_PROGRAMS } else { DEFAULT_TIME_LIMIT };
         let seconds = self.time_limit.get().unwrap_or(default).as_secs_f64();
-        ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get(), stop: None }
+        ShrinkOptions { seconds, runs: u64::MAX, jobs: self.jobs.get(), stop: Some(&STOP) }
     }
 
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let run = self.run.load(testbed, console)?;
         self.claim_output()?;
-        let unit = run.unit.clone();
+        let (unit, is_new) = (run.unit.clone(), run.stored.is_none());
         let StoredFailure { path, failure } = run.into_failure(testbed, console)?;
         let output = self.output.out.clone().unwrap_or_else(|| path.with_extension("shrunk.json"));
         let options = self.options(&failure);
@@ -93,19 +98,18 @@ impl ShrinkArgs {
             // The unfinished work there may be that of another failure.
             self.output.claim_files(&self.output.out)?;
         }
-        let mut written = Ok(());
-        let mut fewest = (usize::MAX, u64::MAX);
-        let mut keep = |case: &Case| {
-            written = write(&output, &text_of(&case.scenario)).and_then(|()| save(&progress, case));
-            let Extent { events, hosts, faults, lines, .. } = case.extent();
-            if lines < fewest.0 || faults < fewest.1 {
-                fewest = (lines, faults);
-                console.print_stderr(&format!(
-                    "shrink: lines {lines}, hosts {hosts}, faults {faults}, events {events}\n"
-                ));
+        signals::catch().map_err(CommandError::disk(Path::new("signal handlers")))?;
+        let (mut written, mut display) = (Ok(()), ProgressDisplay::new(console));
+        let mut watch = |state: ShrinkProgress<'_>| {
+            if let Some(case) = state.result {
+                written =
+                    write(&output, &text_of(&case.scenario)).and_then(|()| save(&progress, case));
             }
+            display.show(state);
         };
-        let Some(shrunk) = shrink(&testbed.runner, &failure, from, options, &mut keep) else {
+        let shrunk = shrink(&testbed.runner, &failure, from, options, &mut watch);
+        drop(display);
+        let Some(shrunk) = shrunk else {
             let (name, property) = (path.display(), &failure.property);
             let record = testbed.run(&unit, failure.seed, &RunOptions::default()).record;
             let result = describe_other_result(&record);
@@ -122,17 +126,6 @@ impl ShrinkArgs {
         } else {
             save(&progress, &shrunk.after)?;
         }
-        let page = path.with_extension("html");
-        let drawn = save(&ShrunkRun::beside(&path), &shrunk.after).and_then(|()| {
-            if page.exists() {
-                write_page(testbed, &console.portable_program, &path, &failure)?;
-                console.print_stderr(&format!("{} now shows the shrunk run\n", page.display()));
-            }
-            Ok(())
-        });
-        // This error is not fatal. The failure's folder may be read-only, and the shrunk scenario
-        // is already saved.
-        let _ = drawn.map_err(|error| console.report(error));
         let to_json = || {
             json!({
                 "scenario": shrunk.after.scenario, "seed": shrunk.after.seed,
@@ -142,7 +135,53 @@ impl ShrinkArgs {
         };
         console
             .print_result(to_json, || describe(&shrunk, &output, &permissions(&failure), console));
-        Ok(Exit::Success)
+
+        // The page takes more runs, so it follows the result.
+        let (page, is_interrupted) = (path.with_extension("html"), STOP.load(Ordering::Relaxed));
+        let drawn = save(&ShrunkRun::beside(&path), &shrunk.after).and_then(|()| {
+            if (is_new || page.exists()) && !is_interrupted {
+                write_page(testbed, console, &path, &failure)?;
+                console.print_stderr(&format!("{} now shows the shrunk run\n", page.display()));
+            }
+            Ok(())
+        });
+        // This error is not fatal. The failure's folder may be read-only, and the shrunk scenario
+        // is already saved.
+        let _ = drawn.map_err(|error| console.report(error));
+        Ok(if is_interrupted { Exit::Interrupted } else { Exit::Success })
+    }
+}
+
+/// Shows the progress on stderr: one changing line on a terminal, and in a log one line for each
+/// smaller scenario.
+struct ProgressDisplay<'a> {
+    console: &'a Console,
+    bar: ProgressBar,
+    /// The lines and the faults of the last scenario in the log.
+    logged: (usize, u64),
+}
+
+impl<'a> ProgressDisplay<'a> {
+    fn new(console: &'a Console) -> ProgressDisplay<'a> {
+        let bar = new_bar(console, None, "shrinking for {elapsed}: {wide_msg}");
+        ProgressDisplay { console, bar, logged: (usize::MAX, u64::MAX) }
+    }
+
+    fn show(&mut self, ShrinkProgress { runs, pass, passes, smallest, .. }: ShrinkProgress<'_>) {
+        let Extent { hosts, faults, lines, .. } = smallest.extent();
+        let text = format!(
+            "pass {pass} of {passes}, {}; down to {}, {} and {}",
+            count_of(runs, "run"),
+            count_of(lines as u64, "line"),
+            count_of(hosts, "host"),
+            count_of(faults, "fault")
+        );
+        if self.console.bars {
+            self.bar.set_message(text);
+        } else if lines < self.logged.0 || faults < self.logged.1 {
+            self.logged = (lines, faults);
+            self.console.print_stderr(&format!("shrink: {text}\n"));
+        }
     }
 }
 
@@ -176,7 +215,9 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &
     }
     let mut text = align_columns(&table).join("\n") + "\n";
     if !shrunk.is_done {
-        text += "Time limit reached. Run the same command again to continue.\n";
+        let reason =
+            if STOP.load(Ordering::Relaxed) { "Interrupted" } else { "Time limit reached" };
+        text += &format!("{reason}. This is the best result so far; the same command continues.\n");
     }
     let (program, file) = (&console.program, shell_path(output));
     let scenario = &shrunk.after.scenario;

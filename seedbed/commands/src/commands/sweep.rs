@@ -268,10 +268,15 @@ impl SweepArgs {
         outcome: &SweepOutcome,
         problems: &mut SweepProblems,
     ) -> Result<(), CommandError> {
-        // The text of a program's failure quotes the trace for its page.
+        // The text of a failure quotes the explanation, which comes with its page.
         let mut failures = failures_with_pages(plan, outcome);
-        failures.retain(|(_, report)| report.failure.external.is_some());
-        if let Some((path, FailureReport { failure, .. })) = failures.first() {
+        failures.retain(|(path, report)| {
+            let mut shown =
+                sweep_text::shown_failures(plan, outcome).take(sweep_text::FAILURES_MAX);
+            report.failure.external.is_some() || shown.any(|(_, written)| *written.path == ***path)
+        });
+        let slow = failures.iter().find(|(_, report)| report.failure.external.is_some());
+        if let Some((path, FailureReport { failure, .. })) = slow {
             console.print_stderr(&format!(
                 "seed {}: {}\n  saved in {}; repeating it for the details\n",
                 failure.seed,
@@ -295,7 +300,7 @@ impl SweepArgs {
         commands_work
     }
 
-    /// Writes the page of the sweep, and those of its runs that need no sandbox.
+    /// Writes the page of the sweep, and the pages of failures that the output has not needed.
     fn write_other_pages(
         &self,
         testbed: &Testbed,
@@ -307,7 +312,9 @@ impl SweepArgs {
     ) {
         let (units, jobs) = (&plan.units, self.many.jobs.get());
         let mut failures = failures_with_pages(plan, outcome);
-        failures.retain(|(_, report)| report.failure.external.is_none());
+        failures.retain(|(_, report)| {
+            report.failure.external.is_none() && report.excerpt.get().is_none()
+        });
         write_pages(testbed, console, &failures, jobs);
         let Some(out) = &options.out else { return };
         let is_complete = is_complete(plan, outcome);
@@ -335,10 +342,11 @@ impl SweepArgs {
         if study.is_some() && (is_complete(plan, outcome) || plan.total.is_none()) {
             console.print_aside(&describe_study(results, &[]));
         }
+        let has_failures = sweep_text::is_about_failures(&outcome.verdicts);
         console.print(&match console.format {
             Format::Json => outcome.summary.to_text(),
-            Format::Human if study.is_some() && !self.verbose.is_set => {
-                sweep_text::describe_briefly(console, plan, outcome)
+            Format::Human if !self.verbose.is_set && (study.is_some() || has_failures) => {
+                sweep_text::describe_briefly(console, plan, outcome, study.is_some())
             }
             Format::Human if self.front_end.hides_protocol => {
                 sweep_text::describe_without_protocol(console, plan, outcome, self.verbose.is_set)
@@ -347,7 +355,9 @@ impl SweepArgs {
                 sweep_text::describe(console, plan, outcome, results, self.verbose.is_set)
             }
         });
-        if let [only] = Vec::from_iter(descriptions.values())[..] {
+        if let [only] = Vec::from_iter(descriptions.values())[..]
+            && (self.verbose.is_set || !has_failures)
+        {
             console.print_aside(&describe_defaults(only));
         }
         console.print_stderr(&sweep_text::ending(self.output.out.as_deref(), outcome));

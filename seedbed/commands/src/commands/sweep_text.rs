@@ -20,18 +20,18 @@ use serde_json::Value;
 use super::sweep_measures::describe_measures;
 use crate::pages::has_page;
 use crate::progress::seeds_per_second;
-use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
 use crate::text::{
-    failure_block, indented, push_field, push_wrapped, replay_command, run_command, seconds,
+    FailureBlock, failure_command, indented, push_field, push_wrapped, run_command, seconds,
     shell_path, wrap_list,
 };
+use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
 use crate::unit_report::{UnitReport, unit_names};
 use crate::{Console, Exit, assertions};
 
 /// The message of an expected violation is abridged to this length.
 const EXAMPLE_CHARS_MAX: usize = 200;
 /// How many failures are shown.
-const FAILURES_MAX: usize = 10;
+pub const FAILURES_MAX: usize = 10;
 
 /// The exit code for a sweep's findings.
 pub fn exit_of(verdicts: &[UnitVerdict], summary: &Summary) -> Exit {
@@ -60,17 +60,12 @@ pub fn describe(
     } else {
         describe_checks(checks.as_ref())
     };
-    let failures = failure_blocks(console, plan, outcome);
-    // The tables would push a failure off the screen.
-    let has_room = is_verbose || failures.is_empty();
-    let measures =
-        if has_room { describe_measures(results, &names, is_verbose) } else { String::new() };
-    failures
-        + &scenario_lines(console, plan, outcome)
+    failure_blocks(console, plan, outcome, is_verbose)
+        + &scenario_lines(console, plan, outcome, true)
         + &service_tables(&outcome.tallies, &names)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
-        + &measures
-        + &verdict_counts(summary)
+        + &describe_measures(results, &names, is_verbose)
+        + &verdict_counts(summary, &outcome.verdicts)
         + &evidence
         + &coverage(plan, outcome, is_verbose)
         + &no_progress_hint(console, plan, outcome)
@@ -85,11 +80,11 @@ pub fn describe_without_protocol(
     is_verbose: bool,
 ) -> String {
     let names = unit_names(&outcome.verdicts);
-    let mut text = failure_blocks(console, plan, outcome)
-        + &scenario_lines(console, plan, outcome)
+    let mut text = failure_blocks(console, plan, outcome, is_verbose)
+        + &scenario_lines(console, plan, outcome, true)
         + &service_tables(&outcome.tallies, &names)
         + &assertions::tables(&outcome.verdicts, &names, is_verbose)
-        + &verdict_counts(&outcome.summary);
+        + &verdict_counts(&outcome.summary, &outcome.verdicts);
     if let Some(checks) = outcome.summary.checks.to_report() {
         let checks = if is_verbose { checks } else { checks.without_optional() };
         push_wrapped(&mut text, "skipped", &checks.describe_skipped().join("\n"));
@@ -97,25 +92,40 @@ pub fn describe_without_protocol(
     text + &coverage(plan, outcome, is_verbose) + &uncovered_table(plan, outcome)
 }
 
-/// Like [`describe`], for a study. Omits whatever went as expected, so that the study's table
-/// stays on the screen.
-pub fn describe_briefly(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let mut text = failure_blocks(console, plan, outcome);
-    if outcome
-        .verdicts
-        .iter()
-        .any(|verdict| verdict.as_expected != Some(true) || verdict.shown.is_some())
-    {
-        text += &scenario_lines(console, plan, outcome);
+/// Whether failures are the answer of a sweep: a scenario has failed, or all are expected to.
+pub fn is_about_failures(verdicts: &[UnitVerdict]) -> bool {
+    verdicts.iter().any(is_violated) || verdicts.iter().all(|verdict| verdict.shown.is_some())
+}
+
+fn is_violated(verdict: &UnitVerdict) -> bool {
+    verdict.findings.iter().any(|finding| finding.is_violation)
+}
+
+/// Like [`describe`], for a study or a failure. Omits whatever went as expected, so that the
+/// study's table or the failure stays on the screen.
+pub fn describe_briefly(
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    is_study: bool,
+) -> String {
+    let SweepOutcome { verdicts, tallies, summary, .. } = outcome;
+    let mut text = failure_blocks(console, plan, outcome, false);
+    if verdicts.iter().any(|verdict| verdict.as_expected != Some(true) || verdict.shown.is_some()) {
+        text += &scenario_lines(console, plan, outcome, false);
     } else {
-        let overview = Overview { tallies: &outcome.tallies, verdicts: &outcome.verdicts };
-        for warning in overview.describe_warnings() {
+        for warning in (Overview { tallies, verdicts }).describe_warnings() {
             let _ = writeln!(text, "warning: {}", plain(&warning));
         }
     }
-    text + &counts(&outcome.summary)
-        + &no_progress_hint(console, plan, outcome)
-        + &uncovered_table(plan, outcome)
+    // The line of a scenario that is expected to fail has its counts already.
+    if verdicts.iter().any(|verdict| verdict.shown.is_none()) {
+        text += &verdict_counts(summary, verdicts);
+    }
+    if is_study {
+        text += &describe_checks(summary.checks.to_report().as_ref());
+    }
+    text + &no_progress_hint(console, plan, outcome) + &uncovered_table(plan, outcome)
 }
 
 /// The table says where a question made no progress. One run is enough to find out why.
@@ -139,7 +149,7 @@ fn service_tables(tallies: &[UnitTally], names: &[String]) -> String {
 }
 
 /// The shortest unexpected failure of each signature, with the number of its seeds.
-fn shown_failures<'a>(
+pub fn shown_failures<'a>(
     plan: &'a SweepPlan,
     outcome: &'a SweepOutcome,
 ) -> impl Iterator<Item = (u64, &'a WrittenFailure)> {
@@ -149,25 +159,26 @@ fn shown_failures<'a>(
     })
 }
 
-fn failure_blocks(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
+fn failure_blocks(
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    is_verbose: bool,
+) -> String {
     let mut text = String::new();
     let names = unit_names(&outcome.verdicts);
     let mut failures = shown_failures(plan, outcome);
-    for (seeds, written) in failures.by_ref().take(FAILURES_MAX) {
-        let (name, frequency) = (&names[written.job.unit], Some((seeds, outcome.summary.seeds)));
-        text += &failure_block(console, &written.report, name, frequency, &written.path);
-        if plan.units[written.job.unit].criteria.is_generated {
-            push_field(
-                &mut text,
-                "generated",
-                &summarize_generated(&written.report.failure.scenario),
-            );
+    for (seeds, WrittenFailure { job, report, path, .. }) in failures.by_ref().take(FAILURES_MAX) {
+        let (name, frequency) = (&names[job.unit], Some((seeds, outcome.summary.seeds)));
+        text += &FailureBlock { report, name, path, frequency, is_verbose }.describe(console);
+        if is_verbose && plan.units[job.unit].criteria.is_generated {
+            push_field(&mut text, "generated", &summarize_generated(&report.failure.scenario));
         }
         text.push('\n');
     }
     let others = failures.count() as u64;
     if others > 0 {
-        let _ = writeln!(text, "and {}\n", count_of(others, "more signature"));
+        let _ = writeln!(text, "and {}\n", count_of(others, "more kind") + " of failure");
     }
     text
 }
@@ -243,13 +254,12 @@ fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
     titled("not covered", rows)
 }
 
-fn counts(summary: &Summary) -> String {
-    verdict_counts(summary) + &describe_checks(summary.checks.to_report().as_ref())
-}
-
-fn verdict_counts(summary: &Summary) -> String {
+fn verdict_counts(summary: &Summary, verdicts: &[UnitVerdict]) -> String {
     let Summary { seeds, pass, fail, unknown, .. } = summary;
-    format!("{}: {pass} pass, {fail} fail, {unknown} unknown\n", count_of(*seeds, "seed"))
+    let mut failing = verdicts.iter().filter(|verdict| verdict.failed > 0);
+    let is_expected = *fail > 0 && failing.all(|verdict| verdict.shown.is_some());
+    let remark = if is_expected { " as expected" } else { "" };
+    format!("{}: {pass} pass, {fail} fail{remark}, {unknown} unknown\n", count_of(*seeds, "seed"))
 }
 
 /// Formats merged shards. Only the names of their scenarios are available.
@@ -268,7 +278,8 @@ pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Resul
         let seeds = count_of(signature.seeds, "seed");
         let _ = writeln!(text, "signature {}  in {seeds}", signature.signature);
     }
-    text + &counts(&merged.summary)
+    text + &verdict_counts(&merged.summary, &merged.verdicts)
+        + &describe_checks(merged.summary.checks.to_report().as_ref())
 }
 
 /// Formats one line per verdict. Any unexpected findings and an example follow below that line.
@@ -285,18 +296,15 @@ fn verdict_lines(
     let mut text = indented(&header.join("\n"), 0);
     for (index, (line, report)) in lines.iter().zip(reports).enumerate() {
         let verdict = &report.verdict;
-        let is_violated = verdict.findings.iter().any(|finding| finding.is_violation);
         let result = describe_result(std::slice::from_ref(verdict));
         let word = match verdict.as_expected {
             Some(true) if verdict.no_progress.count > 0 => result,
             Some(true) => console.green(&result),
-            Some(false) if is_violated => console.red(&result),
+            Some(false) if is_violated(verdict) => console.red(&result),
             Some(false) => console.yellow(&format!("unknown: {result}")),
             None => result,
         };
-        let shown = verdict.shown.filter(|_| verdict.as_expected == Some(true));
-        let shown = shown.map(|(_, first)| format!(" (first: seed {first})"));
-        let _ = writeln!(text, "{line:width$}  {word}{}", shown.unwrap_or_default());
+        let _ = writeln!(text, "{line:width$}  {word}");
         for (finding, command) in report.findings() {
             text += &indented(&plain(&finding.text), 4);
             text += &indented(command.unwrap_or_default(), 6);
@@ -310,17 +318,35 @@ fn verdict_lines(
 }
 
 /// One line per scenario. If each scenario ran once, the line shows that run's statistics.
-fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let each_ran_once = outcome.verdicts.iter().all(|verdict| verdict.runs == 1);
+///
+/// Unless `is_complete`, a failing scenario has no warnings, and omits what a failure's block says.
+fn scenario_lines(
+    console: &Console,
+    plan: &SweepPlan,
+    outcome: &SweepOutcome,
+    is_complete: bool,
+) -> String {
+    let each_ran_once = is_complete && outcome.verdicts.iter().all(|verdict| verdict.runs == 1);
     let mut rows = Vec::new();
     if each_ran_once {
         let head = ["", "virtual time", "real time", "hosts", "messages", "bytes", "operations"];
         rows.push(head.map(str::to_owned).to_vec());
     }
     let mut reports = UnitReport::of_sweep(console, plan, outcome);
-    // The blocks above have these commands already.
+    // The blocks above describe these failures already.
     for (_, written) in shown_failures(plan, outcome).take(FAILURES_MAX) {
-        reports[written.job.unit].omit_command(written.job.seed);
+        reports[written.job.unit].omit_failure(&written.report.failure.signature);
+    }
+    if !is_complete {
+        for report in reports.iter_mut().filter(|report| report.verdict.failed > 0) {
+            report.verdict.warnings.clear();
+        }
+        if let [only] = &reports[..]
+            && is_violated(&only.verdict)
+            && only.findings().next().is_none()
+        {
+            return String::new();
+        }
     }
     for (index, unit) in plan.units.iter().enumerate() {
         let (name, totals) = (reports[index].name.clone(), &outcome.tallies[index].totals);
@@ -362,13 +388,14 @@ fn scenario_lines(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -
 fn describe_example(console: &Console, example: &WrittenFailure, key_words: &str) -> String {
     let failure = &example.report.failure;
     let message = abridge_message(&failure.message, key_words);
-    let headline = format!("seed {}, {}: {message}", failure.seed, failure.property);
-    let replay = replay_command(console, &example.path);
+    let headline =
+        format!("for example, seed {} violates {}: {message}", failure.seed, failure.property);
+    let explain = failure_command(console, "explain", &example.path);
     if has_page(&example.report) {
         let page = shell_path(&example.path.with_extension("html"));
-        format!("{headline}\nsee {page}, or {replay}")
+        format!("{headline}\nsee {page}, or {explain}")
     } else {
-        format!("{headline}\nsee {replay}")
+        format!("{headline}\nsee {explain}")
     }
 }
 

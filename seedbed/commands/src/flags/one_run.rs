@@ -13,7 +13,6 @@ use serde_json::Value;
 use super::{SCENARIO, ScenarioOverrides, Selection};
 use crate::files::{failures_folder, read_failure, save_failure};
 use crate::filters;
-use crate::pages::write_pages;
 use crate::text::{describe_other_result, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
@@ -167,7 +166,7 @@ impl NamedRun {
         )))
     }
 
-    /// The failure of this run. A scenario gets a failure file and a page first, as from `run`.
+    /// The failure of this run. A scenario gets a failure file first, as from `run`.
     pub fn into_failure(
         self,
         testbed: &Testbed,
@@ -191,7 +190,6 @@ impl NamedRun {
         }
         let path = save_failure(&failures_folder(None), &self.unit.file_stem, &report.failure)?;
         console.print_stderr(&format!("saved the failure in {}\n", shell_path(&path)));
-        write_pages(testbed, console, &[(&path, &report)], 1);
         Ok(StoredFailure { path: path.to_path_buf(), failure: report.failure })
     }
 }

@@ -106,7 +106,10 @@ fn stale_not_named() -> Box<dyn Invariant<Gfs>> {
                      at offset {}",
                     record.offset
                 );
-                chunk_error(message, *chunk, &[from, host])
+                InvariantError::new(message)
+                    .hosts(&[from, host])
+                    .field(format!("chunks.{chunk}.replicas"))
+                    .field(format!("replicas.{chunk}.file.len"))
             })?;
         }
         Ok(())

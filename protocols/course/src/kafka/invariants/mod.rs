@@ -84,7 +84,10 @@ fn of_replicas(name: &'static str, about: &'static str, mut check: ReplicaCheck)
             }
             if is_due && let Err(error) = check(host, replica, world) {
                 let text = format!("{partition}: {}", error.message);
-                return violation(InvariantError::new(text).hosts(&[host]));
+                let hosts = [&[host], &replica.state.isr[..]].concat();
+                let error = InvariantError::new(text).hosts(&hosts);
+                let error = error.field(format!("{partition}.log.high_watermark"));
+                return violation(error.field(format!("{partition}.log.batches")));
             }
         }
         Ok(())

@@ -200,7 +200,8 @@ impl Driver<'_> {
                 if since == stall.time && wait.missing_at >= since.saturating_add(patience) {
                     stall.cause = Cause::of_long_wait(estimate, stall.last_arrival - stall.time);
                 }
-                (since, since.saturating_add(patience.max(BUDGET)))
+                let budget = self.options.fast_world_ns.map_or(BUDGET, Duration::from_nanos);
+                (since, since.saturating_add(patience.max(budget)))
             }
         };
         if wait.missing_at < deadline {

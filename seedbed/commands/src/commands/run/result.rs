@@ -10,7 +10,7 @@ use crate::commands::run_text;
 use crate::flags::NamedRun;
 use crate::pages::{draw_pages, save_pages, write_outline};
 use crate::text::{push_field, shell_path};
-use crate::{CommandError, Console, Exit, Testbed};
+use crate::{CommandError, Console, Exit, Format, Testbed};
 
 /// One run has at most one failure to draw.
 const PAGE_THREADS: usize = 1;
@@ -37,44 +37,46 @@ impl RunArgs {
     ) -> Result<(), CommandError> {
         let (run, failure) = (result.run, result.failure.as_ref());
 
-        // A page takes more runs, so it comes last. But the failure of an external program quotes
-        // its log, which those runs collect.
+        // The explanation takes more runs, so it follows the verdict. But the failure of an
+        // application begins with the services that are down, which those runs find.
         let to_draw = failure.map(|failure| (&failure.path, &failure.report));
         let draw = || draw_pages(testbed, console, to_draw.as_slice(), PAGE_THREADS);
         let early_pages = if result.output.programs.is_empty() { None } else { Some(draw()) };
+        let record = &result.output.record;
+        console.print_result(|| json!(record), || self.describe_verdict(console, &result));
+        console.conclude(run_text::conclusion(record, result.has_several));
+        let saved = failure.map_or(Ok(()), |failure| failure.save(run, files));
+        let pages = early_pages.unwrap_or_else(draw);
+        self.print_rest(console, &result);
+        saved?;
 
-        self.print_verdict(console, &result);
-
-        if let Some(failure) = failure {
-            failure.save(run, files)?;
-        }
         let mut written = files.write(&result.output)?;
         let outline_path = files.prepare_page(&result.output);
         if let Some(path) = &outline_path {
             written.extend([shell_path(path), shell_path(&path.with_file_name("timeline.svg"))]);
         }
-        let next = self.next_command(testbed, console, run, failure, result.exit);
-        self.print_next_steps(console, run, &written, &next);
+        self.print_next_steps(testbed, console, &result, &written);
         console.print_aside(&run_text::shown_states(&result.output));
 
-        save_pages(console, early_pages.unwrap_or_else(draw));
+        save_pages(console, pages);
         if let Some(path) = outline_path {
             write_outline(testbed, &path, &run.unit, result.output, result.options.until_ns)?;
         }
         Ok(())
     }
 
-    fn print_verdict(&self, console: &Console, result: &RunResult<'_>) {
-        let RunResult { run, options, output, failure, has_several, .. } = result;
+    fn print_rest(&self, console: &Console, result: &RunResult<'_>) {
+        let RunResult { run, options, output, .. } = result;
         let record = &output.record;
-        let mut text = self.describe(console, run, output, failure.as_ref(), *has_several);
+        let mut text = self.describe_rest(console, result);
         if let Some(stored) = &run.stored
             && keeps_events(options)
             && stored.failure.digest != record.digest
         {
             push_field(&mut text, "warning", "this run differs from the one in the failure file");
         }
-        console.print_result(|| json!(record), || text);
-        console.conclude(run_text::conclusion(record, *has_several));
+        if console.format == Format::Human {
+            console.print(&text);
+        }
     }
 }

@@ -45,7 +45,10 @@ pub(super) fn verdict_after_suspicion() -> Box<dyn Invariant<Swim>> {
                         "{member} was declared dead in incarnation {incarnation} before it had \
                          time to refute a suspicion"
                     );
-                    InvariantError::new(message).hosts(&[host, member])
+                    InvariantError::new(message)
+                        .hosts(&[host, member])
+                        .field(format!("claims.{member}"))
+                        .field("probe")
                 })?;
             }
             _ => {}
