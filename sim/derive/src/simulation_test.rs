@@ -1,6 +1,6 @@
 //! `#[seedbed::test]`. It passes the function on as it is, so it needs no parser for items.
 
-use proc_macro2::{Group, Ident, TokenStream, TokenTree};
+use proc_macro2::{Group, Ident, Literal, TokenStream, TokenTree};
 use quote::{quote, quote_spanned};
 use syn::parse::{ParseStream, Parser};
 use syn::punctuated::Punctuated;
@@ -47,11 +47,18 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
     let is_required =
         std::env::var(REQUIRE_VARIABLE).is_ok_and(|value| !["", "0"].contains(&&*value));
     let attributes = attributes_by_platform(&attributes, is_required);
+    let own_crates = crate::own_crates::list();
+    let (length, own_crates) = (own_crates.len(), Literal::byte_string(own_crates.as_bytes()));
     Ok(quote! {
         #[::core::prelude::v1::test]
         #attributes
         fn #name() {
             async fn #name #parameters #rest
+
+            // The runtime finds this static among the symbols, before any test has started.
+            #[used]
+            static SEEDBED_OWN_CRATES: [u8; #length] = *#own_crates;
+            ::core::hint::black_box(&SEEDBED_OWN_CRATES);
 
             // With this line, a change of the variable makes cargo expand the macro again.
             let _ = ::core::option_env!(#REQUIRE_VARIABLE);

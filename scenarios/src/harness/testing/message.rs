@@ -9,7 +9,7 @@ use crate::failure::{FailureReport, TraceFile};
 use crate::format::Nanos;
 use crate::load::ScenarioLoader;
 use crate::output::OutputFile;
-use crate::util::text::{abridge, abridge_values, seconds};
+use crate::util::text::{abridge_values, seconds};
 
 use super::inspect::INSPECT;
 use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
@@ -24,8 +24,6 @@ const LOG_LINES_MAX: usize = 40;
 const FAULTS_MAX: usize = 12;
 /// A longer list of thread switches would explain nothing.
 const SWITCHES_PER_HOST: usize = 20;
-/// A longer step loses its middle.
-const STEP_CHARS_MAX: usize = 160;
 
 /// The parts of the message about one failure. Each is empty or ends with a line break.
 #[derive(Default)]
@@ -126,7 +124,7 @@ fn write_page_or_trace(
 fn steps(ExplainedRun { explanation, .. }: &ExplainedRun) -> String {
     let mut lines = Vec::new();
     for step in &explanation.steps {
-        lines.push(format!("{} {}", seconds(step.time_ns), abridge(&step.text, STEP_CHARS_MAX)));
+        lines.push(format!("{} {}", seconds(step.time_ns), step.text));
     }
     section("key events", &lines)
 }

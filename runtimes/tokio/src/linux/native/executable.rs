@@ -38,6 +38,13 @@ impl Symbol {
         &self.range
     }
 
+    /// The value of a static that is an immutable array of bytes.
+    pub(crate) fn constant_bytes(&self) -> &'static [u8] {
+        assert_eq!(self.kind, STT_OBJECT);
+        // SAFETY: The static is mapped for the life of the process, and nothing writes to it.
+        unsafe { slice::from_raw_parts(self.range.start as _, self.range.len()) }
+    }
+
     /// Reads the instructions of a function.
     pub(super) fn with_code<T>(&self, read: impl FnOnce(&[u8]) -> T) -> T {
         assert_eq!(self.kind, STT_FUNC);

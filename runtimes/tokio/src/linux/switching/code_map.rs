@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use seedbed_format::names::list_names;
 
-use super::names::{Origin, Owner, after, plain_path};
+use super::names::{Origin, OwnCrates, Owner, after, plain_path};
 use crate::linux::native::executable::{STT_FUNC, STT_OBJECT, Symbol, find_section, visit_symbols};
 use crate::linux::native::hooks::has_inlined_atomics;
 
@@ -29,6 +29,8 @@ pub(crate) struct CodeMap {
     pub(super) program_statics: Vec<Symbol>,
     /// The warning about the switch points that this build has lost.
     pub(crate) gap: Option<String>,
+    pub(super) own: OwnCrates,
+    has_function_of_test: bool,
     /// The functions of the program in each [`BUCKET_BYTES`] of code, from `code_start`.
     buckets: Vec<Vec<Symbol>>,
     code_start: usize,
@@ -39,13 +41,16 @@ impl CodeMap {
     pub(crate) fn of_executable() -> CodeMap {
         let code = find_section(".text").unwrap_or_default();
         let buckets = vec![Vec::new(); code.len() / BUCKET_BYTES + 1];
-        let mut map = CodeMap { buckets, code_start: code.start, ..CodeMap::default() };
+        let own = OwnCrates::of_executable();
+        let mut map = CodeMap { buckets, code_start: code.start, own, ..CodeMap::default() };
         visit_symbols(&[STT_FUNC], &mut |function| map.add_function(function));
-        visit_symbols(&[STT_OBJECT], &mut |object| match Origin::of(object.name) {
+        visit_symbols(&[STT_OBJECT], &mut |object| match Origin::of(object.name, &map.own) {
             Some(Origin { krate: b"log" | b"tracing_core", .. }) => {
                 map.logging_statics.push(object)
             }
-            Some(origin) if origin.owner() == Owner::Program => map.program_statics.push(object),
+            Some(origin) if origin.owner(&map.own) == Owner::Program => {
+                map.program_statics.push(object)
+            }
             _ => {}
         });
         map.gap = map.describe_gap();
@@ -53,7 +58,7 @@ impl CodeMap {
     }
 
     fn add_function(&mut self, function: Symbol) {
-        let Some(origin) = Origin::of(function.name) else { return };
+        let Some(origin) = Origin::of(function.name, &self.own) else { return };
         let name = function.name.as_bytes();
         let has = |part: &[u8]| after(name, part).is_some();
         match (origin.krate, origin.module) {
@@ -76,9 +81,10 @@ impl CodeMap {
             (b"tokio", b"runtime") if has(b"7runtime4task") && has(b"4poll") => {
                 self.add_to_program(&function)
             }
-            _ => match origin.owner() {
+            _ => match origin.owner(&self.own) {
                 Owner::Synchronization if !has(b"deref") => self.synchronizing.push(function),
                 Owner::Program => {
+                    self.has_function_of_test |= self.own.of_test() == Some(origin.krate);
                     // Rust's test harness is always optimised, and never runs on a host.
                     if origin.krate != b"test" && has_inlined_atomics(&function) {
                         self.optimized_crates.extend(str::from_utf8(origin.krate));
@@ -102,7 +108,7 @@ impl CodeMap {
                 .iter()
                 .any(|part| after(dropped, part.as_bytes()).is_some())
         };
-        match Origin::of_type(dropped).map(Origin::owner) {
+        match Origin::of_type(dropped).map(|origin| origin.owner(&self.own)) {
             Some(Owner::Program) => self.add_to_program(&function),
             Some(Owner::Synchronization) => self.synchronizing.push(function),
             Some(Owner::Library) if holds_handle() => self.synchronizing.push(function),
@@ -128,6 +134,13 @@ impl CodeMap {
     }
 
     fn describe_gap(&self) -> Option<String> {
+        if let Some(name) = self.own.of_test().filter(|_| !self.has_function_of_test) {
+            return Some(format!(
+                "the test's crate has no switch points, because seedbed cannot tell it from the \
+                 library `{}`. To find races in it, rename the file",
+                String::from_utf8_lossy(name)
+            ));
+        }
         let has_atomics =
             self.synchronizing.iter().any(|function| function.name.contains("atomic_load"));
         let crates = Vec::from_iter(self.optimized_crates.iter().copied());

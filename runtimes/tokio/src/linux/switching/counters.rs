@@ -80,6 +80,6 @@ pub(super) fn on_atomic(process: &Process, site: &Site, call: &HookedCall, bytes
 
 fn find_counter(run: &Run, address: usize) -> Option<Counter> {
     let symbol = symbol_at(&hooks::code_map().program_statics, address)?.name;
-    let krate = str::from_utf8(Origin::of(symbol)?.krate).ok()?;
+    let krate = str::from_utf8(Origin::of(symbol, &hooks::code_map().own)?.krate).ok()?;
     run.test.borrow().package.has_crate(krate).then_some(Counter { symbol, missed_host: None })
 }

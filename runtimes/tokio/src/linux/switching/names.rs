@@ -1,6 +1,9 @@
 //! The meaning of a symbol's name: whose code it is, and whether it synchronises threads.
 
-use crate::linux::native::executable::find_bytes;
+use crate::linux::native::executable::{STT_OBJECT, find_bytes, visit_symbols};
+
+/// The name of the static with the [`OwnCrates`], as it appears within a mangled name.
+const OWN_CRATES: &[u8] = b"18SEEDBED_OWN_CRATES";
 
 /// The crate and the first module of a symbol.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -22,11 +25,11 @@ pub(super) enum Owner {
 impl<'a> Origin<'a> {
     /// Reads only the start of a mangled name, because demangling all symbols would take seconds.
     /// `None` for a symbol of another language.
-    pub(super) fn of(name: &'a str) -> Option<Origin<'a>> {
+    pub(super) fn of(name: &'a str, own: &OwnCrates) -> Option<Origin<'a>> {
         match name.as_bytes() {
             [b'_', b'R', path @ ..] => Origin::in_v0(path),
             [b'_', b'Z', b'N', path @ ..] => match split_segment(path)? {
-                ([b'_', b'$', header @ ..], _) => Origin::of_legacy_impl(header),
+                ([b'_', b'$', header @ ..], _) => Origin::of_legacy_impl(header, own),
                 _ => Origin::in_segments(path),
             },
             _ => None,
@@ -49,10 +52,10 @@ impl<'a> Origin<'a> {
     }
 
     /// The legacy scheme has `<Type as Trait>` in place of the module. The program may own either.
-    fn of_legacy_impl(header: &'a [u8]) -> Option<Origin<'a>> {
+    fn of_legacy_impl(header: &'a [u8], own: &OwnCrates) -> Option<Origin<'a>> {
         let of_trait = after(header, b"$as$").and_then(Origin::in_legacy_type);
         match of_trait {
-            Some(origin) if origin.owner() == Owner::Program => of_trait,
+            Some(origin) if origin.owner(own) == Owner::Program => of_trait,
             _ => Origin::in_legacy_type(header),
         }
     }
@@ -66,37 +69,64 @@ impl<'a> Origin<'a> {
         Some(Origin { krate, module: &rest[2..][..find_bytes(&rest[2..], b"..").unwrap_or(0)] })
     }
 
-    pub(super) fn owner(self) -> Owner {
+    pub(super) fn owner(self, own: &OwnCrates) -> Owner {
         // The crates of one family, such as `futures_util` and `futures_channel`, share a rule.
         let family = &self.krate[..find_bytes(self.krate, b"_").unwrap_or(self.krate.len())];
         match (self.krate, self.module) {
-            (b"core" | b"alloc" | b"std" | b"tokio" | b"tokio_util", b"sync" | b"task") => {
-                Owner::Synchronization
-            }
+            (b"core" | b"alloc" | b"std" | b"tokio", b"sync" | b"task") => Owner::Synchronization,
+            (krate, _) if is_part_of_runtime(krate) => Owner::Library,
+            // All later rules guess from a name, so they must not apply to the user's own code.
+            (krate, _) if own.contains(krate) => Owner::Program,
+            (b"tokio_util", b"sync" | b"task") => Owner::Synchronization,
             (b"lock_api" | b"parking_lot" | b"once_cell", _) => Owner::Synchronization,
             (b"async_channel" | b"crossbeam_channel" | b"flume", _) => Owner::Synchronization,
-            (
-                b"core"
-                | b"alloc"
-                | b"std"
-                | b"hashbrown"
-                | b"tokio"
-                | b"mio"
-                | b"signal_hook_registry",
-                _,
-            ) => Owner::Library,
             // The locks and channels above consist of these.
             (b"parking_lot_core" | b"concurrent_queue" | b"event_listener", _) => Owner::Library,
-            // Loggers, the storage of spans, and the parts of `std` and of this runtime.
+            // Loggers, and the storage of spans.
             (b"log" | b"env_logger" | b"sharded_slab" | b"thread_local", _) => Owner::Library,
-            (
-                b"addr2line" | b"gimli" | b"std_detect" | b"__rustc" | b"dlmalloc" | b"corosensei",
-                _,
-            ) => Owner::Library,
             _ if family == b"futures" => Owner::Synchronization,
             _ if family == b"tracing" || family == b"seedbed" => Owner::Library,
             _ => Owner::Program,
         }
+    }
+}
+
+/// Whether a thread switch within this crate would break `std`, tokio or the simulator itself.
+fn is_part_of_runtime(krate: &[u8]) -> bool {
+    if let Some(rest) = krate.strip_prefix(b"seedbed_") {
+        return matches!(
+            rest,
+            b"checkers" | b"common" | b"format" | b"interface" | b"linux" | b"outcome"
+        ) || matches!(rest, b"process" | b"run" | b"scenarios" | b"sim" | b"tokio");
+    }
+    matches!(krate, b"core" | b"alloc" | b"std" | b"hashbrown" | b"std_detect" | b"__rustc")
+        || matches!(krate, b"addr2line" | b"gimli" | b"dlmalloc" | b"corosensei")
+        || matches!(krate, b"tokio" | b"mio" | b"signal_hook_registry")
+}
+
+/// The crates of the user, which `#[seedbed::test]` lists in a static of the executable. The first
+/// is that of the test. An executable without that attribute has none.
+#[derive(Default)]
+pub(crate) struct OwnCrates(Vec<&'static [u8]>);
+
+impl OwnCrates {
+    pub(super) fn of_executable() -> OwnCrates {
+        let mut list: &[u8] = &[];
+        // Each test has the same list.
+        visit_symbols(&[STT_OBJECT], &mut |object| {
+            if list.is_empty() && find_bytes(object.name.as_bytes(), OWN_CRATES).is_some() {
+                list = object.constant_bytes();
+            }
+        });
+        OwnCrates(list.split(|byte| *byte == b' ').filter(|name| !name.is_empty()).collect())
+    }
+
+    pub(super) fn of_test(&self) -> Option<&'static [u8]> {
+        self.0.first().copied()
+    }
+
+    fn contains(&self, krate: &[u8]) -> bool {
+        self.0.contains(&krate)
     }
 }
 
@@ -164,6 +194,19 @@ fn both_schemes_give_the_owner_and_the_path() {
             "tracing_core::event::dispatch",
         ),
     ] {
-        assert_eq!((Origin::of(name).unwrap().owner(), &*plain_path(name)), (owner, path));
+        let own = &OwnCrates::default();
+        assert_eq!((Origin::of(name, own).unwrap().owner(own), &*plain_path(name)), (owner, path));
     }
+}
+
+#[test]
+fn an_own_crate_is_the_program_whatever_its_name() {
+    let own = OwnCrates(vec![b"seedbed_tests", b"flume", b"tracing_ours", b"seedbed_sim"]);
+    let owner_of = |krate| Origin { krate, module: b"any" }.owner(&own);
+    for krate in &own.0[..3] {
+        assert_eq!(owner_of(krate), Owner::Program);
+    }
+    // A user's workspace has seedbed itself as a path dependency.
+    assert_eq!(owner_of(b"seedbed_sim"), Owner::Library);
+    assert_eq!(owner_of(b"tracing_core"), Owner::Library);
 }

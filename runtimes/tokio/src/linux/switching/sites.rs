@@ -6,6 +6,7 @@ use seedbed_sim::rng::{hash_name, mix};
 
 use super::HookedCall;
 use super::names::{Origin, plain_path};
+use crate::linux::native::hooks;
 
 /// These methods touch no shared state.
 const LOCAL_METHODS: [&str; 12] = [
@@ -68,7 +69,8 @@ impl Site {
         } else {
             method.to_owned()
         };
-        let krate = str::from_utf8(Origin::of(call.caller.name)?.krate).ok()?;
+        let origin = Origin::of(call.caller.name, &hooks::code_map().own)?;
+        let krate = str::from_utf8(origin.krate).ok()?;
         let key = mix(hash_name(&caller), hash_name(&path));
         Some(Site { caller, callee, is_atomic, integer_bytes, krate, key })
     }
