@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use seedbed_format::Scenario;
 use seedbed_interface::AnyProtocol;
@@ -62,6 +63,10 @@ pub struct RunOptions {
     /// Lets the caller end the run early.
     #[serde(skip)]
     pub interrupt: Option<Interrupt>,
+    /// The run keeps this flag set while it checks its history, so that a watchdog can tell a long
+    /// search from a handler that never returns.
+    #[serde(skip)]
+    pub is_checking: Arc<AtomicBool>,
     /// Set by a registry; see `Registry::with_constructor`.
     #[serde(skip)]
     pub constructor: Option<fn() -> Box<dyn Any>>,

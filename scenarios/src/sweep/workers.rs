@@ -112,6 +112,27 @@ pub struct ActiveRun {
     pub job: Job,
     /// The elapsed real time, in seconds.
     pub seconds: f64,
+    /// Whether it is checking its history, and not simulating.
+    pub is_checking: bool,
+}
+
+impl ActiveRun {
+    /// What probably keeps this run from ending.
+    #[must_use]
+    pub fn advice(&self) -> &'static str {
+        if self.is_checking {
+            "it is checking the history, which many unanswered operations make slow"
+        } else {
+            "check the handlers for an infinite loop"
+        }
+    }
+}
+
+/// The watchdog's view of a run that has begun.
+#[derive(Debug)]
+struct WatchedRun {
+    watch: Stopwatch,
+    is_checking: Arc<AtomicBool>,
 }
 
 /// The state that the threads share.
@@ -126,7 +147,7 @@ pub(super) struct SweepState {
     /// The runs that were interrupted. They count as not run.
     pub(super) interrupted: BTreeMap<Job, RunRecord>,
     /// The runs that have begun and not ended.
-    running: BTreeMap<Job, Stopwatch>,
+    running: BTreeMap<Job, WatchedRun>,
     /// Runs that were resumed or have timed out.
     pub(super) known: BTreeSet<Job>,
     /// The digests of the runs, if requested.
@@ -234,9 +255,12 @@ impl<'a> Work<'a> {
         self.collected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts or restarts the timeout of a run.
-    fn begins(&self, job: Job) {
-        self.locked().running.insert(job, Stopwatch::start());
+    /// Starts or restarts the timeout of a run. Returns its [`RunOptions::is_checking`].
+    fn begins(&self, job: Job) -> Arc<AtomicBool> {
+        let is_checking = Arc::<AtomicBool>::default();
+        let run = WatchedRun { watch: Stopwatch::start(), is_checking: is_checking.clone() };
+        self.locked().running.insert(job, run);
+        is_checking
     }
 
     /// The sample depends only on a seed's position, so threads and shards agree on it. A study
@@ -251,9 +275,8 @@ impl<'a> Work<'a> {
         let unit = &self.plan.units[job.unit];
         let flag = self.interrupt.clone();
         let interrupt = Some(Interrupt(Arc::new(move || flag.load(Ordering::Relaxed))));
-        let options =
-            RunOptions { series: self.series_of(job), interrupt, ..RunOptions::default() };
-        self.begins(job);
+        let (series, is_checking) = (self.series_of(job), self.begins(job));
+        let options = RunOptions { series, interrupt, is_checking, ..RunOptions::default() };
         let watch = Stopwatch::start();
         let output = self.runs.run(unit, job.seed, &options);
         let seconds = watch.seconds();
@@ -372,9 +395,10 @@ impl<'a> Work<'a> {
                 // error persists, the sweep reports it at the end.
                 let _ = store.restore();
             }
-            let running = |(job, watch): (&Job, &Stopwatch)| ActiveRun {
+            let running = |(job, run): (&Job, &WatchedRun)| ActiveRun {
                 job: *job,
-                seconds: watch.seconds(),
+                seconds: run.watch.seconds(),
+                is_checking: run.is_checking.load(Ordering::Relaxed),
             };
             let runs: Vec<ActiveRun> = collected.running.iter().map(running).collect();
             self.watch.running(self.plan, &runs);

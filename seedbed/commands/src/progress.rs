@@ -20,6 +20,8 @@ use crate::{Console, Exit};
 /// The time that runs get to end after Ctrl-C or SIGTERM. Slurm and Kubernetes wait for 30 s.
 const STOP_PATIENCE: Duration = Duration::from_secs(15);
 
+const LONG_CHECK: Duration = Duration::from_secs(3);
+
 const RELEASE_NOTE: &str = "\
 note: this is a development build. A release build takes a few minutes to compile, but sweeps
       faster. To get one, add `--release` to `cargo run`.
@@ -34,6 +36,7 @@ pub struct Reporter<'a> {
     /// The time at which a signal stopped the sweep.
     stopped_at: OnceLock<Instant>,
     release_note: Once,
+    checking_note: Once,
 }
 
 /// The time of the last progress line, and the number of finished runs at that time. In a resumed
@@ -58,7 +61,17 @@ impl<'a> Reporter<'a> {
 
     fn with_bar(console: &'a Console, bar: ProgressBar) -> Reporter<'a> {
         let lines = Mutex::new(LastReport(Instant::now(), None));
-        Reporter { console, bar, lines, stopped_at: OnceLock::new(), release_note: Once::new() }
+        let (release_note, checking_note) = (Once::new(), Once::new());
+        Reporter { console, bar, lines, stopped_at: OnceLock::new(), release_note, checking_note }
+    }
+
+    /// Says once why the sweep seems to stand still.
+    fn mention_long_check(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
+        let is_long = |run: &&ActiveRun| run.is_checking && run.seconds >= LONG_CHECK.as_secs_f64();
+        if let Some(run) = runs.iter().find(is_long).filter(|_| self.console.progress) {
+            let text = format!("note: {}: {}\n", describe(plan, run), run.advice());
+            self.checking_note.call_once(|| self.bar.suspend(|| self.console.print_stderr(&text)));
+        }
     }
 
     /// Ends the process if a run ignores a signal, as a handler with an infinite loop does.
@@ -69,9 +82,9 @@ impl<'a> Reporter<'a> {
         let waited = self.stopped_at.get_or_init(Instant::now).elapsed();
         let Some(run) = runs.first().filter(|_| waited >= STOP_PATIENCE) else { return };
         let text = format!(
-            "error: {}: this run does not stop; check the handlers for an infinite loop. With \
-             --out, finished runs are saved\n",
-            describe(plan, run)
+            "error: {}: this run does not stop; {}. With --out, finished runs are saved\n",
+            describe(plan, run),
+            run.advice()
         );
         self.bar.suspend(|| self.console.print_stderr(&text));
         std::process::exit(Exit::Interrupted as i32);
@@ -125,18 +138,23 @@ impl SweepObserver for Reporter<'_> {
 
     fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
         self.enforce_stop(plan, runs);
+        self.mention_long_check(plan, runs);
         if !STATUS_WANTED.swap(false, Ordering::Relaxed) {
             return;
         }
-        let lines = runs.iter().map(|run| format!("running {}\n", describe(plan, run)));
+        let lines = runs.iter().map(|run| {
+            let activity = if run.is_checking { "checking" } else { "running" };
+            format!("{activity} {}\n", describe(plan, run))
+        });
         self.bar.suspend(|| self.console.print_stderr(&lines.collect::<String>()));
     }
 
     fn stuck(&self, plan: &SweepPlan, run: &ActiveRun) {
         let text = format!(
-            "error: {}: this run seems stuck; check the handlers for an infinite loop. With \
-             --out, finished runs are saved, and --resume continues without this seed\n",
-            describe(plan, run)
+            "error: {}: this run seems stuck; {}. With --out, finished runs are saved, and \
+             --resume continues without this seed\n",
+            describe(plan, run),
+            run.advice()
         );
         self.bar.suspend(|| self.console.print_stderr(&text));
         std::process::exit(Exit::Internal as i32);

@@ -15,6 +15,9 @@ seedbed-sim = { opt-level = "s", debug-assertions = false }
 seedbed-tokio = { opt-level = "s", debug-assertions = false }
 tokio.opt-level = "s""#;
 const NAME_BYTES_MAX: usize = 120;
+const DEFAULT_SEEDS: u64 = 100;
+/// A race that needs several exact switches often takes 200 or 300 seeds.
+const DEFAULT_SEEDS_FOR_RACES: u64 = 500;
 const DEFAULT_WORKER_THREADS: usize = 2;
 
 /// The arguments of `#[seedbed::test]`. Each method is one: `#[seedbed::test(seeds = 10)]`.
@@ -41,10 +44,10 @@ impl TestOptions {
             // The body's host enforces `limit`, because it can name the unfinished clients.
             "end": { "when": TEST_DONE, "at_most": "87600h" },
         });
-        TestOptions { scenario, settings: Vec::new() }.seeds(100).limit("10min").hosts(32)
+        TestOptions { scenario, settings: Vec::new() }.limit("10min").hosts(32)
     }
 
-    /// Runs the seeds `0..count`. The default is 100. The variable `SEEDBED_SEEDS` overrides it.
+    /// Runs the seeds `0..count`. The variable `SEEDBED_SEEDS` overrides it.
     #[track_caller]
     pub fn seeds(mut self, count: u64) -> TestOptions {
         assert!(count > 0, "`seeds` must be at least 1");
@@ -135,7 +138,11 @@ impl TestOptions {
     }
 
     #[doc(hidden)]
-    pub fn define(self, constructor: fn() -> Box<dyn Any>) -> TestDefinition {
+    pub fn define(mut self, constructor: fn() -> Box<dyn Any>) -> TestDefinition {
+        if self.scenario["seeds"].is_null() {
+            let has_workers = !self.scenario["params"]["worker_threads"].is_null();
+            self = self.seeds(if has_workers { DEFAULT_SEEDS_FOR_RACES } else { DEFAULT_SEEDS });
+        }
         TestDefinition {
             protocol: seedbed_common::entry::<TestProgram>(),
             constructor,

@@ -1,7 +1,8 @@
 //! The message of a failed test, its page, and its replay. Each case reads the output of a test in
 //! a second process.
 
-use std::process::Command;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 
 use seedbed::prelude::{Protocol, ProtocolInfo, Serialize, json, sweep};
 use seedbed_tokio::plumbing::install_body;
@@ -97,6 +98,31 @@ fn a_sweep_has_the_whole_message_and_replays() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- a_sweep_has_the_whole_message"));
     assert_in_order(&message, &["apples", "pears", "messages.rs:"]);
     assert_in_order(&output_of(field(&message, "replay")), &["replayed exactly", "apples"]);
+}
+
+#[seedbed::test(seeds = 1)]
+async fn hangs_in_a_second_process() {
+    while std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {
+        std::hint::spin_loop();
+    }
+}
+
+/// Like nextest, this kills the test, so a message at its end would come too late.
+#[test]
+fn a_test_that_hangs_names_its_seed_while_it_runs() {
+    let mut test = Command::new(std::env::current_exe().unwrap())
+        .arg("hangs_in_a_second_process")
+        .current_dir(env!("CARGO_TARGET_TMPDIR"))
+        .envs([("CARGO_PKG_NAME", PACKAGE), ("SEEDBED_SEEDS", "7..8")])
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(test.stderr.take().unwrap()).lines().map(|line| line.unwrap());
+    let note = lines.find(|line| line.contains("seed 7 is still running"));
+    test.kill().unwrap();
+    test.wait().unwrap();
+    assert!(note.is_some_and(|line| line.contains("SEEDBED_SEEDS=7..8")));
 }
 
 #[seedbed::test(seeds = 1)]

@@ -2,6 +2,8 @@
 
 pub(super) mod growing;
 
+use std::sync::atomic::Ordering;
+
 use seedbed_format::{Named, Nanos};
 use seedbed_interface::{ClientHistory, Guarantee, Verdict};
 use seedbed_sim::control::Value;
@@ -144,7 +146,7 @@ fn has_lost_a_host(world: &World) -> bool {
 fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut CheckResult>) {
     results.retain(|result| result.verdict.is_none());
     let names: Vec<&str> = results.iter().map(|result| result.check.name.as_str()).collect();
-    let verdicts = world.service.check_history(history, &names);
+    let verdicts = ask_service(world, history, &names);
     assert_eq!(verdicts.len(), results.len(), "a service answers each check, or it would pass");
     for (result, verdict) in results.into_iter().zip(verdicts) {
         result.has_found_nothing = matches!(verdict, Some(Verdict::NothingToCheck(_)));
@@ -159,6 +161,13 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
                 Some(Verdict::Unknown(Reason::excused(result.name(), message).message));
         }
     }
+}
+
+fn ask_service(world: &World, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
+    world.is_checking.store(true, Ordering::Relaxed);
+    let verdicts = world.service.check_history(history, checks);
+    world.is_checking.store(false, Ordering::Relaxed);
+    verdicts
 }
 
 /// Whether a violation cites a successful operation. If not, the check may only miss a reply.
@@ -180,7 +189,7 @@ fn is_excused(world: &World, history: &ClientHistory, subject: &Subject) -> bool
 fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut CheckResult) {
     let mut complete = [&world.operator.submissions[..], history].concat();
     complete.sort_by_key(|record| record.time);
-    match world.service.check_history(&complete, &[result.name()]).pop().flatten() {
+    match ask_service(world, &complete, &[result.name()]).pop().flatten() {
         Some(Verdict::Fail(..)) | None => {}
         Some(Verdict::NothingToCheck(why)) => result.verdict = Some(Verdict::Unknown(why)),
         verdict => result.verdict = verdict,

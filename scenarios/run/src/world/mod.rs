@@ -9,6 +9,8 @@ mod params;
 use std::cell::RefCell;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use seedbed_interface::{AnyProtocol, AnyRun, AnyService, Contract, Vocabulary};
 use seedbed_sim::control::{
@@ -58,6 +60,8 @@ pub(crate) struct World {
     pub(crate) finals: FinalOperations,
     pub(crate) params: CurrentParams,
     pub(crate) tracing: Tracing,
+    /// See [`RunOptions::is_checking`](crate::RunOptions::is_checking).
+    pub(crate) is_checking: Arc<AtomicBool>,
 }
 
 /// The trace of a run, and the facts about its `fault` lines.
@@ -116,6 +120,7 @@ impl World {
             finals: FinalOperations::new(protocol.service(), built.workloads, contract),
             params: CurrentParams::new(params, keyed),
             tracing: Tracing::default(),
+            is_checking: Arc::default(),
         }
     }
 

@@ -13,6 +13,7 @@ use crate::trace::tracer::{Recorder, SharedRecorder};
 /// Attaches the trace and the time series, if the caller wants them. Neither changes the run.
 pub(crate) fn attach_recordings(world: &mut World, request: RunRequest<'_>) {
     let RunRequest { protocol, scenario, options, .. } = request;
+    world.is_checking = options.is_checking.clone();
     if options.trace != TraceLevel::Off {
         let recorder = Rc::new(RefCell::new(Recorder::new(protocol, options)));
         let is_full = options.trace == TraceLevel::Full;

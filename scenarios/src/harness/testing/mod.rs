@@ -7,33 +7,33 @@ mod message;
 mod replay;
 mod simulation;
 mod switches;
+mod watch;
 
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 pub use seedbed_interface::TestDefinition;
 use serde_json::{Value, json};
 
 use self::campaign::{CAMPAIGN, TestCampaign};
-use self::replay::{print_note, print_uncaptured};
+use self::replay::print_uncaptured;
 pub use self::simulation::run_test;
+use self::watch::{TestWatch, run_watched};
 use crate::failure::{Build, Failure, TraceFile};
 use crate::harness::campaign::unexpected_failures;
 use crate::harness::machine::{cores, entropy};
-use crate::harness::outcome::{describe_mismatches, describe_violation, representative};
+use crate::harness::outcome::{describe_mismatches, representative};
 use crate::harness::testbed::{GENERATED, generated_name};
 use crate::harness::text::escape;
-use crate::harness::{CommandError, Exit, Testbed};
-use crate::load::Registry;
-use crate::load::{Runner, Unit};
+use crate::harness::{CommandError, Testbed};
+use crate::load::{Registry, Unit};
 use crate::output::OutputFolder;
-use crate::run::{RunOptions, RunRecord};
 use crate::sweep::{
-    ActiveRun, Job, Progress, SeedRange, Seeds, Shard, SweepObserver, SweepOptions, SweepOutcome,
-    SweepPlan, SweepSettings, TimeLimit, header_of, run_sweep, workload_gaps,
+    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, TimeLimit,
+    header_of, run_sweep, workload_gaps,
 };
 use crate::util::threads::parallel_for;
 
@@ -48,8 +48,7 @@ const SUITES: &str = "suites";
 /// The number of seeds that a test runs twice.
 const REPEATED: usize = 4;
 
-/// A test names the seed of a run that takes this long, and gives up on it after [`PATIENCE`].
-const SLOW_RUN: Duration = Duration::from_secs(30);
+/// A test gives up on a run that takes this long.
 const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The scenario of a test. Paths and JSON values convert into it.
@@ -177,7 +176,7 @@ impl TestSweep {
         let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
         let seen = Mutex::new((false, BTreeSet::new()));
         parallel_for(cores(), seeds.len(), &|index| {
-            let record = testbed.run(&plan.units[0], seeds[index], &RunOptions::default()).record;
+            let record = run_watched(&testbed, &plan.units[0], seeds[index]);
             let (is_found, others) = &mut *seen.lock().expect("no thread panics here");
             *is_found |= record.violates(property);
             others.extend(record.property.clone().filter(|other| record.violates(other)));
@@ -253,37 +252,6 @@ impl TestSweep {
     }
 }
 
-/// Names failing and slow seeds at once, because a test runner may kill the test before it ends.
-#[derive(Default)]
-struct TestWatch {
-    named: Mutex<BTreeSet<Job>>,
-}
-
-impl SweepObserver for TestWatch {
-    fn finished(&self, _: Progress) {}
-
-    fn found(&self, unit: &Unit, record: &RunRecord) {
-        eprintln!("found: {} {}", unit.scenario.name, escape(&describe_violation(record)));
-    }
-
-    fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
-        let mut named = self.named.lock().unwrap_or_else(PoisonError::into_inner);
-        for ActiveRun { job, seconds } in runs {
-            if *seconds >= SLOW_RUN.as_secs_f64() && named.insert(*job) {
-                let name = &plan.units[job.unit].scenario.name;
-                print_note(&format!("{name} seed {} has run for {seconds:.0} s", job.seed));
-            }
-        }
-    }
-
-    /// Ends the process, because a thread cannot be killed.
-    fn stuck(&self, plan: &SweepPlan, run: &ActiveRun) {
-        let (name, seed) = (&plan.units[run.job.unit].scenario.name, run.job.seed);
-        print_note(&format!("{name} seed {seed} seems stuck; look for an infinite loop"));
-        std::process::exit(Exit::Internal as i32);
-    }
-}
-
 fn sweep(
     testbed: &Testbed,
     plan: &SweepPlan,
@@ -314,7 +282,7 @@ fn sweep(
 /// Runs the first seeds twice, to detect a dependence on `HashMap` order or the like. The sweep
 /// itself repeats only failing runs.
 fn find_nondeterminism(testbed: &Testbed, plan: &SweepPlan, seeds: usize) -> String {
-    let digest = |seed| testbed.run(&plan.units[0], seed, &RunOptions::default()).record.digest;
+    let digest = |seed| run_watched(testbed, &plan.units[0], seed).digest;
     let differing = plan.jobs().take(seeds).find(|job| digest(job.seed) != digest(job.seed));
     let Some(job) = differing else { return String::new() };
     let help = "look for a HashMap, a static, or the real clock";

@@ -14,6 +14,7 @@ use super::inspect::look_inside;
 use super::message::{FailureText, test_name};
 use super::replay::{print_note, print_uncaptured, replay_if_asked};
 use super::switches::shrink_switches;
+use super::watch::run_watched;
 use super::{
     LibraryBuild, ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result,
     sweep,
@@ -24,10 +25,9 @@ use crate::harness::files::save_failure;
 use crate::harness::outcome::{describe_mismatches, is_unexpected};
 use crate::harness::text::push_field;
 use crate::harness::{CommandError, Testbed};
-use crate::load::Registry;
-use crate::load::{Runner, ScenarioLoader, Unit};
+use crate::load::{Registry, ScenarioLoader, Unit};
 use crate::output::OutputFolder;
-use crate::run::{RunOptions, Warning};
+use crate::run::Warning;
 use crate::sweep::{SweepOutcome, SweepPlan, trace_failure};
 use crate::util::text::{count_of, seconds};
 
@@ -116,7 +116,7 @@ fn run_seeds(
     let unit = &plan.units[0];
     // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
     if let Some(first) = plan.jobs().next() {
-        let record = testbed.run(unit, first.seed, &RunOptions::default()).record;
+        let record = run_watched(testbed, unit, first.seed);
         if let (true, Some(message)) = (record.is_cut_short(), record.message) {
             let reason = record.property.map(|name| name + ": ").unwrap_or_default() + &message;
             return Ok(format!("seed {} is unknown: {reason}\n", first.seed));
