@@ -89,6 +89,7 @@ pub mod advanced {
     };
 }
 
+pub use seedbed_checkers::models;
 #[doc(inline)]
 pub use seedbed_common::{generate, parts, words};
 #[doc(inline)]

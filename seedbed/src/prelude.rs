@@ -42,8 +42,8 @@ pub use crate::sim::{
     Answer, ClientConfig, ClientView, ConnectionEvent, ConnectionId, Context, DiskError,
     DiskHandle, DiskResult, DiskView, Embedded, EmbeddedOutput, Embeds, File, FileSystem, Foreign,
     Invariant, InvariantError, InvariantResult, LocalTime, LogLevel, Message, Milestone, Never,
-    Next, Node, NodeId, Observation, OpId, OpenFlags, Outcome, Premise, Probability, Retry, Rng,
-    Service, SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure, invariant,
-    lift, message_kinds, state_invariant, violation,
+    Next, Node, NodeId, Observation, OpId, OpenFlags, OrCrash, Outcome, Premise, Probability,
+    Retry, Rng, Service, SimTime, SyncToken, Target, TransportNeeds, View, Watch, Workload, ensure,
+    invariant, lift, message_kinds, state_invariant, violation,
 };
 pub use crate::{Registry, sweep, sweep_protocol};

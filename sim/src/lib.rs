@@ -133,6 +133,7 @@ pub use node::foreign::Foreign;
 #[doc(hidden)]
 pub use node::foreign::listed_kinds;
 pub use node::logs::{LogLevel, LogLine};
+pub use node::or_crash::OrCrash;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
 pub use seedbed_derive::Message;
 #[doc(hidden)]

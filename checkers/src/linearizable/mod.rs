@@ -103,6 +103,15 @@ pub fn linearizable<M: Model>(
     check_linearizable(model, history, budget).verdict
 }
 
+/// Whether some result could have been wrong. A history that has only acknowledged writes is
+/// always linearizable, so it tests nothing.
+pub fn has_testable_result<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> bool {
+    history.operations().iter().any(|operation| match &operation.outcome {
+        crate::Outcome::Ok(ret) => !model.is_blind_write(&operation.op, Some(ret)),
+        crate::Outcome::Fail | crate::Outcome::Info => false,
+    })
+}
+
 /// The step budget of an explanation is the verdict's step count times this factor. Bisecting a
 /// history of a million operations takes 20 trials.
 const EXPLANATION: u64 = 32;

@@ -107,17 +107,16 @@ impl Node for Flooding {
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        // After a process crash, the file may have values that are only in the page cache. If this
-        // sync fails, the machine reboots.
-        _ = ctx.disk().sync_before_recovery();
-        let known = match ctx.disk().read(KNOWN) {
+        // After a process crash, the file may have values that are only in the page cache.
+        ctx.disk().sync_before_recovery().or_crash(ctx);
+        let mut known = BTreeSet::new();
+        if ctx.disk().len(KNOWN).is_some() {
             // A torn value at the end was never acknowledged, so it is safe to drop.
-            Ok(bytes) => values_in(&bytes).collect(),
-            Err(_) => BTreeSet::new(),
-        };
+            known = ctx.disk().read(KNOWN).map(|bytes| values_in(&bytes).collect()).or_crash(ctx);
+        }
         let whole = known_bytes(&known);
         if ctx.disk().len(KNOWN).is_some_and(|len| len > whole) {
-            ctx.disk().truncate(KNOWN, whole).expect("the file exists");
+            ctx.disk().truncate(KNOWN, whole).or_crash(ctx);
         }
         let unacknowledged =
             neighbours(ctx, params.topology).map(|host| (host, known.clone())).collect();
@@ -177,7 +176,7 @@ impl Flooding {
             return;
         }
         ctx.deliver(new.value);
-        ctx.disk().append(KNOWN, &record_of(new)).expect("the disk has free space");
+        ctx.disk().append(KNOWN, &record_of(new)).or_crash(ctx);
         ctx.sync();
         for (host, unacknowledged) in &mut self.unacknowledged {
             if Some(*host) != from {

@@ -13,3 +13,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     seedbed::main(seedbed::Registry::new().with::<flooding::Flooding>())
 }
+
+/// Each seed chooses its own options, clients and faults, including errors of the disk.
+#[test]
+fn survives_generated_scenarios() {
+    seedbed::sweep_protocol::<flooding::Flooding>().seeds(50).assert_passes();
+}

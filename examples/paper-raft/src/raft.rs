@@ -139,13 +139,8 @@ impl Node for Raft {
             appends: Vec::new(),
             reads: BTreeSet::new(),
         };
-        match journal::open(&mut ctx.disk(), STATE_FILE) {
-            Ok(records) => {
-                for record in records {
-                    raft.apply_record(record);
-                }
-            }
-            Err(_) => ctx.crash(),
+        for record in journal::open(&mut ctx.disk(), STATE_FILE).or_crash(ctx) {
+            raft.apply_record(record);
         }
         planted!(raft, VoteNotSaved => raft.voted_for = None);
         reset_election_timer(ctx);
@@ -157,16 +152,16 @@ impl Node for Raft {
             (Timer::Heartbeat, Role::Leader { .. }) => self.send_heartbeats(ctx),
             (Timer::Heartbeat, _) => {}
             (Timer::Election, Role::Leader { .. }) => reset_election_timer(ctx),
-            (Timer::Election, _) => self.start_election(ctx).unwrap_or_else(|_| ctx.crash()),
+            (Timer::Election, _) => self.start_election(ctx).or_crash(ctx),
         }
     }
 
     fn on_message(&mut self, ctx: &mut Ctx, from: NodeId, message: Msg) {
-        self.handle_message(ctx, from, message).unwrap_or_else(|_| ctx.crash());
+        self.handle_message(ctx, from, message).or_crash(ctx);
     }
 
     fn on_request(&mut self, ctx: &mut Ctx, id: OpId, op: LogOp) {
-        self.handle_request(ctx, id, op).unwrap_or_else(|_| ctx.crash());
+        self.handle_request(ctx, id, op).or_crash(ctx);
     }
 }
 

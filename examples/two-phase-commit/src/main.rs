@@ -113,7 +113,7 @@ impl Node for Site {
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
         let mut site =
             Site { params: params.clone(), states: BTreeMap::new(), voting: BTreeMap::new() };
-        for Record { txn, state } in journal::open(&mut ctx.disk(), LOG).expect("the disk works") {
+        for Record { txn, state } in journal::open(&mut ctx.disk(), LOG).or_crash(ctx) {
             site.states.insert(txn, state);
         }
         // A prepared participant must not decide alone. It asks the coordinator.
@@ -240,7 +240,7 @@ impl Site {
         self.states.insert(txn, state);
         ctx.note(|| format!("marks transaction {txn} as {state}"));
         planted!(self, CommitNotLogged if ctx.me() == coordinator(ctx) => return);
-        journal::append(&mut ctx.disk(), LOG, &Record { txn, state }).expect("the disk works");
+        journal::append(&mut ctx.disk(), LOG, &Record { txn, state }).or_crash(ctx);
     }
 
     fn all(&self, wanted: State) -> impl Iterator<Item = u64> {
@@ -290,4 +290,10 @@ fn only_planted_bugs_break_atomicity() {
     for bug in BUGS {
         faults().set("params.bug", bug.name).assert_violates(bug.property);
     }
+}
+
+/// Each seed chooses its own options, clients and faults, including errors of the disk.
+#[test]
+fn survives_generated_scenarios() {
+    sweep_protocol::<Site>().seeds(100).assert_passes();
 }

@@ -347,8 +347,11 @@ impl Process {
                 give_up(ctx, CANNOT_START, &problem)
             }
             None => return Some(reason),
-            Some(DiskTrouble::FailedSync) if self.reboots_after_failed_sync => ctx.reboot(),
-            Some(_) => ctx.crash(),
+            Some(trouble) => {
+                let has_failed_sync = trouble == DiskTrouble::FailedSync;
+                Runtime::of(ctx)
+                    .restart_after_step(has_failed_sync && self.reboots_after_failed_sync);
+            }
         }
         None
     }

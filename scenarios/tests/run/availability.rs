@@ -124,7 +124,6 @@ fn escrow_divides_an_odd_stock_exactly() {
     assert_eq!(mean("shop/escrow", &json!({ "params.stock": 51 }), "apologies", 5), 0.0);
 }
 
-/// `ctx.crash()` lets the outputs of its step leave, so a handler must stop at the error.
 #[test]
 fn a_failed_write_is_not_acknowledged() {
     let errors = json!({ "at": "1s", "select": "all", "chance": "10%", "for": "6s" });

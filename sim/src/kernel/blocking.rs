@@ -46,7 +46,7 @@ impl Kernel {
         if let Some(gate) = effects.iter().filter_map(RawEffect::gate).max() {
             rest.insert(1, RawEffect::Sync(SyncRequest::Joins(gate)));
         }
-        // `ctx.crash()` takes effect when the whole step has ended.
+        // A runtime's restart takes effect when the whole step has ended.
         let crashes = effects.extract_if(.., |effect| matches!(effect, RawEffect::Crash));
         rest.splice(1..1, crashes);
         let host = &mut self.core.hosts[id.index()];
@@ -72,7 +72,7 @@ impl Kernel {
         step[0] = RawEffect::Nothing;
         // A step that a crash cuts short may have had further syncs.
         let stops_step =
-            |effect: &RawEffect| matches!(effect, RawEffect::Block { .. } | RawEffect::Cut { .. });
+            |effect: &RawEffect| effect.hides_state() || matches!(effect, RawEffect::Cut { .. });
         if !step.iter().any(stops_step) {
             self.nodes.observe(Event::Unblocked { host: id }, &mut self.core);
         }

@@ -121,9 +121,10 @@ impl<N: Node> TypedNodes<N> {
     /// Most steps handle a message. Without a call here, a plain message takes 8 % less time.
     #[inline(always)]
     fn step_over_inline(&mut self, host: NodeId, core: &mut Core) {
-        // A step that blocks is shown when its last sync has completed.
+        // A step that blocks is shown when its last sync has completed. One that crashes is never
+        // shown, because the node may have gone on with data that it could not read.
         if self.invariants.watched(Watch::HANDLED)
-            && !self.effects.list.iter().any(RawEffect::is_block)
+            && !self.effects.list.iter().any(RawEffect::hides_state)
         {
             self.show_handled(host, core);
         }

@@ -45,6 +45,9 @@ impl<N: Node> Context<'_, N> {
         let result = handler(&mut self);
         if self.machine.side_channels.is_some() {
             self.machine.close_side_channels(&mut self.effects.list);
+            if self.machine.restore_disk_of_crash() {
+                self.effects.discard_after_crash();
+            }
         }
         result
     }
@@ -415,12 +418,15 @@ impl<N: Node> Context<'_, N> {
             && self.machine.buggify(self.shared, self.me, site, buggify)
     }
 
-    /// Ends the process when the handler call ends, like `abort`. A supervisor restarts it after
+    /// Ends the process at this point, like `abort`. A supervisor restarts it after the scenario's
     /// `restart_after`. Unsynced writes stay in the page cache, and connections end.
     ///
-    /// The handler goes on, and its messages still leave. So return at once after a failed write.
+    /// The call returns, but the rest of the handler has no effect: its messages, replies and
+    /// writes are all discarded. To crash after an error of the disk, use
+    /// [`or_crash`](crate::OrCrash::or_crash).
     pub fn crash(&mut self) {
         self.effects().list.push(RawEffect::Crash);
+        self.machine.keep_disk_of_crash();
     }
 
     /// Like [`Context::crash`], but resets the whole machine, as a power failure does. The next

@@ -17,9 +17,7 @@ use crate::node::machine::Machine;
 /// ```
 /// # use seedbed_sim::*;
 /// fn store<N: Node>(ctx: &mut Context<'_, N>, page: &[u8], to: NodeId, ack: N::Message) {
-///     if ctx.disk().write_at("pages", 4096, page).is_err() {
-///         return ctx.crash();
-///     }
+///     ctx.disk().write_at("pages", 4096, page).or_crash(ctx);
 ///     ctx.sync();
 ///     ctx.send(to, ack); // Leaves the host when the page is durable.
 /// }
@@ -130,8 +128,8 @@ impl DiskHandle<'_> {
     /// The call is free if the previous process has left no unsynced writes.
     ///
     /// # Errors
-    /// If the sync fails, the host reboots when the handler call ends. The page cache would
-    /// otherwise keep showing the lost data. Stop the recovery.
+    /// If the sync fails, the host reboots as with [`Context::reboot`](crate::Context::reboot),
+    /// because the page cache would otherwise keep showing the lost data.
     pub fn sync_before_recovery(&mut self) -> DiskResult {
         if !self.machine.with_disk(|disk| disk.take_inherited_writes()) {
             return Ok(());
@@ -155,6 +153,7 @@ impl DiskHandle<'_> {
             self.machine.with_disk(|disk| disk.set_unseen_error(Some(error.clone())));
             self.machine.is_rebooting = true;
             self.effects.push(RawEffect::Crash);
+            self.machine.keep_disk_of_crash();
         }
         result
     }

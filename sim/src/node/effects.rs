@@ -100,6 +100,11 @@ impl RawEffect {
         matches!(self, RawEffect::Block { .. })
     }
 
+    /// Whether invariants must not see the node yet, or any more, if its step has this effect.
+    pub(crate) fn hides_state(&self) -> bool {
+        matches!(self, RawEffect::Block { .. } | RawEffect::Crash)
+    }
+
     /// The sync for which the later outputs of the step wait, if this effect sets one.
     pub(crate) fn gate(&self) -> Option<SyncId> {
         match self {
@@ -212,6 +217,28 @@ impl<N: Node> Effects<N> {
     pub(crate) fn deliver(&mut self, item: Item<N>) {
         let item = self.items.insert(item);
         self.add(|| RawEffect::Deliver { item });
+    }
+
+    /// Removes the effects that follow the first crash, and frees their values.
+    #[cold]
+    pub(crate) fn discard_after_crash(&mut self) {
+        let crash = self.list.iter().position(|effect| matches!(effect, RawEffect::Crash));
+        let kept = crash.map_or(self.list.len(), |index| index + 1);
+        for effect in self.list.drain(kept..) {
+            match effect {
+                RawEffect::Send { message, .. } | RawEffect::Broadcast { message } => {
+                    self.payloads.discard(message.payload);
+                }
+                RawEffect::Network(mut call) => {
+                    if let Some(message) = call.message_mut() {
+                        self.payloads.discard(message.payload);
+                    }
+                }
+                RawEffect::Reply { .. } => drop(self.answers.pop()),
+                RawEffect::Deliver { item } => drop(self.items.remove(item)),
+                _ => {}
+            }
+        }
     }
 
     pub(crate) fn reply(&mut self, id: OpId, answer: Answer<Ret<N>>) {

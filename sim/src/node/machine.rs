@@ -104,6 +104,8 @@ pub(crate) struct SideChannels {
     mount: Option<Mount>,
     /// `Some` while a handler of a traced run executes.
     log_capture: Option<LogCapture>,
+    /// The disk as it was when the running handler called `ctx.crash()`.
+    disk_of_crash: Option<Disk>,
 }
 
 impl SideChannels {
@@ -198,6 +200,24 @@ impl Machine {
         self.reads.bytes += returned.reads.bytes;
         // A fault may have changed the disk before the step.
         self.is_slow |= returned.was_used || self.disk.fingerprint() != self.disk_folded;
+    }
+
+    /// Copies the disk at the handler's first crash. The handler can go on using the original
+    /// without new errors, because [`Machine::restore_disk_of_crash`] will undo all that it does.
+    #[cold]
+    pub(crate) fn keep_disk_of_crash(&mut self) {
+        if self.side_channels.get_or_insert_default().disk_of_crash.is_none() {
+            let disk = self.inspect_disk(Disk::clone);
+            self.side_channels.get_or_insert_default().disk_of_crash = Some(disk);
+        }
+    }
+
+    /// Returns whether the handler that has just ended has crashed its host.
+    pub(crate) fn restore_disk_of_crash(&mut self) -> bool {
+        let kept = self.side_channels.as_mut().and_then(|side| side.disk_of_crash.take());
+        let Some(disk) = kept else { return false };
+        self.disk = disk;
+        true
     }
 
     /// Forgets the step and the open files of a process that has ended.

@@ -20,6 +20,7 @@ pub(crate) mod inspection;
 pub(crate) mod isolation;
 pub(crate) mod logs;
 pub(crate) mod machine;
+pub(crate) mod or_crash;
 pub(crate) mod payloads;
 pub(crate) mod shared;
 pub mod testing;
@@ -320,9 +321,20 @@ impl Service for () {
     type Item = Never;
 }
 
-/// An uninhabited type, for services without operations or items. See [`Node`] for an example.
+/// An uninhabited type, for a node without timers or messages, or a service without items. See
+/// [`Node`] for an example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, serde::Deserialize)]
 pub enum Never {}
+
+impl Message for Never {
+    fn kinds() -> Vec<Cow<'static, str>> {
+        Vec::new()
+    }
+
+    fn kind(&self) -> usize {
+        match *self {}
+    }
+}
 
 impl fmt::Display for Never {
     fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {

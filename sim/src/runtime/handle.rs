@@ -106,6 +106,14 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
         self.ctx.effects().list.push(RawEffect::Digest(word));
     }
 
+    /// Restarts the host when the step ends, after a power failure if it `reboots`. Unlike
+    /// [`Context::crash`], this keeps the later effects of the step, because a runtime sends what
+    /// its program has written only after it has learned of the program's end.
+    pub fn restart_after_step(self, reboots: bool) {
+        self.ctx.machine.is_rebooting |= reboots;
+        self.ctx.effects().list.push(RawEffect::Crash);
+    }
+
     /// Declares whether the program still recovers from its last crash. A program needs many steps
     /// for that, and some only read. Only [`PassedPoint`](crate::control::PassedPoint) depends on
     /// this.

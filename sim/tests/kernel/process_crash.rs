@@ -7,7 +7,7 @@ use seedbed_sim::control::{
     CrashPoint, CrashTiming, DiskFault, FailureMode, KernelFault, Rate, UNSYNCED_DATA_KEPT,
     UNSYNCED_DATA_LOST,
 };
-use seedbed_sim::{Context, CrashModel};
+use seedbed_sim::{Context, CrashModel, OpenFlags, OrCrash};
 
 use crate::kernel::puppet::*;
 
@@ -19,6 +19,7 @@ const SYNC: u64 = 1;
 const EXIT: u64 = 2;
 const REBOOT: u64 = 3;
 const RECOVER: u64 = 4;
+const SYNC_OR_CRASH: u64 = 5;
 
 /// A host that obeys the orders above, and records the file `log` at each restart.
 struct Writer {
@@ -52,6 +53,10 @@ impl Writer {
                 if result.is_ok() {
                     ctx.set_timer(0, ms(0));
                 }
+            }
+            Event::Asked { op: SYNC_OR_CRASH, .. } => {
+                let files = ctx.file_system();
+                files.open("log", OpenFlags::WRITE).and_then(|log| log.sync()).or_crash(ctx);
             }
             _ => {}
         });
@@ -108,6 +113,32 @@ fn an_exit_keeps_the_page_cache_and_a_reboot_loses_it() {
     let mut host = Writer::new();
     host.world.order_at(1, N1, WRITE).order_at(2, N1, EXIT).order_at(2000, N1, REBOOT);
     assert_eq!(host.read_back(), ["abc", ""]);
+}
+
+#[test]
+fn nothing_that_follows_a_crash_leaves_the_host_or_reaches_its_disk() {
+    let mut world = World::obeying(2, |ctx, _, _| {
+        ctx.disk().append("log", b"before").unwrap();
+        ctx.send(N2, word(1));
+        ctx.crash();
+        ctx.disk().append("log", b" after").unwrap();
+        ctx.send(N2, word(2));
+        ctx.broadcast(word(3));
+    });
+    let seen = world.order_at(1, N1, 0).seen(5_000);
+    let heard = Vec::from_iter(seen.iter().filter(|line| line.contains("n2 has")));
+    assert!(matches!(&heard[..], [only] if only.ends_with("has 1 of n1")), "{seen:?}");
+    assert_eq!(world.sim.view().disk(N1).read("log").unwrap(), &b"before"[..]);
+}
+
+/// After a mere restart of the process, the page cache would still show the lost data.
+#[test]
+fn or_crash_reboots_after_a_failed_sync() {
+    let mut host = Writer::new();
+    let fault = DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0);
+    host.world.stop_at(0).inject(KernelFault::Disk(N1, fault));
+    host.world.order_at(1, N1, WRITE).order_at(2, N1, SYNC_OR_CRASH);
+    assert_eq!(host.read_back(), [""]);
 }
 
 #[test]

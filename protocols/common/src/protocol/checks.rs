@@ -1,18 +1,20 @@
-//! Builds history checkers from closures.
+//! Builds history checkers from models and closures.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
-use seedbed_checkers::linearizable::{Rules, is_linearizable};
+use seedbed_checkers::linearizable::{Rules, has_testable_result, is_linearizable};
 use seedbed_checkers::models::Transition;
-use seedbed_checkers::{Budget, Explanation, History, Model, Verdict};
+use seedbed_checkers::{Budget, Explanation, History, Model, Verdict, linearizable};
 use seedbed_sim::{HistoryEvent, InvariantResult, OpId, Outcome, Service, SimTime, codec};
 use serde::Serialize;
 
 use crate::{CheckKind, HistoryRecord, translate_history};
 
 const LINEARIZABLE: &str = "linearizable";
+const ABOUT_LINEARIZABLE: &str =
+    "each operation appears to take effect at one instant before its reply";
 
 /// A client operation with its outcome. See [`CheckKind::from_calls`] for an example.
 pub struct Call<S: Service> {
@@ -106,37 +108,73 @@ impl<S: Service> CheckKind<S> {
         })
     }
 
-    /// The checker `linearizable` (Herlihy and Wing 1990). `apply` is the specification: it
-    /// executes one operation on a single copy of the state, and returns the correct result.
+    /// The check `linearizable` (Herlihy and Wing 1990): the service must behave like a single
+    /// copy of `model`, which is one of the [`models`](seedbed_checkers::models) or your own.
     ///
-    /// A violation names the first impossible reply, and the last two updates before it.
-    ///
-    /// The verdict is unknown if no operation succeeded, or if the search runs out of budget. Many
-    /// writes that timed out make the search expensive.
+    /// The service can use the model's types for its operations and results, as below, or its own
+    /// types if they convert with `From`. A register is checked fastest if no value is written
+    /// twice. The verdict is unknown if no result depends on the state, or if the search runs out
+    /// of budget.
     ///
     /// ```
-    /// # use seedbed_services_extra::counter::{Counter, CounterOp, CounterRet};
-    /// # use seedbed_common::CheckKind;
-    /// CheckKind::<Counter>::linearizable(0, |sum, op| match op {
-    ///     CounterOp::Read => CounterRet::Value(*sum),
-    ///     CounterOp::Add(amount) => {
-    ///         *sum += amount;
-    ///         CounterRet::Done
-    ///     }
+    /// # use seedbed_common::{CheckKind, service};
+    /// # use seedbed_checkers::models::{Register, RegisterOp, RegisterRet};
+    /// service!(pub Cell = "cell": RegisterOp<u64> => RegisterRet<u64>, display);
+    ///
+    /// CheckKind::<Cell>::linearizable(Register::<u64>::new(0));
+    /// ```
+    pub fn linearizable<M>(model: M) -> Self
+    where
+        M: Model<Op: From<S::Op>, Ret: From<S::Ret>> + 'static,
+    {
+        CheckKind::new(LINEARIZABLE, ABOUT_LINEARIZABLE, move |records: &[HistoryRecord<S>]| {
+            let history = translate_history(
+                records,
+                |_, op| Some(M::Op::from(op.clone())),
+                |ret| M::Ret::from(ret.clone()),
+            );
+            match linearizable(&model, &history, Budget::default()) {
+                Verdict::Pass if !has_testable_result(&model, &history) => {
+                    Verdict::nothing_to_check(format!(
+                        "{LINEARIZABLE}: no result depends on the state"
+                    ))
+                }
+                verdict => verdict,
+            }
+        })
+    }
+
+    /// Like [`CheckKind::linearizable`], for an object that has no model. `apply` executes one
+    /// operation on a single copy of the state, and returns the correct result.
+    ///
+    /// Prefer a model if one fits. The search cannot look inside a closure, so each write without
+    /// a reply may double its work, and the verdict is unknown once it runs out of budget.
+    ///
+    /// ```
+    /// # use seedbed_common::{CheckKind, service};
+    /// // Each operation takes some tickets, and returns the number of the last one.
+    /// service!(pub Tickets = "tickets": u64 => u64);
+    ///
+    /// CheckKind::<Tickets>::linearizable_from_fn(0, |issued, count| {
+    ///     *issued += count;
+    ///     *issued
     /// });
     /// ```
-    pub fn linearizable<T: Clone + Eq + Hash + fmt::Debug + 'static>(
+    pub fn linearizable_from_fn<T: Clone + Eq + Hash + fmt::Debug + 'static>(
         initial: T,
         apply: fn(&mut T, &S::Op) -> S::Ret,
     ) -> Self {
         let model = Specification::<S, T> { initial, apply };
-        let about = "each operation appears to take effect at one instant before its reply";
-        CheckKind::new(LINEARIZABLE, about, move |records| match model.accepts(records) {
-            Some(true) => require_success::<S>(LINEARIZABLE, records),
-            Some(false) => model.explain(records),
-            None => Verdict::out_of_budget(format!(
-                "{LINEARIZABLE}: the search ran out of budget; use fewer clients or shorter faults"
-            )),
+        CheckKind::new(LINEARIZABLE, ABOUT_LINEARIZABLE, move |records: &[HistoryRecord<S>]| {
+            match model.accepts(records) {
+                Some(true) => require_success::<S>(LINEARIZABLE, records),
+                Some(false) => model.explain(records),
+                None => Verdict::out_of_budget(format!(
+                    "{LINEARIZABLE}: the search ran out of budget, because it cannot look inside \
+                     a closure; pass a model from `seedbed::models`, such as `Register`, `Kv` or \
+                     `Queue`, to `CheckKind::linearizable`"
+                )),
+            }
         })
     }
 }
@@ -282,14 +320,15 @@ mod tests {
 
     use super::*;
 
+    // Each operation adds a number and returns the sum.
     crate::service!(Sum = "sum": u64 => u64);
 
-    /// Builds a history of sequential operations. Each adds a number and returns the sum.
-    fn history(calls: &[(u64, HistoryEvent<u64, u64>)]) -> Vec<HistoryRecord<Sum>> {
+    /// Builds a history of sequential operations.
+    fn history<O: Clone, R: Clone>(calls: &[(O, HistoryEvent<O, R>)]) -> Vec<ClientRecord<O, R>> {
         let mut records = Vec::new();
         for (client, (op, end)) in (0..).zip(calls) {
             for event in [
-                HistoryEvent::Invoke { op: *op, intended: SimTime::ZERO, is_retry: false },
+                HistoryEvent::Invoke { op: op.clone(), intended: SimTime::ZERO, is_retry: false },
                 end.clone(),
             ] {
                 let time = SimTime::from_nanos(records.len() as u64);
@@ -310,7 +349,7 @@ mod tests {
     #[test]
     fn a_specification_finds_the_first_impossible_reply() {
         use HistoryEvent::{Fail, Info, Ok};
-        let check = CheckKind::<Sum>::linearizable(0, |sum, op| {
+        let check = CheckKind::<Sum>::linearizable_from_fn(0, |sum, op| {
             *sum += op;
             *sum
         });
@@ -322,6 +361,26 @@ mod tests {
         let Verdict::Fail(found) = judge(&stale) else { panic!("a stale read passed") };
         assert!(found.summary.starts_with("0 returned 3"), "{found}");
         assert!(found.operations.iter().map(|cited| cited.id.index()).eq([1, 2, 4]), "{found}");
+    }
+
+    /// Forty writes without a reply, and then reads that have seen some of them.
+    #[test]
+    fn a_model_decides_despite_many_unanswered_writes() {
+        use HistoryEvent::{Info, Ok};
+        use seedbed_checkers::models::RegisterOp::{self, Read, Write};
+        use seedbed_checkers::models::RegisterRet::{self, Done, Value};
+
+        crate::service!(Cell = "cell": RegisterOp<u64> => RegisterRet<u64>);
+        let check = CheckKind::<Cell>::linearizable(seedbed_checkers::Register::<u64>::new(0));
+        let judge = |reads: &[u64]| {
+            let mut calls = Vec::from_iter((1..=40).map(|value| (Write(value), Info)));
+            calls.push((Write(99), Ok(Done)));
+            calls.extend(reads.iter().map(|value| (Read, Ok(Value(*value)))));
+            (check.checker)(&history(&calls))
+        };
+        assert!(judge(&[99, 7, 3, 40]).is_pass());
+        assert!(matches!(judge(&[99, 7, 3, 7]), Verdict::Fail(_)));
+        assert!(matches!(judge(&[]), Verdict::Unknown(_)));
     }
 
     #[test]

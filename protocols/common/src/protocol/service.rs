@@ -88,7 +88,7 @@ macro_rules! service {
 ///         vec![(0, Target::Any)]
 ///     }
 ///     fn checks() -> Vec<CheckKind<Self>> {
-///         vec![CheckKind::linearizable(0, |value, new| std::mem::replace(value, *new))]
+///         vec![CheckKind::linearizable_from_fn(0, |value, new| std::mem::replace(value, *new))]
 ///     }
 /// }
 /// ```

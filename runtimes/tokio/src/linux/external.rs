@@ -82,7 +82,7 @@ impl<P: Program> ExternalHost<P> {
         self.sockets
             .flush(ctx, |kind, payload| Packet::described(kind, payload, decoders.as_deref_mut()));
         match self.program.status() {
-            ProgramStatus::Restarting => ctx.crash(),
+            ProgramStatus::Restarting => Runtime::of(ctx).restart_after_step(false),
             ProgramStatus::Ended if self.is_stopping => ctx.ready_to_stop(),
             _ => self.report(run, ctx),
         }

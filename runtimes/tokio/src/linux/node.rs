@@ -234,7 +234,7 @@ impl<P: Program> Instance<P> {
             .flush(ctx, |kind, payload| Packet::described(kind, payload, decoders.as_deref_mut()));
         match sequel {
             Some(Sequel::Stop) => return ctx.ready_to_stop(),
-            Some(Sequel::Restart) => return ctx.crash(),
+            Some(Sequel::Restart) => return Runtime::of(ctx).restart_after_step(false),
             None => {}
         }
 

@@ -4,8 +4,8 @@ use std::fmt;
 use std::panic::Location;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use seedbed_checkers::linearizable::NAME as LINEARIZABLE;
-use seedbed_checkers::{Budget, Model, OperationId, Outcome, Process, Verdict, linearizable};
+use seedbed_checkers::linearizable::{NAME as LINEARIZABLE, has_testable_result};
+use seedbed_checkers::{Budget, Model, OperationId, Process, Verdict, linearizable};
 use seedbed_sim::NodeId;
 
 use super::calls::{self, with_state};
@@ -59,7 +59,9 @@ impl Sim {
         let check = move || {
             checked.check(caller);
             let goal = format!("the history of {caller} has a result that depends on the state");
-            let is_met = checked.lock().has_observation();
+            let recorded = checked.lock();
+            let is_met = has_testable_result(&recorded.model, &recorded.operations);
+            drop(recorded);
             with_state(|state| state.note_goal(goal, is_met));
         };
         with_state(|state| state.final_checks.push(Box::new(check)));
@@ -73,13 +75,6 @@ impl<M: Model> RecordedOperations<M> {
         let now_ns = Sim::current().elapsed().as_nanos() as u64;
         self.latest_ns = now_ns.max(self.latest_ns + 1);
         self.latest_ns
-    }
-
-    fn has_observation(&self) -> bool {
-        self.operations.operations().iter().any(|operation| match &operation.outcome {
-            Outcome::Ok(ret) => !self.model.is_blind_write(&operation.op, Some(ret)),
-            Outcome::Fail | Outcome::Info => false,
-        })
     }
 }
 

@@ -19,6 +19,12 @@ fn survives_faults() {
     sweep::<Replica>("scenarios/faults.json").require_reached().assert_passes();
 }
 
+/// Each seed chooses its own options, clients and faults, including errors of the disk.
+#[test]
+fn survives_generated_scenarios() {
+    sweep_protocol::<Replica>().seeds(100).assert_passes();
+}
+
 /// A check that cannot fail proves nothing, so each one has a planted bug.
 #[test]
 fn planted_bugs_are_found() {

@@ -7,7 +7,7 @@ use std::fmt;
 
 use seedbed::prelude::*;
 
-use crate::service::{Op, Register};
+use crate::service::{Op, Ret, SharedRegister};
 
 /// The file that holds a host's versions.
 const LOG: &str = "log";
@@ -37,7 +37,7 @@ pub struct Replica {
 struct PendingReply {
     /// The version that a majority must have on disk first.
     version: u64,
-    result: u64,
+    result: Ret,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Message)]
@@ -85,17 +85,14 @@ bugs! {
 }
 
 impl Node for Replica {
-    type Service = Register;
+    type Service = SharedRegister;
     type Message = Msg;
     type Timer = Timer;
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        let mut log = journal::open(&mut ctx.disk(), LOG).unwrap_or_else(|_| {
-            // After any error of its disk, the host restarts and tries again.
-            ctx.crash();
-            Vec::new()
-        });
+        // After any error of its disk, the host restarts and tries again.
+        let mut log = journal::open(&mut ctx.disk(), LOG).or_crash(ctx);
         let Record { version, value } = log.pop().unwrap_or_default();
         let is_primary = ctx.me() == ctx.members()[0];
         Replica {
@@ -110,20 +107,20 @@ impl Node for Replica {
 
     fn on_request(&mut self, ctx: &mut Context<'_, Self>, id: OpId, op: Op) {
         if !self.is_primary {
-            planted!(self, StaleRead if matches!(op, Op::Read) => return ctx.reply(id, self.value));
+            planted!(self, StaleRead if op == Op::Read => return ctx.reply(id, self.read()));
             return ctx.try_elsewhere(id, Some(ctx.members()[0]));
         }
-        let before = self.value;
-        match op {
-            Op::Read => {}
+        let result = match op {
+            Op::Read => self.read(),
             Op::Write(value) => {
-                if self.store(ctx, self.version + 1, value).is_err() {
-                    return ctx.crash();
-                }
+                self.store(ctx, self.version + 1, value);
+                Ret::Done
             }
-        }
+            // This register does not offer it.
+            Op::CompareAndSet(..) => return ctx.reject(id),
+        };
         // A read waits too. Otherwise it could return a version that a crash then loses.
-        self.waiting.insert(id, PendingReply { version: self.version, result: before });
+        self.waiting.insert(id, PendingReply { version: self.version, result });
         self.replicate(ctx);
     }
 
@@ -131,8 +128,8 @@ impl Node for Replica {
         match message {
             Msg::Store { version, value } => {
                 // Messages may be late or duplicated, so only a newer version replaces the value.
-                if version > self.version && self.store(ctx, version, value).is_err() {
-                    return ctx.crash();
+                if version > self.version {
+                    self.store(ctx, version, value);
                 }
                 planted!(self, AckBeforeSync => return ctx.send(from, Msg::Ack { version }));
                 // Messages after a sync leave only when the disk has finished.
@@ -160,11 +157,15 @@ impl Node for Replica {
 }
 
 impl Replica {
-    fn store(&mut self, ctx: &mut Context<'_, Self>, version: u64, value: u64) -> DiskResult {
+    fn read(&self) -> Ret {
+        Ret::Value(self.value)
+    }
+
+    fn store(&mut self, ctx: &mut Context<'_, Self>, version: u64, value: u64) {
         assert!(version > self.version, "versions only grow");
         self.version = version;
         self.value = value;
-        journal::append(&mut ctx.disk(), LOG, &Record { version, value })
+        journal::append(&mut ctx.disk(), LOG, &Record { version, value }).or_crash(ctx);
     }
 
     fn reply_to_durable_operations(&mut self, ctx: &mut Context<'_, Self>) {
@@ -172,7 +173,7 @@ impl Replica {
             let copies = self.acked.values().filter(|acked| **acked >= pending.version).count();
             let has_majority = copies > ctx.members().len() / 2;
             if has_majority {
-                ctx.reply(*id, pending.result);
+                ctx.reply(*id, pending.result.clone());
             }
             !has_majority
         });

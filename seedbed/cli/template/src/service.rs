@@ -1,32 +1,20 @@
 //! The client operations, their workload and their checker.
 
-use std::fmt;
-
+use seedbed::models::{Register, RegisterOp, RegisterRet};
 use seedbed::prelude::*;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Op {
-    Read,
-    Write(u64),
-}
+// Clients use the operations of the model `Register`. A service can also have types of its own.
+pub type Op = RegisterOp<u64>;
+pub type Ret = RegisterRet<u64>;
 
-impl fmt::Display for Op {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Op::Read => write!(f, "read"),
-            Op::Write(value) => write!(f, "write {value}"),
-        }
-    }
-}
+// With `display`, the explanation of a failure shows operations and results with `Display`.
+service!(pub SharedRegister = "register": Op => Ret, display);
 
-// Both operations return the value that the register had before. With `display`, the explanation of
-// a failure shows operations and results with `Display`.
-service!(pub Register = "register": Op => u64, display);
-
-impl TestableService for Register {
+impl TestableService for SharedRegister {
     fn workloads() -> Vec<WorkloadKind<Self>> {
+        // No value is written twice, so a read shows which write it has seen.
         vec![WorkloadKind::from_fn("mixed", "reads and writes", Target::Any, |client| {
-            if client.rng.below(2) == 0 { Op::Read } else { Op::Write(client.rng.below(10_000)) }
+            if client.rng.below(2) == 0 { Op::Read } else { Op::Write(client.unique()) }
         })]
     }
 
@@ -35,11 +23,8 @@ impl TestableService for Register {
         vec![(Op::Read, Target::Any)]
     }
 
-    /// The cluster must behave like this single variable.
+    /// The cluster must behave like a single register.
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind::linearizable(0, |value, op| match *op {
-            Op::Read => *value,
-            Op::Write(new) => std::mem::replace(value, new),
-        })]
+        vec![CheckKind::linearizable(Register::new(0))]
     }
 }

@@ -26,7 +26,7 @@ impl TestableService for Tickets {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind::linearizable(0, |count, Take| std::mem::replace(count, *count + 1))]
+        vec![CheckKind::linearizable_from_fn(0, |count, Take| std::mem::replace(count, *count + 1))]
     }
 }
 
