@@ -19,6 +19,10 @@ impl BlessArgs {
         let shell = crate::shell()?;
         println!("== the template of `seedbed new`");
         template::rewrite()?;
+        // Everything that loads a scenario reads this file, so it comes before them.
+        println!("== the derived schema of scenario files");
+        let schema = cmd!(shell, "cargo test --package seedbed-format --lib --quiet schema::");
+        schema.env("SNAPSHOTS", "overwrite").run()?;
         println!("== the digests of new scenarios");
         cargo::linked_task(&shell, "digests").arg("--record-new").run()?;
         if self.measure {

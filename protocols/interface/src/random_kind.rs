@@ -3,7 +3,6 @@
 //! This package has only their names, for the contracts of protocols. `seedbed_format::faults`
 //! declares the kinds. Add a variant at the end: generated scenarios depend on the order.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
@@ -18,10 +17,10 @@ use strum::IntoStaticStr;
     Ord,
     Serialize,
     Deserialize,
-    JsonSchema,
     IntoStaticStr,
     strum::EnumCount,
 )]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum RandomKind {

@@ -6,6 +6,7 @@
 //! value. See [`Nanos`] for an example.
 
 mod bandwidth;
+#[cfg(feature = "schema")]
 mod schemas;
 mod throughput;
 
@@ -19,6 +20,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub use seedbed_sim::Probability;
 
 pub use self::bandwidth::Bandwidth;
+#[cfg(feature = "schema")]
 pub use self::schemas::ProbabilitySchema;
 pub use self::throughput::Throughput;
 

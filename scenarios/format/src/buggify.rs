@@ -1,14 +1,13 @@
 //! The field `buggify`.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess};
 use serde::{Deserialize, Serialize};
 
 use crate::notation::{Notations, deserialize_by_notations};
-use crate::units::{Probability, ProbabilitySchema};
+#[cfg(test)]
+use crate::schema::derive::*;
+use crate::units::Probability;
 
 /// How often a protocol's `buggify` points fire. Written `true`, `false` (the default), or as an
 /// object with both probabilities.
@@ -60,6 +59,7 @@ impl Notations for BuggifySettings {
 
 deserialize_by_notations!(BuggifySettings);
 
+#[cfg(test)]
 impl JsonSchema for BuggifySettings {
     fn schema_name() -> Cow<'static, str> {
         "Buggify".into()

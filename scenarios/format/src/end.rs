@@ -1,12 +1,12 @@
 //! The end of a run, and the limits that stop a runaway run.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
 use super::notation::is_default;
-use super::ranges::Ranges;
 use super::units::{Nanos, Size};
+
+use crate::schema::derive::*;
 
 /// How a run ends: `heal_at`, or `when` and `at_most`.
 #[skip_serializing_none]

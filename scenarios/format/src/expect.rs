@@ -1,9 +1,6 @@
 //! Checks on each run, and expectations over all seeds of a sweep. Invariants are on by default and
 //! need no check.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::NodeId;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess};
@@ -13,9 +10,10 @@ use serde_with::skip_serializing_none;
 
 use super::named::Named;
 use super::notation::{Notations, deserialize_by_notations, is_default, only_key};
-use super::ranges::Ranges;
 use super::selector::{Selector, Targets};
 use super::units::{Nanos, Quantity};
+
+use crate::schema::derive::*;
 
 /// The check that stands for those in `Contract::guarantees`.
 pub const PROMISED: &str = "promised";
@@ -96,6 +94,7 @@ impl Serialize for Check {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Check {
     fn schema_name() -> Cow<'static, str> {
         "Check".into()
@@ -205,7 +204,7 @@ pub struct Measure {
 
 /// The name of a measure, or an object with more settings.
 #[derive(JsonSchema)]
-#[serde(untagged)]
+#[schemars(untagged)]
 pub(crate) enum MeasureOrName {
     Name(String),
     Object(Box<Measure>),

@@ -1,12 +1,11 @@
 //! The names that a scenario gives its hosts.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, SeqAccess};
 use serde::{Serialize, Serializer};
 
 use crate::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
+#[cfg(test)]
+use crate::schema::derive::*;
 
 /// The longest name that Linux can give a host.
 const NAME_BYTES_MAX: usize = 64;
@@ -58,6 +57,7 @@ impl Serialize for NamedHost {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for NamedHost {
     fn schema_name() -> Cow<'static, str> {
         "NamedHost".into()

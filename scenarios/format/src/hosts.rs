@@ -1,9 +1,7 @@
 //! The hosts of a scenario, and their settings.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::VecMap;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, SeqAccess};
@@ -16,6 +14,8 @@ use super::notation::{JsonNumber, Notations, deserialize_by_notations};
 use super::selector::{Selector, Targets};
 use super::speed::Speed;
 use super::units::{Bandwidth, Drift, Nanos, SignedNanos, Size, Throughput};
+
+use crate::schema::derive::*;
 
 /// The hosts, as a count or a list of names, optionally per role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -242,6 +242,7 @@ impl Serialize for HostSet {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for HostSet {
     fn schema_name() -> Cow<'static, str> {
         "HostSet".into()
@@ -298,6 +299,7 @@ impl Notations for Nodes {
 
 deserialize_by_notations!(Nodes);
 
+#[cfg(test)]
 impl JsonSchema for Nodes {
     fn schema_name() -> Cow<'static, str> {
         "Nodes".into()

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::schema::derive::*;
 
 /// In `params`, `${env.KEY}` stands for the import with that key.
 pub const REFERENCE_START: &str = "${env.";

@@ -6,11 +6,9 @@
 
 mod text;
 
-use std::collections::BTreeMap;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
-use schemars::JsonSchema;
 use seedbed_interface::{Content, InputFile};
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
@@ -19,6 +17,7 @@ use serde_json::Value;
 use strum::IntoStaticStr;
 
 use crate::notation::{is_default, one};
+use crate::schema::derive::*;
 use crate::units::Size;
 
 /// Input files for a run.

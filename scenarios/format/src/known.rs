@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
+
+use crate::schema::derive::*;
 
 /// A known bug. Set exactly one of `failure` and `pin`.
 #[skip_serializing_none]

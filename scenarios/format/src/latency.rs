@@ -1,16 +1,13 @@
 //! Latency distributions in scenario files.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::Distribution;
 use serde::de::{self, MapAccess};
 use serde::{Deserialize, Serialize, Serializer};
-use serde_json::{Value, json};
 
 use super::notation::{JsonNumber, Notations, deserialize_by_notations, only_key};
-use super::ranges::Ranges;
-use super::units::{Nanos, Probability, ProbabilitySchema};
+use super::units::{Nanos, Probability};
+
+use crate::schema::derive::*;
 
 /// A latency: a constant duration or a distribution.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -45,6 +42,7 @@ pub enum Latency {
 }
 
 /// Adds the long notation of a constant to the derived schema.
+#[cfg(test)]
 fn allow_constant_object(schema: &mut Schema) {
     if let Some(Value::Array(forms)) = schema.get_mut("anyOf") {
         forms.push(json!({
@@ -258,6 +256,7 @@ impl Serialize for Shape {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Shape {
     fn schema_name() -> Cow<'static, str> {
         "Shape".into()

@@ -20,7 +20,8 @@
 //! **Every error has a location.** The types derive serde's traits and `JsonSchema`, but do not
 //! read through `tag`, `flatten` or `untagged`, which lose the location. A variant is an object
 //! with one key. Mutually exclusive fields are all `Option`s, and a method (`placement()`,
-//! `shape()`, `condition()`) returns the one that is set.
+//! `shape()`, `condition()`) returns the one that is set. The loader learns of a changed type only
+//! after `cargo xtask bless`, for the reason that `schema/mod.rs` gives.
 //!
 //! **Raw options** (`params`, workloads, checks, verbs, operations) stay JSON. The protocol or
 //! service decodes them, and [`Document::errors_at`] locates their errors.

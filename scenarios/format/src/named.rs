@@ -1,13 +1,12 @@
 //! Entries whose options only a protocol or a service can decode.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::MapAccess;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use crate::notation::{Notations, deserialize_by_notations, only_key};
+#[cfg(test)]
+use crate::schema::derive::*;
 
 /// A name with raw options, such as `{"kv": {"clients": 4}}`. The protocol or service decodes them
 /// later.
@@ -36,6 +35,7 @@ impl Serialize for Named {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Named {
     fn schema_name() -> Cow<'static, str> {
         "Named".into()

@@ -1,8 +1,5 @@
 //! Network settings that apply without any fault.
 
-use std::collections::BTreeMap;
-
-use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
@@ -10,10 +7,11 @@ use serde_with::skip_serializing_none;
 
 use super::latency::Latency;
 use super::notation::is_default;
-use super::ranges::Ranges;
 use super::selector::Targets;
-use super::units::{Bandwidth, Nanos, Probability, ProbabilitySchema, Size};
+use super::units::{Bandwidth, Nanos, Probability, Size};
 use super::wan::Wan;
+
+use crate::schema::derive::*;
 
 /// The settings of some links. Unset fields are inherited.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

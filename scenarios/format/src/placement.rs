@@ -1,16 +1,14 @@
 //! When a fault fires: at a time, on a trigger, or periodically.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_with::skip_serializing_none;
 
 use super::notation::{JsonNumber, Notations, deserialize_by_notations, one};
-use super::ranges::Ranges;
 use super::units::Nanos;
+
+use crate::schema::derive::*;
 
 /// A condition that triggers a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -123,6 +121,7 @@ impl Serialize for Every {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Every {
     fn schema_name() -> Cow<'static, str> {
         "Every".into()

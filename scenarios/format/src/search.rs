@@ -1,13 +1,12 @@
 //! The stages of a search over schedules.
 
-use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
 use crate::notation::is_default;
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::Nanos;
 

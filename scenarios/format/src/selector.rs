@@ -1,16 +1,17 @@
 //! Selectors choose the hosts of a fault or script step, at the moment when that fault or step
 //! runs.
 
-use std::borrow::Cow;
 use std::fmt;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::NodeId;
 use serde::de::{self, SeqAccess};
 use serde::{Serialize, Serializer};
 
 use super::host_names::check_host_name;
 use super::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
+
+#[cfg(test)]
+use crate::schema::derive::*;
 
 /// An expression that matches hosts or clients.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -267,6 +268,7 @@ impl Serialize for Selector {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Selector {
     fn schema_name() -> Cow<'static, str> {
         "Selector".into()
@@ -305,6 +307,7 @@ impl Serialize for Targets {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Targets {
     fn schema_name() -> Cow<'static, str> {
         "Targets".into()

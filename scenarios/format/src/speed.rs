@@ -1,14 +1,14 @@
 //! Relative CPU speed.
 
-use std::borrow::Cow;
 use std::fmt;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self};
 use serde::{Serialize, Serializer};
 
 use super::notation::{JsonNumber, Notations, deserialize_by_notations};
-use super::ranges::Ranges;
+
+#[cfg(test)]
+use crate::schema::derive::*;
 
 const FULL_PPM: f64 = 1e6;
 /// 1000 times the nominal speed.
@@ -73,6 +73,7 @@ impl Serialize for Speed {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Speed {
     fn schema_name() -> Cow<'static, str> {
         "Speed".into()

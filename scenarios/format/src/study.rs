@@ -1,8 +1,5 @@
 //! The field `plots`, which turns a scenario into a study.
 
-use std::collections::BTreeMap;
-
-use schemars::JsonSchema;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -11,6 +8,8 @@ use serde_with::skip_serializing_none;
 use super::notation::is_default;
 use super::units::Quantity;
 use super::vary::VariedField;
+
+use crate::schema::derive::*;
 
 /// What a sweep varies, and how it shows the results. The header of the results contains it, so
 /// plotting needs no other file.

@@ -1,9 +1,5 @@
 //! The fields `vary` and `variants`, which give a sweep its grid.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::VecMap;
 use serde::de::{MapAccess, SeqAccess};
 use serde::{Deserialize, Serialize};
@@ -12,6 +8,7 @@ use serde_with::skip_serializing_none;
 
 use crate::notation::{Notations, deserialize_by_notations, is_default, read_list};
 use crate::path::Path;
+use crate::schema::derive::*;
 
 /// The path under which a sweep varies the labels of `variants`, as in `--set variant=Raft`.
 pub const VARIANT: &str = "variant";
@@ -112,6 +109,7 @@ impl Notations for VariedFields {
 
 deserialize_by_notations!(VariedFields);
 
+#[cfg(test)]
 impl JsonSchema for VariedFields {
     fn schema_name() -> Cow<'static, str> {
         "VariedFields".into()

@@ -10,7 +10,6 @@
 
 use std::sync::LazyLock;
 
-use schemars::JsonSchema;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Number;
@@ -18,6 +17,8 @@ use strum::IntoStaticStr;
 
 use super::latency::Latency;
 use super::units::{Nanos, Probability};
+
+use crate::schema::derive::*;
 
 /// A measured wide-area network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]

@@ -35,6 +35,14 @@ pub fn message_of_seedbed(input: TokenStream) -> TokenStream {
     message::derive(input, parse_quote!(::seedbed::sim))
 }
 
+/// Stands in for the derive macro of `schemars`, in builds that need no schema. It accepts the
+/// same attributes, and generates nothing.
+#[doc(hidden)]
+#[proc_macro_derive(NoSchema, attributes(schemars))]
+pub fn no_schema(_: TokenStream) -> TokenStream {
+    TokenStream::new()
+}
+
 /// Runs an async function as a simulation test, once for each seed.
 ///
 /// The package needs the dev-dependencies `seedbed` and `seedbed-tokio`. The function may take a

@@ -58,7 +58,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "protocols/testing" => {
             &["protocols/interface", "scenarios", "scenarios/search", "xtask/extent"]
         }
-        "scenarios/format" => &["protocols/interface", "sim"],
+        "scenarios/format" => &["protocols/interface", "sim", "sim/derive"],
         "scenarios/run" => &["protocols/interface", "scenarios/format", "sim"],
         "scenarios" | "scenarios/search" => {
             &["protocols/interface", "scenarios/format", "scenarios/run", "sim"]
@@ -184,11 +184,13 @@ fn a_library_builds_unit_tests_exactly_if_it_has_some() {
     }
 }
 
-/// Each set of features is a build of its own. The library only re-exports, so that is cheap.
+/// Each set of features is a build of its own. The library only re-exports, so that is cheap. The
+/// one feature of `seedbed-interface` is always on in this workspace, and off for all users.
 #[test]
 fn only_the_library_has_features() {
     let metadata = MetadataCommand::new().no_deps().exec().expect("cargo reads the workspace");
-    for package in metadata.packages.iter().filter(|package| package.name != "seedbed") {
+    let exempt = ["seedbed", "seedbed-interface"];
+    for package in metadata.packages.iter().filter(|package| !exempt.contains(&&**package.name)) {
         assert!(package.features.is_empty(), "split {} into packages instead", package.name);
     }
 }

@@ -136,7 +136,7 @@ impl Document {
     /// # Errors
     /// Returns the unknown keys, missing keys and values of the wrong type.
     pub fn decode(&self) -> Result<Scenario, Errors> {
-        decode(&self.value, SCENARIO.as_value()).map_err(|problems| {
+        decode(&self.value, &SCENARIO).map_err(|problems| {
             let errors = problems.into_iter().map(|problem| self.locate(ErrorKind::Shape, problem));
             Errors::check(errors.collect()).expect_err("a failed decode has at least one error")
         })

@@ -6,11 +6,13 @@ use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
 use super::neutral::NeutralValue;
-use super::sockets::{PORT_RANGES, check_ports};
+use super::sockets::check_ports;
 use super::{RandomKind, Symptom};
 use crate::latency::Latency;
+#[cfg(test)]
+use crate::schema::derive::*;
 use crate::selector::{Selector, Targets};
-use crate::units::{Probability, ProbabilitySchema};
+use crate::units::Probability;
 
 const AREA: Area = Area::Network;
 
@@ -34,7 +36,7 @@ macro_rules! shaping_fault {
                 pub kinds: Option<Vec<String>>,
                 /// The affected ports, for programs with sockets. Defaults to all. A connection
                 /// matches by the port of its listener, and a datagram by either of its ports.
-                #[schemars(extend("range" = PORT_RANGES))]
+                #[schemars(extend("range" = super::sockets::PORT_RANGES))]
                 pub ports: Option<Vec<u16>>,
             }
             lasts: "The duration. By default the fault lasts until a heal.",

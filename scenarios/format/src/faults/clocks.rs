@@ -1,7 +1,6 @@
 //! Clock faults. Each host has a wall clock, which can jump, and a monotonic clock, which drives
 //! timers and never jumps.
 
-use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +8,7 @@ use super::RandomKind;
 use super::check::FieldCursor;
 use super::declare::{Area, FaultSettings, fault};
 use super::neutral::NeutralValue;
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::{Drift, Nanos, SignedNanos};
 

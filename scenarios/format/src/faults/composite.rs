@@ -3,7 +3,6 @@
 use std::iter;
 use std::sync::LazyLock;
 
-use schemars::JsonSchema;
 use serde::de::{self, MapAccess};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -15,7 +14,7 @@ use super::declare::{
 use super::neutral::NeutralValue;
 use super::{CrashLoss, CrashMoment, FaultKind, FaultSpec, KindTraits, RandomKind, RandomTrigger};
 use crate::notation::{Notations, deserialize_by_notations, only_key};
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::Nanos;
 

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::check::FieldCursor;
 use super::neutral::NeutralValue;
 use crate::placement::{Condition, Every, Placement};
+#[cfg(test)]
 use crate::ranges::Ranges;
 use crate::units::Nanos;
 
@@ -170,6 +171,7 @@ pub(crate) struct CommonFieldsMut<'a> {
 }
 
 /// The ranges of a fault's `for`.
+#[cfg(test)]
 pub(super) const DURATION_RANGES: Ranges = Ranges { valid: "0s..87600h", usual: "1us..24h" };
 
 /// Builds the catalogue entry of a fault kind. The calling file must define the constant `AREA`.
@@ -215,7 +217,7 @@ macro_rules! fault {
         $(#[$about])+
         #[serde_with::skip_serializing_none]
         #[derive(Clone, Debug, Default, PartialEq)]
-        #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        #[derive(serde::Serialize, serde::Deserialize, $crate::schema::derive::JsonSchema)]
         #[serde(deny_unknown_fields)]
         pub struct $name {
             $($own_fields)*

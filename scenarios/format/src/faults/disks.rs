@@ -10,9 +10,10 @@ use super::check::FieldCursor;
 use super::declare::{Area, FaultSettings, fault};
 use super::neutral::NeutralValue;
 use crate::notation::{is_one, one};
-use crate::ranges::Ranges;
+#[cfg(test)]
+use crate::schema::derive::*;
 use crate::selector::Targets;
-use crate::units::{Nanos, Probability, ProbabilitySchema, Size};
+use crate::units::{Nanos, Probability, Size};
 
 const AREA: Area = Area::Disks;
 

@@ -1,6 +1,5 @@
 //! Host faults (crash, restart, pause, slow, leave, join), and `heal`.
 
-use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -11,7 +10,7 @@ use super::neutral::NeutralValue;
 use super::sockets::RestartAddress;
 use super::{FaultKind, RandomKind, Symptom};
 use crate::notation::is_default;
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::speed::Speed;
 use crate::units::Nanos;

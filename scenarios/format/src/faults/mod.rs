@@ -87,7 +87,6 @@ mod partitions;
 mod sockets;
 mod trigger;
 
-use schemars::JsonSchema;
 use seedbed_interface::FaultClass;
 pub use seedbed_interface::RandomKind;
 use serde::de::{self, MapAccess};
@@ -110,6 +109,7 @@ pub use self::sockets::*;
 pub use self::trigger::*;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
 use crate::path::Path;
+use crate::schema::derive::*;
 use crate::units::Nanos;
 
 /// Lists the kinds of faults. The `unwritten` ones have no struct, so their traits are here.

@@ -1,6 +1,5 @@
 //! Network faults between connected hosts: clogs, bandwidth limits and single-message faults.
 
-use schemars::JsonSchema;
 use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::Serialize;
 use serde::de::{self, MapAccess};
@@ -9,7 +8,7 @@ use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
 use super::{FaultKind, RandomKind};
 use crate::notation::{Notations, deserialize_by_notations, one, only_key};
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::{Bandwidth, Nanos, Size};
 

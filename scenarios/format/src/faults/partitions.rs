@@ -1,6 +1,5 @@
 //! Network partitions.
 
-use schemars::JsonSchema;
 use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 use serde::{Deserialize, Serialize};
 
@@ -8,9 +7,9 @@ use super::RandomKind;
 use super::chances::check_kinds;
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
-use super::sockets::{PORT_RANGES, check_ports};
+use super::sockets::check_ports;
 use crate::notation::is_default;
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
 
@@ -49,7 +48,7 @@ fault! {
         pub kinds: Option<Vec<String>>,
         /// The affected ports, for programs with sockets. Defaults to all. A connection
         /// matches by the port of its listener, and a datagram by either of its ports.
-        #[schemars(extend("range" = PORT_RANGES))]
+        #[schemars(extend("range" = super::sockets::PORT_RANGES))]
         pub ports: Option<Vec<u16>>,
         /// Turns the partition on and off repeatedly.
         pub flap: Option<Flap>,

@@ -1,18 +1,18 @@
 //! Faults of programs with sockets: lookups, resets, addresses and ports.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::RandomKind;
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::Nanos;
 
 const AREA: Area = Area::Sockets;
 
 /// The ranges of each number in `ports`.
+#[cfg(test)]
 pub(super) const PORT_RANGES: Ranges = Ranges { valid: "1..65535", usual: "1..65535" };
 
 fault! {

@@ -1,11 +1,11 @@
 //! Ties random faults to the events of a run.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
 use super::check::FieldCursor;
-use crate::units::{Nanos, Probability, ProbabilitySchema};
+use crate::schema::derive::*;
+use crate::units::{Nanos, Probability};
 
 /// Makes each random fault wait for an event. The less often an event has occurred in the run, the
 /// more likely it triggers a fault.

@@ -10,14 +10,12 @@
 mod choices;
 mod range;
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use serde::de::{self, SeqAccess};
 use serde::{Deserialize, Serialize};
 
 use crate::notation::{Notations, deserialize_by_notations, read_list};
+use crate::schema::derive::*;
 pub(crate) use choices::has_choices;
 pub use choices::{check_choices, resolve_choices, sample_choices};
 pub use range::{Magnitude, MagnitudeUnit, draw_between};
@@ -64,6 +62,7 @@ impl Notations for GeneratedFields {
 
 deserialize_by_notations!(GeneratedFields);
 
+#[cfg(test)]
 impl JsonSchema for GeneratedFields {
     fn schema_name() -> Cow<'static, str> {
         "GeneratedFields".into()

@@ -129,7 +129,7 @@ fn candidates<'a>(scenario: &Value, catalog: &'a Catalog) -> Vec<Candidate<'a>> 
     if let Some(service) = service {
         add_workloads(&scenario["workloads"], service, &mut found);
     }
-    for (key, field) in fields_of(SCENARIO.as_value()) {
+    for (key, field) in fields_of(&SCENARIO) {
         let path = Path::root().key(key);
         if let Some(entry) = field.get("items").filter(|_| SETTING_GROUPS.contains(&key)) {
             add_fields(&path.index(0), entry, &mut found);
@@ -172,7 +172,7 @@ fn add_fields<'a>(path: &Path, schema: &'a Value, found: &mut Vec<Candidate<'a>>
 /// The fields that a user may write in an object, which may be optional or refer to a definition.
 fn fields_of(schema: &Value) -> Vec<(&str, &Value)> {
     if let Some(name) = schema["$ref"].as_str().and_then(|name| name.strip_prefix("#/$defs/")) {
-        return fields_of(&SCENARIO.as_value()["$defs"][name]);
+        return fields_of(&SCENARIO["$defs"][name]);
     }
     if let Some([present, absent]) = schema["anyOf"].as_array().map(Vec::as_slice)
         && absent["type"] == "null"

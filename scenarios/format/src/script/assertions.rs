@@ -1,10 +1,10 @@
 //! Script steps that assert host state or limit the cost of other steps.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
 use super::Step;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::{Amount, Nanos, Size};
 

@@ -1,9 +1,7 @@
 //! Control flow in scripts: waits, loops, conditions and background steps.
 
-use std::borrow::Cow;
 use std::fmt;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, SeqAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_with::skip_serializing_none;
@@ -12,9 +10,9 @@ use super::Step;
 use crate::notation::{
     JsonNumber, Notations, deserialize_by_notations, is_default, is_one, one, read_pair,
 };
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::{Selector, Targets};
-use crate::units::{Nanos, Probability, ProbabilitySchema};
+use crate::units::{Nanos, Probability};
 
 /// A wait: `"2s"`, or `["0ms", "499ms"]` for a random duration in that range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -246,6 +244,7 @@ impl Serialize for Comparison {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Comparison {
     fn schema_name() -> Cow<'static, str> {
         "Comparison".into()
@@ -293,6 +292,7 @@ impl Serialize for Wait {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Wait {
     fn schema_name() -> Cow<'static, str> {
         "Wait".into()
@@ -326,6 +326,7 @@ impl Serialize for Times {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Times {
     fn schema_name() -> Cow<'static, str> {
         "Times".into()

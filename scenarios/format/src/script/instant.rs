@@ -1,12 +1,11 @@
 //! The steps that move single messages and timers, reconnect hosts, and send single requests.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
 use crate::notation::is_default;
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::{Selector, Targets};
 use crate::units::Nanos;
 

@@ -10,9 +10,6 @@ mod operations;
 mod origins;
 mod random;
 
-use std::collections::BTreeMap;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use seedbed_interface::FaultClass;
 use serde::Serialize;
 use serde::de::MapAccess;
@@ -27,6 +24,7 @@ use super::faults::{FaultKind, FaultSpec};
 use super::selector::Selector;
 use crate::named::Named;
 use crate::notation::{Notations, deserialize_by_notations, only_key};
+use crate::schema::derive::*;
 
 /// Declares the built-in verbs, and adds variants for faults and service verbs.
 macro_rules! steps {
@@ -109,6 +107,7 @@ macro_rules! steps {
 
 deserialize_by_notations!(Step);
 
+#[cfg(test)]
 fn service_verb_schema(_: &mut SchemaGenerator) -> Schema {
     let built_in = [Step::NAMES, FaultSpec::NAMES].concat();
     json_schema!({

@@ -1,9 +1,7 @@
 //! Script steps that submit operations and check their outcome.
 
-use std::borrow::Cow;
 use std::fmt;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, SeqAccess};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
@@ -13,7 +11,7 @@ use super::flow::Times;
 use crate::notation::{
     JsonNumber, Notations, deserialize_by_notations, is_default, read_list, write_one_or_many,
 };
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::Nanos;
 
@@ -236,6 +234,7 @@ impl Serialize for Indexes {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Indexes {
     fn schema_name() -> Cow<'static, str> {
         "Indexes".into()

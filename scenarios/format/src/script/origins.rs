@@ -3,11 +3,11 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-use schemars::JsonSchema;
 use seedbed_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::Step;
+use crate::schema::derive::*;
 use crate::units::Nanos;
 
 /// A step with its time. Each click in the playground adds one.

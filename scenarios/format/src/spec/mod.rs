@@ -27,7 +27,6 @@ mod template;
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -37,7 +36,7 @@ pub use self::protocols::Protocols;
 pub use self::template::{GeneratedScenario, Template};
 use crate::buggify::BuggifySettings;
 use crate::end::{End, Limits};
-use crate::expect::{Check, ContractMode, Expect, Measure, MeasureOrName, read_measures};
+use crate::expect::{Check, ContractMode, Expect, Measure, read_measures};
 use crate::faults::{FaultSpec, RandomKind};
 use crate::generate::GeneratedFields;
 use crate::host_names::NamedHost;
@@ -48,12 +47,12 @@ use crate::known::KnownBug;
 use crate::named::Named;
 use crate::network::NetworkSettings;
 use crate::notation::{is_default, one};
-use crate::ranges::Ranges;
+use crate::schema::derive::*;
 use crate::script::{Step, TimedAction};
 use crate::search::SearchStage;
 use crate::selector::Targets;
 use crate::study::Plots;
-use crate::units::{Nanos, Probability, ProbabilitySchema};
+use crate::units::{Nanos, Probability};
 use crate::vary::{Variant, VariedFields};
 
 /// The version of the format that this build reads.
@@ -192,7 +191,7 @@ pub struct Scenario {
     pub unreachable: Vec<String>,
     /// Numbers to measure in each run. A sweep shows them first, and checks their bounds, if any.
     #[serde(default, skip_serializing_if = "is_default", deserialize_with = "read_measures")]
-    #[schemars(with = "Vec<MeasureOrName>")]
+    #[schemars(with = "Vec<crate::expect::MeasureOrName>")]
     pub measures: Vec<Measure>,
 
     // --- Sweeps ---

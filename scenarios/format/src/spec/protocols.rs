@@ -1,12 +1,11 @@
 //! The field `protocol`.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, SeqAccess};
 use serde::{Serialize, Serializer};
 
 use crate::notation::{Notations, deserialize_by_notations, read_list, write_one_or_many};
+#[cfg(test)]
+use crate::schema::derive::*;
 
 /// One protocol, or several that offer the same service.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +44,7 @@ impl Serialize for Protocols {
     }
 }
 
+#[cfg(test)]
 impl JsonSchema for Protocols {
     fn schema_name() -> Cow<'static, str> {
         "Protocols".into()

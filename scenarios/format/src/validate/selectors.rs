@@ -65,7 +65,7 @@ impl SelectorContext {
 /// validated without further code.
 pub(super) fn find_all(document: &Document) -> SelectorLists {
     let mut lists = SelectorLists::new();
-    walk(document.value(), SCENARIO.as_value(), &mut |part| {
+    walk(document.value(), &SCENARIO, &mut |part| {
         if !matches!(part.type_name(), Some("Targets" | "Selector")) {
             return Descent::Enter;
         }

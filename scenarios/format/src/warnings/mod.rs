@@ -36,7 +36,7 @@ pub fn convergence_warning(loaded: &LoadedScenario) -> Option<ErrorReport> {
 pub fn unusual_values(loaded: &LoadedScenario, catalog: &Catalog) -> Vec<ErrorReport> {
     let LoadedScenario { document, scenario, .. } = loaded;
     let root = Path::root();
-    let mut parts = vec![(root.clone(), SCENARIO.as_value())];
+    let mut parts = vec![(root.clone(), &*SCENARIO)];
     let of_hosts = (0..scenario.hosts.len()).map(|index| root.key("hosts").index(index));
     let of_faults = scenario.all_faults().into_iter().map(|(path, fault)| path.key(fault.key()));
     let owners: Vec<Path> = [root.clone()].into_iter().chain(of_hosts).chain(of_faults).collect();

@@ -1,19 +1,24 @@
-//! Generates the JSON schema of scenario files from the types and their doc comments.
+//! The JSON schema of scenario files.
+//!
+//! It is derived from the types and their doc comments, but only in this package's tests, so that
+//! users need not build the generator. All other code reads the result from `derived.json`. After
+//! a change to a type, `cargo xtask bless` writes that file again.
+
+pub(crate) mod derive;
 
 use std::mem::take;
 use std::sync::LazyLock;
 
-use schemars::transform::{RecursiveTransform, Transform};
-use schemars::{Schema, schema_for};
 use serde_json::{Map, Value, json};
 
-use crate::spec::Scenario;
-
-/// The schema of [`Scenario`], as derived. The loader finds ranges and selectors with it.
-pub(crate) static SCENARIO: LazyLock<Schema> = LazyLock::new(|| schema_for!(Scenario));
+/// The schema of [`Scenario`](crate::Scenario), as derived. The loader finds ranges and selectors
+/// with it.
+pub(crate) static SCENARIO: LazyLock<Value> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("derived.json")).expect("a test has written this file")
+});
 
 /// The keys that the schema of an object allows.
-pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
+pub(crate) fn keys(schema: &Value) -> impl Iterator<Item = &str> {
     let properties = schema.get("properties").and_then(Value::as_object);
     properties.into_iter().flatten().map(|(key, _)| key.as_str())
 }
@@ -24,7 +29,9 @@ pub(crate) fn keys(schema: &Schema) -> impl Iterator<Item = &str> {
 /// `variants` omit required fields.
 #[must_use]
 pub fn schema() -> Value {
-    let mut schema = for_editors(&SCENARIO);
+    let mut schema = SCENARIO.clone();
+    transform(&mut schema, unwrap_description);
+    transform(&mut schema, allow_comment_key);
     schema["title"] = json!("A seedbed scenario");
     schema["properties"]["params"]["type"] = json!("object");
     let required = schema.as_object_mut().and_then(|keywords| keywords.remove("required"));
@@ -42,22 +49,38 @@ pub fn schema() -> Value {
 /// writes.
 #[must_use]
 pub fn schema_text() -> String {
-    let mut schema = Schema::try_from(schema()).expect("the schema is an object");
-    RecursiveTransform(hide_written_fields).transform(&mut schema);
+    let mut schema = schema();
+    transform(&mut schema, hide_written_fields);
     // Formatting a `Value` cannot fail, and sorts its keys.
-    format!("{:#}\n", schema.as_value())
+    format!("{schema:#}\n")
 }
 
-/// Adapts a derived schema, and every schema in it, for editors and reference pages.
-fn for_editors(derived: &Schema) -> Value {
-    let mut schema = derived.clone();
-    RecursiveTransform(unwrap_description).transform(&mut schema);
-    RecursiveTransform(allow_comment_key).transform(&mut schema);
-    schema.to_value()
+/// The keywords of one schema.
+type Keywords = Map<String, Value>;
+
+/// Applies `change` to a schema, and then to every schema within it.
+fn transform(schema: &mut Value, change: fn(&mut Keywords)) {
+    let Value::Object(keywords) = schema else { return };
+    change(keywords);
+    for (keyword, value) in keywords {
+        let parts = match (keyword.as_str(), value) {
+            ("properties" | "patternProperties" | "$defs", Value::Object(named)) => {
+                named.values_mut().collect()
+            }
+            ("anyOf" | "oneOf" | "allOf" | "prefixItems", Value::Array(list)) => {
+                list.iter_mut().collect()
+            }
+            ("items" | "additionalProperties" | "propertyNames", part) => vec![part],
+            _ => Vec::new(),
+        };
+        for part in parts {
+            transform(part, change);
+        }
+    }
 }
 
 /// Removes the line breaks of the doc comment.
-fn unwrap_description(schema: &mut Schema) {
+fn unwrap_description(schema: &mut Keywords) {
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = description.replace('\n', " ");
     }
@@ -65,7 +88,7 @@ fn unwrap_description(schema: &mut Schema) {
 
 /// Moves each field that is marked `written_by` a command from `properties` to `patternProperties`.
 /// Editors still validate and describe it there, but they do not suggest it.
-fn hide_written_fields(schema: &mut Schema) {
+fn hide_written_fields(schema: &mut Keywords) {
     let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
     let (hidden, shown): (Map<String, Value>, Map<String, Value>) =
         take(properties).into_iter().partition(|(_, field)| field.get("written_by").is_some());
@@ -77,9 +100,9 @@ fn hide_written_fields(schema: &mut Schema) {
 }
 
 /// Allows `$comment` in an object that forbids additional properties.
-fn allow_comment_key(schema: &mut Schema) {
+fn allow_comment_key(schema: &mut Keywords) {
     if schema.get("additionalProperties") == Some(&Value::Bool(false)) {
-        let properties = schema.ensure_object().entry("properties").or_insert(Value::Null);
+        let properties = schema.entry("properties").or_insert(Value::Null);
         properties["$comment"] = json!({});
     }
 }
