@@ -124,13 +124,13 @@ fn invariants_never_see_a_step_that_a_crash_cuts_between_its_syncs() {
 }
 
 #[test]
-fn an_exit_before_a_blocking_sync_waits_for_the_end_of_the_step() {
+fn a_blocking_sync_after_a_crash_does_not_let_the_step_go_on() {
     let mut world = World::obeying(2, |ctx, _, _| {
         ctx.crash();
         write(ctx, "a").sync().unwrap();
         ctx.send(N2, word(1));
     });
-    assert_eq!(world.order_at(10, N1, 0).seen(100), ["21ms n2 has 1 of n1"]);
+    assert_eq!(world.order_at(10, N1, 0).seen(100), [""; 0]);
     assert!(!world.sim.is_up(N1));
 }
 
