@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 #[cfg(not(feature = "play"))]
 use seedbed_commands::Command;
-use seedbed_commands::{Execute, ProgramInfo};
+use seedbed_commands::ProgramInfo;
 #[cfg(feature = "play")]
 use seedbed_play::server::PlayCommand as Command;
 
@@ -12,26 +12,25 @@ use crate::Registry;
 
 /// The whole program: reads the command line, executes the command, and returns the exit code.
 /// This needs the feature `cli`.
+///
+/// ```no_run
+/// fn main() -> std::process::ExitCode {
+///     seedbed::main(seedbed::Registry::new().with_family(seedbed_raft::protocols()))
+/// }
+/// ```
 #[must_use]
 pub fn main(registry: Registry) -> ExitCode {
-    #[cfg(feature = "serve")]
-    return main_with::<crate::WithServe<Command>>(registry);
-    #[cfg(not(feature = "serve"))]
-    main_with::<Command>(registry)
-}
-
-/// Like [`main`], for the programs of seedbed that have more commands.
-#[doc(hidden)]
-#[must_use]
-pub fn main_with<C: Execute>(registry: Registry) -> ExitCode {
     let info = ProgramInfo {
-        commit: env!("SEEDBED_SHORT_COMMIT"),
-        is_development_build: option_env!("SEEDBED_DEVELOPMENT_BUILD").is_some(),
+        commit: seedbed_version::COMMIT,
+        is_development_build: seedbed_version::IS_DEVELOPMENT_BUILD,
         #[cfg(feature = "programs")]
         probe_machine: Some(seedbed_process::probe_machine),
         #[cfg(feature = "serve")]
         native_protocols: Some(Box::leak(Box::new(registry.native))),
         ..ProgramInfo::default()
     };
-    seedbed_commands::main::<C>(registry.inner, info)
+    #[cfg(feature = "serve")]
+    return seedbed_commands::main::<seedbed_serve::WithServe<Command>>(registry.inner, info);
+    #[cfg(not(feature = "serve"))]
+    seedbed_commands::main::<Command>(registry.inner, info)
 }

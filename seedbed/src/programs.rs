@@ -1,8 +1,9 @@
 //! Real programs, such as PostgreSQL, beside the Rust hosts of a [`test`](macro@crate::test).
 //!
-//! `Sim::program` starts them. They need Linux on x86-64. `docs/guides/tokio-programs.md` is the
-//! guide.
+//! [`Sim::program`](crate::tokio::Sim::program) starts them. They need the feature `programs`, and
+//! Linux on x86-64. `docs/guides/tokio-programs.md` is the guide.
 
+#[doc(inline)]
 pub use seedbed_process::{Command, DeferredCommand, ProcessOptions};
 
 /// The service `name` of a Compose file. A relative path starts at the test's package.
@@ -13,6 +14,6 @@ pub use seedbed_process::{Command, DeferredCommand, ProcessOptions};
 pub fn compose_service(file: impl Into<std::path::PathBuf>, name: &str) -> DeferredCommand {
     let (file, name) = (file.into(), name.to_owned());
     DeferredCommand(Box::new(move || {
-        crate::compose::read_service(&file, &name).map_err(|error| error.to_text())
+        seedbed_compose::read_service(&file, &name).map_err(|error| error.to_text())
     }))
 }

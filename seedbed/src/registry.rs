@@ -3,11 +3,13 @@
 use seedbed_common::{AnyProtocol, Protocol, entry};
 #[cfg(feature = "serve")]
 use seedbed_native::NativeProtocol;
+#[cfg(feature = "library")]
 use seedbed_scenarios::load::library::Library;
 
 /// The protocols that scenarios can name in this binary.
 ///
-/// Every registry has the built-in scenarios. Those whose protocols it has can run.
+/// With the feature `library`, which `cli` includes, a registry also has the built-in scenarios.
+/// Those whose protocols it has can run.
 ///
 /// ```
 /// # use seedbed::prelude::*;
@@ -34,8 +36,9 @@ impl Registry {
     /// A registry without any protocol.
     #[must_use]
     pub fn new() -> Registry {
-        let library = Library::new(seedbed_library::files());
-        let registry = seedbed_scenarios::Registry::new().with_library(library);
+        let registry = seedbed_scenarios::Registry::new();
+        #[cfg(feature = "library")]
+        let registry = registry.with_library(Library::new(seedbed_library::files()));
         #[cfg(feature = "search")]
         let registry = registry.with_search(seedbed_search::plan);
         Registry {
@@ -69,19 +72,19 @@ impl Registry {
         self
     }
 
-    /// Lets scenarios have `imports`. The installed program calls this.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_imports(mut self, import: seedbed_scenarios::load::ImportFn) -> Registry {
-        self.inner = self.inner.with_imports(import);
-        self
-    }
-
     /// Adds the protocols of one built-in family, such as `seedbed_raft::protocols()`.
     /// `seedbed_course::all_protocols()` has all families.
     #[must_use]
     pub fn with_family(mut self, protocols: Vec<&'static dyn AnyProtocol>) -> Registry {
         self.inner = protocols.into_iter().fold(self.inner, seedbed_scenarios::Registry::with);
         self
+    }
+}
+
+/// The programs of the labs pass their registry on to the grader.
+#[doc(hidden)]
+impl From<Registry> for seedbed_scenarios::Registry {
+    fn from(registry: Registry) -> seedbed_scenarios::Registry {
+        registry.inner
     }
 }

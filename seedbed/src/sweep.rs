@@ -3,13 +3,12 @@
 use std::fmt::Display;
 
 use seedbed_common::Protocol;
-pub use seedbed_scenarios::harness::testing::ScenarioSource;
-use seedbed_scenarios::harness::testing::{self, LibraryBuild, TestDefinition, TestSweep};
+use seedbed_scenarios::harness::testing::{LibraryBuild, ScenarioSource, TestSweep};
 
 use crate::Registry;
 
-const THIS_BUILD: LibraryBuild = LibraryBuild {
-    commit: env!("SEEDBED_SHORT_COMMIT"),
+pub(crate) const THIS_BUILD: LibraryBuild = LibraryBuild {
+    commit: seedbed_version::COMMIT,
     #[cfg(feature = "pages")]
     draw_page: Some(|trace| seedbed_reports::failure::page(&[trace.into()])),
     #[cfg(not(feature = "pages"))]
@@ -18,7 +17,8 @@ const THIS_BUILD: LibraryBuild = LibraryBuild {
 
 /// Prepares a sweep of the protocol `P` in a test. The scenario is a path from the root of the
 /// package, a built-in name, or a JSON value. A value may omit `format_version`, `name` and
-/// `protocol`. A built-in scenario in `suites/` runs with `P` in place of its own protocol.
+/// `protocol`. Built-in names need the feature `library`, and a built-in scenario in `suites/` runs
+/// with `P` in place of its own protocol.
 ///
 /// ```
 /// use seedbed::prelude::*;
@@ -57,15 +57,6 @@ pub fn sweep<P: Protocol>(scenario: impl Into<ScenarioSource>) -> Sweep {
 /// ```
 pub fn sweep_protocol<P: Protocol>() -> Sweep {
     sweep::<P>(ScenarioSource::Generated)
-}
-
-/// The function that `#[seedbed::test]` expands to.
-#[doc(hidden)]
-#[track_caller]
-pub fn run_test(test: TestDefinition, should_panic: bool) {
-    if let Err(message) = testing::run_test(test, THIS_BUILD, should_panic) {
-        panic!("{message}");
-    }
 }
 
 /// A sweep in a test; see [`sweep`].

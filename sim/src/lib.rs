@@ -135,9 +135,10 @@ pub use node::foreign::listed_kinds;
 pub use node::logs::{LogLevel, LogLine};
 pub use node::or_crash::OrCrash;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
-pub use seedbed_derive::Message;
+// The library `seedbed` pairs this trait with another derive macro, so it needs the trait alone.
 #[doc(hidden)]
-pub use seedbed_derive::MessageOfSeedbed;
+pub use node::Message as MessageTrait;
+pub use seedbed_derive::Message;
 pub use util::debug_tree::DebugTree;
 pub use util::distribution::Distribution;
 pub use util::id::{NodeId, OpId};

@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use xshell::cmd;
 
-use crate::{cargo, template, tools};
+use crate::{api, cargo, template, tools};
 
 #[derive(Args)]
 pub struct BlessArgs {
@@ -32,6 +32,8 @@ impl BlessArgs {
         println!("== golden files, schemas, and the seeds that show the planted bugs");
         shell.set_var("SNAPSHOTS", "overwrite");
         cmd!(shell, "cargo test --workspace --tests --quiet --no-fail-fast").run()?;
+        println!("== the listing of the public API");
+        api::check(&shell)?;
         println!("== the reference pages, and the outputs in the documents");
         shell.set_var("FULL_TESTS", "1");
         cargo::test(&shell, "scenarios", &["format::protocol_pages::"], &[])?;

@@ -7,7 +7,7 @@ use crate::clock::Stopwatch;
 use crate::example::Example;
 use crate::results::check_sweep;
 use crate::tools::{self, CHROMIUM, ETCD, GDB, GO, PYTHON, REDIS, Tool};
-use crate::{audit, cargo, links};
+use crate::{api, audit, cargo};
 
 struct Check {
     title: &'static str,
@@ -18,7 +18,7 @@ struct Check {
 const CHECKS: &[Check] = &[
     Check { title: "formatting", tools: &[], run: check_formatting },
     Check { title: "clippy", tools: &[], run: run_clippy },
-    Check { title: "API documentation", tools: &[], run: check_documentation },
+    Check { title: "API documentation", tools: &[], run: api::check },
     Check { title: "the README's first command", tools: &[], run: run_first_command },
     Check { title: "building the tests", tools: &[], run: build_tests },
     Check { title: "etcd and Redis", tools: &[ETCD, REDIS], run: test_servers },
@@ -74,12 +74,6 @@ fn run_clippy(shell: &Shell) -> Result<()> {
     cmd!(shell, "cargo clippy --locked --workspace --all-targets --quiet -- -D warnings").run()?;
     // Built alone, the library has no features, as in a package that only has tests.
     Ok(cmd!(shell, "cargo clippy --locked --package seedbed --quiet -- -D warnings").run()?)
-}
-
-fn check_documentation(shell: &Shell) -> Result<()> {
-    shell.set_var("RUSTDOCFLAGS", "-D warnings");
-    cmd!(shell, "cargo doc --workspace --no-deps --quiet").run()?;
-    links::check_api()
 }
 
 fn run_first_command(shell: &Shell) -> Result<()> {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use path_clean::PathClean;
 use percent_encoding::percent_decode_str;
 use regex_lite::Regex;
@@ -76,34 +76,6 @@ pub fn files_below(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
         }
     }
     Ok(files)
-}
-
-/// Checks the API documentation of the package `seedbed`. Rustdoc does not check the links in
-/// documentation that it copies from another package.
-pub fn check_api() -> Result<()> {
-    let pages = files_below(&crate::root().join("target/doc/seedbed"), "html")
-        .context("run `cargo doc -p seedbed` first")?;
-    // Rustdoc prints a link that it cannot resolve as it was written.
-    let unresolved = Regex::new(r"\[<code>[^<]+</code>\]")?;
-    let mut broken = Vec::new();
-    let index = links_of(&crate::root().join("target/doc/seedbed/index.html"))?;
-    ensure!(!index.is_empty(), "found no link in index.html: the layout of the pages has changed");
-    for page in &pages {
-        let mut links = links_of(page)?;
-        // Rustdoc names a script with the implementors of a trait even if it writes none.
-        links.retain(|link| link.target.extension().is_none_or(|extension| extension != "js"));
-        let dead = links.into_iter().filter(|link| !link.is_alive());
-        broken.extend(dead.map(|link| link.describe(page)));
-        // The last sections show the documentation of other crates' traits, which we cannot fix.
-        let html = read_page(page)?;
-        let own_part = html.split("id=\"trait-implementations\"").next().unwrap_or_default();
-        for found in unresolved.find_iter(own_part) {
-            broken.push(format!("{}: unresolved link {}", page.display(), found.as_str()));
-        }
-    }
-    ensure!(broken.is_empty(), "{}", broken.join("\n"));
-    println!("{} pages have no broken link", pages.len());
-    Ok(())
 }
 
 #[test]

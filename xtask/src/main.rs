@@ -1,5 +1,6 @@
 //! Tasks for the developers of seedbed. `cargo xtask help` lists them.
 
+mod api;
 mod audit;
 mod bless;
 mod cargo;
@@ -63,8 +64,8 @@ enum Task {
     Mutants(mutants::MutantsArgs),
     /// Builds docs/ and the playground in target/site, and checks the links. Needs mdBook.
     Site,
-    /// Checks the links of the API documentation that `cargo doc` wrote to target/doc/seedbed.
-    ApiLinks,
+    /// Builds the API documentation, and checks its links and the listing of public items.
+    Api,
     /// Measures the speed of runs and builds.
     #[command(subcommand)]
     Speed(speed::SpeedTask),
@@ -105,7 +106,7 @@ impl Task {
             Task::Shrinking(args) => args.run("shrinking"),
             Task::Mutants(args) => args.run(),
             Task::Site => site::build(),
-            Task::ApiLinks => links::check_api(),
+            Task::Api => api::check(&shell()?),
             Task::Speed(task) => task.run(),
             Task::Pgo(args) => args.run(),
             Task::Dist(args) => args.run(),

@@ -90,7 +90,7 @@ pub fn check_source(folder: &Path, expected: &str) -> Result<()> {
 fn write_order(shell: &Shell, out: &Path) -> Result<()> {
     let all = cargo::metadata()?.packages;
     let mut order = Vec::new();
-    for name in ["seedbed", "seedbed-tokio", "seedbed-cli"] {
+    for name in ["seedbed", "seedbed-cli"] {
         add_after_dependencies(&all, name, &mut order);
         println!("{name} is crate {} of {OUT}/order.txt", order.len());
     }

@@ -6,7 +6,7 @@
 /// How an operation ended. The names are those of Jepsen.
 ///
 /// ```
-/// use seedbed_outcome::Outcome;
+/// # use seedbed_outcome::Outcome;
 ///
 /// assert_eq!(Outcome::Ok("abc").map(str::len), Outcome::Ok(3));
 /// assert_eq!(Outcome::Info.map(str::len), Outcome::Info);

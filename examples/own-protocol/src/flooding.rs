@@ -13,13 +13,12 @@
 
 use std::fmt;
 
+use seedbed::contract::Guarantee;
 use seedbed::prelude::*;
-use seedbed::services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, Publication};
+use seedbed_services::broadcast::{Broadcast, BroadcastOp, BroadcastRet, Publication};
 
 /// The file that holds the values a host knows.
 const KNOWN: &str = "known";
-/// A value takes eight bytes in that file, and the size of its payload four more.
-const RECORD_BYTES: usize = 12;
 
 /// The state of one node.
 #[derive(Clone, Debug, Serialize)]
@@ -107,17 +106,8 @@ impl Node for Flooding {
     type Params = Params;
 
     fn boot(ctx: &mut Context<'_, Self>, params: &Params) -> Self {
-        // After a process crash, the file may have values that are only in the page cache.
-        ctx.disk().sync_before_recovery().or_crash(ctx);
-        let mut known = BTreeSet::new();
-        if ctx.disk().len(KNOWN).is_some() {
-            // A torn value at the end was never acknowledged, so it is safe to drop.
-            known = ctx.disk().read(KNOWN).map(|bytes| values_in(&bytes).collect()).or_crash(ctx);
-        }
-        let whole = known_bytes(&known);
-        if ctx.disk().len(KNOWN).is_some_and(|len| len > whole) {
-            ctx.disk().truncate(KNOWN, whole).or_crash(ctx);
-        }
+        let stored: Vec<Publication> = journal::open(&mut ctx.disk(), KNOWN).or_crash(ctx);
+        let known = BTreeSet::from_iter(stored);
         let unacknowledged =
             neighbours(ctx, params.topology).map(|host| (host, known.clone())).collect();
         let mut flooding = Flooding { params: params.clone(), known, unacknowledged };
@@ -176,7 +166,7 @@ impl Flooding {
             return;
         }
         ctx.deliver(new.value);
-        ctx.disk().append(KNOWN, &record_of(new)).or_crash(ctx);
+        journal::append(&mut ctx.disk(), KNOWN, &new).or_crash(ctx);
         ctx.sync();
         for (host, unacknowledged) in &mut self.unacknowledged {
             if Some(*host) != from {
@@ -200,23 +190,6 @@ impl Flooding {
             ctx.set_timer(RetryTimer, self.params.retry.duration());
         }
     }
-}
-
-fn record_of(Publication { value, payload }: Publication) -> Vec<u8> {
-    [&value.to_le_bytes()[..], &payload.to_le_bytes()].concat()
-}
-
-/// Decodes the file of values, ignoring a partial value at the end.
-fn values_in(bytes: &[u8]) -> impl Iterator<Item = Publication> + '_ {
-    bytes.as_chunks::<RECORD_BYTES>().0.iter().map(|&[value @ .., a, b, c, d]| Publication {
-        value: u64::from_le_bytes(value),
-        payload: u32::from_le_bytes([a, b, c, d]),
-    })
-}
-
-/// The size of the file that holds these values.
-fn known_bytes(known: &BTreeSet<Publication>) -> u64 {
-    (RECORD_BYTES * known.len()) as u64
 }
 
 fn neighbours(
@@ -267,6 +240,8 @@ impl Protocol for Flooding {
 
     fn contract(params: &Params, hosts: usize) -> Contract {
         Contract {
+            // It cannot remove values, so it makes no promise about removed ones.
+            guarantees: Guarantee::all(["reads-sound", "nothing-lost"]),
             completion_time: params.retry.duration() * 50,
             ..default_contract::<Self>(hosts)
         }
@@ -297,10 +272,10 @@ fn acked_is_durable() -> Box<dyn Invariant<Flooding>> {
         let Observation::Sent { from, message: Gossip::Ack(value), .. } = *seen else {
             return Ok(());
         };
-        let durable = world.durable(from).read(KNOWN).unwrap_or_default();
+        let durable: Vec<Publication> = journal::inspect(&world.durable(from), KNOWN);
         // The invariant is suspended on a host whose disk lost acknowledged writes.
-        let is_kept = world.disk_has_lost_writes(from)
-            || values_in(&durable).any(|known| known.value == *value);
+        let is_kept =
+            world.disk_has_lost_writes(from) || durable.iter().any(|known| known.value == *value);
         ensure(is_kept, || format!("{from} acknowledged {value}, but its disk does not hold it"))
     })
 }

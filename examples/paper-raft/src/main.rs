@@ -11,7 +11,7 @@ mod replication;
 
 use raft::Raft;
 use seedbed::prelude::*;
-use seedbed::services::kv::KvOnLog;
+use seedbed_services::kv::KvOnLog;
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[global_allocator]

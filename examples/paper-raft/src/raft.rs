@@ -1,7 +1,7 @@
 //! The state of a server, and leader election (Ongaro and Ousterhout 2014, section 5.2).
 
 use seedbed::prelude::*;
-use seedbed::services::log::{Command, Log, LogOp};
+use seedbed_services::log::{Command, Log, LogOp};
 
 const HEARTBEAT: Duration = Duration::from_millis(50);
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);

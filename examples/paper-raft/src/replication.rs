@@ -1,7 +1,7 @@
 //! Log replication and commitment (Ongaro and Ousterhout 2014, sections 5.3 and 5.4).
 
 use seedbed::prelude::*;
-use seedbed::services::log::{Command, Committed, LogRet};
+use seedbed_services::log::{Command, Committed, LogRet};
 
 use crate::raft::{Bug, Ctx, Entry, Msg, Payload, Raft, Record, Role};
 

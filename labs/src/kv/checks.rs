@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, stores};
-use seedbed_common::{Call, CheckKind, HistoryRecord, translate_history};
+use seedbed_common::{CheckKind, ClientCall, HistoryRecord, translate_history};
 use seedbed_sim::{HistoryEvent, InvariantError, InvariantResult, ensure, violation};
 
 use super::service::KeyValues;
@@ -14,7 +14,7 @@ use super::{Operation, Reply};
 /// Each value of the workload ends with this character, and is unique.
 pub(super) const SEPARATOR: char = ';';
 
-type KvCall = Call<KeyValues>;
+type KvCall = ClientCall<KeyValues>;
 
 pub(super) fn all() -> Vec<CheckKind<KeyValues>> {
     vec![

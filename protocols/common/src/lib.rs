@@ -9,13 +9,13 @@
 //! - [`words`] formats lists, counts and bytes for the descriptions of messages.
 
 pub mod generate;
-pub mod options;
+pub mod params;
 pub mod parts;
 mod protocol;
 pub mod words;
 
-pub use options::Schema;
-pub use protocol::checks::{Call, calls};
+pub use params::Schema;
+pub use protocol::checks::{ClientCall, calls};
 pub use protocol::erase::entry;
 pub use protocol::history::{
     checker_history, encoded_history, has_observation, process_of, translate_history,

@@ -17,7 +17,7 @@ pub struct Contract {
     /// The history checks that the protocol passes, such as `linearizable`. A scenario without
     /// `checks` runs them, and so does the check `promised`.
     ///
-    /// The list may also have [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME), and `DURABLE_TERM`
+    /// The list may also have `operations-resume`, and `DURABLE_TERM`
     /// of the service `log`. Generated scenarios check those only for a protocol that lists them.
     pub guarantees: Vec<Guarantee>,
     /// The properties that the protocol does not promise, each with its reason.
@@ -145,7 +145,7 @@ impl Guarantee {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Waiver {
-    /// The name of an invariant or a guarantee, or [`CLIENTS_FINISHED`].
+    /// The name of an invariant or a guarantee, or `clients-finished`.
     pub property: &'static str,
     /// Why a correct implementation can violate the property.
     pub reason: &'static str,
@@ -217,6 +217,7 @@ impl BeyondTolerance {
 
     /// Whether `property` holds however far these faults exceed the tolerance.
     #[must_use]
+    #[doc(hidden)]
     pub fn holds(&self, fault_class: FaultClass, property: &str) -> bool {
         let properties = match fault_class {
             FaultClass::Crashes => &self.crashes,
@@ -234,7 +235,7 @@ impl Default for BeyondTolerance {
     }
 }
 
-/// Some of a protocol's invariants and guarantees, and [`CLIENTS_FINISHED`]. See
+/// Some of a protocol's invariants and guarantees, and `clients-finished`. See
 /// [`BeyondTolerance`] for an example.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PropertySet {

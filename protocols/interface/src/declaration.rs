@@ -26,8 +26,10 @@ use crate::units::Nanos;
 #[must_use]
 pub enum Declaration {
     /// The same fields for every seed.
+    #[doc(hidden)]
     Fields(DeclaredFields),
     /// Each seed takes one of these alternatives.
+    #[doc(hidden)]
     OneOf(Vec<Declaration>),
 }
 

@@ -23,6 +23,7 @@ pub struct ProtocolInfo {
     /// options, this is `Params::schema`. The default schema checks no ranges.
     pub options: fn() -> Json,
     /// The settings with which the protocol behaves like a real system.
+    #[doc(hidden)]
     pub presets: fn() -> Vec<Preset>,
     /// Published bugs that `params.bug` plants, one at a time. `bugs!` lists them in `BUGS`.
     pub bugs: &'static [BugInfo],
@@ -34,13 +35,16 @@ pub struct ProtocolInfo {
     /// role must be the last one in alphabetical order.
     pub auxiliary_roles: &'static [&'static str],
     /// Whether a scenario may provide input files.
+    #[doc(hidden)]
     pub takes_inputs: bool,
     /// The names of the measures that every run takes, and every sweep prints and plots first.
     /// `None` stands for those of the service.
     pub main_measures: Option<&'static [&'static str]>,
     /// Supplies the fields that a short scenario leaves out.
+    #[doc(hidden)]
     pub defaults: fn(&ScenarioOutline<'_>) -> ScenarioDefaults,
     /// The parts of a failing scenario that the shrinker works on.
+    #[doc(hidden)]
     pub shrinking: ShrinkPolicy,
 }
 

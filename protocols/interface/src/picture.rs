@@ -113,11 +113,13 @@ impl Picture {
     }
 
     /// Removes all shapes, before the same node draws again.
+    #[doc(hidden)]
     pub fn clear(&mut self) {
         self.earlier = take(&mut self.shapes);
     }
 
     /// Finds or adds a shape, in order to change single tiles.
+    #[doc(hidden)]
     pub fn shape(&mut self, name: &str, kind: ShapeKind) -> &mut Shape {
         let known = self.shapes.iter().position(|shape| shape.name == name && shape.kind == kind);
         match known {
@@ -128,6 +130,7 @@ impl Picture {
 
     /// The shapes, in the order in which they were drawn.
     #[must_use]
+    #[doc(hidden)]
     pub fn shapes(&self) -> &[Shape] {
         &self.shapes
     }
@@ -227,13 +230,14 @@ pub struct Shape {
     /// The heading.
     pub name: String,
     /// The layout.
+    #[doc(hidden)]
     pub kind: ShapeKind,
     /// Each tile with its key. Change it only with [`Shape::set`], or a later picture may reuse the
     /// wrong tile.
     pub tiles: Vec<(String, Tile)>,
     /// Named positions in a row or on a ring.
     pub marks: Vec<(String, u64)>,
-    /// Whether tiles are missing because of [`ShapeKind::tiles_max`].
+    /// Whether tiles are missing because the shape has reached its limit.
     pub is_cut: bool,
     /// The digest of each tile's key and source. Empty if the tiles have no sources.
     #[serde(skip)]
@@ -253,6 +257,7 @@ impl PartialEq for Shape {
 impl Shape {
     /// A shape without tiles.
     #[must_use]
+    #[doc(hidden)]
     pub fn empty(name: &str, kind: ShapeKind) -> Shape {
         Shape {
             name: name.to_owned(),

@@ -36,6 +36,7 @@ pub type CleanupOps = Box<dyn Fn(&[NodeId]) -> Vec<TargetedOp>>;
 pub type ClientHistory = [ClientRecord<Value, Value>];
 
 /// A protocol in the registry.
+#[doc(hidden)]
 pub trait AnyProtocol: Sync {
     /// The facts that do not depend on its options.
     fn info(&self) -> ProtocolInfo;
@@ -441,6 +442,7 @@ pub struct OptionsError {
     /// The error message.
     pub message: String,
     /// The decoding error that `message` describes, if decoding failed.
+    #[doc(hidden)]
     pub cause: Option<Box<DecodeErrorKind>>,
 }
 

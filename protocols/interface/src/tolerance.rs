@@ -62,6 +62,7 @@ impl Tolerance {
 
     /// Whether any fault of this class is tolerated. The number of crashes is checked separately.
     #[must_use]
+    #[doc(hidden)]
     pub fn tolerates(&self, fault_class: FaultClass) -> bool {
         match fault_class {
             FaultClass::Crashes => !self.lacks_recovery,

@@ -1,7 +1,7 @@
 //! The options of the protocol.
 
 use seedbed_common::options;
-use seedbed_common::options::Schema;
+use seedbed_common::params::Schema;
 use seedbed_common::units::Nanos;
 use serde::{Deserialize, Serialize};
 

@@ -17,6 +17,7 @@ pub const SETUP_STORE_VARIABLE: &str = "SEEDBED_SETUP_STORE";
 #[diagnostic::on_unimplemented(
     note = "pass a `seedbed::programs::Command`, which needs the feature `programs` of `seedbed`"
 )]
+#[doc(hidden)]
 pub trait ExternalProgram {
     /// Starts the program at a boot of its host. If that fails, the run ends as unknown.
     fn start<N: Node<Timer: Copy>>(

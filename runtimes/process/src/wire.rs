@@ -36,6 +36,7 @@ pub(crate) const SDK_FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// An error that a program gets in place of a missing feature. The values are those of Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "errno(3) defines these names")]
+#[doc(hidden)]
 pub enum SubstituteError {
     EPERM = 1,
     ENOENT = 2,

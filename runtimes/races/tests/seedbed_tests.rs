@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 use tokio::task::JoinSet;
 
 async fn deposit(balance: Arc<Mutex<u32>>) {

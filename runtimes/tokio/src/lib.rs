@@ -1,37 +1,8 @@
 //! Runs unmodified tokio programs on seedbed's simulated hosts.
 //!
-//! The programs use the real tokio and the real `std`. This crate replaces what lies below them:
-//! sockets, files, clocks, threads and random bytes all belong to the simulator and its seed.
-//!
-//! A test is one async function with the attribute `#[seedbed::test]`. [`Sim`] has an example.
-//!
-//! | to | see |
-//! |---|---|
-//! | start servers and clients, and crash or partition them | [`Sim`], [`Client`] |
-//! | start a real database | [`Sim::program`] |
-//! | inject any other fault, or let the seed choose | [`Fault`], [`RandomFaults`] |
-//! | set the seeds, the latency or the runtime | [`TestOptions`] |
-//! | assert on any host, or over all seeds | [`always!`], [`sometimes!`] |
-//! | check operations for linearizability | [`History`], [`models`] |
-//!
-//! # With scenario files
-//!
-//! A [`Program`] runs on the hosts of a scenario, like any other protocol.
-//!
-//! | to | see |
-//! |---|---|
-//! | get scenario files, workloads, history checks and invariants | [`hosted!`], [`Host`] |
-//! | show your own wire format on pages | [`Decoder`] |
-//!
-//! # Limits
-//!
-//! - The crate needs Linux with glibc. It is tested on x86-64, and on emulated aarch64.
-//! - Each boot has fresh statics, so a value that hosts share must not point to a static.
-//! - Threads switch at system calls, locks, channels and atomics. A wrong memory ordering, or a
-//!   race between plain accesses, goes unnoticed.
-//! - A call that is not simulated ends the run as *unknown*.
-//!
-//! The guide `docs/guides/tokio.md` has the details.
+//! Users reach this package through the module `seedbed::tokio`, which has the documentation. The
+//! other items here serve seedbed's own adapters, and may change in any version: a [`Program`] runs
+//! on the hosts of a scenario file, like any other protocol, once [`hosted!`] has made it a node.
 
 #![cfg_attr(
     not(has_runtime),
@@ -49,8 +20,7 @@ pub mod plumbing;
 mod program;
 mod testing;
 
-pub use seedbed_checkers::models;
-pub use seedbed_format::{CrashLoss, CrashMoment, RandomKind};
+pub use seedbed_format::{CrashLoss, CrashMoment};
 pub use seedbed_linux::describe::Decoder;
 
 #[cfg(not(has_runtime))]
@@ -65,4 +35,4 @@ pub use crate::testing::fault::{Fault, InjectedFault};
 pub use crate::testing::history::{History, Invocation};
 pub use crate::testing::options::TestOptions;
 pub use crate::testing::random::RandomFaults;
-pub use crate::testing::sim::{Hosts, Sim, Transition};
+pub use crate::testing::sim::{HostChange, Hosts, Sim};

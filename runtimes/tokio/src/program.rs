@@ -21,7 +21,8 @@ pub type Result<T = ()> = std::result::Result<T, Error>;
 ///
 /// ```
 /// use seedbed::prelude::*;
-/// use seedbed_tokio::{Host, Program, Result, hosted};
+/// use seedbed::tokio::Result;
+/// use seedbed_tokio::{Host, Program, hosted};
 ///
 /// #[derive(Default, Serialize)]
 /// struct Boots {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -84,7 +84,7 @@ async fn the_body_watches_a_cluster(sim: Sim) -> Result {
 
 #[seedbed::test(seeds = 20)]
 async fn a_full_disk_keeps_the_old_value(sim: Sim) -> Result {
-    use seedbed_tokio::Fault;
+    use seedbed::tokio::Fault;
 
     sim.host("server", serve).await;
     sim.client("alice", put(1)).await?;
@@ -97,8 +97,8 @@ async fn a_full_disk_keeps_the_old_value(sim: Sim) -> Result {
 
 #[seedbed::test(seeds = 20)]
 async fn the_store_is_linearizable(sim: Sim) -> Result {
-    use seedbed_tokio::models::{Register, RegisterOp, RegisterRet};
-    use seedbed_tokio::sometimes;
+    use seedbed::models::{Register, RegisterOp, RegisterRet};
+    use seedbed::tokio::sometimes;
 
     sim.host("server", serve).await;
     sim.random_faults();
@@ -124,7 +124,8 @@ async fn the_store_is_linearizable(sim: Sim) -> Result {
 
 #[seedbed::test(seeds = 20)]
 async fn a_write_survives_many_crashes(sim: Sim) -> Result {
-    use seedbed_tokio::{RandomFaults, RandomKind};
+    use seedbed::RandomKind;
+    use seedbed::tokio::RandomFaults;
 
     sim.host("server", serve).await;
     sim.client("alice", put(7)).await?;
@@ -134,49 +135,4 @@ async fn a_write_survives_many_crashes(sim: Sim) -> Result {
     sim.heal().await;
     assert_eq!(sim.client("alice", get()).await?, 7);
     Ok(())
-}
-
-mod scenario {
-    use seedbed::prelude::*;
-    use seedbed_tokio::{Host, Program, Result, hosted};
-
-    #[derive(Default, Serialize)]
-    struct Store {}
-
-    hosted!(Store);
-
-    impl Program for Store {
-        async fn main(host: Host<Store>) -> Result {
-            if host.role() == "server" {
-                return crate::serve().await;
-            }
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            while crate::put(7).await.is_err() {}
-            assert_eq!(crate::get().await?, 7);
-            host.reached("done");
-            std::future::pending().await
-        }
-    }
-
-    impl Protocol for Store {
-        const INFO: ProtocolInfo = ProtocolInfo {
-            roles: &[("server", "stores one byte"), ("client", "writes and reads it")],
-            ..ProtocolInfo::new("store", "the store of the guide")
-        };
-
-        fn properties(_: &()) -> Properties<Store> {
-            let done = Milestone::reported("done", "the client has read its write");
-            Properties { milestones: vec![done], ..Properties::default() }
-        }
-    }
-
-    #[test]
-    fn a_retry_outlasts_a_partition() {
-        let scenario = json!({
-            "nodes": { "server": 1, "client": 1 },
-            "faults": [{ "partition": { "at": "500ms", "for": "3s", "isolate": "server" } }],
-            "end": { "when": "done", "at_most": "30s" }
-        });
-        sweep::<Store>(scenario).seeds(20).assert_passes();
-    }
 }

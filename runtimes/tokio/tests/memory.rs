@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU8, AtomicUsize};
 use std::time::Duration;
 
 use mimalloc::MiMalloc;
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 
 /// mimalloc, or an allocator that seedbed does not know if `OWN_ALLOCATOR` is set.
 struct Allocator;

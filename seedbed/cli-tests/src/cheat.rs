@@ -7,13 +7,10 @@
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use seedbed::prelude::{
-    ClockTolerance, Contract, Protocol, ProtocolInfo, Tolerance, default_contract,
-};
-use seedbed::sim::{Context, Message, Node, NodeId, Op, OpId};
-use serde::{Deserialize, Serialize};
+use seedbed::contract::ClockTolerance;
+use seedbed::prelude::*;
 
 /// A source of non-determinism.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -101,7 +98,7 @@ impl Node for Cheat {
         }
     }
 
-    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Op<Self>) {
+    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Never) {
         match op {}
     }
 }

@@ -1,12 +1,6 @@
 //! A protocol whose options decide which statuses, messages and marked places a run reaches.
 
-use std::time::Duration;
-
-use seedbed::prelude::{
-    Contract, Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract,
-};
-use seedbed::sim::{Context, Message, Milestone, Node, NodeId, Op, OpId};
-use serde::{Deserialize, Serialize};
+use seedbed::prelude::*;
 
 /// A door, or a guest that sends it messages. A knock opens the door.
 #[derive(Debug, Serialize)]
@@ -68,7 +62,7 @@ impl Node for Door {
         }
     }
 
-    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Op<Self>) {
+    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Never) {
         match op {}
     }
 }

@@ -1,14 +1,8 @@
 //! A minimal protocol with predictable outcomes: each host broadcasts the numbers 1 to 5.
 
-use std::time::Duration;
-
-use seedbed::prelude::{
-    ClockTolerance, Contract, Properties, Protocol, ProtocolInfo, Tolerance, default_contract,
-};
-use seedbed::sim::{
-    Context, Invariant, Message, Node, NodeId, Observation, Op, OpId, Watch, ensure, invariant,
-};
-use serde::{Deserialize, Serialize, Serializer};
+use seedbed::contract::ClockTolerance;
+use seedbed::prelude::*;
+use serde::Serializer;
 
 /// The state of one node.
 #[derive(Clone, Debug, Serialize)]
@@ -89,7 +83,7 @@ impl Node for Tiny {
         }
     }
 
-    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Op<Self>) {
+    fn on_request(&mut self, _: &mut Context<'_, Self>, _: OpId, op: Never) {
         match op {}
     }
 }

@@ -1,4 +1,7 @@
 //! The complete program `seedbed`: all built-in protocols and all commands.
+//!
+//! It does not depend on the library `seedbed`, whose feature `tokio` would replace the functions
+//! of this program's C library.
 
 mod check_history;
 mod completions;
@@ -13,24 +16,40 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbed, command_line};
 use seedbed_grader::LabCommand;
+use seedbed_native::NativeProtocol;
+use seedbed_scenarios::Registry;
+use seedbed_scenarios::load::library::Library;
 
 /// Runs allocate a lot, and mimalloc takes a third of the time of the system's allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let registry = seedbed::Registry::new()
-        .with_family(seedbed_course::all_protocols())
-        .with_family(seedbed_server::maelstrom::protocols())
-        .with_family(seedbed_server::protocols())
-        .with_family(lab_programs::protocols())
-        .serving::<seedbed_raft::Raft>()
-        .serving::<seedbed_kv::Kv>()
-        .serving::<seedbed_gossip::Gossip>()
-        .serving::<seedbed_course::plumtree::Plumtree>()
-        .serving::<seedbed_course::membership::Swim>()
-        .with_imports(seedbed::compose::read_imports);
-    seedbed::main_with::<CompleteCommand>(registry)
+    let families = [
+        seedbed_course::all_protocols(),
+        seedbed_server::maelstrom::protocols(),
+        seedbed_server::protocols(),
+        lab_programs::protocols(),
+    ];
+    let registry = Registry::from_iter(families.concat())
+        .with_library(Library::new(seedbed_library::files()))
+        .with_search(seedbed_search::plan)
+        .with_imports(seedbed_compose::read_imports);
+    let served = vec![
+        NativeProtocol::of::<seedbed_raft::Raft>(),
+        NativeProtocol::of::<seedbed_kv::Kv>(),
+        NativeProtocol::of::<seedbed_gossip::Gossip>(),
+        NativeProtocol::of::<seedbed_course::plumtree::Plumtree>(),
+        NativeProtocol::of::<seedbed_course::membership::Swim>(),
+    ];
+    let info = ProgramInfo {
+        commit: seedbed_version::COMMIT,
+        is_development_build: seedbed_version::IS_DEVELOPMENT_BUILD,
+        probe_machine: Some(seedbed_process::probe_machine),
+        native_protocols: Some(Box::leak(Box::new(served))),
+        ..ProgramInfo::default()
+    };
+    seedbed_commands::main::<CompleteCommand>(registry, info)
 }
 
 #[derive(Debug, Subcommand)]
@@ -38,16 +57,16 @@ enum CompleteCommand {
     /// Creates a package for your own protocol, for tokio code, or for a lab.
     New(new::NewArgs),
     #[command(flatten)]
-    Lab(Box<seedbed::WithServe<LabCommand>>),
+    Lab(Box<seedbed_serve::WithServe<LabCommand>>),
     /// Checks a recorded history, such as Jepsen's, for linearizability or isolation.
     CheckHistory(Box<check_history::CheckHistoryArgs>),
     /// Tests a program in any language with Maelstrom's workloads or the Gossip Glomers.
     #[command(subcommand)]
     Maelstrom(Box<maelstrom::MaelstromCommand>),
     /// Tests the application of a Compose file with faults.
-    Test(Box<seedbed::compose::TestArgs>),
+    Test(Box<seedbed_compose::TestArgs>),
     /// Shows or clears the images and the first boots that `test` keeps.
-    Cache(seedbed::compose::CacheArgs),
+    Cache(seedbed_compose::CacheArgs),
     /// Prints a script that completes commands and flags in your shell.
     Completions(completions::CompletionsArgs),
 }

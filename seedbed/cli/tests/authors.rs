@@ -8,9 +8,9 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use seedbed::prelude::*;
-use seedbed::sim::control::panic_message;
 use seedbed_scenarios::failure::TraceFile;
 use seedbed_scenarios::harness::testing::{LibraryBuild, TestSweep};
+use seedbed_sim::control::panic_message;
 
 /// The smallest protocol: each host greets the others, and assumes that no greeting arrives twice.
 #[derive(Serialize)]
@@ -181,7 +181,7 @@ fn new_writes_a_package_and_overwrites_nothing() {
     );
     assert_eq!(new(&["my-tests", "--tokio"]).0, 0);
     assert!(has("my-tests/tests/simulation.rs", "my_tests::serve"));
-    assert!(has("my-tests/Cargo.toml", "seedbed-tokio = { path"));
+    assert!(has("my-tests/Cargo.toml", r#"features = ["tokio"]"#));
     let (code, error) = new(&["other", "--with", "multipaxos"]);
     assert!(code == 2 && error.contains("did you mean `multi-paxos`?"), "{error}");
     let (code, error) = new(&["other", "--git", ""]);

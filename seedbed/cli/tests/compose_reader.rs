@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use seedbed::compose::{Application, ProjectFlags};
+use seedbed_compose::{Application, ProjectFlags};
 use serde_json::{Value, json};
 
 /// Reads a folder with these files. Returns the scenario and its `notes`, or the errors.

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use seedbed::sim::rng::{Purpose, Rng, Streams};
 use seedbed_extent::extent;
 use seedbed_scenarios::format::{DiskFiles, Document};
 use seedbed_scenarios::util::canonical::{hash_value, hex};
+use seedbed_sim::rng::{Purpose, Rng, Streams};
 use serde_json::{Value, json};
 use walkdir::WalkDir;
 

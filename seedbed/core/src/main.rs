@@ -35,8 +35,8 @@ fn main() -> ExitCode {
         .with_library(Library::new(seedbed_library::files()))
         .lacking(MissingProtocols { names, help: missing_help() });
     let info = ProgramInfo {
-        commit: env!("SEEDBED_SHORT_COMMIT"),
-        is_development_build: option_env!("SEEDBED_DEVELOPMENT_BUILD").is_some(),
+        commit: seedbed_version::COMMIT,
+        is_development_build: seedbed_version::IS_DEVELOPMENT_BUILD,
         ..ProgramInfo::default()
     };
     seedbed_commands::main::<Command>(registry, info)

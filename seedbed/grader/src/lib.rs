@@ -31,10 +31,16 @@ const IN_PACKAGE: &str = "SEEDBED_GRADES_PACKAGE";
 /// The name that chooses all edge tests.
 const EDGES: &str = "edges";
 
-/// The program of a lab's package: [`seedbed::main`] with the commands `grade` and `play`.
+/// The program of a lab's package: `seedbed::main` with the commands `grade` and `play`. It takes
+/// a `seedbed::Registry`.
 #[must_use]
-pub fn main(registry: seedbed::Registry) -> ExitCode {
-    seedbed::main_with::<LabCommand>(registry)
+pub fn main(registry: impl Into<seedbed_scenarios::Registry>) -> ExitCode {
+    let info = ProgramInfo {
+        commit: seedbed_version::COMMIT,
+        is_development_build: seedbed_version::IS_DEVELOPMENT_BUILD,
+        ..ProgramInfo::default()
+    };
+    seedbed_commands::main::<LabCommand>(registry.into(), info)
 }
 
 /// The commands of a lab's package.

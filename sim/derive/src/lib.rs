@@ -8,6 +8,13 @@ mod simulation_test;
 use proc_macro::TokenStream;
 use syn::parse_quote;
 
+/// Implements the trait `Message` in seedbed's own packages. [`MessageOfSeedbed`] is the same macro
+/// for packages that depend on `seedbed`, and describes its attributes.
+#[proc_macro_derive(Message, attributes(message))]
+pub fn message(input: TokenStream) -> TokenStream {
+    message::derive(input, parse_quote!(::seedbed_sim))
+}
+
 /// Implements the trait `Message`.
 ///
 /// Each variant of an enum is a kind, named in kebab-case: `AppendEntries` is `append-entries`. A
@@ -22,17 +29,9 @@ use syn::parse_quote;
 /// | `display` | enum, struct | Traces and explanations show `Display`, in place of `Debug`. |
 /// | `size = path` | enum, struct | A function `fn(&Self) -> u64` for `Message::size`. |
 /// | `adjust_size = path` | enum, struct | Faster: `fn(&Self, u64) -> u64` gets the encoded size. |
-#[proc_macro_derive(Message, attributes(message))]
-pub fn message(input: TokenStream) -> TokenStream {
-    message::derive(input, parse_quote!(::seedbed_sim))
-}
-
-/// Implements the trait `Message`, with one kind for each variant: `VoteReply` is `vote-reply`.
-///
-/// Packages that depend on `seedbed` instead of `seedbed-sim` use this version of the macro.
 #[proc_macro_derive(MessageOfSeedbed, attributes(message))]
 pub fn message_of_seedbed(input: TokenStream) -> TokenStream {
-    message::derive(input, parse_quote!(::seedbed::sim))
+    message::derive(input, parse_quote!(::seedbed::internal::sim))
 }
 
 /// Stands in for the derive macro of `schemars`, in builds that need no schema. It accepts the
@@ -43,13 +42,8 @@ pub fn no_schema(_: TokenStream) -> TokenStream {
     TokenStream::new()
 }
 
-/// Runs an async function as a simulation test, once for each seed.
-///
-/// The package needs the dev-dependencies `seedbed` and `seedbed-tokio`. The function may take a
-/// `seedbed_tokio::Sim`, which has an example, and may return a `Result<()>`. The methods of
-/// `seedbed_tokio::TestOptions` are the arguments, as in `#[seedbed::test(seeds = 10)]`.
-///
-/// The test stops at the first failing seed. Outside Linux with glibc, it is ignored.
+// The library `seedbed` documents this attribute, because the example and the links need it.
+#[allow(missing_docs)]
 #[proc_macro_attribute]
 pub fn simulation_test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let expanded = simulation_test::expand(arguments.into(), item.into());

@@ -63,16 +63,17 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
             // With this line, a change of the variable makes cargo expand the macro again.
             let _ = ::core::option_env!(#REQUIRE_VARIABLE);
             let path = ::core::concat!(::core::module_path!(), "::", ::core::stringify!(#name));
-            ::seedbed::run_test(::seedbed_tokio::TestOptions::new(path) #(#options)* .define(|| {
-                use ::seedbed_tokio::plumbing::{TestPackage, install_body};
+            let options = ::seedbed::internal::TestOptions::new(path) #(#options)*;
+            ::seedbed::internal::run_test(options.define(|| {
+                use ::seedbed::internal::{BodyOutput, TestPackage, install_body};
                 let package = TestPackage {
                     name: ::core::option_env!("CARGO_PKG_NAME"),
                     folder: ::core::option_env!("CARGO_MANIFEST_DIR"),
                     test_module: ::core::module_path!(),
                 };
                 install_body(package, |_sim| ::std::boxed::Box::pin(async move {
-                    #(::seedbed_tokio::sometimes!(false, #goals);)*
-                    ::seedbed_tokio::plumbing::BodyOutput::into_result(#call)
+                    #(::seedbed::tokio::sometimes!(false, #goals);)*
+                    BodyOutput::into_result(#call)
                 }))
             }), #should_panic);
         }

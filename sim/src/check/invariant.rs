@@ -62,6 +62,7 @@ pub struct InvariantError {
     /// One sentence that names hosts, terms, indices.
     pub message: String,
     /// The hosts, items and fields involved.
+    #[doc(hidden)]
     pub subject: Subject,
     /// The violations of the invariants that [`Invariant::join`] merged, in declared order.
     pub(crate) lifted: Vec<NamedViolation>,
@@ -93,7 +94,7 @@ impl InvariantError {
         InvariantError { lifted: violations, ..first }
     }
 
-    /// Sets [`Subject::hosts`].
+    /// Names the hosts at fault, whose state an explanation then shows.
     #[cold]
     #[must_use]
     pub fn hosts(mut self, hosts: &[NodeId]) -> InvariantError {
@@ -101,7 +102,7 @@ impl InvariantError {
         self
     }
 
-    /// Adds an identifier to [`Subject::items`].
+    /// Names an operation, entry or other item at fault. An explanation starts from its events.
     #[cold]
     #[must_use]
     pub fn item(mut self, item: impl ToString) -> InvariantError {
@@ -139,7 +140,7 @@ pub fn violation(message: impl Into<InvariantError>) -> InvariantResult {
 /// Returns a violation with this message unless `holds` is true.
 ///
 /// Use `ensure(..)?;` to check several conditions. The closure returns a `String`, or an
-/// [`InvariantError`] with a [`Subject`]. See [`invariant()`] for an example.
+/// [`InvariantError`] that names its subject. See [`invariant()`] for an example.
 #[inline]
 pub fn ensure<B: Into<InvariantError>>(
     holds: bool,
@@ -154,7 +155,7 @@ pub fn ensure<B: Into<InvariantError>>(
 /// ```
 /// use std::collections::BTreeSet;
 ///
-/// use seedbed_sim::{Invariant, Node, Observation, Watch, ensure, invariant};
+/// # use seedbed_sim::{Invariant, Node, Observation, Watch, ensure, invariant};
 ///
 /// fn crash_once<N: Node>() -> Box<dyn Invariant<N>> {
 ///     let mut crashed = BTreeSet::new();

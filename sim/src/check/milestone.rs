@@ -122,8 +122,8 @@ impl<N: Node> Milestone<N> {
     }
 
     /// Records when each host first satisfies the condition. The run as a whole never reaches this
-    /// milestone. The condition is evaluated after each handler call, but only in runs that call
-    /// [`keep_host_times`](crate::control::Simulation::keep_host_times).
+    /// milestone. The condition is evaluated after each handler call, but only in runs that keep
+    /// the times of each host.
     pub fn each_host(
         name: &'static str,
         about: &'static str,
@@ -143,16 +143,19 @@ impl<N: Node> Milestone<N> {
     }
 
     /// Whether convergence plots draw this milestone.
+    #[doc(hidden)]
     pub fn is_convergence(&self) -> bool {
         self.is_convergence
     }
 
     /// Whether this milestone is an event that nodes report, rather than a condition.
+    #[doc(hidden)]
     pub fn is_reported(&self) -> bool {
         matches!(self.rule, Rule::Reported)
     }
 
     /// Whether the run as a whole can reach this milestone.
+    #[doc(hidden)]
     pub fn is_run_level(&self) -> bool {
         !matches!(self.rule, Rule::EachHost(_))
     }

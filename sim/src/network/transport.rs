@@ -23,7 +23,7 @@ bitflags::bitflags! {
     /// ```
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub struct TransportNeeds: u8 {
-        /// `ctx.send` must use [`Transport::Stream`], whatever the configuration says.
+        /// `ctx.send` must use a stream, whatever the configuration says.
         const STREAMS = 1;
         /// The node uses `ctx.connections()`.
         const CONNECTIONS = 1 << 1;

@@ -95,7 +95,7 @@ pub enum Next<O> {
     Done,
 }
 
-/// The host to which a client sends its first attempt. See [`Workload`] for an example.
+/// The host to which a client sends its first attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
     /// Only this host. If it refuses, the operation ends.

@@ -94,7 +94,8 @@ pub trait Node: Sized + Serialize + 'static {
     /// says. By default the scenario chooses between datagrams and streams.
     const TRANSPORT: TransportNeeds = TransportNeeds::empty();
 
-    /// Only a [runtime](crate::runtime) for hosted programs sets this.
+    /// Only a runtime for hosted programs sets this.
+    #[doc(hidden)]
     const RUNTIME: Option<RuntimeSpec<Self>> = None;
 
     /// Creates the node at the first boot and at every restart. Only `ctx.disk()` survives a
@@ -235,7 +236,7 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + 'static {
         None
     }
 
-    /// The size on the wire in bytes. Defaults to the length of [`codec::encode`].
+    /// The size on the wire in bytes. Defaults to the length of a compact binary encoding.
     fn size(&self) -> u64 {
         codec::size_of(self)
     }

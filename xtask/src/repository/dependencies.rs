@@ -47,6 +47,7 @@ fn is_for_protocols(folder: &str) -> bool {
 fn is_allowed(from: &str, to: &str) -> Option<bool> {
     let allowed: &[&str] = match from {
         "checkers/outcome" | "scenarios/library" | "sim/derive" | "xtask" | "xtask/extent" => &[],
+        "seedbed/version" => &[],
         "checkers/tests" | "runtimes/conformance" | "runtimes/races" | "sim/tests" => &[],
         "checkers" => &["checkers/outcome"],
         "checkers/extra" => &["checkers"],
@@ -66,14 +67,23 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "reports" => &["checkers", "scenarios"],
         "seedbed/commands" => &["protocols/interface", "reports", "scenarios", "sim"],
         "seedbed/core" if has_protocols(to) => return Some(to != "protocols/course"),
-        "seedbed/core" => &["scenarios", "scenarios/library", "seedbed/commands"],
-        "seedbed/grader" => &["scenarios", "seedbed", "seedbed/commands", "seedbed/play"],
+        "seedbed/core" => {
+            &["scenarios", "scenarios/library", "seedbed/commands", "seedbed/version"]
+        }
+        "seedbed/compose" => &["runtimes/server", "scenarios", "seedbed/commands"],
+        "seedbed/serve" => {
+            &["protocols/common", "runtimes/native", "scenarios", "seedbed/commands", "sim"]
+        }
+        "seedbed/grader" => &["scenarios", "seedbed/commands", "seedbed/play", "seedbed/version"],
         "seedbed/play" => {
             &["protocols/interface", "reports", "scenarios", "seedbed/commands", "sim"]
         }
         "seedbed/play/wasm" => &["protocols/course", "scenarios", "seedbed/play"],
-        "seedbed" => return Some(!has_protocols(to) && to != "runtimes/tokio"),
-        "seedbed/cli" | "xtask/linked" => return Some(to != "runtimes/tokio"),
+        "seedbed" => return Some(!has_protocols(to)),
+        // The tokio runtime replaces functions of the C library in any program that links it.
+        "seedbed/cli" | "xtask/linked" => {
+            return Some(!["runtimes/tokio", "seedbed"].contains(&to));
+        }
         "seedbed/cli-tests" => &["seedbed"],
         "runtimes/linux" => &["protocols/common", "sim"],
         "runtimes/native" => &["protocols/common", "protocols/interface", "sim"],
@@ -96,8 +106,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "runtimes/server" => &["runtimes/linux", "runtimes/process", "scenarios/format"],
         "labs" => &["checkers", "protocols/common", "sim"],
         "labs/solutions" => &["labs", "seedbed", "seedbed/grader"],
-        "examples/tokio-starter" => &["runtimes/tokio", "seedbed"],
-        _ if from.starts_with("examples/") => &["seedbed"],
+        _ if from.starts_with("examples/") => &["protocols/services", "seedbed"],
         _ if has_protocols(from) && has_protocols(to) => return Some(true),
         _ if has_protocols(from) || is_service(from) => return Some(is_for_protocols(to)),
         _ => return None,
@@ -222,11 +231,11 @@ const ENGINE: [&str; 10] = [
     "derive",
     "format",
     "interface",
-    "library",
     "outcome",
     "run",
     "scenarios",
     "sim",
+    "version",
 ];
 
 /// Our packages that `package` builds besides [`ENGINE`], without `seedbed-`.
@@ -238,7 +247,8 @@ fn built_besides_the_engine(package: &str) -> Vec<String> {
 
 #[test]
 fn the_first_command_builds_only_the_four_core_protocols() {
-    let expected = ["commands", "core", "gossip", "kv", "mapreduce", "raft", "reports", "services"];
+    let expected =
+        ["commands", "core", "gossip", "kv", "library", "mapreduce", "raft", "reports", "services"];
     assert_eq!(built_besides_the_engine("seedbed-core"), expected);
 }
 
@@ -252,17 +262,34 @@ fn the_first_command_does_not_build_zerocopy() {
 
 #[test]
 fn a_new_package_builds_only_what_it_names() {
-    assert_eq!(built_besides_the_engine("starter"), ["commands", "reports"]);
+    assert_eq!(built_besides_the_engine("starter"), ["commands", "library", "reports"]);
     assert_eq!(built_besides_the_engine("seedbed-tokio"), ["linux", "tokio"]);
-    assert_eq!(built_besides_the_engine("paper-raft"), ["commands", "reports", "services"]);
+    assert_eq!(
+        built_besides_the_engine("paper-raft"),
+        ["commands", "library", "reports", "services"]
+    );
 }
 
 #[test]
-fn a_simulation_test_builds_no_command_line_and_no_pages() {
+fn a_simulation_test_builds_only_the_engine_and_the_runtime() {
     let built = cargo_tree("--package tokio-starter");
     assert!(built.iter().any(|line| name_in(line) == "seedbed-scenarios"));
-    for unwanted in ["seedbed-commands", "seedbed-reports", "clap", "plotters"] {
+    for unwanted in ["seedbed-commands", "seedbed-library", "seedbed-reports", "clap", "schemars"] {
         assert!(built.iter().all(|line| name_in(line) != unwanted), "it builds {unwanted}");
+    }
+}
+
+/// Cargo would otherwise compile tokio again, and with it most of a user's dependencies.
+#[test]
+fn the_feature_programs_changes_nothing_that_tokio_needs() {
+    let [before, after] = ["tokio", "programs"].map(|feature| {
+        cargo_tree(&format!("--package tokio-starter --features seedbed/{feature}"))
+    });
+    let of_tokio = cargo_tree("--package tokio-starter --edges no-dev");
+    let package_in = |line: &str| Vec::from_iter(line.split(' ').take(2)).join(" ");
+    let of_tokio: BTreeSet<String> = of_tokio.iter().map(|line| package_in(line)).collect();
+    for changed in before.difference(&after) {
+        assert!(!of_tokio.contains(&package_in(changed)), "`programs` changes {changed}");
     }
 }
 

@@ -17,7 +17,7 @@ const ABOUT_LINEARIZABLE: &str =
     "each operation appears to take effect at one instant before its reply";
 
 /// A client operation with its outcome. See [`CheckKind::from_calls`] for an example.
-pub struct Call<S: Service> {
+pub struct ClientCall<S: Service> {
     /// Its id, such as `c1#7`.
     pub id: OpId,
     /// The request.
@@ -33,7 +33,7 @@ pub struct Call<S: Service> {
     pub is_final: bool,
 }
 
-impl<S: Service> Call<S> {
+impl<S: Service> ClientCall<S> {
     /// The result, if the operation succeeded.
     pub fn ret(&self) -> Option<&S::Ret> {
         if let Outcome::Ok(ret) = &self.outcome { Some(ret) } else { None }
@@ -46,14 +46,14 @@ impl<S: Service> Call<S> {
 }
 
 /// Pairs each invocation in a history with its completion.
-pub fn calls<S: Service>(records: &[HistoryRecord<S>]) -> Vec<Call<S>> {
-    let mut calls: Vec<Call<S>> = Vec::new();
+pub fn calls<S: Service>(records: &[HistoryRecord<S>]) -> Vec<ClientCall<S>> {
+    let mut calls: Vec<ClientCall<S>> = Vec::new();
     let mut indices = BTreeMap::new();
     for record in records {
         let outcome = match &record.event {
             HistoryEvent::Invoke { op, .. } => {
                 indices.insert(record.op, calls.len());
-                calls.push(Call {
+                calls.push(ClientCall {
                     id: record.op,
                     op: op.clone(),
                     outcome: Outcome::Info,
@@ -98,7 +98,7 @@ impl<S: Service> CheckKind<S> {
     pub fn from_calls(
         name: &'static str,
         about: &'static str,
-        check: fn(&[Call<S>]) -> InvariantResult,
+        check: fn(&[ClientCall<S>]) -> InvariantResult,
     ) -> Self {
         CheckKind::new(name, about, move |records| {
             let calls = calls::<S>(records);
@@ -109,7 +109,7 @@ impl<S: Service> CheckKind<S> {
     }
 
     /// The check `linearizable` (Herlihy and Wing 1990): the service must behave like a single
-    /// copy of `model`, which is one of the [`models`](seedbed_checkers::models) or your own.
+    /// copy of `model`, which is one of those in `seedbed::models`, or your own.
     ///
     /// The service can use the model's types for its operations and results, as below, or its own
     /// types if they convert with `From`. A register is checked fastest if no value is written

@@ -73,5 +73,6 @@ pub struct RunTotals<'a> {
     /// The time at which the run ended.
     pub end: SimTime,
     /// How many messages were sent.
+    #[doc(hidden)]
     pub messages: &'a MessageCounts,
 }

@@ -59,7 +59,7 @@ impl<S: Service, K> Choice<S, K> {
     }
 }
 
-/// The state of a client when it chooses its next operation. See [`OperationMix`] for an example.
+/// The state of a client when it chooses its next operation.
 pub struct ClientState<'a, S: Service, K = u64> {
     /// The client's number, from 0.
     pub number: u32,
@@ -68,6 +68,7 @@ pub struct ClientState<'a, S: Service, K = u64> {
     /// The previous operation and its outcome.
     pub last: Option<(&'a S::Op, &'a Outcome<S::Ret>)>,
     /// The values that [`OperationMix::keep`] stored from this client's successful operations.
+    #[doc(hidden)]
     pub kept: &'a mut Vec<K>,
     count: &'a mut u64,
 }
@@ -79,7 +80,8 @@ impl<S: Service, K> ClientState<'_, S, K> {
         *self.count
     }
 
-    /// Returns a number that is unique across all calls and all clients; see [`unique_value`].
+    /// Returns a number that is unique across all calls and all clients. The first thousand are
+    /// easy to read: 2007 is the seventh value of c2.
     pub fn unique(&mut self) -> u64 {
         unique_value(self.number, self.count())
     }

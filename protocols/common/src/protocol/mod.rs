@@ -101,7 +101,6 @@ pub trait Protocol:
 
     /// Picks a random *core*: a set of hosts that can make progress even if all others fail.
     /// `hosts` lists each host with its role. Returns `None` if the protocol defines no cores.
-    /// If any majority will do, use [`random_hosts`].
     fn liveness_core(
         params: &Self::Params,
         hosts: &[(NodeId, &str)],
@@ -113,6 +112,7 @@ pub trait Protocol:
 
     /// Places the scenario's input files on the hosts' disks before the first boot. No writes are
     /// simulated.
+    #[doc(hidden)]
     fn place_inputs(
         params: &Self::Params,
         inputs: &[InputFile],
@@ -123,6 +123,7 @@ pub trait Protocol:
     }
 
     /// The names and current contents of the run's output files.
+    #[doc(hidden)]
     fn outputs(world: &View<'_, Self>) -> Vec<(String, Vec<u8>)> {
         let _ = world;
         Vec::new()
@@ -135,7 +136,7 @@ pub trait Protocol:
     }
 
     /// The fields that this protocol sets in the scenarios of `sweep --protocol`, written with the
-    /// choices of [`generate`](crate::generate). Use them for the roles that a cluster needs, the
+    /// choices of the module `generate`. Use them for the roles that a cluster needs, the
     /// workloads that the protocol supports, or the faults that would make a check meaningless.
     /// A fault that the protocol does not survive belongs in its [`Protocol::contract`].
     ///
@@ -160,6 +161,7 @@ pub trait Protocol:
 
     /// The external programs that a host with these options starts. No run begins unless the
     /// user allows each of them, for example with `--allow-run`.
+    #[doc(hidden)]
     fn programs(params: &Self::Params) -> Vec<String> {
         let _ = params;
         Vec::new()
@@ -168,6 +170,7 @@ pub trait Protocol:
     /// The byte ranges on the host's disk in which the protocol always detects a single flipped
     /// bit. A scenario within the contract flips at most one bit per range. `None` allows bit rot
     /// anywhere. Scenarios that go beyond the contract ignore these ranges.
+    #[doc(hidden)]
     fn checked_ranges(world: &View<'_, Self>, host: NodeId) -> Option<Vec<FileRange>> {
         let _ = (world, host);
         None
@@ -236,7 +239,7 @@ impl<N: Node> NamedSelector<N> {
     }
 
     /// Adapts an embedded protocol's selector to the enclosing protocol. The arguments are those of
-    /// [`seedbed_sim::lift`].
+    /// [`lift`](seedbed_sim::lift).
     pub fn lift<H: Embeds<N>>(
         self,
         directory: &'static str,

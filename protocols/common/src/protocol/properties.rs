@@ -30,6 +30,7 @@ pub struct Properties<N: Node> {
     /// The numbers that a run can report.
     pub measures: Vec<Box<dyn Measure<N>>>,
     /// The byte counters that are plotted over time.
+    #[doc(hidden)]
     pub flows: Vec<Flow<N>>,
     /// Records the events that the milestones read. It reports no violation, and no scenario can
     /// disable it.
@@ -57,7 +58,7 @@ impl<N: Node> fmt::Debug for Properties<N> {
 
 impl<N: Node> Properties<N> {
     /// Adapts the invariants, milestones and selectors of an embedded protocol to the enclosing
-    /// protocol. The arguments are those of [`seedbed_sim::lift`].
+    /// protocol. The arguments are those of [`lift`](seedbed_sim::lift).
     #[must_use]
     pub fn lift<H: Embeds<N>>(
         self,

@@ -8,7 +8,7 @@ use seedbed_interface::{AnyService, Declaration, OptionsError, Picture, Workload
 use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
 use serde_json::Value;
 
-use crate::options::Options;
+use crate::params::Options;
 use crate::protocol::history::encoded_history;
 use crate::{ClientState, Measure, OperationMix, Properties, Protocol, Schema};
 
@@ -103,7 +103,7 @@ pub trait TestableService: Service + Sized {
     /// Each `#` becomes a new number. By default, the playground samples the workloads.
     const EXAMPLES: &'static [&'static str] = &[];
     /// The kinds of operation that a healthy system may refuse for ever, as serde names the
-    /// variants of `Op`. The check [`OPERATIONS_RESUME`](crate::OPERATIONS_RESUME) ignores them.
+    /// variants of `Op`. The check `operations-resume` ignores them.
     const REFUSABLE_OPERATIONS: &'static [&'static str] = &[];
     /// Whether the final operations read back the data of the workloads. If they do not, a fault of
     /// a host after the workloads gets a warning, unless that host answers a final operation.
@@ -179,6 +179,7 @@ pub trait TestableService: Service + Sized {
     ///
     /// # Errors
     /// If an operation or a result cannot be encoded as JSON.
+    #[doc(hidden)]
     fn history_text(records: &[HistoryRecord<Self>]) -> Result<String, HistoryError> {
         encoded_history::<Self>(records).to_json_lines()
     }
@@ -196,6 +197,7 @@ pub trait TestableService: Service + Sized {
     }
 
     /// The measures computed from the client history.
+    #[doc(hidden)]
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
         Vec::new()
     }
@@ -236,8 +238,10 @@ pub struct WorkloadKind<S: Service> {
     /// A one-line description.
     pub about: &'static str,
     /// The schema of the workload's options. Use `Schema::default` if no option has a range.
+    #[doc(hidden)]
     pub options: fn() -> Schema,
     /// Builds the workload from its options. Their ranges have already been checked.
+    #[doc(hidden)]
     pub build: BuildFn<S>,
 }
 
@@ -291,6 +295,7 @@ impl<S: TestableService> WorkloadKind<S> {
     ///     Ok(options.plan(OperationMix::<Counter>::new().rest(Target::Any, move |_| add)))
     /// });
     /// ```
+    #[doc(hidden)]
     pub fn new<O: Options>(
         name: &'static str,
         about: &'static str,
@@ -354,14 +359,17 @@ pub struct CheckKind<S: Service> {
     /// A one-line description.
     pub about: &'static str,
     /// Checks a history.
+    #[doc(hidden)]
     pub checker: CheckerFn<S>,
     /// See [`CheckKind::eventual`].
+    #[doc(hidden)]
     pub is_eventual: bool,
 }
 
 impl<S: Service> CheckKind<S> {
     /// A checker of the raw history. [`CheckKind::from_calls`] and [`CheckKind::linearizable`] are
     /// easier to use.
+    #[doc(hidden)]
     pub fn new(
         name: &'static str,
         about: &'static str,

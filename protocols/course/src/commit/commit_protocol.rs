@@ -3,7 +3,7 @@
 use std::fmt::{Debug, Display};
 use std::time::Duration;
 
-use seedbed_common::options::Options;
+use seedbed_common::params::Options;
 use seedbed_common::{BugInfo, ClockTolerance, Picture, Status, Tolerance};
 use seedbed_sim::{DiskResult, Invariant, Message, NodeId, OpId};
 use serde::Serialize;

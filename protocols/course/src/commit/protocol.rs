@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use seedbed_common::generate::Declaration;
-use seedbed_common::options::Options;
+use seedbed_common::params::Options;
 use seedbed_common::{
     Contract, Guarantee, OPERATIONS_RESUME, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
     Status, Tile, default_contract,

@@ -55,7 +55,7 @@ use std::fmt;
 use seedbed_common::generate::{Declaration, RandomKind, between, json, one_of};
 use seedbed_common::units::Probability;
 use seedbed_common::{
-    Call, CheckKind, ClientState, OperationMix, Picture, ShapeKind, TestableService, Tile,
+    CheckKind, ClientCall, ClientState, OperationMix, Picture, ShapeKind, TestableService, Tile,
     WorkloadKind, compile_once, service, words, workload_options,
 };
 use seedbed_sim::{InvariantError, InvariantResult, NodeId, OpId, Outcome, Target, VecMap, ensure};
@@ -360,7 +360,7 @@ impl TestableService for AtomicCommit {
 }
 
 /// Rule AC4 (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
-fn check_non_trivial(calls: &[Call<AtomicCommit>]) -> InvariantResult {
+fn check_non_trivial(calls: &[ClientCall<AtomicCommit>]) -> InvariantResult {
     let mut has_committed = false;
     let mut early_aborts = 0;
     for call in calls {
@@ -382,7 +382,7 @@ fn check_non_trivial(calls: &[Call<AtomicCommit>]) -> InvariantResult {
 
 /// A transaction that may have committed.
 struct Candidate<'a> {
-    call: &'a Call<AtomicCommit>,
+    call: &'a ClientCall<AtomicCommit>,
     votes: &'a [Vote],
     /// Empty if the client did not get the reply.
     reads: &'a [u64],
@@ -418,7 +418,7 @@ impl fmt::Display for Candidate<'_> {
     }
 }
 
-fn check_serializable(calls: &[Call<AtomicCommit>]) -> InvariantResult {
+fn check_serializable(calls: &[ClientCall<AtomicCommit>]) -> InvariantResult {
     let aborted = calls.iter().filter_map(|call| match (&call.op, call.ret()) {
         (CommitOp::Outcome(id), Some(CommitRet::Aborted)) => Some(*id),
         _ => None,

@@ -46,8 +46,8 @@ use std::fmt;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::units::{Nanos, Rate};
 use seedbed_common::{
-    Call, CheckKind, OptionsError, Picture, Properties, Protocol, ShapeKind, TestableService, Tile,
-    WorkloadKind, WorkloadPlan, client_config, compile_once, options, parse_options, service,
+    CheckKind, ClientCall, OptionsError, Picture, Properties, Protocol, ShapeKind, TestableService,
+    Tile, WorkloadKind, WorkloadPlan, client_config, compile_once, options, parse_options, service,
 };
 use seedbed_sim::{
     ClientView, Invariant, InvariantError, InvariantResult, Next, Node, NodeId, Observation,
@@ -185,7 +185,7 @@ impl TestableService for Consensus {
 }
 
 /// Checks validity and agreement.
-fn check_replies(calls: &[Call<Consensus>]) -> InvariantResult {
+fn check_replies(calls: &[ClientCall<Consensus>]) -> InvariantResult {
     // The first time at which each value was proposed in each instance.
     let mut proposed_at = VecMap::new();
     for call in calls.iter().filter(|call| call.outcome != Outcome::Fail) {

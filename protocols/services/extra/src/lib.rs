@@ -1,6 +1,6 @@
 //! The services for agreement, group membership, replicated data types and transactions.
 //!
-//! The module `seedbed::services` lists all standard services, and states their common rules.
+//! The package `seedbed-services` lists all standard services, and states their common rules.
 
 pub mod atomic_commit;
 pub mod consensus;

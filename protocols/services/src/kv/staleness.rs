@@ -8,17 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_checkers::Verdict;
 use seedbed_common::units::Nanos;
-use seedbed_common::{Call, CheckKind, HistoryMeasure, calls};
+use seedbed_common::{CheckKind, ClientCall, HistoryMeasure, calls};
 use seedbed_sim::{InvariantError, InvariantResult, Outcome, SimTime, violation};
 
 use super::{Kv, KvOp, KvRet, Text};
 
 /// A successful read, with the newer writes that it missed.
 struct Staleness<'a> {
-    read: &'a Call<Kv>,
+    read: &'a ClientCall<Kv>,
     missed: u64,
     /// The missed write that was acknowledged first.
-    first: Option<&'a Call<Kv>>,
+    first: Option<&'a ClientCall<Kv>>,
 }
 
 impl Staleness<'_> {
@@ -46,7 +46,7 @@ struct EqualWrites {
 }
 
 impl EqualWrites {
-    fn push(&mut self, write: &Call<Kv>) {
+    fn push(&mut self, write: &ClientCall<Kv>) {
         let earlier = self.latest_ends.last().copied().unwrap_or(SimTime::ZERO);
         self.invoked.push(write.invoked);
         self.latest_ends.push(write.ended.max(earlier));
@@ -54,16 +54,16 @@ impl EqualWrites {
 
     /// The end of the write that `read` returned. If several writes are possible, the one that ends
     /// last makes the read the least stale.
-    fn end_seen_by(&self, read: &Call<Kv>) -> Option<SimTime> {
+    fn end_seen_by(&self, read: &ClientCall<Kv>) -> Option<SimTime> {
         let possible = self.invoked.partition_point(|invoked| *invoked <= read.ended);
         self.latest_ends[..possible].last().copied()
     }
 }
 
 /// The successful reads of the keys whose writes are all `put` or `delete`.
-fn reads(calls: &[Call<Kv>]) -> Vec<Staleness<'_>> {
+fn reads(calls: &[ClientCall<Kv>]) -> Vec<Staleness<'_>> {
     let mut compound: BTreeSet<&Text> = BTreeSet::new();
-    let mut acknowledged: BTreeMap<&Text, Vec<&Call<Kv>>> = BTreeMap::new();
+    let mut acknowledged: BTreeMap<&Text, Vec<&ClientCall<Kv>>> = BTreeMap::new();
     let mut by_value: BTreeMap<(&Text, &str), EqualWrites> = BTreeMap::new();
     for call in calls.iter().filter(|call| call.outcome != Outcome::Fail) {
         let Some((key, value)) = as_write(&call.op) else {
@@ -110,7 +110,7 @@ pub(super) fn check() -> CheckKind<Kv> {
     });
     CheckKind::new(name, about, move |records| {
         let calls = calls::<Kv>(records);
-        let is_get = |call: &&Call<Kv>| matches!(call.ret(), Some(KvRet::Value(_)));
+        let is_get = |call: &&ClientCall<Kv>| matches!(call.ret(), Some(KvRet::Value(_)));
         let coverage = match calls.iter().filter(is_get).count() {
             0 => Verdict::nothing_to_check(format!("{name}: no `get` succeeded")),
             gets if gets == reads(&calls).len() => Verdict::Pass,

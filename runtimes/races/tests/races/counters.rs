@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 
 static ERRORS: AtomicU64 = AtomicU64::new(0);
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 

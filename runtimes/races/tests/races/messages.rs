@@ -4,7 +4,7 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::{env, fmt, fs};
 
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 
 use crate::{leak, twice};
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{sleep, timeout};
 
@@ -17,12 +17,12 @@ macro_rules! racy {
     ($($name:ident),*) => {$(mod $name {
         #[seedbed::test(seeds = 200, flavor = "multi_thread")]
         #[should_panic(expected = "the race")]
-        async fn fails_with_workers(sim: seedbed_tokio::Sim) {
+        async fn fails_with_workers(sim: seedbed::tokio::Sim) {
             assert!(sim.client("app", super::$name()).await, "the race");
         }
 
         #[seedbed::test(seeds = 10)]
-        async fn passes_on_one_thread(sim: seedbed_tokio::Sim) {
+        async fn passes_on_one_thread(sim: seedbed::tokio::Sim) {
             assert!(sim.client("app", super::$name()).await);
         }
     })*};

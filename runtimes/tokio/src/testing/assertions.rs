@@ -26,7 +26,7 @@ macro_rules! always {
 ///
 /// ```
 /// # let attempts = 1;
-/// seedbed_tokio::sometimes!(attempts > 1, "a request is retried");
+/// seedbed::tokio::sometimes!(attempts > 1, "a request is retried");
 /// ```
 ///
 /// Calls with the same name count together. A call in the test's own function counts even if no

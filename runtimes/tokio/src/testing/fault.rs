@@ -17,7 +17,7 @@ use super::arguments::{
     at_least_one, chance, disjoint, forwards, nanos, positive, selectors, time_range, victims,
 };
 use super::calls;
-use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, resolve_all};
+use super::sim::{HostChange, Hosts, Sim, all_hosts, is_up, resolve_all};
 
 /// A fault for [`Sim::inject`]. `docs/reference/faults.md` describes the effect of each kind.
 ///
@@ -49,7 +49,7 @@ pub struct InjectedFault {
 impl InjectedFault {
     /// Ends the fault, and any further faults that it would cause. A crashed host restarts.
     /// Await the result to wait for its start-up.
-    pub fn end(self) -> Transition {
+    pub fn end(self) -> HostChange {
         use FaultKind::{Crash, Random, RollingRestart};
         let mut hosts = all_hosts();
         hosts.retain(|host| matches!(self.kind, Crash | Random | RollingRestart) && !is_up(*host));
@@ -60,7 +60,7 @@ impl InjectedFault {
             std::thread::sleep(Duration::from_nanos(1));
         }
         hosts.retain(|host| is_up(*host));
-        Transition::to_ready(&hosts)
+        HostChange::to_ready(&hosts)
     }
 }
 

@@ -16,9 +16,9 @@ use crate::Result;
 /// The operations on one object. At its end, the test checks that they are linearizable.
 ///
 /// ```
-/// use seedbed_tokio::models::{Register, RegisterOp, RegisterRet};
-/// # async fn get() -> seedbed_tokio::Result<u8> { Ok(0) }
-/// # async fn body(sim: seedbed_tokio::Sim) {
+/// use seedbed::models::{Register, RegisterOp, RegisterRet};
+/// # async fn get() -> seedbed::tokio::Result<u8> { Ok(0) }
+/// # async fn body(sim: seedbed::tokio::Sim) {
 ///
 /// let history = sim.history(Register::new(0));
 /// sim.client("alice", async move {

@@ -8,19 +8,20 @@ use serde_json::{Value, json};
 use super::protocol::{TEST_DONE, TestProgram};
 
 /// docs/guides/tokio.md has the measurements.
-const PROFILE_HINT: &str = r#"[profile.dev.package]
-rand_chacha.opt-level = "s"
-seedbed-linux = { opt-level = "s", debug-assertions = false }
-seedbed-sim = { opt-level = "s", debug-assertions = false }
-seedbed-tokio = { opt-level = "s", debug-assertions = false }
-tokio.opt-level = "s""#;
+const PROFILE_HINT: &str = r#"[profile.dev]
+opt-level = "z"
+
+[profile.dev.package]
+"*" = { debug = false, debug-assertions = false, incremental = false, codegen-units = 1 }
+my-package.opt-level = 0"#;
 const NAME_BYTES_MAX: usize = 120;
 const DEFAULT_SEEDS: u64 = 100;
 /// A race that needs several exact switches often takes 200 or 300 seeds.
 const DEFAULT_SEEDS_FOR_RACES: u64 = 500;
 const DEFAULT_WORKER_THREADS: usize = 2;
 
-/// The arguments of `#[seedbed::test]`. Each method is one: `#[seedbed::test(seeds = 10)]`.
+/// The arguments of `#[seedbed::test]`. Each method is one: `#[seedbed::test(seeds = 10)]`. Users
+/// read about them in the documentation of the attribute, so add a new one there too.
 #[derive(Debug)]
 #[must_use]
 pub struct TestOptions {

@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 use super::calls::{self, with_state};
 use super::hang;
-use super::sim::{STARTUP_MAX, Sim, Transition, all_hosts, is_up};
+use super::sim::{HostChange, STARTUP_MAX, Sim, all_hosts, is_up};
 use super::state::{
     Awaited, BODY_HOST, BODY_HOST_NAME, Body, LocalFuture, NamedHost, ProgramPhase, TestEffect,
     TestPackage, TestState,
@@ -174,7 +174,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     // A program that fails at once must not escape, even if the test has never awaited it.
     let mut running = all_hosts();
     running.retain(|host| is_up(*host));
-    let _ = timeout(STARTUP_MAX, Transition::to_ready(&running)).await;
+    let _ = timeout(STARTUP_MAX, HostChange::to_ready(&running)).await;
     // Those programs may have started further clients.
     Sim::current().run().await;
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {

@@ -9,7 +9,7 @@ use seedbed_format::{
 use super::arguments::{selectors, victims};
 use super::calls::{self, with_state};
 use super::fault::Fault;
-use super::sim::{Hosts, Sim, Transition, all_hosts, is_up, name_of, resolve_all};
+use super::sim::{HostChange, Hosts, Sim, all_hosts, is_up, name_of, resolve_all};
 
 /// A property of links whose new value replaces the old one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,7 +77,7 @@ impl Sim {
     }
 
     /// Sets the latency that the links between two sets of hosts have on top of the test's own
-    /// [`latency`](crate::TestOptions::latency). The value replaces that of the previous call.
+    /// the test's argument `latency`. The value replaces that of the previous call.
     #[track_caller]
     pub fn set_link_latency(self, one: impl Hosts, other: impl Hosts, latency: Duration) {
         let delay = if latency.is_zero() { None } else { Some(Fault::delay(latency)) };
@@ -144,9 +144,9 @@ impl Sim {
     /// Sends SIGTERM, and SIGKILL after 10 s. Only [`Sim::restart`] starts the hosts again.
     /// As under systemd, a paused process resumes, so that it can handle the signal.
     #[track_caller]
-    pub fn stop(self, hosts: impl Hosts) -> Transition {
+    pub fn stop(self, hosts: impl Hosts) -> HostChange {
         let ids = resolve_all(&hosts);
-        let transition = Transition::to_down(&ids);
+        let transition = HostChange::to_down(&ids);
         for host in ids {
             with_state(|state| state.host(host).is_stopped = true);
         }
@@ -157,24 +157,24 @@ impl Sim {
 
     /// Boots hosts again. It first [kills](Sim::kill) those that are up.
     #[track_caller]
-    pub fn restart(self, hosts: impl Hosts) -> Transition {
+    pub fn restart(self, hosts: impl Hosts) -> HostChange {
         self.reboot(&hosts, CrashLoss::Nothing, RestartAddress::Kept)
     }
 
     /// Like [`Sim::restart`], and gives each host a new address. The old one no longer answers.
     #[track_caller]
-    pub fn restart_with_new_address(self, hosts: impl Hosts) -> Transition {
+    pub fn restart_with_new_address(self, hosts: impl Hosts) -> HostChange {
         self.reboot(&hosts, CrashLoss::Nothing, RestartAddress::New)
     }
 
     /// [Crashes](Sim::crash) hosts, and boots them again.
     #[track_caller]
-    pub fn bounce(self, hosts: impl Hosts) -> Transition {
+    pub fn bounce(self, hosts: impl Hosts) -> HostChange {
         self.reboot(&hosts, CrashLoss::default(), RestartAddress::Kept)
     }
 
     #[track_caller]
-    fn reboot(self, hosts: &dyn Hosts, loss: CrashLoss, address: RestartAddress) -> Transition {
+    fn reboot(self, hosts: &dyn Hosts, loss: CrashLoss, address: RestartAddress) -> HostChange {
         let ids = resolve_all(hosts);
         assert!(
             !ids.contains(&calls::me()),
@@ -192,7 +192,7 @@ impl Sim {
         for host in &ids {
             with_state(|state| state.host(*host).is_stopped = false);
         }
-        Transition::to_ready(&ids)
+        HostChange::to_ready(&ids)
     }
 
     /// Suspends the process, as SIGSTOP does.
@@ -212,10 +212,10 @@ impl Sim {
     }
 
     /// Ends all faults, cancels the random faults that are still due, and restarts crashed hosts.
-    pub fn heal(self) -> Transition {
+    pub fn heal(self) -> HostChange {
         let mut hosts = all_hosts();
         hosts.retain(|host| !with_state(|state| state.host(*host).is_stopped));
-        let transition = Transition::to_ready(&hosts);
+        let transition = HostChange::to_ready(&hosts);
         hosts.retain(|host| !is_up(*host));
         calls::boot_with(&hosts, || {
             self.inject(Fault::new(Heal::default()));

@@ -24,13 +24,13 @@ use crate::platform::node::address_of;
 use crate::plumbing::HostTimer;
 use crate::{Result, platform};
 
-/// A program that keeps its disk busy never looks ready, so a [`Transition`] waits only this long.
+/// A program that keeps its disk busy never looks ready, so a [`HostChange`] waits only this long.
 pub(super) const STARTUP_MAX: Duration = Duration::from_secs(1);
 
 /// The simulation of a `#[seedbed::test]`. Any host may use a copy.
 ///
 /// ```
-/// use seedbed_tokio::{Result, Sim};
+/// use seedbed::tokio::{Result, Sim};
 /// use tokio::net::{TcpListener, TcpStream};
 ///
 /// #[seedbed::test]
@@ -63,15 +63,15 @@ impl Sim {
         Sim(())
     }
 
-    /// Adds a server. Each boot calls `program` in a fresh process, and keeps the host's disk.
+    /// Adds a server. Each boot calls `main` in a fresh process, and keeps the host's disk.
     ///
-    /// The program begins when the caller next awaits. Await the result to wait for its start-up.
+    /// The server begins when the caller next awaits. Await the result to wait for its start-up.
     /// An error fails the run, unless an error of the disk explains it. The host then restarts.
-    /// After `Ok`, the tasks that the program has spawned keep running.
+    /// After `Ok`, the tasks that `main` has spawned keep running.
     ///
     /// For a function with another error type, write `|| async { Ok(serve().await?) }`.
     #[track_caller]
-    pub fn host<F>(self, name: impl AsRef<str>, program: impl Fn() -> F + 'static) -> Transition
+    pub fn host<F>(self, name: impl AsRef<str>, main: impl Fn() -> F + 'static) -> HostChange
     where
         F: Future<Output = Result> + 'static,
     {
@@ -81,10 +81,10 @@ impl Sim {
             state.note_goal(goal.clone(), false);
             state.host(host).program = Some(Rc::new(move || {
                 with_state(|state| state.note_goal(goal.clone(), true));
-                Box::pin(program())
+                Box::pin(main())
             }));
         });
-        Transition::to_ready(&[host])
+        HostChange::to_ready(&[host])
     }
 
     /// Adds a host that runs a real program, such as a database. Each boot starts it again.
@@ -98,7 +98,7 @@ impl Sim {
         self,
         name: impl AsRef<str>,
         program: impl ExternalProgram + 'static,
-    ) -> Transition {
+    ) -> HostChange {
         let name = name.as_ref();
         let is_new = with_state(|state| state.find(name)).is_none();
         assert!(is_new, "the host `{name}` exists: a real program needs a host of its own");
@@ -107,7 +107,7 @@ impl Sim {
             Box::new(move |ctx, sockets| program.start(ctx, sockets, timers));
         let host = add_host(name, Some(Rc::new(launcher)));
         calls::emit(TestEffect::Command(RunnerCommand::AddServer(host)));
-        Transition::to_ready(&[host])
+        HostChange::to_ready(&[host])
     }
 
     /// Runs a future once on the named host, and adds that host if it is new. Clients with the same
@@ -233,25 +233,25 @@ impl<H: Hosts + ?Sized> Hosts for &H {
 /// the latest. A [real program](Sim::program) has no such limit.
 /// A stop is complete when the host is down.
 #[derive(Debug)]
-pub struct Transition {
+pub struct HostChange {
     remaining: Vec<Awaited>,
     /// Created on the host that awaits a start.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl Transition {
-    pub(super) fn to_ready(hosts: &[NodeId]) -> Transition {
+impl HostChange {
+    pub(super) fn to_ready(hosts: &[NodeId]) -> HostChange {
         let remaining = hosts.iter().copied().map(Awaited::Ready).collect();
-        Transition { remaining, deadline: None }
+        HostChange { remaining, deadline: None }
     }
 
-    pub(super) fn to_down(hosts: &[NodeId]) -> Transition {
+    pub(super) fn to_down(hosts: &[NodeId]) -> HostChange {
         let down = |&host| Awaited::Down { host, boot: with_state(|state| state.host(host).boots) };
-        Transition { remaining: hosts.iter().map(down).collect(), deadline: None }
+        HostChange { remaining: hosts.iter().map(down).collect(), deadline: None }
     }
 }
 
-impl Future for Transition {
+impl Future for HostChange {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {

@@ -3,13 +3,13 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use seedbed_tokio::models::{Register, RegisterOp, RegisterRet};
-use seedbed_tokio::{Fault, Sim, always, sometimes};
+use seedbed::models::{Register, RegisterOp, RegisterRet};
+use seedbed::tokio::{Fault, Sim, always, sometimes};
 
 use crate::support::ms;
 
 /// Writes and then reads a register. The reader's clock is far behind, which must not matter.
-async fn write_and_read(sim: Sim, write: fn(&Cell<u8>) -> seedbed_tokio::Result) {
+async fn write_and_read(sim: Sim, write: fn(&Cell<u8>) -> seedbed::tokio::Result) {
     let (history, register) = (sim.history(Register::new(0)), Rc::new(Cell::new(0)));
     let (of_writer, written) = (history.clone(), register.clone());
     let writer = async move {

@@ -3,7 +3,8 @@
 use std::fs::{self, File};
 use std::io::{ErrorKind, Result, Write};
 
-use seedbed_tokio::{CrashLoss, CrashMoment, Fault, RandomFaults, RandomKind, Sim, sometimes};
+use seedbed::RandomKind;
+use seedbed::tokio::{CrashLoss, CrashMoment, Fault, RandomFaults, Sim, sometimes};
 
 use crate::support::{add_hosts, ms};
 

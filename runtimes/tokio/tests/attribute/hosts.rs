@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use seedbed_tokio::{Fault, RandomFaults, RandomKind, Result, Sim, sometimes};
+use seedbed::RandomKind;
+use seedbed::tokio::{Fault, RandomFaults, Result, Sim, sometimes};
 
 use crate::support::{add_hosts, counter, ms, next_number};
 

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::{env, fs};
 
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 use tokio::time::{Instant, sleep};
 use tracing::Instrument;
 

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::{Instant, SystemTime};
 use std::{env, fs, thread};
 
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::support::ms;

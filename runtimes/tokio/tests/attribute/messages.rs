@@ -5,8 +5,9 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use seedbed::prelude::{Protocol, ProtocolInfo, Serialize, json, sweep};
+use seedbed::tokio::{RandomFaults, Result, Sim};
 use seedbed_tokio::plumbing::install_body;
-use seedbed_tokio::{Host, Program, RandomFaults, Result, Sim, TestOptions, hosted};
+use seedbed_tokio::{Host, Program, TestOptions, hosted};
 
 use crate::support::{counter, ms, next_number};
 
@@ -102,7 +103,8 @@ fn a_sweep_has_the_whole_message_and_replays() {
 
 #[seedbed::test(seeds = 1)]
 async fn hangs_in_a_second_process() {
-    while std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {
+    // Hosts inherit this variable, unlike most others.
+    while std::env::var("RUST_LOG").is_ok_and(|filter| filter == "hang") {
         std::hint::spin_loop();
     }
 }
@@ -113,7 +115,7 @@ fn a_test_that_hangs_names_its_seed_while_it_runs() {
     let mut test = Command::new(std::env::current_exe().unwrap())
         .arg("hangs_in_a_second_process")
         .current_dir(env!("CARGO_TARGET_TMPDIR"))
-        .envs([("CARGO_PKG_NAME", PACKAGE), ("SEEDBED_SEEDS", "7..8")])
+        .envs([("CARGO_PKG_NAME", PACKAGE), ("SEEDBED_SEEDS", "7..8"), ("RUST_LOG", "hang")])
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
@@ -169,7 +171,10 @@ fn a_campaign_records_a_failure_that_only_its_test_tries_again() {
     if std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {
         let body =
             || install_body(Default::default(), |_| Box::pin(async { Err("unfixed".into()) }));
-        return seedbed::run_test(TestOptions::new("messages::open_bug").define(body), false);
+        return seedbed::internal::run_test(
+            TestOptions::new("messages::open_bug").define(body),
+            false,
+        );
     }
     let test = |setting: &str, name: &str| {
         output_of(&format!("cd campaign && {setting} cargo test -p {PACKAGE} -- {name}"))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_tokio::{Client, Fault, Sim};
+use seedbed::tokio::{Client, Fault, Sim};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 

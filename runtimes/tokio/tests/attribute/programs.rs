@@ -1,7 +1,7 @@
 //! Real programs beside Rust hosts.
 
 use seedbed::programs::{Command, compose_service};
-use seedbed_tokio::{CrashLoss, Fault, Result, Sim};
+use seedbed::tokio::{CrashLoss, Fault, Result, Sim};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use seedbed_tokio::{Fault, RandomFaults, RandomKind, Result, Sim};
+use seedbed::RandomKind;
+use seedbed::tokio::{Fault, RandomFaults, Result, Sim};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket, lookup_host};
 use tokio::time::timeout;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 

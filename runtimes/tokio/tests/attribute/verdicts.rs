@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use seedbed_tokio::{Fault, Result, Sim};
+use seedbed::tokio::{Fault, Result, Sim};
 
 use crate::support::{add_hosts, counter, ms};
 

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use seedbed::clients::Answer;
 use seedbed::generate::Declaration;
 use seedbed::prelude::*;
-use seedbed::services::kv::{Keys, Kv};
+use seedbed::properties::NamedSelector;
+use seedbed::tokio::Result;
 use seedbed_extent::extent;
-use seedbed_tokio::{Host, Program, Result, hosted};
+use seedbed_services::kv::{Keys, Kv};
+use seedbed_tokio::{Host, Program, hosted};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use seedbed::prelude::*;
+use seedbed::tokio::Result;
 use seedbed_extent::is_full;
 use seedbed_scenarios::run::{Interrupt, RunOptions, Verdict};
-use seedbed_tokio::{Host, Result};
+use seedbed_tokio::Host;
 
 use crate::probe::{Probe, Trial, cases, lines, output_of_test, run};
 

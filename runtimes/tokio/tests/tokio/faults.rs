@@ -3,7 +3,8 @@
 use std::time::{Instant, SystemTime};
 
 use seedbed::prelude::*;
-use seedbed_tokio::{Host, Result};
+use seedbed::tokio::Result;
+use seedbed_tokio::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::time::{sleep, timeout};

@@ -8,7 +8,8 @@ use std::time::{Instant, SystemTime};
 
 use futures_util::FutureExt;
 use seedbed::prelude::*;
-use seedbed_tokio::{Host, Result};
+use seedbed::tokio::Result;
+use seedbed_tokio::Host;
 use tokio::time::sleep;
 
 use crate::probe::{Probe, Trial, cases};

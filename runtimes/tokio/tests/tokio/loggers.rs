@@ -1,7 +1,8 @@
 //! Programs that install a logger or a subscriber of their own, some time after their boot.
 
 use seedbed::prelude::*;
-use seedbed_tokio::{Host, Result};
+use seedbed::tokio::Result;
+use seedbed_tokio::Host;
 
 use crate::probe::{Probe, Trial, cases, lines};
 use crate::statics::with_crash;

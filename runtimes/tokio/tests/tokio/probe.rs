@@ -3,11 +3,12 @@
 use std::pin::Pin;
 
 use seedbed::prelude::*;
+use seedbed::tokio::Result;
 use seedbed_scenarios::load::RegistryRunner;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::load::ScenarioLoader;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceLevel, Verdict};
-use seedbed_tokio::{Host, Program, Result, hosted};
+use seedbed_tokio::{Host, Program, hosted};
 use serde_json::Value;
 
 pub type CaseFuture = Pin<Box<dyn Future<Output = Result<String>>>>;

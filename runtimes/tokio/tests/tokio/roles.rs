@@ -2,8 +2,9 @@
 
 use seedbed::generate::Declaration;
 use seedbed::prelude::*;
+use seedbed::tokio::Result;
 use seedbed_scenarios::run::{RunOptions, Verdict};
-use seedbed_tokio::{Host, Program, Result, hosted};
+use seedbed_tokio::{Host, Program, hosted};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

@@ -7,8 +7,9 @@ use std::time::Instant;
 
 use futures_util::future::BoxFuture;
 use seedbed::prelude::*;
+use seedbed::tokio::Result;
 use seedbed_scenarios::run::Verdict;
-use seedbed_tokio::{Host, Result};
+use seedbed_tokio::Host;
 use tokio::sync::Notify;
 use tokio::task::{LocalSet, spawn_blocking};
 use tokio::time::sleep;

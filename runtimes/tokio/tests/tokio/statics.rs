@@ -7,7 +7,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Condvar, LazyLock, Mutex, OnceLock, mpsc};
 
 use seedbed::prelude::*;
-use seedbed_tokio::{Host, Result};
+use seedbed::tokio::Result;
+use seedbed_tokio::Host;
 use tokio::time::sleep;
 
 use crate::probe::{Probe, Trial, cases};

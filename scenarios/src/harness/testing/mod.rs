@@ -26,7 +26,6 @@ use crate::failure::{Build, Failure, TraceFile};
 use crate::harness::campaign::unexpected_failures;
 use crate::harness::machine::{cores, entropy};
 use crate::harness::outcome::{describe_mismatches, representative};
-use crate::harness::testbed::{GENERATED, generated_name};
 use crate::harness::text::escape;
 use crate::harness::{CommandError, Testbed};
 use crate::load::{Registry, Unit};
@@ -53,6 +52,7 @@ const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The scenario of a test. Paths and JSON values convert into it.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub enum ScenarioSource {
     /// A scenario file.
     File(PathBuf),
@@ -201,22 +201,24 @@ impl TestSweep {
             let settings = [first_settings, &self.all_settings()].concat();
             testbed.load_units(path, &settings, &print_uncaptured)
         };
+        let load_value = |mut value: Value| {
+            if let Some(fields) = value.as_object_mut() {
+                fields.entry("format_version").or_insert(json!(1));
+                fields.entry("name").or_insert(json!(self.protocol));
+                fields.entry("protocol").or_insert(json!(self.protocol));
+            }
+            testbed.units_of_value(Path::new("scenario in code"), &value, &self.all_settings())
+        };
         let own_protocol = format!("protocol={:?}", self.protocol);
         match &self.scenario {
+            // This equals the built-in file behind `sweep --protocol`, which a test may not have.
             ScenarioSource::Generated => {
-                load(Path::new(GENERATED), &[own_protocol, generated_name(self.protocol)])
+                let name = format!("{}/generated", self.protocol);
+                load_value(json!({ "name": name, "generate": true, "seeds": 2000 }))
             }
             ScenarioSource::File(path) if path.starts_with(SUITES) => load(path, &[own_protocol]),
             ScenarioSource::File(path) => load(path, &[]),
-            ScenarioSource::Value(value) => {
-                let mut value = value.clone();
-                if let Some(fields) = value.as_object_mut() {
-                    fields.entry("format_version").or_insert(json!(1));
-                    fields.entry("name").or_insert(json!(self.protocol));
-                    fields.entry("protocol").or_insert(json!(self.protocol));
-                }
-                testbed.units_of_value(Path::new("scenario in code"), &value, &self.all_settings())
-            }
+            ScenarioSource::Value(value) => load_value(value.clone()),
         }
     }
 

@@ -81,7 +81,8 @@ fn suggest_profile(name: &str, lines: &str) {
     SUGGESTED.call_once(|| {
         print_note(&format!(
             "`{name}` is slow, and the simulator is not optimised. Add these lines to the \
-             Cargo.toml of the workspace:\n\n{lines}\n"
+             Cargo.toml of the workspace, and repeat the last for each of your packages:\n\n\
+             {lines}\n"
         ));
     });
 }

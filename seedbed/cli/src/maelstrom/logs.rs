@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use clap::Args;
-use seedbed::prelude::{NodeId, OpId};
 use seedbed_commands::{CommandError, Console, Testbed};
 use seedbed_reports::align_columns;
 use seedbed_scenarios::OutputFolder;
@@ -12,6 +11,7 @@ use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::TraceKind;
 use seedbed_scenarios::run::{RunOptions, TraceLevel, TraceLine};
+use seedbed_sim::{NodeId, OpId};
 
 /// The options that also print parts of the logs.
 #[derive(Debug, Args)]

@@ -30,14 +30,8 @@ impl Family {
         Family { name, package, module: format!("seedbed_{package}::{module}") }
     }
 
-    /// The features of `seedbed` that provide the family's services and run its scenarios.
-    pub(super) fn features(&self) -> Vec<&'static str> {
-        let mut features =
-            vec![if self.package == "course" { "services-extra" } else { "services" }];
-        // The library of scenarios includes searches over schedules for these families.
-        if ["commit", "flp", "multi-paxos", "paxos"].contains(&self.name.as_str()) {
-            features.push("search");
-        }
-        features
+    /// Whether the library of scenarios includes searches over schedules for this family.
+    pub(super) fn needs_search(&self) -> bool {
+        ["commit", "flp", "multi-paxos", "paxos"].contains(&self.name.as_str())
     }
 }

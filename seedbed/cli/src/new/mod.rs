@@ -311,22 +311,15 @@ impl NewArgs {
 
     fn manifest(&self, name: &str, source: &Source) -> String {
         let families = self.families();
-        let mut features = BTreeSet::from_iter(families.iter().flat_map(Family::features));
-        if !self.tokio {
-            features.insert("cli");
+        let mut features = vec![if self.tokio { "tokio" } else { "cli" }];
+        if families.iter().any(Family::needs_search) {
+            features.push("search");
         }
-        let features = if features.is_empty() {
-            String::new()
-        } else {
-            format!(", features = {}", json!(features))
-        };
-        let mut dependencies = format!("seedbed = {{ {}{features} }}\n", source.keys("seedbed"));
+        let (keys, features) = (source.keys("seedbed"), json!(features));
+        let mut dependencies = format!("seedbed = {{ {keys}, features = {features} }}\n");
         let mut add = |package: &str, folder: &str| {
             dependencies += &format!("seedbed-{package} = {{ {} }}\n", source.keys(folder));
         };
-        if self.tokio {
-            add("tokio", "runtimes/tokio");
-        }
         if self.lab.is_some() {
             add("grader", "seedbed/grader");
             add("labs", "labs");

@@ -116,8 +116,6 @@ impl Node for Replica {
                 self.store(ctx, self.version + 1, value);
                 Ret::Done
             }
-            // This register does not offer it.
-            Op::CompareAndSet(..) => return ctx.reject(id),
         };
         // A read waits too. Otherwise it could return a version that a crash then loses.
         self.waiting.insert(id, PendingReply { version: self.version, result });

@@ -1,11 +1,36 @@
 //! The client operations, their workload and their checker.
 
+use std::fmt;
+
 use seedbed::models::{Register, RegisterOp, RegisterRet};
 use seedbed::prelude::*;
 
-// Clients use the operations of the model `Register`. A service can also have types of its own.
-pub type Op = RegisterOp<u64>;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Op {
+    Read,
+    Write(u64),
+}
+
 pub type Ret = RegisterRet<u64>;
+
+/// The checker compares the history with the model `Register`, so it needs that model's operations.
+impl From<Op> for RegisterOp<u64> {
+    fn from(op: Op) -> Self {
+        match op {
+            Op::Read => RegisterOp::Read,
+            Op::Write(value) => RegisterOp::Write(value),
+        }
+    }
+}
+
+impl fmt::Display for Op {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Op::Read => write!(f, "read"),
+            Op::Write(value) => write!(f, "write {value}"),
+        }
+    }
+}
 
 // With `display`, the explanation of a failure shows operations and results with `Display`.
 service!(pub SharedRegister = "register": Op => Ret, display);

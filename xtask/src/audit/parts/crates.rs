@@ -160,8 +160,7 @@ fn the_tokio_guides_show_tested_code() {
         "examples/real/tokio/payments/tests/simulation.rs",
     ];
     let tested = tests.map(without_layout).concat();
-    let guides =
-        ["", "-programs", "-races", "-scenarios"].map(|end| format!("docs/guides/tokio{end}.md"));
+    let guides = ["", "-programs", "-races"].map(|end| format!("docs/guides/tokio{end}.md"));
     for path in guides.iter().map(String::as_str).chain(["README.md"]) {
         let page = without_layout(path);
         assert!(page.contains("```rust "), "{path} has no code");
@@ -171,7 +170,7 @@ fn the_tokio_guides_show_tested_code() {
     }
     let manifest = without_layout("seedbed/cli/template/tokio/manifest.toml");
     let (_, comment) = manifest.split_once("# [profile").unwrap();
-    let profile = comment.replace("# ", "");
+    let profile = comment.replace("# ", "").replace("starter", "my-package");
     for path in ["docs/guides/tokio.md", "runtimes/tokio/src/testing/options.rs"] {
         assert!(without_layout(path).contains(&profile), "{path} has other profile lines");
     }

@@ -17,7 +17,7 @@ const SUBJECTS: &[&str] =
 const FLAGS: &str = "-C instrument-coverage --cfg tokio_unstable";
 const TESTS: &str = r#"
 #[seedbed::test(seeds = 2)]
-async fn crashes(sim: seedbed_tokio::Sim) {
+async fn crashes(sim: seedbed::tokio::Sim) {
     sim.host("victim", || async {
         println!("before the crash");
         tokio::time::sleep(std::time::Duration::from_secs(9)).await;
@@ -30,7 +30,7 @@ async fn crashes(sim: seedbed_tokio::Sim) {
 
 #[seedbed::test(seeds = 1)]
 #[should_panic(expected = "in flags::wait_for_ever at ")]
-async fn hangs(sim: seedbed_tokio::Sim) {
+async fn hangs(sim: seedbed::tokio::Sim) {
     sim.client("app", async { tokio::spawn(wait_for_ever()).await.unwrap() }).await;
 }
 

@@ -45,7 +45,7 @@ pub fn units() -> Vec<Unit> {
         let unit = Unit::new(&format!("orders/{bug}"), 4.0, check);
         units.push(unit.on(Turn::new(pass, 8)).needs(&TOOLS));
     }
-    let subjects = [FOLDER, "seedbed/src/compose", "runtimes/server"];
+    let subjects = [FOLDER, "seedbed/compose/src", "runtimes/server"];
     units.into_iter().map(|unit| unit.about(&subjects)).collect()
 }
 

@@ -30,8 +30,7 @@ libc = "*"
 log = "*"
 parking_lot = "*"
 rand = "*"
-seedbed = { path = "ROOT/seedbed", features = ["services"] }
-seedbed-tokio = { path = "ROOT/runtimes/tokio" }
+seedbed = { path = "ROOT/seedbed", features = ["tokio"] }
 serde = "*"
 serde_json = "*"
 tempfile = "*"

@@ -4,7 +4,7 @@ use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig, storage};
 use omnipaxos_storage::memory_storage::MemoryStorage;
 use seedbed::generate::Declaration;
 use seedbed::prelude::*;
-use seedbed::services::log::{AppliedLog, Log, LogOp, Proposal};
+use seedbed_services::log::{AppliedLog, Log, LogOp, Proposal};
 
 const TICK: Duration = Duration::from_millis(50);
 

@@ -5,9 +5,11 @@
 use std::fmt;
 
 use foca::{Codec, Foca, Header, Identity, Message as Kind, Notification, PostcardCodec, State};
+use seedbed::contract::ClockTolerance;
 use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
-use seedbed::services::membership::{
+use seedbed::{Rng, message_kinds};
+use seedbed_services_extra::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
 };
 
@@ -61,7 +63,7 @@ impl fmt::Debug for Id {
 
 /// The bytes that the crate sends.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Datagram(#[serde(with = "seedbed::sim::codec::bytes")] Vec<u8>);
+pub struct Datagram(#[serde(with = "seedbed_sim::codec::bytes")] Vec<u8>);
 
 impl Datagram {
     fn header(&self) -> Header<Id> {

@@ -14,7 +14,7 @@ mod raft_rs;
 mod yrs_set;
 
 use seedbed::prelude::*;
-use seedbed::services::kv::KvOnLog;
+use seedbed_services::kv::KvOnLog;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

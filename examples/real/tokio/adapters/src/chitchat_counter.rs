@@ -10,9 +10,11 @@ use chitchat::{
     Chitchat, ChitchatConfig, ChitchatId, FailureDetectorConfig, NodeState, ProtocolVersion,
     spawn_chitchat,
 };
+use seedbed::clients::Answer;
+use seedbed::contract::Guarantee;
 use seedbed::prelude::*;
-use seedbed::services::counter::{Counter, CounterOp, CounterRet};
-use seedbed::sim::runtime::net::Payload;
+use seedbed_services_extra::counter::{Counter, CounterOp, CounterRet};
+use seedbed_sim::runtime::net::Payload;
 use seedbed_tokio::{Host, Program, Result, hosted};
 
 const PORT: u16 = 7280;

@@ -10,9 +10,11 @@ use memberlist::delegate::{CompositeDelegate, EventDelegate, VoidDelegate};
 use memberlist::net::NetTransportOptions;
 use memberlist::proto::{MaybeResolvedAddress, NodeState};
 use memberlist::tokio::{TokioSocketAddrResolver, TokioTcpMemberlist};
+use seedbed::clients::Answer;
+use seedbed::contract::{ClockTolerance, Waiver};
 use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
-use seedbed::services::membership::{
+use seedbed_services_extra::membership::{
     MemberList, MemberStatus, MemberUpdate, Membership, MembershipOp, MembershipRet,
 };
 use seedbed_tokio::{Host, Program, Result, hosted};

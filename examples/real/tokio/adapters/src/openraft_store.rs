@@ -1,8 +1,10 @@
 //! The server of `servers::raft` as seedbed's `kv` service.
 
+use seedbed::clients::Answer;
 use seedbed::prelude::*;
-use seedbed::services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
-use seedbed::sim::runtime::net::Payload;
+use seedbed::properties::NamedSelector;
+use seedbed_services::kv::{Applied, Keys, Kv, KvOp, KvRet, Sessions};
+use seedbed_sim::runtime::net::Payload;
 use seedbed_tokio::{Decoder, Host, Program, Result, hosted};
 use serde_json::{Value, from_str, to_string};
 use servers::raft::{Machine, Options, Reply, Server, ServerState};

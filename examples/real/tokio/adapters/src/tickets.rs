@@ -1,5 +1,6 @@
 //! The ticket server on axum or tonic. All hosts call it through reqwest or tonic's own client.
 
+use seedbed::clients::Answer;
 use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
 use seedbed_tokio::{Host, Program, Result, hosted};

@@ -3,7 +3,7 @@
 use payments::client::{balance, pay};
 use payments::{Bug, serve};
 use seedbed::programs::Command;
-use seedbed_tokio::Sim;
+use seedbed::tokio::Sim;
 
 async fn pay_under_faults(sim: Sim, bug: Option<Bug>) {
     let postgres = Command::new("./postgres.sh").setup(["./postgres.sh", "create"]);

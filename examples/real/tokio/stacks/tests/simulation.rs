@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use seedbed_tokio::{Result, Sim, sometimes};
+use seedbed::tokio::{Result, Sim, sometimes};
 use stacks::{Identity, grpc, https, quic};
 use tokio::time::timeout;
 use tonic_health::pb::HealthCheckRequest;

@@ -1,7 +1,7 @@
 //! The history checks of the `locks` service.
 
 use seedbed_checkers::{Budget, KvOp, KvRet, Value, Verdict, stores};
-use seedbed_common::{Call, CheckKind, Content, HistoryRecord, calls, translate_history};
+use seedbed_common::{CheckKind, ClientCall, Content, HistoryRecord, calls, translate_history};
 use seedbed_sim::{InvariantError, InvariantResult, OpId, VecSet, violation};
 
 use super::{Locks, LocksOp, LocksRet, Token};
@@ -20,14 +20,14 @@ pub(super) fn all() -> Vec<CheckKind<Locks>> {
 
 /// A successful acquisition of a lock.
 struct Acquisition<'a> {
-    call: &'a Call<Locks>,
+    call: &'a ClientCall<Locks>,
     lock: &'a str,
     token: Token,
     is_shared: bool,
 }
 
 impl Acquisition<'_> {
-    fn of(call: &Call<Locks>) -> Option<Acquisition<'_>> {
+    fn of(call: &ClientCall<Locks>) -> Option<Acquisition<'_>> {
         let (LocksOp::Acquire(lock) | LocksOp::AcquireShared(lock)) = &call.op else { return None };
         let LocksRet::Token(token) = call.ret()? else { return None };
         let is_shared = matches!(call.op, LocksOp::AcquireShared(_));
@@ -43,7 +43,7 @@ impl Acquisition<'_> {
 
 /// A session may lose a lock at any time, so only a successful release proves a hold. No
 /// conflicting acquisition may fall within that hold, whether it is released itself or not.
-fn exclusion(calls: &[Call<Locks>]) -> InvariantResult {
+fn exclusion(calls: &[ClientCall<Locks>]) -> InvariantResult {
     let acquisitions: Vec<_> = calls.iter().filter_map(Acquisition::of).collect();
     for release in calls.iter().filter(|call| call.ret() == Some(&LocksRet::Done)) {
         let LocksOp::Release(lock, token) = &release.op else { continue };
@@ -73,7 +73,7 @@ struct AcceptedWrite<'a> {
 }
 
 impl AcceptedWrite<'_> {
-    fn of(call: &Call<Locks>) -> Option<AcceptedWrite<'_>> {
+    fn of(call: &ClientCall<Locks>) -> Option<AcceptedWrite<'_>> {
         let LocksOp::Store(lock, token) = &call.op else { return None };
         let LocksRet::Stored(position) = call.ret()? else { return None };
         Some(AcceptedWrite { id: call.id, lock, token: *token, position: *position })
@@ -81,7 +81,7 @@ impl AcceptedWrite<'_> {
 }
 
 /// No write may follow one with a higher token for the same lock.
-fn fencing(calls: &[Call<Locks>]) -> InvariantResult {
+fn fencing(calls: &[ClientCall<Locks>]) -> InvariantResult {
     let writes: Vec<_> = calls.iter().filter_map(AcceptedWrite::of).collect();
     for write in &writes {
         let overwritten = writes.iter().find(|other| {
@@ -115,12 +115,12 @@ fn linearizable(records: &[HistoryRecord<Locks>]) -> Verdict {
     stores::linearizable_kv(&history, Budget::default())
 }
 
-fn file_of(call: &Call<Locks>) -> Option<&String> {
+fn file_of(call: &ClientCall<Locks>) -> Option<&String> {
     call.op.file()
 }
 
 /// The model of a key/value store has no sessions and no locks.
-fn depends_on_sessions(call: &Call<Locks>) -> bool {
+fn depends_on_sessions(call: &ClientCall<Locks>) -> bool {
     match call.op {
         LocksOp::Delete(_) => call.ret() == Some(&LocksRet::Refused),
         LocksOp::WriteEphemeral(..) => true,

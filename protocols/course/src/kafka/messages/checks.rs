@@ -4,7 +4,7 @@ use std::fmt;
 
 use seedbed_checkers::{History, Process, Verdict};
 use seedbed_checkers_extra::{MessageOp, MessageRet, message_log};
-use seedbed_common::{Call, CheckKind, calls};
+use seedbed_common::{CheckKind, ClientCall, calls};
 use seedbed_sim::{InvariantError, InvariantResult, OpId, Outcome, VecMap, violation};
 
 use super::history::{
@@ -73,7 +73,7 @@ fn consistent_log(calls: &Calls) -> InvariantResult {
     let mut history = History::new();
     // For each entry of `history`, the operation that it is a part of.
     let mut owners = Vec::<OpId>::new();
-    let mut add = |call: &Call<Messages>, op, outcome| {
+    let mut add = |call: &ClientCall<Messages>, op, outcome| {
         owners.push(call.id);
         // The parts of an operation overlap in time, so each needs a process of its own.
         let process = Process { client: owners.len() as u32, generation: 1 };
@@ -159,7 +159,7 @@ fn nothing_lost(calls: &Calls) -> InvariantResult {
 }
 
 /// Names the kind of a loss, so that losses with different causes get different signatures.
-fn describe_loss(calls: &Calls, lost: &Acknowledged<'_>, read: &Call<Messages>) -> String {
+fn describe_loss(calls: &Calls, lost: &Acknowledged<'_>, read: &ClientCall<Messages>) -> String {
     let part = fetched(read).iter().find(|part| part.partition == lost.record.partition);
     let mut kept = part.into_iter().flat_map(|part| &part.records).map(|(offset, _)| *offset);
     let place = match lost.offset {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_common::Call;
+use seedbed_common::ClientCall;
 use seedbed_sim::VecMap;
 
 use super::{Fetched, Messages, MessagesOp, MessagesRet, Offset, ProducerRecord};
@@ -10,15 +10,15 @@ use super::{Fetched, Messages, MessagesOp, MessagesRet, Offset, ProducerRecord};
 /// Healthy clocks drift by up to 500 ppm, so two of them disagree on an age by one part in 1,000.
 const CLOCK_ERROR_DIVISOR: u32 = 1000;
 
-pub(super) type Calls = [Call<Messages>];
+pub(super) type Calls = [ClientCall<Messages>];
 
 /// The parts of partitions that an operation has read.
-pub(super) fn fetched(call: &Call<Messages>) -> &[Fetched] {
+pub(super) fn fetched(call: &ClientCall<Messages>) -> &[Fetched] {
     call.ret().map_or(&[], MessagesRet::fetched)
 }
 
 /// The offsets that an operation has got for its messages. There are none with `acks: 0`.
-pub(super) fn offsets(call: &Call<Messages>) -> &[Offset] {
+pub(super) fn offsets(call: &ClientCall<Messages>) -> &[Offset] {
     match call.ret() {
         Some(MessagesRet::Offsets(offsets)) => offsets,
         _ => &[],
@@ -26,7 +26,7 @@ pub(super) fn offsets(call: &Call<Messages>) -> &[Offset] {
 }
 
 /// The last `read-all` that has succeeded.
-pub(super) fn final_read(calls: &Calls) -> Option<&Call<Messages>> {
+pub(super) fn final_read(calls: &Calls) -> Option<&ClientCall<Messages>> {
     calls.iter().rfind(|call| call.op == MessagesOp::ReadAll && call.ret().is_some())
 }
 
@@ -79,7 +79,7 @@ impl LatestKeys {
 
 /// A message whose operation has succeeded.
 pub(super) struct Acknowledged<'a> {
-    pub call: &'a Call<Messages>,
+    pub call: &'a ClientCall<Messages>,
     pub record: ProducerRecord,
     pub offset: Option<Offset>,
 }
@@ -98,10 +98,10 @@ pub(super) fn acknowledged(calls: &Calls) -> Vec<Acknowledged<'_>> {
 /// Whether retention may have removed a message of `send` before `read`. The log must start after
 /// the message, and the message must be old enough in real time, whatever a broker's clock shows.
 pub(super) fn may_have_expired(
-    send: &Call<Messages>,
+    send: &ClientCall<Messages>,
     record: &ProducerRecord,
     offset: Option<Offset>,
-    read: &Call<Messages>,
+    read: &ClientCall<Messages>,
 ) -> bool {
     let Some(part) = fetched(read).get(record.partition as usize) else { return false };
     let age = Duration::from_nanos(read.ended.nanos().saturating_sub(send.invoked.nanos()));
@@ -110,7 +110,7 @@ pub(super) fn may_have_expired(
 }
 
 /// The messages that were acknowledged before `read`, and that it lacks without a valid reason.
-pub(super) fn lost<'a>(calls: &'a Calls, read: &Call<Messages>) -> Vec<Acknowledged<'a>> {
+pub(super) fn lost<'a>(calls: &'a Calls, read: &ClientCall<Messages>) -> Vec<Acknowledged<'a>> {
     let present = ReadOffsets::of(std::slice::from_ref(read));
     let keys = LatestKeys::of(calls);
     let mut lost = acknowledged(calls);

@@ -5,8 +5,8 @@ use std::fmt;
 use seedbed_common::units::Probability;
 use seedbed_common::words::count;
 use seedbed_common::{
-    Call, CheckKind, HistoryMeasure, OperationMix, TestableService, WorkloadKind, calls, service,
-    workload_options,
+    CheckKind, ClientCall, HistoryMeasure, OperationMix, TestableService, WorkloadKind, calls,
+    service, workload_options,
 };
 use seedbed_sim::{
     InvariantError, InvariantResult, NodeId, OpId, Outcome, Retry, Target, VecMap, VecSet, ensure,
@@ -158,7 +158,7 @@ struct FinalStatement<'c> {
     statement: &'c Statement,
 }
 
-fn final_statements(calls: &[Call<Orders>]) -> impl Iterator<Item = FinalStatement<'_>> {
+fn final_statements(calls: &[ClientCall<Orders>]) -> impl Iterator<Item = FinalStatement<'_>> {
     calls.iter().filter_map(|call| match call.ret() {
         Some(ShopRet::Statement(statement)) if call.is_final => {
             Some(FinalStatement { id: call.id, statement })
@@ -167,7 +167,7 @@ fn final_statements(calls: &[Call<Orders>]) -> impl Iterator<Item = FinalStateme
     })
 }
 
-fn lost_sales(calls: &[Call<Orders>]) -> Option<f64> {
+fn lost_sales(calls: &[ClientCall<Orders>]) -> Option<f64> {
     let statement = final_statements(calls).last()?.statement;
     let empty_seats = statement.stock.saturating_sub(statement.seats_held());
     let mut refused_seats = 0;
@@ -180,7 +180,7 @@ fn lost_sales(calls: &[Call<Orders>]) -> Option<f64> {
 }
 
 /// Checks the first final statement. All others must be equal to it.
-fn promises_kept(calls: &[Call<Orders>]) -> InvariantResult {
+fn promises_kept(calls: &[ClientCall<Orders>]) -> InvariantResult {
     let Some(first) = final_statements(calls).next() else { return Ok(()) };
     first.check_charges(calls)?;
     first.check_refunds()?;
@@ -194,7 +194,7 @@ fn promises_kept(calls: &[Call<Orders>]) -> InvariantResult {
 
 impl FinalStatement<'_> {
     /// A customer pays once for a sold order, and never for a refused one.
-    fn check_charges(&self, calls: &[Call<Orders>]) -> InvariantResult {
+    fn check_charges(&self, calls: &[ClientCall<Orders>]) -> InvariantResult {
         let mut charge_counts: VecMap<OpId, u32> = VecMap::new();
         for charge in &self.statement.charged {
             *charge_counts.entry(charge.order).or_default() += 1;

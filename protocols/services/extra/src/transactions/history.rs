@@ -4,7 +4,7 @@ use seedbed_checkers::{Explanation, Operation, Outcome, Process, Verdict};
 use seedbed_checkers_extra::transactions::{
     Completed, IsolationLevel, MicroOp, Options, Seen, TransactionHistory, TransactionOp, check,
 };
-use seedbed_common::{Call, CheckKind, HistoryMeasure, HistoryRecord, calls, process_of};
+use seedbed_common::{CheckKind, ClientCall, HistoryMeasure, HistoryRecord, calls, process_of};
 use seedbed_services::kv::Text;
 use seedbed_sim::{HistoryEvent, NodeId, VecMap};
 
@@ -42,7 +42,7 @@ impl JoinedSession {
     }
 
     /// Adds the steps of a request, with the values that its reads returned.
-    fn add_steps(&mut self, call: &Call<Transactions>) {
+    fn add_steps(&mut self, call: &ClientCall<Transactions>) {
         let mut values = call.ret().into_iter().flatten();
         for access in call.op.accesses() {
             self.steps.push(match access {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_common::Call;
+use seedbed_common::ClientCall;
 use seedbed_sim::{InvariantError, InvariantResult, Outcome, violation};
 use serde_json::json;
 
@@ -12,11 +12,11 @@ use crate::maelstrom::requests::{Maelstrom, Request};
 /// Fewer failures of one type may be bad luck with a fault.
 const FAILURES_MIN: usize = 5;
 
-fn blame(call: &Call<Maelstrom>, message: String) -> InvariantResult {
+fn blame(call: &ClientCall<Maelstrom>, message: String) -> InvariantResult {
     violation(InvariantError::new(message).item(call.id))
 }
 
-pub(super) fn replies_fit(calls: &[Call<Maelstrom>]) -> InvariantResult {
+pub(super) fn replies_fit(calls: &[ClientCall<Maelstrom>]) -> InvariantResult {
     for call in calls {
         if call.ret().is_some_and(|reply| !reply.fits(&call.op)) {
             let kind = call.op.kind();
@@ -26,7 +26,7 @@ pub(super) fn replies_fit(calls: &[Call<Maelstrom>]) -> InvariantResult {
     Ok(())
 }
 
-pub(super) fn echoed(calls: &[Call<Maelstrom>]) -> InvariantResult {
+pub(super) fn echoed(calls: &[ClientCall<Maelstrom>]) -> InvariantResult {
     for call in calls {
         if let (Request::Echo(sent), Some(Reply::Echoed(echo))) = (&call.op, call.ret())
             && serde_json::from_str(echo).ok() != Some(json!(sent))
@@ -38,7 +38,7 @@ pub(super) fn echoed(calls: &[Call<Maelstrom>]) -> InvariantResult {
 }
 
 /// A node that has lost the end of a log gives a restart probe the offset of an earlier message.
-pub(super) fn offsets_survive(calls: &[Call<Maelstrom>]) -> InvariantResult {
+pub(super) fn offsets_survive(calls: &[ClientCall<Maelstrom>]) -> InvariantResult {
     let mut earlier = BTreeMap::new();
     for call in calls {
         let (Request::Send { key, message }, Some(Reply::Offset(offset))) = (&call.op, call.ret())
@@ -55,7 +55,7 @@ pub(super) fn offsets_survive(calls: &[Call<Maelstrom>]) -> InvariantResult {
     Ok(())
 }
 
-fn describe_failure(call: &Call<Maelstrom>) -> &'static str {
+fn describe_failure(call: &ClientCall<Maelstrom>) -> &'static str {
     match call.outcome {
         Outcome::Ok(_) | Outcome::Fail => "got an error",
         Outcome::Info => "timed out, or got an indefinite error",
@@ -63,7 +63,7 @@ fn describe_failure(call: &Call<Maelstrom>) -> &'static str {
 }
 
 /// A missing key or another value is a proper result of a read or a `cas`, but not of a write.
-fn has_succeeded(call: &Call<Maelstrom>) -> bool {
+fn has_succeeded(call: &ClientCall<Maelstrom>) -> bool {
     match (&call.op, call.ret()) {
         (_, None) => false,
         (Request::ReadKey(_), Some(reply)) => *reply != Reply::NotSwapped,
@@ -72,7 +72,7 @@ fn has_succeeded(call: &Call<Maelstrom>) -> bool {
     }
 }
 
-pub(super) fn all_succeed(calls: &[Call<Maelstrom>]) -> InvariantResult {
+pub(super) fn all_succeed(calls: &[ClientCall<Maelstrom>]) -> InvariantResult {
     let failed: Vec<_> = calls.iter().filter(|call| !has_succeeded(call)).collect();
     let Some(first) = failed.first() else { return Ok(()) };
     let (failed, all, how) = (failed.len(), calls.len(), describe_failure(first));
@@ -80,8 +80,8 @@ pub(super) fn all_succeed(calls: &[Call<Maelstrom>]) -> InvariantResult {
 }
 
 /// Jepsen's checker `stats`. A node that refuses all writes is consistent, but useless.
-pub(super) fn each_type_succeeds(calls: &[Call<Maelstrom>]) -> InvariantResult {
-    let mut by_type: BTreeMap<&str, Vec<&Call<Maelstrom>>> = BTreeMap::new();
+pub(super) fn each_type_succeeds(calls: &[ClientCall<Maelstrom>]) -> InvariantResult {
+    let mut by_type: BTreeMap<&str, Vec<&ClientCall<Maelstrom>>> = BTreeMap::new();
     for call in calls {
         by_type.entry(call.op.kind()).or_default().push(call);
     }

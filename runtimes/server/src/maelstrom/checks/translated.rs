@@ -9,7 +9,7 @@ use seedbed_checkers::{
 use seedbed_checkers_extra::kafka::{Batch, KafkaOp, KafkaRet, KafkaStep, PolledMessage};
 use seedbed_checkers_extra::transactions;
 use seedbed_checkers_extra::transactions::{Completed, IsolationLevel, Options, TransactionOp};
-use seedbed_common::{Call, calls, translate_history};
+use seedbed_common::{ClientCall, calls, translate_history};
 use seedbed_services::final_reads::FinalReads;
 use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Outcome};
 
@@ -20,7 +20,7 @@ use crate::maelstrom::requests::{Maelstrom, PROBE_MESSAGE, Request};
 /// Converts each call to an operation and an outcome of another model, or drops it.
 fn translate<O: Clone, R: Clone>(
     records: &Records,
-    convert: impl Fn(&Call<Maelstrom>) -> Option<(O, Outcome<R>)>,
+    convert: impl Fn(&ClientCall<Maelstrom>) -> Option<(O, Outcome<R>)>,
 ) -> History<O, R> {
     let calls = calls::<Maelstrom>(records);
     let converted: BTreeMap<OpId, (O, Outcome<R>)> =
@@ -43,7 +43,10 @@ fn translate<O: Clone, R: Clone>(
 }
 
 /// Converts the outcome of a call. A reply that does not suit the request proves nothing.
-fn outcome_of<R>(call: &Call<Maelstrom>, convert: impl Fn(&Reply) -> Option<R>) -> Outcome<R> {
+fn outcome_of<R>(
+    call: &ClientCall<Maelstrom>,
+    convert: impl Fn(&Reply) -> Option<R>,
+) -> Outcome<R> {
     match &call.outcome {
         Outcome::Ok(reply) if reply.fits(&call.op) => {
             convert(reply).map_or(Outcome::Fail, Outcome::Ok)
@@ -137,7 +140,7 @@ pub(super) fn transactions(level: IsolationLevel, records: &Records) -> Verdict 
 pub(super) fn logs(records: &Records) -> Verdict {
     // A client may repeat a restart probe, and no poll need follow it. So this check omits them.
     let is_probe =
-        |call: &Call<Maelstrom>| call.is_final && matches!(call.op, Request::Send { .. });
+        |call: &ClientCall<Maelstrom>| call.is_final && matches!(call.op, Request::Send { .. });
     let ignored = calls::<Maelstrom>(records).iter().any(is_probe).then_some(PROBE_MESSAGE);
     let history = translate(records, |call| {
         if is_probe(call) {
@@ -155,7 +158,7 @@ pub(super) fn logs(records: &Records) -> Verdict {
 }
 
 /// Leaves the message `ignored` out of polls.
-fn kafka_op(call: &Call<Maelstrom>, ignored: Option<u64>) -> Option<KafkaOp> {
+fn kafka_op(call: &ClientCall<Maelstrom>, ignored: Option<u64>) -> Option<KafkaOp> {
     let text = |key: &u64| Value::Text(key.to_string());
     let number = |value: u64| Value::Int(value as i64);
     let step = match (&call.op, call.ret()) {

@@ -85,8 +85,10 @@ impl CodeMap {
                 Owner::Synchronization if !has(b"deref") => self.synchronizing.push(function),
                 Owner::Program => {
                     self.has_function_of_test |= self.own.of_test() == Some(origin.krate);
-                    // Rust's test harness is always optimised, and never runs on a host.
-                    if origin.krate != b"test" && has_inlined_atomics(&function) {
+                    // Rust's test harness is always optimised, and never runs on a host. The
+                    // atomics in serde's crates belong to the simulator's own use of them.
+                    let is_exempt = origin.krate == b"test" || origin.krate.starts_with(b"serde_");
+                    if !is_exempt && has_inlined_atomics(&function) {
                         self.optimized_crates.extend(str::from_utf8(origin.krate));
                     }
                     self.add_to_program(&function);

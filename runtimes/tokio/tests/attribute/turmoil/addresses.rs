@@ -3,7 +3,7 @@
 use std::io::ErrorKind::{AddrInUse, AddrNotAvailable, ConnectionRefused, HostUnreachable};
 use std::net::{IpAddr, SocketAddr};
 
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket, UnixListener, UnixStream, lookup_host};
 

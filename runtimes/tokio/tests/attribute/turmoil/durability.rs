@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 
-use seedbed_tokio::{CrashLoss, Fault, Result, Sim, sometimes};
+use seedbed::tokio::{CrashLoss, Fault, Result, Sim, sometimes};
 
 use super::error_of;
 

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use seedbed_tokio::{Client, Sim};
+use seedbed::tokio::{Client, Sim};
 use tokio::sync::{mpsc, oneshot};
 
 use super::SECOND;

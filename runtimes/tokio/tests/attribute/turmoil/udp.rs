@@ -3,7 +3,7 @@
 use std::io::ErrorKind::PermissionDenied;
 use std::net::Ipv4Addr;
 
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 use tokio::net::UdpSocket;
 
 use super::{SECOND, error_of, hangs};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use seedbed_tokio::{Result, Sim};
+use seedbed::tokio::{Result, Sim};
 
 async fn server() -> Result {
     Ok(tokio_starter::serve("0.0.0.0:7000", "/data".as_ref()).await?)

@@ -6,8 +6,8 @@ use automerge::{
     ActorId, AutoCommit, AutomergeError, ObjId, ObjType, PatchAction, Prop, ROOT, ReadDoc,
     ScalarValue, Value, hydrate,
 };
-use seedbed::prelude::*;
-use seedbed::sim::codec::digest_of;
+use seedbed::Rng;
+use seedbed_sim::codec::digest_of;
 
 pub struct AutomergeDocument {
     pub doc: AutoCommit,

@@ -6,11 +6,12 @@ use std::fmt;
 
 use automerge::sync::{self, SyncDoc};
 use automerge::{ActorId, AutoCommit, ROOT, ReadDoc, hydrate};
+use seedbed::disk::journal::JournalFile;
 use seedbed::generate::{Declaration, between};
-use seedbed::parts::journal::JournalFile;
+use seedbed::message_kinds;
 use seedbed::prelude::*;
-use seedbed::services::set::{Set, SetOp, SetRet};
-use seedbed::sim::codec::digest_of;
+use seedbed_services_extra::set::{Set, SetOp, SetRet};
+use seedbed_sim::codec::digest_of;
 
 use document::AutomergeDocument;
 

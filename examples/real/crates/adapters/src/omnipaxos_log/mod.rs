@@ -14,8 +14,8 @@ use std::rc::Rc;
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos};
 use seedbed::prelude::*;
-use seedbed::services::log::{AppliedLog, Log, LogOp, LogRet, Proposal};
-use seedbed::sim::codec;
+use seedbed_services::log::{AppliedLog, Log, LogOp, LogRet, Proposal};
+use seedbed_sim::codec;
 
 use self::protocol::{Msg, Packet, PaxosParams};
 use self::storage::{Entry, PaxosStorage};

@@ -4,9 +4,11 @@ use omnipaxos::ServerConfig;
 use omnipaxos::messages::Message::{BLE, SequencePaxos};
 use omnipaxos::messages::ballot_leader_election::{BLEMessage, HeartbeatMsg};
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
+use seedbed::contract::ClockTolerance;
 use seedbed::generate::{Declaration, between};
 use seedbed::prelude::*;
-use seedbed::services::log::generated_with_operator;
+use seedbed::{OptionsError, message_kinds};
+use seedbed_services::log::generated_with_operator;
 
 use super::{Configuration, Entry, OmniPaxosLog, Paxos};
 

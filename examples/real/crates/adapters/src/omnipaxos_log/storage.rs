@@ -6,8 +6,9 @@ use std::rc::Rc;
 use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::storage::{self, StopSign, StorageOp, StorageResult};
 use omnipaxos_storage::memory_storage::MemoryStorage;
+use seedbed::disk::FileSystem;
 use seedbed::prelude::*;
-use seedbed::services::log::Proposal;
+use seedbed_services::log::Proposal;
 
 thread_local! {
     /// The crate asks a function without arguments, so each boot copies the option to here.

@@ -12,9 +12,10 @@ use std::collections::VecDeque;
 use protobuf::Message as _;
 use raft::eraftpb::{self, ConfChangeType, ConfChangeV2, Entry, EntryType, MessageType, Snapshot};
 use raft::{RawNode, SnapshotStatus, StateRole};
+use seedbed::disk::SyncToken;
 use seedbed::prelude::*;
-use seedbed::services::log::{AppliedLog, Log, LogOp, LogRet};
-use seedbed::sim::codec;
+use seedbed_services::log::{AppliedLog, Log, LogOp, LogRet};
+use seedbed_sim::codec;
 
 use self::protocol::{Bug, RaftParams};
 use self::storage::{RaftStorage, Record};

@@ -1,9 +1,12 @@
 //! The options of the adapter, and what it tells seedbed about the crate.
 
 use raft::{RawNode, ReadOnlyOption, StateRole};
-use seedbed::generate::{Declaration, RandomKind};
+use seedbed::OptionsError;
+use seedbed::RandomKind;
+use seedbed::contract::ClockTolerance;
+use seedbed::generate::Declaration;
 use seedbed::prelude::*;
-use seedbed::services::log::generated_with_operator;
+use seedbed_services::log::generated_with_operator;
 
 use super::{RaftRs, RaftStorage};
 

@@ -2,6 +2,7 @@
 
 use raft::eraftpb::{Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, StorageError};
+use seedbed::disk::FileSystem;
 use seedbed::prelude::*;
 
 use super::wire::Proto;

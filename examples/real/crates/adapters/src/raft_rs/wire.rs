@@ -3,8 +3,9 @@
 use std::fmt;
 
 use raft::eraftpb::{self, MessageType::*};
+use seedbed::message_kinds;
 use seedbed::prelude::*;
-use seedbed::sim::codec;
+use seedbed_sim::codec;
 use serde::de::Error as _;
 
 /// Serializes a protobuf value as its bytes. [`Foreign`] is slower, and cannot be read from a disk.

@@ -2,8 +2,8 @@
 
 use std::sync::mpsc::{Receiver, channel};
 
-use seedbed::prelude::*;
-use seedbed::sim::codec::digest_of;
+use seedbed::Rng;
+use seedbed_sim::codec::digest_of;
 use yrs::types::ToJson;
 use yrs::updates::decoder::Decode;
 use yrs::updates::encoder::Encode;

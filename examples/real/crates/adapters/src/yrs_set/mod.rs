@@ -7,10 +7,11 @@ mod document;
 
 use std::fmt;
 
+use seedbed::disk::journal::JournalFile;
 use seedbed::generate::{Declaration, between};
-use seedbed::parts::journal::JournalFile;
+use seedbed::message_kinds;
 use seedbed::prelude::*;
-use seedbed::services::set::{Set, SetOp, SetRet};
+use seedbed_services_extra::set::{Set, SetOp, SetRet};
 use yrs::updates::decoder::Decode;
 use yrs::updates::encoder::Encode;
 use yrs::{ReadTxn, StateVector, Transact, Update};

@@ -6,7 +6,7 @@ use seedbed_commands::CommandError;
 
 use super::Host;
 use super::mounts::Mount;
-use crate::compose::read::Result;
+use crate::read::Result;
 
 /// Returns the hosts of the old version without its drivers. The new version's files say how the
 /// test talks to a service, unless the old ones do.

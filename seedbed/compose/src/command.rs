@@ -20,10 +20,10 @@ use seedbed_scenarios::sweep::{SeedRange, Seeds};
 use seedbed_server::{BootMode, NOT_SIMULATED, describe_sharing};
 use serde_json::{Value, json};
 
-use crate::compose::listing;
-use crate::compose::report::describe_pass;
-use crate::compose::secrets::shell_variables;
-use crate::compose::translate::{Application, ProjectFlags, TestPlan, list};
+use crate::listing;
+use crate::report::describe_pass;
+use crate::secrets::shell_variables;
+use crate::translate::{Application, ProjectFlags, TestPlan, list};
 
 /// The folder for results without `--out`.
 const STORE: &str = ".seedbed";

@@ -11,8 +11,8 @@ use serde_json::json;
 use super::keys::Diagnostics;
 use super::roots::RootFinder;
 use super::{ProjectFlags, Replicas, Translator};
-use crate::compose::read::{Node, Project, Variables, definition};
-use crate::compose::secrets::shell_variables;
+use crate::read::{Node, Project, Variables, definition};
+use crate::secrets::shell_variables;
 
 /// Reads one service of a Compose file, whatever its profiles and its number of replicas.
 ///

@@ -8,7 +8,7 @@ use seedbed_scenarios::format::Errors;
 use seedbed_server::find_test_commands;
 
 use super::Application;
-use crate::compose::read::Result;
+use crate::read::Result;
 
 impl Application {
     /// This unpacks the images.

@@ -5,8 +5,8 @@
 
 use seedbed_commands::text::{shell_path, shell_word};
 
-use crate::compose::secrets::describe_origin;
-use crate::compose::translate::{Application, HOST_ROOT, Host, MountSource};
+use crate::secrets::describe_origin;
+use crate::translate::{Application, HOST_ROOT, Host, MountSource};
 
 pub(crate) fn describe(application: &Application) -> String {
     let mut text = String::new();

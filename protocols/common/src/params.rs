@@ -21,7 +21,7 @@ pub trait Options: serde::de::DeserializeOwned + 'static {
 /// warns about a value outside the `usual` range. Ranges are inclusive.
 ///
 /// ```
-/// use seedbed_common::{options, units::Nanos};
+/// # use seedbed_common::{options, units::Nanos};
 ///
 /// options! {
 ///     /// The options of a protocol.
@@ -62,33 +62,31 @@ macro_rules! options {
             }
         }
 
-        impl $(<$param: Default + serde::Serialize>)? $crate::options::Options
+        impl $(<$param: Default + serde::Serialize>)? $crate::params::Options
             for $name $(<$param>)?
         where
             Self: serde::de::DeserializeOwned + 'static,
         {
-            const SCHEMA: fn() -> $crate::options::Schema = Self::schema;
+            const SCHEMA: fn() -> $crate::params::Schema = Self::schema;
         }
 
         impl $(<$param: Default + serde::Serialize>)? $name $(<$param>)? {
             /// The schema of these options.
-            $vis fn schema() -> $crate::options::Schema {
-                let fields = const { &[$($crate::options::OptionField {
+            $vis fn schema() -> $crate::params::Schema {
+                let fields = const { &[$($crate::params::OptionField {
                     name: stringify!($field),
                     about: concat!($($doc),*),
                     ranges: &[$((
                         concat!($($variant)?),
-                        $crate::options::Ranges { valid: $valid, usual: $usual },
+                        $crate::params::Ranges { valid: $valid, usual: $usual },
                     )),*],
                     nested: &[$((concat!($($nested_variant)?), $nested))?],
                 }),*] };
-                $crate::options::schema_of(fields, &$crate::options::encode(&Self::default()))
+                $crate::params::schema_of(fields, &$crate::params::encode(&Self::default()))
             }
         }
     };
 }
-
-pub use crate::options;
 
 /// The metadata of one field, collected by the macro.
 #[doc(hidden)]

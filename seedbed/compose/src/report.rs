@@ -8,7 +8,7 @@ use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::read_rows;
 use seedbed_server::{UPGRADE_TESTED, WARM_BOOT, describe_application, spared_volumes};
 
-use crate::compose::translate::Application;
+use crate::translate::Application;
 
 const DRIVER_HELP: &str = "\
 help: to check your data too, add a service that uses the application, and exits with 1 if an

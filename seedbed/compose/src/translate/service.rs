@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::mounts::Mount;
 use super::roots::Root;
-use crate::compose::read::{
+use crate::read::{
     Content, Environment, Node, Resource, Result, Variables, raw_definitions, read_source, resolve,
 };
 

@@ -8,8 +8,8 @@ use seedbed_scenarios::format::imports::ImportOrigin;
 use serde::Serialize;
 
 use super::keys::{self, Diagnostics};
-use crate::compose::read::{Node, Result, definition};
-use crate::compose::secrets::value_of_file;
+use crate::read::{Node, Result, definition};
+use crate::secrets::value_of_file;
 
 const SECRETS_FOLDER: &str = "/run/secrets";
 

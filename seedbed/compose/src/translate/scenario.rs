@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::service::Service;
 use super::{Application, Host, Replicas};
-use crate::compose::read::{Node, Resource, Result};
+use crate::read::{Node, Resource, Result};
 
 /// The selector for all services but drivers and finished jobs.
 pub(super) const RUNNING: &str = "running";

@@ -6,7 +6,7 @@ use seedbed_scenarios::format::Error;
 use seedbed_scenarios::format::names::nearest;
 use serde_json::{Value, json};
 
-use crate::compose::read::{Node, Result};
+use crate::read::{Node, Result};
 
 #[derive(Clone, Copy)]
 pub(super) enum Treatment {

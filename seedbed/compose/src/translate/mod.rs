@@ -20,10 +20,8 @@ use seedbed_scenarios::format::imports::{Import, ImportOrigin};
 use seedbed_scenarios::format::names::list_names;
 use seedbed_scenarios::format::{Errors, Size};
 
-use crate::compose::read::{
-    IMPORTS_MAX, Ledger, Node, Project, Resource, Result, Variables, definition,
-};
-use crate::compose::secrets::{describe_import, describe_origin};
+use crate::read::{IMPORTS_MAX, Ledger, Node, Project, Resource, Result, Variables, definition};
+use crate::secrets::{describe_import, describe_origin};
 use keys::Diagnostics;
 pub(crate) use mounts::MountSource;
 use networks::Attachments;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Host;
 use super::keys::{self, Diagnostics};
-use crate::compose::read::{Node, Resource, Result, definition};
+use crate::read::{Node, Resource, Result, definition};
 
 const NAME_BYTES_MAX: usize = 255;
 

@@ -8,7 +8,7 @@ use seedbed_commands::{CommandError, Exit};
 use seedbed_server::images::{Image, ImageConfig, ImageSource};
 
 use super::ProjectFlags;
-use crate::compose::read::{Node, Project, Result, Scope, resolve};
+use crate::read::{Node, Project, Result, Scope, resolve};
 
 /// The folder for exported images, beside the first Compose file.
 const IMAGES: &str = ".seedbed/images";

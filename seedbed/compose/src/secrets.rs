@@ -18,9 +18,7 @@ use seedbed_scenarios::run::{RunDigest, RunOutput};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::compose::read::{
-    Environment, IMPORTS_MAX, ImportTable, ImportedValue, find_in_env_files,
-};
+use crate::read::{Environment, IMPORTS_MAX, ImportTable, ImportedValue, find_in_env_files};
 
 /// The properties whose messages quote the options of a service.
 const QUOTING_PROPERTIES: [&str; 5] =
