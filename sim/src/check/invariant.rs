@@ -269,7 +269,7 @@ impl Watch {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Observation<'a, N: Node> {
-    /// A handler has returned.
+    /// A handler has returned, and has not crashed its host.
     Handled {
         /// The host that ran the handler.
         host: NodeId,

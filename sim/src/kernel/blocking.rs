@@ -72,7 +72,7 @@ impl Kernel {
         step[0] = RawEffect::Nothing;
         // A step that a crash cuts short may have had further syncs.
         let stops_step =
-            |effect: &RawEffect| effect.hides_state() || matches!(effect, RawEffect::Cut { .. });
+            |effect: &RawEffect| matches!(effect, RawEffect::Block { .. } | RawEffect::Cut { .. });
         if !step.iter().any(stops_step) {
             self.nodes.observe(Event::Unblocked { host: id }, &mut self.core);
         }

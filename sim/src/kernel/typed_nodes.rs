@@ -39,6 +39,9 @@ pub(crate) struct TypedNodes<N: Node> {
 pub(crate) struct TypedHost<N: Node> {
     /// `None` while the host is down.
     node: Option<N>,
+    /// Whether the node has crashed itself, in a step that is not over yet. Its handler may have
+    /// gone on with data that it could not read, so no property must see it.
+    has_crashed: bool,
     timers: Vec<TimerTag<N::Timer>>,
     pub(crate) params: Rc<N::Params>,
 }
@@ -62,13 +65,14 @@ impl<T: Eq> TimerTag<T> {
 
 impl<N: Node> NodeTable<N> for Vec<TypedHost<N>> {
     fn node(&self, host: NodeId) -> Option<&N> {
-        self.get(host.index())?.node.as_ref()
+        self.get(host.index()).filter(|host| !host.has_crashed)?.node.as_ref()
     }
 }
 
 impl<N: Node> TypedNodes<N> {
     pub(crate) fn new(params: Vec<Rc<N::Params>>, milestones: MilestoneTracker<N>) -> Self {
-        let host = |params| TypedHost { node: None, timers: Vec::new(), params };
+        let host =
+            |params| TypedHost { node: None, has_crashed: false, timers: Vec::new(), params };
         TypedNodes {
             hosts: params.into_iter().map(host).collect(),
             effects: Effects::default(),
@@ -104,7 +108,7 @@ impl<N: Node> TypedNodes<N> {
 
     #[inline(always)]
     fn show_handled(&mut self, host: NodeId, core: &mut Core) {
-        let node = self.hosts[host.index()].node.as_ref();
+        let node = self.hosts.node(host);
         if let Some(node) =
             node.filter(|node| self.invariants.update_fingerprint(host, node.state_fingerprint()))
         {
@@ -121,10 +125,12 @@ impl<N: Node> TypedNodes<N> {
     /// Most steps handle a message. Without a call here, a plain message takes 8 % less time.
     #[inline(always)]
     fn step_over_inline(&mut self, host: NodeId, core: &mut Core) {
-        // A step that blocks is shown when its last sync has completed. One that crashes is never
-        // shown, because the node may have gone on with data that it could not read.
+        if self.effects.has_crashed {
+            self.hide_crashed_node(host);
+        }
+        // A step that blocks is shown when its last sync has completed.
         if self.invariants.watched(Watch::HANDLED)
-            && !self.effects.list.iter().any(RawEffect::hides_state)
+            && !self.effects.list.iter().any(RawEffect::is_block)
         {
             self.show_handled(host, core);
         }
@@ -136,6 +142,12 @@ impl<N: Node> TypedNodes<N> {
             _ => self.finish_effects(host, core),
         }
         std::mem::swap(&mut self.effects.list, &mut core.effects);
+    }
+
+    #[cold]
+    fn hide_crashed_node(&mut self, host: NodeId) {
+        self.effects.has_crashed = false;
+        self.hosts[host.index()].has_crashed = true;
     }
 
     /// Converts the protocol-typed values of effects to the kernel's type-erased form.
@@ -293,9 +305,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         let params = self.hosts[host.index()].params.clone();
         let node = context(host, core, &mut self.effects).run(|ctx| N::boot(ctx, &params));
         self.hosts[host.index()].node = Some(node);
+        self.hosts[host.index()].has_crashed = std::mem::take(&mut self.effects.has_crashed);
         core.booted(host);
         self.invariants.forget_fingerprint(host);
-        if let Some(node) = &self.hosts[host.index()].node {
+        if let Some(node) = self.hosts.node(host) {
             show(&mut self.invariants, &Observation::Booted { host, node }, &self.hosts, core);
         }
         self.evaluate_milestones(host, core);

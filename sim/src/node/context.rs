@@ -45,7 +45,7 @@ impl<N: Node> Context<'_, N> {
         let result = handler(&mut self);
         if self.machine.side_channels.is_some() {
             self.machine.close_side_channels(&mut self.effects.list);
-            if self.machine.restore_disk_of_crash() {
+            if self.machine.return_to_crash() {
                 self.effects.discard_after_crash();
             }
         }
@@ -422,11 +422,11 @@ impl<N: Node> Context<'_, N> {
     /// `restart_after`. Unsynced writes stay in the page cache, and connections end.
     ///
     /// The call returns, but the rest of the handler has no effect: its messages, replies and
-    /// writes are all discarded. To crash after an error of the disk, use
-    /// [`or_crash`](crate::OrCrash::or_crash).
+    /// writes are all discarded, and no invariant sees the node again. To crash after an error of
+    /// the disk, use [`or_crash`](crate::OrCrash::or_crash).
     pub fn crash(&mut self) {
         self.effects().list.push(RawEffect::Crash);
-        self.machine.keep_disk_of_crash();
+        self.machine.remember_crash();
     }
 
     /// Like [`Context::crash`], but resets the whole machine, as a power failure does. The next

@@ -153,7 +153,7 @@ impl DiskHandle<'_> {
             self.machine.with_disk(|disk| disk.set_unseen_error(Some(error.clone())));
             self.machine.is_rebooting = true;
             self.effects.push(RawEffect::Crash);
-            self.machine.keep_disk_of_crash();
+            self.machine.remember_crash();
         }
         result
     }

@@ -100,11 +100,6 @@ impl RawEffect {
         matches!(self, RawEffect::Block { .. })
     }
 
-    /// Whether invariants must not see the node yet, or any more, if its step has this effect.
-    pub(crate) fn hides_state(&self) -> bool {
-        matches!(self, RawEffect::Block { .. } | RawEffect::Crash)
-    }
-
     /// The sync for which the later outputs of the step wait, if this effect sets one.
     pub(crate) fn gate(&self) -> Option<SyncId> {
         match self {
@@ -160,6 +155,8 @@ pub(crate) struct Effects<N: Node> {
     pub(crate) answers: Vec<(OpId, Answer<Ret<N>>)>,
     /// The items whose delivery the kernel has not applied yet.
     pub(crate) items: Slots<Item<N>>,
+    /// Whether the handler that has just ended has called `ctx.crash()`.
+    pub(crate) has_crashed: bool,
 }
 
 impl<N: Node> Default for Effects<N> {
@@ -170,6 +167,7 @@ impl<N: Node> Default for Effects<N> {
             timers: Vec::new(),
             answers: Vec::new(),
             items: Slots::default(),
+            has_crashed: false,
         }
     }
 }
@@ -222,6 +220,7 @@ impl<N: Node> Effects<N> {
     /// Removes the effects that follow the first crash, and frees their values.
     #[cold]
     pub(crate) fn discard_after_crash(&mut self) {
+        self.has_crashed = true;
         let crash = self.list.iter().position(|effect| matches!(effect, RawEffect::Crash));
         let kept = crash.map_or(self.list.len(), |index| index + 1);
         for effect in self.list.drain(kept..) {

@@ -188,6 +188,7 @@ impl<S: Node> Embedded<S> {
     /// `None` if the protocol did not open or accept the connection.
     ///
     /// Panics if the peer has sent a message that [`Embeds::inner`] does not unwrap.
+    #[doc(hidden)]
     pub fn connection_event<N: Embeds<S>>(
         &mut self,
         ctx: &mut Context<'_, N>,
@@ -270,7 +271,7 @@ fn translate<S: Node, N: Embeds<S>>(
 ) -> Vec<EmbeddedOutput<S>> {
     let mut upward = Vec::new();
     let watched = ctx.shared.watches_inner;
-    let Effects { list, payloads, timers, answers, items } = scratch;
+    let Effects { list, payloads, timers, answers, items, .. } = scratch;
     for mut effect in list.drain(..) {
         let outer = &mut *ctx.effects;
         match &mut effect {

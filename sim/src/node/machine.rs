@@ -104,8 +104,16 @@ pub(crate) struct SideChannels {
     mount: Option<Mount>,
     /// `Some` while a handler of a traced run executes.
     log_capture: Option<LogCapture>,
-    /// The disk as it was when the running handler called `ctx.crash()`.
-    disk_of_crash: Option<Disk>,
+    /// `Some` once the running handler has called `ctx.crash()`.
+    at_crash: Option<MachineAtCrash>,
+}
+
+/// What the rest of a handler could still change after it has crashed its host.
+#[derive(Debug)]
+struct MachineAtCrash {
+    disk: Disk,
+    is_rebooting: bool,
+    busy: Duration,
 }
 
 impl SideChannels {
@@ -202,21 +210,23 @@ impl Machine {
         self.is_slow |= returned.was_used || self.disk.fingerprint() != self.disk_folded;
     }
 
-    /// Copies the disk at the handler's first crash. The handler can go on using the original
-    /// without new errors, because [`Machine::restore_disk_of_crash`] will undo all that it does.
+    /// Remembers the machine at the handler's first crash. The handler can go on using the disk
+    /// without new errors, because [`Machine::return_to_crash`] will undo all that it does.
     #[cold]
-    pub(crate) fn keep_disk_of_crash(&mut self) {
-        if self.side_channels.get_or_insert_default().disk_of_crash.is_none() {
+    pub(crate) fn remember_crash(&mut self) {
+        if self.side_channels.get_or_insert_default().at_crash.is_none() {
             let disk = self.inspect_disk(Disk::clone);
-            self.side_channels.get_or_insert_default().disk_of_crash = Some(disk);
+            let at_crash =
+                MachineAtCrash { disk, is_rebooting: self.is_rebooting, busy: self.busy };
+            self.side_channels.get_or_insert_default().at_crash = Some(at_crash);
         }
     }
 
     /// Returns whether the handler that has just ended has crashed its host.
-    pub(crate) fn restore_disk_of_crash(&mut self) -> bool {
-        let kept = self.side_channels.as_mut().and_then(|side| side.disk_of_crash.take());
-        let Some(disk) = kept else { return false };
-        self.disk = disk;
+    pub(crate) fn return_to_crash(&mut self) -> bool {
+        let at_crash = self.side_channels.as_mut().and_then(|side| side.at_crash.take());
+        let Some(MachineAtCrash { disk, is_rebooting, busy }) = at_crash else { return false };
+        (self.disk, self.is_rebooting, self.busy) = (disk, is_rebooting, busy);
         true
     }
 

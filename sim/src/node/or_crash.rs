@@ -15,7 +15,8 @@ pub trait OrCrash<T> {
     ///
     /// After an error the method returns the default value, and the rest of the handler
     /// [has no effect](Context::crash), so you need no early return. That code still runs,
-    /// however, and must not panic on the default value.
+    /// however, and must not panic on the default value. For a value without a default, such as
+    /// an open file, write `result.map(Some).or_crash(ctx)`.
     ///
     /// ```
     /// # use seedbed_sim::*;

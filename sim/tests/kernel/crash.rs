@@ -184,7 +184,6 @@ fn self_crashing_world() -> World {
     })
 }
 
-/// `ctx.crash()` takes effect when the step ends.
 #[test]
 fn supervisor_restarts_a_host_that_crashes_itself() {
     let mut world = self_crashing_world();

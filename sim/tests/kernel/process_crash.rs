@@ -7,7 +7,7 @@ use seedbed_sim::control::{
     CrashPoint, CrashTiming, DiskFault, FailureMode, KernelFault, Rate, UNSYNCED_DATA_KEPT,
     UNSYNCED_DATA_LOST,
 };
-use seedbed_sim::{Context, CrashModel, OpenFlags, OrCrash};
+use seedbed_sim::{Context, CrashModel, Observation, OpenFlags, OrCrash, Watch, ensure, invariant};
 
 use crate::kernel::puppet::*;
 
@@ -129,6 +129,41 @@ fn nothing_that_follows_a_crash_leaves_the_host_or_reaches_its_disk() {
     let heard = Vec::from_iter(seen.iter().filter(|line| line.contains("n2 has")));
     assert!(matches!(&heard[..], [only] if only.ends_with("has 1 of n1")), "{seen:?}");
     assert_eq!(world.sim.view().disk(N1).read("log").unwrap(), &b"before"[..]);
+}
+
+#[test]
+fn a_reboot_after_a_crash_loses_no_write() {
+    let mut world = World::obeying(1, |ctx, _, _| {
+        ctx.disk().append("log", b"unsynced").unwrap();
+        ctx.crash();
+        ctx.reboot();
+    });
+    world.order_at(1, N1, 0).until(5_000);
+    assert!(world.sim.view().disk_has_unsynced_writes(N1));
+}
+
+/// The rest of the handler may have worked with the default value from `or_crash`.
+#[test]
+fn no_invariant_sees_a_node_that_has_crashed_itself() {
+    const SPOILT: u64 = 7;
+    let mut world = World::new(2, |state, ctx, event| match event {
+        Event::Boot if ctx.incarnation() != 2 => {}
+        Event::Boot | Event::Asked { op: EXIT, .. } => {
+            // The step lasts, so the other host's handler runs before the crash.
+            ctx.busy(ms(5));
+            ctx.crash();
+            *state = SPOILT;
+        }
+        _ => {}
+    });
+    let watch = Watch::HANDLED | Watch::BOOTED;
+    world.sim.set_invariants(vec![invariant::<Puppet>("unspoilt", "", watch, |seen, world| {
+        let is_shown = matches!(seen, Observation::Booted { node, .. } if node.state == SPOILT);
+        let is_visible = world.nodes().any(|(_, node)| node.state == SPOILT);
+        ensure(!is_shown && !is_visible, String::new)
+    })]);
+    world.order_at(1, N1, EXIT).order_at(3, N2, WRITE).until(5_000);
+    assert!(world.sim.violations().is_empty() && world.sim.incarnation(N1) == 3);
 }
 
 /// After a mere restart of the process, the page cache would still show the lost data.
