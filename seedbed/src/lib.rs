@@ -208,7 +208,7 @@ pub use seedbed_derive::simulation_test as test;
 #[doc(inline)]
 pub use seedbed_sim::{
     Context, Foreign, LocalTime, LogLevel, MessageTrait as Message, Never, Node, NodeId, OpId,
-    Probability, Rng, SimTime, message_kinds,
+    Probability, Rng, SimTime, TransportNeeds, message_kinds,
 };
 
 #[cfg(feature = "cli")]
@@ -228,16 +228,6 @@ pub mod clients {
     };
     #[doc(inline)]
     pub use seedbed_sim::{Answer, Outcome, Retry, Service, Target};
-}
-
-/// Streams and connections, for a node that needs more than messages which may be lost.
-///
-/// A node asks for them with [`Node::TRANSPORT`], and uses them through [`Context::connections`].
-pub mod connections {
-    #[doc(inline)]
-    pub use seedbed_sim::{
-        ConnectionCalls, ConnectionError, ConnectionEvent, ConnectionId, TransportNeeds,
-    };
 }
 
 /// The faults that a protocol tolerates, and what it then guarantees.

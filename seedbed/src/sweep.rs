@@ -65,7 +65,8 @@ pub fn sweep_protocol<P: Protocol>() -> Sweep {
 pub struct Sweep(TestSweep);
 
 impl Sweep {
-    /// Runs the seeds `0..count`. The default is the scenario's `seeds`.
+    /// Runs the seeds `0..count`, unless the variable `SEEDBED_SEEDS` names others. The default is
+    /// the scenario's `seeds`, or 2,000 for [`sweep_protocol`].
     pub fn seeds(mut self, count: u64) -> Sweep {
         self.0.seeds = Some(count);
         self
@@ -84,8 +85,9 @@ impl Sweep {
         self
     }
 
-    /// Makes [`Sweep::assert_passes`] fail if no seed reaches some message kind or
-    /// milestone, like `--require-reached`.
+    /// Makes [`Sweep::assert_passes`] fail if no seed reaches some message kind, operation or
+    /// milestone, like `--require-reached`. An [`Exemption`](crate::properties::Exemption) excuses
+    /// one that no seed can reach.
     pub fn require_reached(mut self) -> Sweep {
         self.0.require_reached = true;
         self
@@ -96,7 +98,8 @@ impl Sweep {
     /// # Panics
     /// If the command `sweep` would fail: the scenario is invalid, a property is violated, or a
     /// verdict is unknown. A violation leaves a failure file and its trace or page in
-    /// `failures/TEST/`, and the message tells its explanation and the command to replay it.
+    /// `failures/TEST/`, and the message tells its explanation and the command to replay it. The
+    /// page needs the feature `pages`.
     #[track_caller]
     pub fn assert_passes(self) {
         if let Err(message) = self.0.expect_pass() {

@@ -60,7 +60,7 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Display for KvOp<K, V> {
 pub enum KvRet<V> {
     /// The value that a get returned, or the value before a put, append or delete.
     Value(V),
-    /// The put, append or delete took effect.
+    /// The put, append or delete took effect. Use this unless your store returns the old value.
     Done,
     /// Whether the compare-and-set succeeded.
     Swapped(bool),

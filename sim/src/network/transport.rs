@@ -25,7 +25,7 @@ bitflags::bitflags! {
     pub struct TransportNeeds: u8 {
         /// `ctx.send` must use a stream, whatever the configuration says.
         const STREAMS = 1;
-        /// The node uses `ctx.connections()`.
+        /// The node opens connections itself, as only the runtimes for hosted programs do.
         const CONNECTIONS = 1 << 1;
         /// The node calls `ctx.send_datagram`, so duplication affects it even beside streams.
         const DATAGRAMS = 1 << 2;

@@ -147,6 +147,7 @@ pub trait Node: Sized + Serialize + 'static {
 
     /// Handles an event on a connection that the node has opened or accepted. See
     /// [`Context::connections`] for an example. A node without connections can omit this method.
+    #[doc(hidden)]
     fn on_connection(
         &mut self,
         _ctx: &mut Context<'_, Self>,

@@ -113,8 +113,8 @@ impl<S: Service> CheckKind<S> {
     ///
     /// The service can use the model's types for its operations and results, as below, or its own
     /// types if they convert with `From`. A register is checked fastest if no value is written
-    /// twice. The verdict is unknown if no result depends on the state, or if the search runs out
-    /// of budget.
+    /// twice. The verdict is unknown if a register or store has only been written, or if the
+    /// search runs out of budget.
     ///
     /// ```
     /// # use seedbed_common::{CheckKind, service};

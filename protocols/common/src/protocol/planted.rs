@@ -67,12 +67,11 @@ macro_rules! bugs {
 /// The one-line hook of a planted bug. It does nothing unless the scenario selects that bug, so the
 /// code without its `planted!` lines is the correct algorithm.
 ///
-/// - `planted!(node, Name => action)` runs `action`, which may `return`.
+/// - `planted!(node, Name => action)` runs `action`, which may `return`. It finds the chosen bug in
+///   `node.params.bug`, so the node must keep its options in a field `params`.
 /// - `planted!(node, Name => let x = value)` replaces the local variable `x`.
 /// - `Name | Other` and `Name if condition` work as in a `match`.
 /// - `planted!(in bug, ...)` takes an `Option<Bug>` instead of a node.
-///
-/// The `bugs` modules describe each bug and hold all buggy code that does not fit in the hook.
 #[macro_export]
 macro_rules! planted {
     (in $bug:expr, $($name:ident)|+ $(if $guard:expr)? => let $local:ident = $value:expr) => {

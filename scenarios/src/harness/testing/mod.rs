@@ -185,7 +185,10 @@ impl TestSweep {
         let (false, others) = seen.into_inner().unwrap_or_default() else { return Ok(()) };
         let others: String =
             others.iter().map(|other| format!("; some violate `{other}`")).collect();
-        Err(format!("none of {} seeds violates `{property}`{others}", seeds.len()))
+        let count = seeds.len();
+        Err(format!(
+            "none of {count} seeds violates `{property}`{others}; a rare bug needs more seeds"
+        ))
     }
 
     fn all_settings(&self) -> Vec<String> {

@@ -73,6 +73,7 @@ impl<'step, N: Node> Context<'step, N> {
     /// assert_eq!(sim.view().node(NodeId::host(1)).unwrap().answer, Some(42));
     /// assert_eq!(sim.network().connection_count(), 0);
     /// ```
+    #[doc(hidden)]
     #[inline]
     pub fn connections(&mut self) -> ConnectionCalls<'_, 'step, N> {
         ConnectionCalls { ctx: self }

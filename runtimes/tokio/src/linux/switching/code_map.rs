@@ -86,8 +86,9 @@ impl CodeMap {
                 Owner::Program => {
                     self.has_function_of_test |= self.own.of_test() == Some(origin.krate);
                     // Rust's test harness is always optimised, and never runs on a host. The
-                    // atomics in serde's crates belong to the simulator's own use of them.
-                    let is_exempt = origin.krate == b"test" || origin.krate.starts_with(b"serde_");
+                    // atomics in these two crates come from the simulator's own use of them.
+                    let is_exempt =
+                        matches!(origin.krate, b"test" | b"serde_core" | b"serde_path_to_error");
                     if !is_exempt && has_inlined_atomics(&function) {
                         self.optimized_crates.extend(str::from_utf8(origin.krate));
                     }
