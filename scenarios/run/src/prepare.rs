@@ -24,7 +24,7 @@ use seedbed_interface::{CLIENTS_FINISHED, Contract};
 
 use crate::checks::plan::CheckPlan;
 use crate::checks::promises::Promises;
-use crate::faults::{FaultInjector, QuietPeriods};
+use crate::faults::FaultInjector;
 use crate::outcome::Reason;
 use crate::programs::{AllowedPrograms, NOT_ALLOWED};
 use crate::request::RunRequest;
@@ -78,8 +78,7 @@ pub(super) fn prepare<'a>(
     // A search plans its schedule now, in simulations of its own. Most scenarios have none.
     let schedule = plan_schedule(request, &setup, &promises, &plan, search)?;
 
-    let quiet_periods = QuietPeriods::new(scenario, &contract, checks_liveness);
-    let injector = FaultInjector::new(scenario, seed, &setup, quiet_periods);
+    let injector = FaultInjector::new(scenario, seed, &setup, &contract, checks_liveness);
     let steps = StepRunner::new(&setup.contract);
     let mut world = start_world(request, setup, &promises, plan, &contract);
     apply_options(&mut world, options);

@@ -210,7 +210,7 @@ fn root_imports(source: &Path) -> BTreeMap<String, BTreeSet<String>> {
 #[test]
 fn the_modules_of_the_format_have_no_import_cycle() {
     const SHARED: [&str; 4] = ["path", "ranges", "units", "GLOSSARY"];
-    let mut imports = root_imports(&in_repository("scenarios/format/src"));
+    let imports = root_imports(&in_repository("scenarios/format/src"));
     assert!(imports["loader"].contains("validate"), "the test must see the imports");
     for (module, names) in &imports {
         for name in names {
@@ -219,10 +219,44 @@ fn the_modules_of_the_format_have_no_import_cycle() {
             assert!(is_known, "`{module}` must import `{name}` from its module");
         }
     }
-    // Remove the lowest layer, until only cycles and the modules above them are left.
+    assert_no_cycle(imports);
+}
+
+/// Removes the lowest layer, until only cycles and the modules above them are left.
+fn assert_no_cycle(mut imports: BTreeMap<String, BTreeSet<String>>) {
     while !imports.is_empty() {
         let left: BTreeSet<String> = imports.keys().cloned().collect();
         imports.retain(|_, names| !names.is_disjoint(&left));
         assert!(imports.len() < left.len(), "some of these import each other: {imports:?}");
     }
+}
+
+#[test]
+fn the_files_of_the_fault_injector_have_no_import_cycle() {
+    let folder = in_repository("scenarios/run/src/faults");
+    // The module `plan/mod.rs` is `/plan`, and `plan/draws.rs` is `/plan/draws`.
+    let module_of = |file: &Path| {
+        let path = file.strip_prefix(&folder).expect("a file in the folder").with_extension("");
+        let parts = path.iter().map(|part| part.to_string_lossy()).filter(|part| part != "mod");
+        parts.map(|part| format!("/{part}")).collect::<String>()
+    };
+    let import = regex_lite::Regex::new(r"(?m)^use (self|super|crate::faults)((?:::[a-z_]+)*)::");
+    let import = import.expect("a pattern");
+    let mut imports = BTreeMap::new();
+    for file in files_below(folder.clone()) {
+        let (module, text) = (module_of(&file), fs::read_to_string(&file).expect("a source file"));
+        let parent = module.rsplit_once('/').map_or("", |(parent, _)| parent);
+        let resolve = |found: regex_lite::Captures<'_>| {
+            let base = match &found[1] {
+                "self" => &module,
+                "super" => parent,
+                _ => "",
+            };
+            format!("{base}{}", found[2].replace("::", "/"))
+        };
+        imports
+            .insert(module.clone(), BTreeSet::from_iter(import.captures_iter(&text).map(resolve)));
+    }
+    assert!(imports["/plan/findings"].contains("/plan"), "the test must see the imports");
+    assert_no_cycle(imports);
 }

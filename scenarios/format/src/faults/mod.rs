@@ -45,7 +45,7 @@
 //!
 //! ## 2. Write its effect
 //!
-//! The compiler now asks for an arm of `fire_fault` in `scenarios/run/src/faults/fire.rs`. The arm
+//! The compiler now asks for an arm in `scenarios/run/src/faults/effects/kinds.rs`. The arm
 //! builds a `FaultTarget`: faults of the kernel, and a text for traces. The runner counts and ends
 //! it. Healing a host releases all of an `of_hosts`, but only the host's links of an `of_links`.
 //! `target_pause` in `hosts.rs` there is a model, and `Resolver` turns selectors into hosts.
@@ -57,7 +57,7 @@
 //!
 //! Add a variant at the end of [`RandomKind`], in `protocols/interface/src/random_kind.rs`, and
 //! name it as `random` in `traits`. The compiler then asks for an arm of `target_random` in
-//! `scenarios/run/src/faults/random_targets.rs`, which chooses the hosts and the settings.
+//! `scenarios/run/src/faults/targets/random.rs`, which chooses the hosts and the settings.
 //!
 //! A `weight` also puts the kind into generated scenarios. That changes their digests, so note it
 //! in CHANGELOG.md. Search `protocols/` for `excluded` and `Waiver::new`: a contract that excludes

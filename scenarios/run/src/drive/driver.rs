@@ -32,7 +32,7 @@ use seedbed_sim::{SimTime, VecMap, VecSet};
 use super::ending::{Ending, MILESTONE_PATIENCE};
 use super::progress::RecoveryProgress;
 use super::property::{Alarm, Finding, Property};
-use crate::faults::FaultInjector;
+use crate::faults::{FaultInjector, HealChange};
 use crate::outcome::{RunEnd, Warning};
 use crate::request::RunOptions;
 use crate::steps::StepRunner;
@@ -199,18 +199,16 @@ impl<'a> Driver<'a> {
 
     /// Offers a wake-up to the injector, then to the properties, and then to the agenda.
     fn on_wake(&mut self, tag: u64) -> Result<(), RunEnd> {
-        let (was_healed, planned_heal) = (self.injector.healed, self.injector.heal_at);
         // The quickstart's crash, partition and heal all happen in this call.
-        self.injector.on_wake(tag, self.world);
-        // A quiet period moves the heal.
-        if self.injector.heal_at != planned_heal {
+        let heal = self.injector.on_wake(tag, self.world);
+        if heal == HealChange::Moved {
             self.ending.at = self.settled_at();
         }
-        let is_heal = self.injector.healed && !was_healed;
         for property in self.properties {
             property.on_wake(self, Alarm(tag))?;
         }
-        if is_heal {
+        if let HealChange::Happened { warning } = heal {
+            self.warnings.extend(warning.map(|text| (Warning::SlowRecovery, text)));
             self.on_heal();
         }
         if self.agenda.action_wakes.remove(&tag) {
@@ -229,19 +227,16 @@ impl<'a> Driver<'a> {
             self.start_faults();
         } else if let Some(reached) = self.agenda.heal_watch.take_if(|known| known.id == watch) {
             if !self.injector.healed {
-                self.injector.heal_early(format!("`{}`", reached.name), self.world);
+                self.injector.plan.heal_early(format!("`{}`", reached.name), self.world);
                 self.ending.at = self.settled_at();
             }
         } else {
-            self.injector.on_condition(watch, self.world);
+            self.injector.plan.on_condition(watch, self.world);
         }
     }
 
     /// All faults have ended, so the deadlines for progress begin.
     fn on_heal(&mut self) {
-        if let Some(message) = self.injector.quiet.warning.take() {
-            self.warnings.insert(Warning::SlowRecovery, message);
-        }
         let due = self.world.now().saturating_add(self.progress.estimate);
         self.announce_final_operations(due.min(self.ending.at));
         for property in self.properties {
@@ -262,7 +257,7 @@ impl<'a> Driver<'a> {
     }
 
     fn start_faults(&mut self) {
-        self.injector.start(self.scenario, self.world);
+        self.injector.plan.start(self.scenario, self.world);
         self.ending.at = self.settled_at();
         if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
             self.agenda.heal_watch = self.watch_milestone(name);

@@ -62,7 +62,7 @@ impl Driver<'_> {
     pub(super) fn settled_at(&self) -> SimTime {
         let settle = self.scenario.end.as_ref().and_then(|end| end.settle);
         let settle = settle.map_or(self.progress.estimate, Nanos::duration);
-        self.injector.heal_at.unwrap_or(SimTime::MAX).saturating_add(settle)
+        self.injector.heal_at().unwrap_or(SimTime::MAX).saturating_add(settle)
     }
 
     /// Like [`Driver::set_alarm`], but the run also lasts at least until then.

@@ -35,7 +35,7 @@ pub(super) fn run_to_end<'a>(
     };
 
     let Driver { mut injector, steps, misses, warnings, progress, .. } = driver;
-    injector.count_open(&world);
+    injector.active.count_open(&world);
     let Findings { states, deliveries, lines: searched, .. } =
         schedule.map(|schedule| schedule.findings).unwrap_or_default();
     let mut counted = vec![(SEARCH_STATES, states), (SEARCH_DELIVERIES, deliveries)];

@@ -4,8 +4,9 @@
 //! snapshot get a similar number of faults, and no protocol has to say which of them is rare.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use seedbed_format::TriggerEvent;
+use seedbed_format::{TriggerEvent, TriggerTarget};
 use seedbed_sim::NodeId;
 use seedbed_sim::control::StepEvent;
 use seedbed_sim::rng::{hash_name, mix};
@@ -76,12 +77,35 @@ impl ArmedDraw {
 
 /// An event that has triggered a fault.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Occurrence {
+pub(crate) struct Occurrence {
     pub(super) draw: usize,
     pub(super) host: NodeId,
     pub(super) event: StepEvent,
     /// The receiver of the event's message, or of another message of the same step.
     pub(super) receiver: Option<NodeId>,
+}
+
+/// A triggered fault whose target is chosen.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Strike {
+    pub(super) cause: Occurrence,
+    pub(super) target: TriggerTarget,
+    /// Equals the host of the event if there is no other host.
+    pub(super) peer: NodeId,
+    /// The time since the event.
+    pub(super) delay: Duration,
+}
+
+impl Strike {
+    /// Whether the victim is about to send the message of the event.
+    pub(super) fn precedes_send(&self) -> bool {
+        let is_message = matches!(self.cause.event, StepEvent::Message { .. });
+        is_message && self.delay.is_zero() && self.victim() == self.cause.host
+    }
+
+    pub(super) fn victim(&self) -> NodeId {
+        if self.target == TriggerTarget::Peer { self.peer } else { self.cause.host }
+    }
 }
 
 /// The state that the fault injector shares with the kernel's watcher of steps.

@@ -23,7 +23,7 @@ impl ConvergenceInterval {
         if world.vocabulary.convergence_after_heal.is_empty() {
             return None;
         }
-        match injector.heal_at {
+        match injector.heal_at() {
             Some(heal_at) => injector.healed.then_some(Self::AfterHeal(heal_at)),
             None => Some(Self::FromStart),
         }

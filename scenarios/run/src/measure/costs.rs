@@ -98,7 +98,7 @@ pub(crate) fn series_end(run: &MeasuredRun<'_>) -> Option<SimTime> {
         convergence_time(run).is_none_or(f64::is_finite) && world.finals.last_round.is_none();
     let has_settled = run.injector.healed && has_converged && world.clients().have_finished();
     let last = world.latest_activity().filter(|_| has_settled && !is_cut_short(run))?;
-    let onsets = run.injector.spans.iter().filter_map(Span::onset);
+    let onsets = run.injector.active.log.spans.iter().filter_map(Span::onset);
     let busy_ns = onsets.fold(last.time, SimTime::max).nanos();
     Some(SimTime::from_nanos(busy_ns.saturating_add(busy_ns / 10)))
 }

@@ -99,7 +99,7 @@ impl Demand {
             workloads_until: world.clients().workloads_until(),
         };
         demand.add_unsent(world);
-        let first_fault = injector.spans.iter().filter_map(Span::onset).min();
+        let first_fault = injector.active.log.spans.iter().filter_map(Span::onset).min();
         demand.started = demand.end_of_start_up(first_fault);
         demand.settled = demand.first_successes(first_fault.unwrap_or(SimTime::MAX));
         demand

@@ -94,7 +94,7 @@ impl MeasureBound {
 impl Property for MeasureBound {
     /// An unfinished time of the protocol gets all of its bound in the scenario's own world.
     fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
-        let deadline = self.missed_at(run.injector.heal_at?)?;
+        let deadline = self.missed_at(run.injector.heal_at()?)?;
         let measures = run.world.simulation.measures();
         let own = measures.iter().find(|own| own.key == self.measure)?;
         own.value.is_infinite().then_some(deadline)
@@ -159,7 +159,7 @@ impl ClientsDeadline {
         let is_open = injector.healed
             && world.finals.last_round.is_none()
             && !world.clients().have_finished();
-        let heal_at = injector.heal_at.filter(|_| is_open)?;
+        let heal_at = injector.heal_at().filter(|_| is_open)?;
         Some(heal_at.saturating_add(self.longest).saturating_add_nanos(1))
     }
 }

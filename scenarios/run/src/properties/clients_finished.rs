@@ -107,7 +107,7 @@ impl Property for ClientsFinished {
 }
 
 fn heal_time(run: &Driver<'_>) -> SimTime {
-    run.injector.heal_at.unwrap_or(SimTime::ZERO)
+    run.injector.heal_at().unwrap_or(SimTime::ZERO)
 }
 
 /// The time from the heal until the last client completed its final operations.

@@ -13,7 +13,11 @@ pub(super) struct FaultsTookEffect;
 
 impl Property for FaultsTookEffect {
     fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
-        let idle = run.injector.first_ineffective().or_else(|| run.steps.performer.first_idle());
+        let idle = run
+            .injector
+            .plan
+            .first_ineffective(&run.injector.active.log)
+            .or_else(|| run.steps.performer.first_idle());
         let Some(Reason { property, message }) = idle else { return Vec::new() };
         vec![Finding::of_run(&property, Judgement::Untested(message))]
     }

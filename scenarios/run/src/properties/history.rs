@@ -169,7 +169,7 @@ fn unconverged(results: &[CheckResult]) -> Option<&CheckResult> {
 /// the final operations.
 fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEnd> {
     let mut results = check_history(run.world);
-    let heal_at = run.injector.heal_at.filter(|_| run.injector.healed);
+    let heal_at = run.injector.heal_at().filter(|_| run.injector.healed);
     let (Some(heal_at), Some(failed)) = (heal_at, unconverged(&results)) else {
         return Ok(results);
     };

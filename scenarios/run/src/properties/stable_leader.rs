@@ -34,7 +34,7 @@ impl StableLeader {
     /// The first leader that has met a fault. One that appears after the faults has met none.
     fn find_first(&self, run: &Driver<'_>) -> Option<Leadership> {
         if let (None, Some((time, leadership))) = (self.first.get(), self.latest.get())
-            && run.injector.spans.iter().any(|span| span.covers(time))
+            && run.injector.active.log.spans.iter().any(|span| span.covers(time))
         {
             self.first.set(Some(leadership));
         }

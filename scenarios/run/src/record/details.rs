@@ -25,7 +25,7 @@ pub(crate) fn output_of(
     let backlog = measured.demand.describe_backlog();
     let series = run.world.meter.take().map(|meter| {
         let end = series_end(&run.for_measures());
-        let faults = run.injector.intervals(run.world.now());
+        let faults = run.injector.plan.intervals(&run.injector.active.log, run.world.now());
         let all = measured.demand.all_latencies();
         let after_start_up = measured.demand.latencies(OperationClass::All);
         meter.finish(&*run.world.simulation, &all, &after_start_up, faults, end)
@@ -43,7 +43,7 @@ pub(crate) fn output_of(
     }
 
     let (world, options) = (&run.world, run.request.options);
-    let faults_active = run.injector.describe_active(world);
+    let faults_active = run.injector.active.describe(&run.injector.topology, world);
     let conditions = match &violation {
         Some(violation) => conditions_of(&run, &record, violation, !faults_active.is_empty()),
         None => Vec::new(),
@@ -60,9 +60,9 @@ pub(crate) fn output_of(
         shown: options.show.iter().map(|name| (name.clone(), show(world, name))).collect(),
         files: if options.files { world.simulation.outputs() } else { Vec::new() },
         actions: run.steps.actions.with_replies(world),
-        drawn: run.injector.drawn,
+        drawn: run.injector.active.log.drawn,
         searched: run.searched,
-        decisions: run.injector.decisions,
+        decisions: run.injector.active.log.decisions,
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
         footprint: world.programs().footprint(),
@@ -77,7 +77,7 @@ pub(crate) fn output_of(
 /// The trace, with the source of each fault. `None` if the run was not traced.
 fn finish_recording(run: &FinishedRun<'_>) -> Option<Recording> {
     let mut recording = run.world.tracing.recorder.as_ref()?.borrow_mut().finish();
-    run.injector.annotate(&mut recording.lines, &run.world);
+    run.injector.active.log.annotate(&mut recording.lines, &run.world);
     Some(recording)
 }
 

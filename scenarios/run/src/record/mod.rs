@@ -44,7 +44,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
         conclusion.reason.map(|reason| (reason.property, reason.message)).unzip();
 
     // Each milestone has two times: from the start of the run, and from the heal.
-    let heal_at = injector.heal_at.filter(|at| *at <= world.now());
+    let heal_at = injector.heal_at().filter(|at| *at <= world.now());
     let first_time = |times: MilestoneTimes| Some((times.name.to_owned(), times.first?.nanos()));
     let after_heal = |times: MilestoneTimes| {
         Some((times.name.to_owned(), times.after_heal?.nanos() - heal_at?.nanos()))
@@ -54,7 +54,7 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
     // that may only mean that the run has ended early.
     let mut idle_faults = VecMap::new();
     if conclusion.verdict == Verdict::Pass {
-        idle_faults = injector.idle_faults(request.scenario, world);
+        idle_faults = injector.plan.idle_faults(&injector.active.log, request.scenario, world);
     }
     let mut warnings = conclusion.warnings;
     let footprint = world.programs().footprint();
@@ -125,7 +125,8 @@ fn lacks_progress(run: &FinishedRun<'_>, conclusion: &Conclusion, measured: &Mea
 
 /// How often each kind of fault took effect. Buggify points that fired count as faults.
 fn count_faults(run: &FinishedRun<'_>) -> VecMap<String, u64> {
-    let effects = run.injector.effects.iter().map(|(kind, times)| (kind.to_string(), *times));
+    let effects =
+        run.injector.active.log.effects.iter().map(|(kind, times)| (kind.to_string(), *times));
     let buggified = run.world.buggified().into_iter().filter(|(_, times)| *times > 0);
     effects.chain(buggified.map(|(place, times)| (format!("buggify:{place}"), times))).collect()
 }

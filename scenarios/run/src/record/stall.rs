@@ -18,7 +18,7 @@ pub(super) fn cut_at_stall(
     record: &mut RunRecord,
 ) -> Option<ViolationPoint> {
     let stall = run.progress.stall.as_ref().filter(|_| record.is_too_slow())?;
-    if let Some(heal_at) = run.injector.heal_at {
+    if let Some(heal_at) = run.injector.heal_at() {
         leave_unfinished(record, stall.time - heal_at);
     }
     Some(ViolationPoint {

@@ -90,7 +90,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         number: u64,
         references: References,
     ) -> Self {
-        let streams = shared.borrow().driver.injector.streams;
+        let streams = shared.borrow().driver.injector.plan.streams;
         Program {
             shared,
             rng: streams.open(Purpose::Script, number),
@@ -389,7 +389,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     /// The hosts that are up and that no partition isolates.
     pub(super) fn connected(&self) -> Vec<NodeId> {
         let shared = self.shared();
-        let isolated = shared.driver.injector.isolated();
+        let isolated = shared.driver.injector.active.isolated();
         let members = shared.driver.injector.topology.members.iter().copied();
         let is_up = |host: &NodeId| shared.driver.world.is_up(*host);
         members.filter(|host| is_up(host) && !isolated.contains(host)).collect()

@@ -84,7 +84,7 @@ impl Program<'_, '_, '_> {
         let (numbers, ops) = submitted.into_iter().unzip();
         self.references.insert(name.to_owned(), Reference { numbers, ops, taken: accepted });
         let mut shared = self.shared();
-        let isolated = shared.driver.injector.isolated();
+        let isolated = shared.driver.injector.active.isolated();
         let hosts = || taken.iter().rev().map(|(host, _, _)| *host);
         let last = hosts().find(|host| !isolated.contains(host)).or(hosts().next());
         shared.driver.world.operator.variables.insert(name.to_owned(), last.into_iter().collect());

@@ -32,7 +32,7 @@ impl CommandLog {
         world: &mut World,
     ) {
         // The command may end a fault, and the kernel then forgets its effect.
-        injector.count_open(world);
+        injector.active.count_open(world);
         let command = world.take_command();
         match command.downcast_ref().expect("a command for the runner") {
             RunnerCommand::AddHost { host, name } => {
@@ -70,7 +70,8 @@ impl CommandLog {
     pub(crate) fn assertions(&self, injector: &FaultInjector) -> impl Iterator<Item = Assertion> {
         let mut goals = BTreeMap::<String, bool>::new();
         for (fault_id, goal) in &self.required {
-            *goals.entry(goal.clone()).or_default() |= injector.has_taken_effect(*fault_id);
+            *goals.entry(goal.clone()).or_default() |=
+                injector.active.log.has_taken_effect(*fault_id);
         }
         goals.into_iter().map(|(goal, is_met)| Assertion::sometimes(goal, is_met))
     }

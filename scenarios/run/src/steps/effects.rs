@@ -68,7 +68,7 @@ impl Effects<'_> {
     fn record(&mut self, hosts: &[NodeId], text: String) -> Performed {
         let kind = self.step.kind().recorded_as().expect("the step acts like a fault");
         self.world.trace_fault(kind, hosts, &text);
-        self.injector.record_instant(kind, self.source, self.world);
+        self.injector.active.log.add_step(kind, self.source, self.world);
         Performed { text, ..Performed::default() }
     }
 
@@ -138,9 +138,9 @@ impl Effects<'_> {
         else {
             return Err(NoEffect::NoTarget("its selector matches no host".to_owned()));
         };
-        let mut was_cut = self.injector.end_cuts(&from, &to, self.world);
+        let mut was_cut = self.injector.active.end_cuts(&from, &to, self.world);
         if !ends.one_way {
-            was_cut |= self.injector.end_cuts(&to, &from, self.world);
+            was_cut |= self.injector.active.end_cuts(&to, &from, self.world);
         }
         let separator = if ends.one_way { "->" } else { "and" };
         let hosts = format!("{} {separator} {}", list(&from), list(&to));

@@ -21,7 +21,7 @@ use seedbed_sim::{NodeId, VecMap, VecSet};
 use self::actions::ActionLog;
 use self::commands::CommandLog;
 use self::effects::{Effects, Sessions};
-use crate::faults::{Attempt, FaultInjector};
+use crate::faults::{FaultInjector, FireResult};
 use crate::outcome::Reason;
 use crate::trace::recording::FaultSource;
 use crate::world::World;
@@ -160,7 +160,7 @@ impl Performer {
         }
         self.look_for_held_timers(world);
 
-        let rng = injector.streams.open_named(Purpose::Fault, 0, &path);
+        let rng = injector.plan.streams.open_named(Purpose::Fault, 0, &path);
         let (source, sessions) = (origin.source(), &mut self.sessions);
         let delayed = &mut self.delayed;
         let result = Effects { step, source, rng, sessions, delayed, injector, world }.apply();
@@ -183,19 +183,16 @@ impl Performer {
             return Ok(Performed { fault_id: Some(fault_id), ..Performed::default() });
         }
         let fault_id = self.register(fault, path, origin, injector);
-        let spans = injector.spans.len();
-        if injector.fire(fault_id, world) == Attempt::NoMatch {
-            return Err(NoEffect::NoTarget("its selector matches no host".to_owned()));
+        match injector.fire(fault_id, world) {
+            None => Err(NoEffect::NoTarget("its selector matches no host".to_owned())),
+            Some(FireResult::NoEffect) => {
+                Err(NoEffect::Unchanged(format!("`{}` changes nothing at this time", fault.key())))
+            }
+            Some(_) => {
+                let text = world.tracing.latest_fault.clone();
+                Ok(Performed { text, fault_id: Some(fault_id), request: None })
+            }
         }
-        if injector.spans.len() == spans {
-            let why = format!("`{}` changes nothing at this time", fault.key());
-            return Err(NoEffect::Unchanged(why));
-        }
-        Ok(Performed {
-            text: world.tracing.latest_fault.clone(),
-            fault_id: Some(fault_id),
-            request: None,
-        })
     }
 
     /// The id of a fault of the scenario. The first call also registers the steps of a sequence.
@@ -209,7 +206,7 @@ impl Performer {
         let place = without_rounds(path);
         if !self.fault_ids.contains_key(&place) {
             let source = origin.source().expect("the scenario has this fault");
-            self.fault_ids.extend(injector.add_step_fault(fault, place.clone(), source));
+            self.fault_ids.extend(injector.plan.add_step_fault(fault, place.clone(), source));
         }
         self.fault_ids[&place]
     }

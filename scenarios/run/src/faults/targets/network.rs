@@ -7,19 +7,19 @@ use seedbed_sim::control::{Capacity, KernelFault, Links, MessageRule, NodeSet, S
 use seedbed_sim::rng::Rng;
 use seedbed_sim::{NodeId, Probability};
 
-use super::holds::{FaultTarget, links_of, list};
-use super::random_targets::draw_hosts;
-use super::select::Resolver;
+use super::resolver::Resolver;
 use super::settings::ShapingSettings;
-use super::sockets::describe_ports;
+use crate::faults::choices::{draw_hosts, links_of};
+use crate::faults::hold::FaultTarget;
+use crate::faults::text::{describe_ports, list};
 use crate::setup::network::capacity;
 use crate::util::text::percent;
 use crate::world::World;
 
 impl Resolver<'_> {
     /// The hosts of a swizzle-clog. The default is a random half of the members, but at least two.
-    pub(super) fn swizzled(&mut self, select: Option<&Targets>) -> Option<Vec<NodeId>> {
-        let members = &self.injector.topology.members;
+    pub(crate) fn swizzled(&mut self, select: Option<&Targets>) -> Option<Vec<NodeId>> {
+        let members = &self.topology.members;
         let mut hosts = match select {
             Some(targets) => self.hosts(targets)?,
             None => draw_hosts((members.len() / 2).max(2), members, self.rng),
@@ -54,25 +54,25 @@ impl Resolver<'_> {
 
     /// Resolves the links of a clog. Uses all links of the hosts in `select` if that is set.
     /// Otherwise uses `from` and `to`.
-    pub(super) fn clogged_links(
+    pub(crate) fn clogged_links(
         &mut self,
         (select, from, to): (&Option<Targets>, &Option<Targets>, &Option<Targets>),
     ) -> Option<(Links, String)> {
-        let members = &self.injector.topology.members;
+        let members = &self.topology.members;
         let Some(select) = select else { return self.links((from.as_ref(), to.as_ref()), members) };
         let hosts = self.targets(select)?;
         Some((links_of(&hosts, members), list(&hosts)))
     }
 
-    pub(super) fn target_clog(&mut self, clog: &Clog) -> Option<FaultTarget> {
+    pub(crate) fn target_clog(&mut self, clog: &Clog) -> Option<FaultTarget> {
         let (links, text) = self.clogged_links((&clog.select, &clog.from, &clog.to))?;
         Some(target_clog(links, &text))
     }
 
-    pub(super) fn target_shaping(&mut self, settings: ShapingSettings<'_>) -> Option<FaultTarget> {
+    pub(crate) fn target_shaping(&mut self, settings: ShapingSettings<'_>) -> Option<FaultTarget> {
         let ShapingSettings { shaping, traffic, details } = settings;
         let ends = (traffic.from, traffic.to);
-        let (links, mut place) = self.links(ends, &self.injector.topology.endpoints())?;
+        let (links, mut place) = self.links(ends, &self.topology.endpoints())?;
         let kinds = kind_indices(traffic.kinds, self.world)?;
         if !kinds.is_empty() {
             place = format!("{place} (only {} messages)", traffic.kinds.join(", "));
@@ -91,14 +91,14 @@ impl Resolver<'_> {
         ))
     }
 
-    pub(super) fn target_bandwidth(&mut self, throttle: &Throttle) -> Option<FaultTarget> {
+    pub(crate) fn target_bandwidth(&mut self, throttle: &Throttle) -> Option<FaultTarget> {
         let ends = (throttle.from.as_ref(), throttle.to.as_ref());
-        let (links, place) = self.links(ends, &self.injector.topology.endpoints())?;
+        let (links, place) = self.links(ends, &self.topology.endpoints())?;
         let limit = capacity(Capacity::default(), Some(throttle.rate), throttle.queue, None);
         Some(target_throttle(links, limit, &place))
     }
 
-    pub(super) fn target_rule(&mut self, message: &MessageFault) -> Option<FaultTarget> {
+    pub(crate) fn target_rule(&mut self, message: &MessageFault) -> Option<FaultTarget> {
         // Both selectors consume their random numbers, even if one matches no host.
         let (from, to) = (self.targets(&message.from), self.targets(&message.to));
         let (from, to, kind) = (from?, to?, self.world.kind_index(&message.kind)?);
@@ -124,17 +124,17 @@ impl Resolver<'_> {
 }
 
 /// The indices of message kinds. Returns `None` if a kind is unknown.
-pub(super) fn kind_indices(names: &[String], world: &World) -> Option<Vec<u16>> {
+pub(crate) fn kind_indices(names: &[String], world: &World) -> Option<Vec<u16>> {
     names.iter().map(|name| world.kind_index(name)).collect()
 }
 
-pub(super) fn target_clog(links: Links, text: &str) -> FaultTarget {
+pub(crate) fn target_clog(links: Links, text: &str) -> FaultTarget {
     FaultTarget::of_links(format!("clog {text}"), KernelFault::Clog(links))
 }
 
 /// The name and probability of a shaping fault's effect. Each fault has only one effect. `None` for
 /// a delay, which affects all messages.
-pub(super) fn effect_of(shaping: &Shaping) -> Option<(&'static str, Probability)> {
+pub(crate) fn effect_of(shaping: &Shaping) -> Option<(&'static str, Probability)> {
     let harms = [
         ("loss", shaping.loss),
         ("duplicates", shaping.duplicate),
@@ -147,7 +147,7 @@ pub(super) fn effect_of(shaping: &Shaping) -> Option<(&'static str, Probability)
 
 /// A random bandwidth from 8 kbit/s to 1 Mbit/s, with a queue of 2 to 32 KiB. In a small, quiet
 /// cluster the lowest bandwidth fills the queues, and the highest has almost no effect.
-pub(super) fn draw_capacity(rng: &mut Rng) -> Capacity {
+pub(crate) fn draw_capacity(rng: &mut Rng) -> Capacity {
     Capacity {
         bandwidth: Some(8_000 << rng.below(8)),
         queue: Some(2_048 << rng.below(5)),
@@ -155,7 +155,7 @@ pub(super) fn draw_capacity(rng: &mut Rng) -> Capacity {
     }
 }
 
-pub(super) fn target_throttle(links: Links, limit: Capacity, place: &str) -> FaultTarget {
+pub(crate) fn target_throttle(links: Links, limit: Capacity, place: &str) -> FaultTarget {
     let rate = limit.bandwidth.map_or("no limit".to_owned(), |rate| Bandwidth(rate).to_string());
     let queue = Size(limit.queue.unwrap_or_default());
     let text = format!("bandwidth of {rate} with a queue of {queue} {place}");

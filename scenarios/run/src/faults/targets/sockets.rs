@@ -1,101 +1,35 @@
 //! Faults of programs with sockets: lookups, resets, addresses and ports.
 
-use seedbed_format::{CrashLoss, FaultKind, Nanos, Reset, RestartAddress};
-use seedbed_sim::control::{DnsFault, KernelFault, Links, NodeSet, PortFilter};
+use seedbed_format::{CrashLoss, Nanos, Reset, RestartAddress};
+use seedbed_sim::control::{DnsFault, KernelFault, PortFilter};
 use seedbed_sim::{CrashModel, NodeId};
 use serde_json::json;
 
-use super::decisions::{ChosenEffect, ChosenFault};
-use super::holds::{FaultTarget, hosts_of_links, join_cut, list};
+use super::chosen::{ChosenEffect, ChosenFault, ResetTarget};
 use super::hosts::target_crash;
 use super::partitions::target_isolation;
-use super::select::Resolver;
-use super::{FaultInjector, FireResult, Firing};
+use super::resolver::Resolver;
+use crate::faults::hold::FaultTarget;
+use crate::faults::text::describe_ports;
 use crate::setup::build::duration;
-use crate::world::World;
 
-/// Ends the text of a fault that changes an address.
-pub(super) const NEW_ADDRESS: &str = " (new address)";
-
-/// The connections that a reset selects.
-pub(super) struct ResetTarget {
-    pub(super) text: String,
-    links: Links,
-    ports: Vec<u16>,
-}
-
-impl ResetTarget {
-    fn new(from: &[NodeId], to: &[NodeId], ports: &[u16]) -> ResetTarget {
-        let ends = if from == to {
-            format!("among {}", list(from))
-        } else {
-            format!("between {} and {}", list(from), list(to))
-        };
-        let text = format!("reset of connections {ends}{}", describe_ports(ports));
-        let links = Links::between(&NodeSet::new(from), &NodeSet::new(to));
-        ResetTarget { text, links, ports: ports.to_vec() }
-    }
-
-    pub(super) fn fire(&self, world: &mut World) -> FireResult {
-        if world.reset_connections(&self.links, &self.ports) == 0 {
-            return FireResult::NoEffect;
-        }
-        let hosts = hosts_of_links(&self.links, world.members());
-        world.trace_fault(FaultKind::Reset, &hosts, &self.text);
-        FireResult::Effective
-    }
-}
-
-/// The end of a fault's text, such as ` on port 80`. Empty without ports.
-pub(super) fn describe_ports(ports: &[u16]) -> String {
-    match ports {
-        [] => String::new(),
-        [port] => format!(" on port {port}"),
-        _ => format!(" on ports {}", join_cut(&mut ports.iter().map(u16::to_string), ", ")),
-    }
-}
-
-pub(super) fn target_dns_errors(hosts: &[NodeId]) -> FaultTarget {
+pub(crate) fn target_dns_errors(hosts: &[NodeId]) -> FaultTarget {
     FaultTarget::of_hosts("DNS errors on", hosts, |host| KernelFault::Dns(host, DnsFault::Errors))
 }
 
-pub(super) fn target_dns_slow(hosts: &[NodeId], by: Nanos) -> FaultTarget {
+pub(crate) fn target_dns_slow(hosts: &[NodeId], by: Nanos) -> FaultTarget {
     let slow = DnsFault::Slow(duration(by));
     FaultTarget::of_hosts(&format!("DNS delay by {by} on"), hosts, |host| {
         KernelFault::Dns(host, slow)
     })
 }
 
-impl FaultInjector {
-    /// Injects a fault that takes hosts down. They return with this `address`.
-    pub(super) fn take_down(
-        &mut self,
-        firing: &Firing,
-        mut target: FaultTarget,
-        address: RestartAddress,
-        world: &mut World,
-    ) -> FireResult {
-        if address == RestartAddress::Kept {
-            return self.hold_target(firing, target, world);
-        }
-        target.text.push_str(NEW_ADDRESS);
-        let hosts = Vec::from_iter(target.holds.iter().filter_map(|hold| hold.host));
-        let fired = self.hold_target(firing, target, world);
-        if fired != FireResult::NoEffect {
-            for host in hosts {
-                world.renew_address(host);
-            }
-        }
-        fired
-    }
-}
-
 impl Resolver<'_> {
-    pub(super) fn target_reset(&mut self, reset: &Reset) -> Option<ResetTarget> {
+    pub(crate) fn target_reset(&mut self, reset: &Reset) -> Option<ResetTarget> {
         let mut ends = Vec::new();
         for targets in [&reset.from, &reset.to] {
             let Some(targets) = targets else {
-                let hosts = self.injector.topology.hosts.iter().copied();
+                let hosts = self.topology.hosts.iter().copied();
                 ends.push(hosts.filter(|host| self.world.incarnation(*host) > 0).collect());
                 continue;
             };
@@ -107,13 +41,13 @@ impl Resolver<'_> {
     }
 
     /// The filter of the fault that becomes active next. `None` without ports.
-    pub(super) fn port_filter(&self, ports: &[u16]) -> Option<PortFilter> {
-        let label = self.injector.activated + 1;
+    pub(crate) fn port_filter(&self, ports: &[u16]) -> Option<PortFilter> {
+        let label = self.active.latest + 1;
         (!ports.is_empty()).then(|| PortFilter { ports: ports.to_vec(), label })
     }
 
     /// Restricts a partition to these ports, if there are any.
-    pub(super) fn only_ports(&self, mut target: FaultTarget, ports: &[u16]) -> FaultTarget {
+    pub(crate) fn only_ports(&self, mut target: FaultTarget, ports: &[u16]) -> FaultTarget {
         let Some(filter) = self.port_filter(ports) else { return target };
         for hold in &mut target.holds {
             if let KernelFault::Cut(links) = &mut hold.fault {
@@ -130,19 +64,19 @@ impl Resolver<'_> {
         Some(if self.rng.below(2) == 0 { vec![host] } else { pool.to_vec() })
     }
 
-    pub(super) fn draw_dns_errors(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
+    pub(crate) fn draw_dns_errors(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let hosts = self.draw_askers(pool)?;
         Some(ChosenFault::on_hosts(target_dns_errors(&hosts), &hosts, json!({})))
     }
 
     /// The delay is log-uniform from 50 ms to 3.2 s, which is below the usual timeout of 5 s.
-    pub(super) fn draw_dns_slow(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
+    pub(crate) fn draw_dns_slow(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let hosts = self.draw_askers(pool)?;
         let by = Nanos::from_millis(50 << self.rng.below(7));
         Some(ChosenFault::on_hosts(target_dns_slow(&hosts, by), &hosts, json!({ "by": by })))
     }
 
-    pub(super) fn draw_reset(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
+    pub(crate) fn draw_reset(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let mut pairs = Vec::new();
         for &host in pool {
             pairs.extend(
@@ -156,7 +90,7 @@ impl Resolver<'_> {
         })
     }
 
-    pub(super) fn draw_new_address(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
+    pub(crate) fn draw_new_address(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let host = self.draw_host_to_crash(pool)?;
         let body = json!({
             "select": host.to_string(),
@@ -167,7 +101,7 @@ impl Resolver<'_> {
         Some(ChosenFault { effect: ChosenEffect::NewAddress(kill), bodies: vec![body] })
     }
 
-    pub(super) fn draw_port_partition(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
+    pub(crate) fn draw_port_partition(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let mut listeners = Vec::new();
         for &host in pool {
             listeners.extend(
@@ -175,7 +109,7 @@ impl Resolver<'_> {
             );
         }
         let (host, port) = *self.rng.pick(&listeners)?;
-        let isolation = target_isolation(&[host], &self.injector.topology.members);
+        let isolation = target_isolation(&[host], &self.topology.members);
         let body = json!({ "isolate": host.to_string(), "ports": [port] });
         Some(ChosenFault::new(self.only_ports(isolation, &[port]), vec![body]))
     }

@@ -1,67 +1,24 @@
-//! Records random faults, so that shrinking can omit them or replace them by explicit faults.
+//! A random fault whose target is chosen, together with the explicit faults that resemble it.
+//! Shrinking tries to replace the random fault by one of those.
 
-use seedbed_format::{FaultKind, Nanos, SignedNanos};
+use seedbed_format::{Nanos, SignedNanos};
 use seedbed_sim::NodeId;
-use seedbed_sim::control::{ClockFault, KernelFault, Links};
-use serde::{Deserialize, Serialize};
+use seedbed_sim::control::{ClockFault, KernelFault, Links, NodeSet};
 use serde_json::{Value, json};
 
-use super::holds::{FaultTarget, Hold};
-use super::random::Draw;
-use super::sockets::ResetTarget;
-use super::{FaultInjector, Firing};
-use crate::trace::recording::FaultSource;
-use crate::world::World;
-
-/// A random fault that has been injected.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Decision {
-    /// The index of its `random` entry in the scenario's faults.
-    pub fault: usize,
-    /// Its number within that entry, from 1, as used by `only`.
-    pub number: u32,
-    /// Explicit faults that are at most as harsh, in scenario syntax, best match first.
-    /// Empty for some kinds.
-    pub placed: Vec<Value>,
-}
-
-impl FaultInjector {
-    /// Records an injected random fault. `bodies` are its explicit equivalents, without times.
-    pub(super) fn record_decision(
-        &mut self,
-        draw: &Draw,
-        firing: &Firing,
-        bodies: Vec<Value>,
-        world: &World,
-    ) {
-        let FaultSource { entry: fault, in_script: false, .. } = self.faults[draw.fault_id].source
-        else {
-            return;
-        };
-        let kind = firing.kind.as_explicit();
-        let at = self.offset_of(world.now());
-        let duration_key = if kind == FaultKind::RollingRestart { "down" } else { "for" };
-        let placed = bodies.into_iter().map(|mut body| {
-            body["at"] = json!(at);
-            if let Some(lasts) = firing.lasts {
-                body[duration_key] = json!(lasts);
-            }
-            json!({ kind.key(): body })
-        });
-        self.decisions.push(Decision { fault, number: draw.number, placed: placed.collect() });
-    }
-}
+use crate::faults::hold::{FaultTarget, Hold};
+use crate::faults::text::{describe_ports, list};
 
 /// A random fault whose hosts and settings are chosen.
-pub(super) struct ChosenFault {
-    pub(super) effect: ChosenEffect,
+pub(crate) struct ChosenFault {
+    pub(crate) effect: ChosenEffect,
     /// The same fault as a scenario would state it, without its times, best match first. The
     /// shrinker tries each. Invariant: none is harsher than `effect`, so each names every setting
     /// that differs from its default.
-    pub(super) bodies: Vec<Value>,
+    pub(crate) bodies: Vec<Value>,
 }
 
-pub(super) enum ChosenEffect {
+pub(crate) enum ChosenEffect {
     /// Holds that last for the duration of the fault. Most kinds have this form.
     Holds(FaultTarget),
     ClockStep {
@@ -74,19 +31,39 @@ pub(super) enum ChosenEffect {
     NewAddress(FaultTarget),
 }
 
+/// The connections that a reset selects.
+pub(crate) struct ResetTarget {
+    pub(crate) text: String,
+    pub(crate) links: Links,
+    pub(crate) ports: Vec<u16>,
+}
+
+impl ResetTarget {
+    pub(crate) fn new(from: &[NodeId], to: &[NodeId], ports: &[u16]) -> ResetTarget {
+        let ends = if from == to {
+            format!("among {}", list(from))
+        } else {
+            format!("between {} and {}", list(from), list(to))
+        };
+        let text = format!("reset of connections {ends}{}", describe_ports(ports));
+        let links = Links::between(&NodeSet::new(from), &NodeSet::new(to));
+        ResetTarget { text, links, ports: ports.to_vec() }
+    }
+}
+
 impl ChosenFault {
-    pub(super) fn new(target: FaultTarget, bodies: Vec<Value>) -> ChosenFault {
+    pub(crate) fn new(target: FaultTarget, bodies: Vec<Value>) -> ChosenFault {
         ChosenFault { effect: ChosenEffect::Holds(target), bodies }
     }
 
     /// A fault whose explicit form has `select` and these `settings`.
-    pub(super) fn on_host(target: FaultTarget, host: NodeId, mut settings: Value) -> ChosenFault {
+    pub(crate) fn on_host(target: FaultTarget, host: NodeId, mut settings: Value) -> ChosenFault {
         settings["select"] = json!(host.to_string());
         ChosenFault::new(target, vec![settings])
     }
 
     /// Like [`ChosenFault::on_host`], with a list that the shrinker can shorten.
-    pub(super) fn on_hosts(
+    pub(crate) fn on_hosts(
         target: FaultTarget,
         hosts: &[NodeId],
         mut settings: Value,
@@ -95,7 +72,7 @@ impl ChosenFault {
         ChosenFault::new(target, vec![settings])
     }
 
-    pub(super) fn partition(target: FaultTarget) -> ChosenFault {
+    pub(crate) fn partition(target: FaultTarget) -> ChosenFault {
         let body = match &target.holds[..] {
             [Hold { host: Some(host), .. }] => Some(json!({ "isolate": host.to_string() })),
             [Hold { fault: KernelFault::Cut(links), groups, .. }] => cut(links, groups),
@@ -106,7 +83,7 @@ impl ChosenFault {
 }
 
 /// The fields that give a clock fault its severity.
-pub(super) fn clock_settings(fault: ClockFault) -> Value {
+pub(crate) fn clock_settings(fault: ClockFault) -> Value {
     match fault {
         ClockFault::Step(by_ns) => json!({ "by": SignedNanos(by_ns) }),
         ClockFault::Drift(ppb) => json!({ "drift": format!("{}ppm", ppb / 1_000) }),
@@ -137,7 +114,7 @@ fn cut(links: &Links, groups: &[Vec<NodeId>]) -> Option<Value> {
 }
 
 /// Copies of a body with `from` and `to`, each of which covers some or all of the links.
-pub(super) fn on_links(body: &Value, links: &Links, members: &[NodeId]) -> Vec<Value> {
+pub(crate) fn on_links(body: &Value, links: &Links, members: &[NodeId]) -> Vec<Value> {
     // Without `from` and `to`, the fault would also hit clients.
     let between = |from: &str, to: &str| {
         let mut body = body.clone();

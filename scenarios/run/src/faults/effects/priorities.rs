@@ -4,42 +4,29 @@
 //! finding bugs*, ASPLOS 2010. Directed links take the place of threads, and a lower priority means
 //! a longer delay. At each change point, all links get new priorities.
 
-use seedbed_format::{FaultKind, Nanos};
+use seedbed_format::FaultKind;
 use seedbed_sim::Distribution;
 use seedbed_sim::control::{KernelFault, Links, Shaping};
-use seedbed_sim::rng::Purpose;
+use seedbed_sim::rng::Rng;
 
-use super::holds::Hold;
-use super::settings::describe_delay;
-use super::{Action, FaultInjector};
-use crate::world::World;
+use super::{Injected, Injection};
+use crate::faults::hold::Hold;
+use crate::faults::targets::settings::describe_delay;
 
-/// The name of the random streams.
-const STREAM: &str = "priorities";
 /// The number of priorities. The highest adds no delay. Among the others, each has twice the delay
 /// of the one above it.
 const CLASSES: usize = 8;
+
 /// The minimum delay of the lowest priority. The maximum is 2^7 times as long, which exceeds the
 /// reply timeouts of all standard protocols.
 const LAST_MIN_NS: u64 = 10_000_000;
 
-impl FaultInjector {
-    /// Schedules one assignment at the start, and `times` more before the heal.
-    pub(super) fn schedule_priorities(&mut self, times: u32, world: &mut World) {
-        let until = self.heal_at.map_or(0, |at| self.offset_of(at).0).max(1);
-        let mut rng = self.streams.open_named(Purpose::Fault, u64::MAX, STREAM);
-        self.schedule(world, self.origin, Action::Prioritize(0));
-        for number in 1..=times {
-            self.schedule(world, self.time_of(Nanos(rng.below(until))), Action::Prioritize(number));
-        }
-    }
-
+impl Injection<'_> {
     /// Gives each link between hosts a new random priority, independently of other faults.
-    pub(super) fn assign_priorities(&mut self, number: u32, world: &mut World) {
-        if let Some(before) = self.link_priorities.take() {
-            self.release(before, world);
+    pub(crate) fn assign_priorities(&mut self, mut rng: Rng) {
+        if let Some(before) = self.active.link_priorities.take() {
+            self.active.release(before, self.world);
         }
-        let mut rng = self.streams.open_named(Purpose::Fault, u64::from(number), STREAM);
         let members = &self.topology.members;
         let mut links: Vec<_> = Links::between(members, members).iter().collect();
         rng.shuffle(&mut links);
@@ -55,15 +42,16 @@ impl FaultInjector {
                 let delay = Distribution::Constant(last_ns >> (CLASSES - 1 - class));
                 let shaping = Shaping { delay, salt: rng.next(), ..Shaping::default() };
                 let hold = Hold::of_links(KernelFault::Shape(links.into(), shaping));
-                holds.extend(world.inject(hold.fault.clone()).map(|id| (id, hold)));
+                holds.extend(self.world.inject(hold.fault.clone()).map(|id| (id, hold)));
             }
         }
         let last = describe_delay(&Distribution::Constant(last_ns));
         let text = format!("link priorities with delays of up to {last}");
         if !holds.is_empty() {
-            self.activate(FaultKind::Priorities, text, &[], holds, None, world);
-            self.link_priorities = Some(self.activated);
-            *self.effects.entry(FaultKind::Priorities).or_default() += 1;
+            let kind = FaultKind::Priorities;
+            let injected = Injected { kind, cause: None, text, hosts: &[], holds, lasts: None };
+            self.active.link_priorities = Some(self.activate(injected));
+            self.active.log.count_kind(kind);
         }
     }
 }

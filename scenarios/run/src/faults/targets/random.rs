@@ -14,9 +14,8 @@ use seedbed_sim::rng::{Rng, mix};
 use seedbed_sim::{Distribution, NodeId, Probability};
 use serde_json::{Value, json};
 
-use super::decisions::{ChosenEffect, ChosenFault, clock_settings, on_links};
+use super::chosen::{ChosenEffect, ChosenFault, clock_settings, on_links};
 use super::disks::DiskSeverity;
-use super::holds::{FaultTarget, links_of};
 use super::hosts::{
     crash_model, crash_timing, target_clocks, target_crash, target_crash_at, target_pause,
 };
@@ -24,8 +23,11 @@ use super::network::{draw_capacity, effect_of, target_clog, target_throttle};
 use super::partitions::{
     target_bridge, target_groups, target_isolation, target_one_way, target_ring,
 };
-use super::select::Resolver;
+use super::resolver::Resolver;
 use super::settings::describe_delay;
+use crate::faults::choices::{draw_hosts, links_of, others};
+use crate::faults::firing::WRITE_TIMEOUT;
+use crate::faults::hold::FaultTarget;
 use crate::setup::build::duration;
 
 /// The percentages of messages that a usual fault affects, such as loss.
@@ -34,8 +36,19 @@ const OFTEN: Range<u64> = 5..51;
 const RARELY: Range<u64> = 1..21;
 
 impl Resolver<'_> {
+    /// The hosts that a `random` may target.
+    pub(crate) fn pool_of(&mut self, random: &RandomFaults) -> Vec<NodeId> {
+        let Some(targets) = &random.select else {
+            let hosts = self.topology.hosts.iter().copied();
+            return hosts.filter(|host| self.world.takes_part(*host)).collect();
+        };
+        let mut pool = self.pool(targets);
+        pool.retain(|host| !host.is_client());
+        pool
+    }
+
     /// Chooses a target among `pool`. Returns `None` if the fault cannot affect any host now.
-    pub(super) fn target_random(
+    pub(crate) fn target_random(
         &mut self,
         random: &RandomFaults,
         kind: RandomKind,
@@ -43,7 +56,7 @@ impl Resolver<'_> {
     ) -> Option<ChosenFault> {
         use FailureMode::{FailedSyncs, LostWrites, MisdirectedWrites, TornWrites, WriteErrors};
         let (world, rng) = (self.world, &mut *self.rng);
-        let members = &self.injector.topology.members;
+        let members = &self.topology.members;
         match kind {
             RandomKind::Crash => self.draw_crash(random, pool, None),
             RandomKind::Pause => {
@@ -149,9 +162,9 @@ impl Resolver<'_> {
         text: &str,
         settings: &Value,
     ) -> Option<ChosenFault> {
-        let (links, place) = draw_links(self.rng, pool, &self.injector.topology.members)?;
+        let (links, place) = draw_links(self.rng, pool, &self.topology.members)?;
         let shaping = Shaping { salt: self.rng.next(), ..shaping };
-        let bodies = on_links(settings, &links, &self.injector.topology.members);
+        let bodies = on_links(settings, &links, &self.topology.members);
         let target =
             FaultTarget::of_links(format!("{text} {place}"), KernelFault::Shape(links, shaping));
         Some(ChosenFault::new(target, bodies))
@@ -160,11 +173,11 @@ impl Resolver<'_> {
     /// Half of the partitions split off a minority, a quarter isolate one host, and a quarter cut
     /// one host off in one direction only.
     fn draw_partition(&mut self, pool: &[NodeId]) -> Option<FaultTarget> {
-        let (members, rng) = (&self.injector.topology.members, &mut *self.rng);
+        let (members, rng) = (&self.topology.members, &mut *self.rng);
         if members.len() < 2 {
             return None;
         }
-        let free = others(pool, &self.injector.isolated());
+        let free = others(pool, &self.active.isolated());
         let victim = *rng.pick(&free)?;
         Some(match rng.below(4) {
             0 | 1 => {
@@ -186,26 +199,26 @@ impl Resolver<'_> {
     }
 
     /// Whether the contract allows one more host to go down.
-    pub(super) fn allows_another_crash(&self) -> bool {
-        let (injector, world) = (self.injector, self.world);
-        let hosts = &injector.topology.hosts;
+    pub(crate) fn allows_another_crash(&self) -> bool {
+        let (topology, world) = (self.topology, self.world);
+        let hosts = &topology.hosts;
         let down =
             hosts.iter().filter(|host| world.takes_part(**host) && !world.is_up(**host)).count();
-        let mut expected = injector.awaited_crashes().len();
-        if injector.are_crashes_unsafe {
+        let mut expected = self.active.awaited_crashes().len();
+        if self.limits.are_crashes_unsafe {
             expected += self.hosts_with_disk_errors().filter(|host| world.is_up(*host)).count();
         }
         let crashes_max =
-            injector.tolerance.map_or(injector.topology.members.len(), |budget| budget.crashes);
+            self.limits.tolerance.map_or(topology.members.len(), |budget| budget.crashes);
         down + expected < crashes_max
     }
 
     /// Chooses a host that is up and awaits no crash, if the contract allows it to go down.
-    pub(super) fn draw_host_to_crash(&mut self, pool: &[NodeId]) -> Option<NodeId> {
+    pub(crate) fn draw_host_to_crash(&mut self, pool: &[NodeId]) -> Option<NodeId> {
         if !self.allows_another_crash() {
             return None;
         }
-        let mut awaited = self.injector.awaited_crashes();
+        let mut awaited = self.active.awaited_crashes();
         awaited.sort_unstable();
         let free = |host: &NodeId| self.world.is_up(*host) && awaited.binary_search(host).is_err();
         let up: Vec<_> = pool.iter().copied().filter(free).collect();
@@ -214,15 +227,14 @@ impl Resolver<'_> {
 
     /// Half of the random crashes wait for a point in the host's work. With `forced`, all wait
     /// for that point, unless `in` is empty.
-    pub(super) fn draw_crash(
+    pub(crate) fn draw_crash(
         &mut self,
         random: &RandomFaults,
         pool: &[NodeId],
         forced: Option<CrashMoment>,
     ) -> Option<ChosenFault> {
         let host = self.draw_host_to_crash(pool)?;
-        let (injector, world, rng) = (self.injector, self.world, &mut *self.rng);
-        let salt = rng.next();
+        let salt = self.rng.next();
         let losses = random.lose.as_deref().unwrap_or(&[CrashLoss::Torn, CrashLoss::Nothing]);
         let moments = random.moments.as_deref().unwrap_or(&[CrashMoment::Write, CrashMoment::Disk]);
         // One word decides everything, so that these fields do not shift later draws.
@@ -234,7 +246,9 @@ impl Resolver<'_> {
             body["lose"] = json!(loss);
         }
         let is_immediate = salt >> 63 == 0 && forced.is_none();
-        if is_immediate || moments.is_empty() || !injector.can_wait_for_write(world.now()) {
+        let can_wait =
+            self.heal_at.is_none_or(|heal_at| self.world.now() + WRITE_TIMEOUT < heal_at);
+        if is_immediate || moments.is_empty() || !can_wait {
             return Some(ChosenFault::new(target_crash(&[host], model), vec![body]));
         }
         let moment = forced.unwrap_or(moments[choice(2, moments.len())]);
@@ -295,11 +309,6 @@ fn draw_offset(rng: &mut Rng) -> i64 {
     if rng.below(2) == 0 { by } else { -by }
 }
 
-pub(super) fn others(members: &[NodeId], group: &[NodeId]) -> Vec<NodeId> {
-    let group = NodeSet::new(group);
-    members.iter().copied().filter(|host| !group.contains(host)).collect()
-}
-
 /// Chooses a bridge, a ring of majorities or a one-way partition, with equal probability. If `pool`
 /// or the cluster size rules out a ring, uses a bridge instead.
 fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<FaultTarget> {
@@ -323,15 +332,6 @@ fn draw_partial(rng: &mut Rng, pool: &[NodeId], members: &[NodeId]) -> Option<Fa
 fn draw_some(least: u64, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
     let size = rng.range(least..(pool.len() as u64 / 2).max(least) + 1) as usize;
     draw_hosts(size, pool, rng)
-}
-
-/// Chooses `size` random hosts. The result is sorted.
-pub(super) fn draw_hosts(size: usize, pool: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
-    let mut hosts = pool.to_vec();
-    rng.shuffle(&mut hosts);
-    hosts.truncate(size);
-    hosts.sort_unstable();
-    hosts
 }
 
 /// Chooses either the links between all hosts or only one host's links. Both are equally likely.

@@ -3,17 +3,29 @@
 use std::collections::BTreeSet;
 
 use seedbed_format::{Selector, Targets};
-use seedbed_sim::NodeId;
+use seedbed_interface::Tolerance;
 use seedbed_sim::rng::Rng;
+use seedbed_sim::{NodeId, SimTime};
 
-use super::FaultInjector;
-use super::random_targets::draw_hosts;
-use crate::setup::topology::distinct;
+use crate::faults::active::ActiveFaults;
+use crate::faults::choices::draw_hosts;
+use crate::setup::topology::{Topology, distinct};
 use crate::world::World;
+
+/// The limits that the protocol's contract sets for faults.
+pub(crate) struct FaultLimits {
+    /// `None` if the scenario goes beyond the contract.
+    pub(crate) tolerance: Option<Tolerance>,
+    /// Whether more crashes than the contract allows can do lasting harm.
+    pub(crate) are_crashes_unsafe: bool,
+}
 
 /// Resolves selectors and fault targets against the current state of the run.
 pub(crate) struct Resolver<'a> {
-    pub(crate) injector: &'a FaultInjector,
+    pub(crate) topology: &'a Topology,
+    pub(crate) active: &'a ActiveFaults,
+    pub(crate) limits: &'a FaultLimits,
+    pub(crate) heal_at: Option<SimTime>,
     pub(crate) world: &'a World,
     pub(crate) rng: &'a mut Rng,
     /// Hosts in other groups of the same fault. Random selectors and `rest` exclude them.
@@ -35,7 +47,7 @@ impl Resolver<'_> {
     }
 
     /// Like [`Resolver::targets`], without clients.
-    pub(super) fn hosts(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
+    pub(crate) fn hosts(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
         let mut hosts = self.targets(targets)?;
         hosts.retain(|host| !host.is_client());
         Some(hosts)
@@ -43,11 +55,11 @@ impl Resolver<'_> {
 
     /// Resolves one selector. A protocol's selector yields only its preferred host.
     pub(crate) fn selector(&mut self, selector: &Selector) -> Vec<NodeId> {
-        if let Some(mut fixed) = self.injector.topology.fixed(selector) {
+        if let Some(mut fixed) = self.topology.fixed(selector) {
             // Host names always match. Sets only include hosts that are currently members.
-            if !selector.names_hosts() && self.injector.topology.named_host(selector).is_none() {
+            if !selector.names_hosts() && self.topology.named_host(selector).is_none() {
                 // The name of their role also matches auxiliary hosts.
-                let auxiliary = &self.injector.topology.auxiliary;
+                let auxiliary = &self.topology.auxiliary;
                 let is_named = |host| selector.plain_name().is_some() && auxiliary.contains(&host);
                 fixed.retain(|&host| {
                     host.is_client() || self.world.takes_part(host) || is_named(host)
@@ -82,9 +94,7 @@ impl Resolver<'_> {
         let mut pool = Vec::new();
         for selector in &targets.0 {
             let meant = match selector {
-                Selector::Named { name, offset: 0 }
-                    if self.injector.topology.fixed(selector).is_none() =>
-                {
+                Selector::Named { name, offset: 0 } if self.topology.fixed(selector).is_none() => {
                     self.world.select(name)
                 }
                 other => self.selector(other),
@@ -110,7 +120,7 @@ impl Resolver<'_> {
     }
 
     fn members(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.injector.topology.hosts.iter().copied().filter(|host| self.world.takes_part(*host))
+        self.topology.hosts.iter().copied().filter(|host| self.world.takes_part(*host))
     }
 
     fn free(&self) -> Vec<NodeId> {

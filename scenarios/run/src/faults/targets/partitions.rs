@@ -7,16 +7,17 @@ use seedbed_sim::NodeId;
 use seedbed_sim::control::{KernelFault, Links, NodeSet};
 use seedbed_sim::rng::Rng;
 
-use super::holds::{FaultTarget, Hold, join_cut, links_of, list};
 use super::network::kind_indices;
-use super::random_targets::others;
-use super::select::Resolver;
+use super::resolver::Resolver;
+use crate::faults::choices::{links_of, others};
+use crate::faults::hold::{FaultTarget, Hold};
+use crate::faults::text::{join_cut, list};
 
 /// With up to this many groups, a partition stores the links of each pair of groups separately.
 const PAIRED_GROUPS_MAX: usize = 8;
 
 impl Resolver<'_> {
-    pub(super) fn target_partition(&mut self, partition: &Partition) -> Option<FaultTarget> {
+    pub(crate) fn target_partition(&mut self, partition: &Partition) -> Option<FaultTarget> {
         let target = self.target_shape(partition)?;
         let target = self.only_ports(target, partition.ports.as_deref().unwrap_or_default());
         let names = partition.kinds.as_deref().unwrap_or_default();
@@ -25,7 +26,7 @@ impl Resolver<'_> {
     }
 
     fn target_shape(&mut self, partition: &Partition) -> Option<FaultTarget> {
-        let members = &self.injector.topology.members;
+        let members = &self.topology.members;
         Some(match partition.shape() {
             PartitionShape::Groups(groups) => target_groups(&self.groups(groups)?),
             PartitionShape::Isolate(targets) => target_isolation(&self.targets(targets)?, members),
@@ -86,7 +87,7 @@ fn target_cut(text: String, links: Links, groups: Vec<Vec<NodeId>>) -> FaultTarg
     FaultTarget { text, holds: vec![Hold { groups, ..Hold::of_links(KernelFault::Cut(links)) }] }
 }
 
-pub(super) fn target_groups(groups: &[Vec<NodeId>]) -> FaultTarget {
+pub(crate) fn target_groups(groups: &[Vec<NodeId>]) -> FaultTarget {
     let hosts =
         |group: &Vec<NodeId>| group.iter().copied().filter(|node| !node.is_client()).collect();
     let held = groups.iter().map(hosts).collect();
@@ -119,12 +120,12 @@ fn links_across(groups: &[Vec<NodeId>]) -> Links {
 }
 
 /// Isolates each host with a separate hold, so that healing one leaves the others fully isolated.
-pub(super) fn target_isolation(hosts: &[NodeId], members: &NodeSet) -> FaultTarget {
+pub(crate) fn target_isolation(hosts: &[NodeId], members: &NodeSet) -> FaultTarget {
     let cut = |host: NodeId| KernelFault::Cut(links_of(&[host], members));
     FaultTarget::of_hosts("isolate", hosts, cut)
 }
 
-pub(super) fn target_one_way(from: &[NodeId], to: &[NodeId]) -> FaultTarget {
+pub(crate) fn target_one_way(from: &[NodeId], to: &[NodeId]) -> FaultTarget {
     let text = format!("one-way partition from {} to {}", list(from), list(to));
     target_cut(text, Links::between(&NodeSet::new(from), &NodeSet::new(to)), Vec::new())
 }
@@ -145,7 +146,7 @@ fn target_split(size: usize, members: &[NodeId], rng: &mut Rng) -> FaultTarget {
 }
 
 /// Splits the other members into random halves. The bridges stay connected to both.
-pub(super) fn target_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rng) -> FaultTarget {
+pub(crate) fn target_bridge(bridges: &[NodeId], members: &[NodeId], rng: &mut Rng) -> FaultTarget {
     let others = others(members, bridges);
     let halves = split(&others, others.len() / 2, rng);
     let text = format!("{} bridged by {}", describe_groups(&halves), list(bridges));
@@ -161,7 +162,7 @@ fn ring_reach(hosts: usize) -> usize {
 }
 
 /// Connects each host to a different majority. Cuts no links if there are too few hosts.
-pub(super) fn target_ring(members: &[NodeId], rng: &mut Rng) -> FaultTarget {
+pub(crate) fn target_ring(members: &[NodeId], rng: &mut Rng) -> FaultTarget {
     let mut ring = members.to_vec();
     rng.shuffle(&mut ring);
     let mut links = Vec::new();

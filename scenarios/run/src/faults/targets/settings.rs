@@ -7,11 +7,11 @@ use seedbed_sim::control::{DiskFault, FailureMode, Rate, Shaping, SpaceLimit};
 use crate::setup::build::duration;
 
 /// A disk fault whose hosts are not resolved yet.
-pub(super) struct DiskSettings<'a> {
-    pub(super) select: &'a Targets,
-    pub(super) fault: DiskFault,
+pub(crate) struct DiskSettings<'a> {
+    pub(crate) select: &'a Targets,
+    pub(crate) fault: DiskFault,
     /// Restricts bit rot to this range of each file.
-    pub(super) bytes: Option<(u64, u64)>,
+    pub(crate) bytes: Option<(u64, u64)>,
 }
 
 impl<'a> DiskSettings<'a> {
@@ -102,11 +102,11 @@ impl<'a> From<&'a format::DiskStuck> for DiskSettings<'a> {
 }
 
 /// A fault that affects a share of the messages, before its links are resolved.
-pub(super) struct ShapingSettings<'a> {
-    pub(super) shaping: Shaping,
-    pub(super) traffic: Traffic<'a>,
+pub(crate) struct ShapingSettings<'a> {
+    pub(crate) shaping: Shaping,
+    pub(crate) traffic: Traffic<'a>,
     /// Further words for its description, with a leading space. May be empty.
-    pub(super) details: String,
+    pub(crate) details: String,
 }
 
 impl<'a> From<&'a format::Loss> for ShapingSettings<'a> {
@@ -157,7 +157,7 @@ impl<'a> From<&'a format::Misdirect> for ShapingSettings<'a> {
     }
 }
 
-pub(super) fn describe_delay(delay: &Distribution) -> String {
+pub(crate) fn describe_delay(delay: &Distribution) -> String {
     match delay {
         Distribution::Constant(time) => Nanos(*time).to_string(),
         Distribution::Uniform { min, max } => format!("{} to {}", Nanos(*min), Nanos(*max)),

@@ -1,6 +1,8 @@
-//! Finds the faults that took effect, but met no message, no work and no stored data.
+//! Compares the plan with what its faults have done, after the run.
 //!
-//! Such a fault is *idle*. It tests nothing, but the run is still valid, so it gets a warning.
+//! A required fault that never took effect makes the run unknown. A fault that took effect, but met
+//! no message, no work and no stored data, is *idle*. It tests nothing, but the run is still valid,
+//! so it gets a warning.
 //!
 //! | fault | must meet |
 //! |---|---|
@@ -10,34 +12,14 @@
 
 use std::fmt;
 
-use seedbed_format::{Nanos, Scenario};
-use seedbed_sim::control::{HoldId, KernelFault};
+use seedbed_format::{FaultSpec, Nanos, Scenario};
 use seedbed_sim::{HistoryEvent, NodeId, SimTime, VecMap};
 
-use super::FaultInjector;
-use super::holds::{Hold, Span};
+use super::FaultPlan;
+use super::state::FaultState;
+use crate::faults::log::{Exposure, FaultLog, Span};
+use crate::outcome::Reason;
 use crate::world::World;
-
-/// The links and hosts that one firing of a fault has held.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Exposure {
-    /// The fault that has fired. `None` for link priorities and for the final heal.
-    pub(super) fault_id: Option<usize>,
-    link_holds: Vec<HoldId>,
-    hosts: Vec<NodeId>,
-}
-
-impl Exposure {
-    /// Call this again if the hold gets a new id.
-    pub(super) fn add(&mut self, id: HoldId, hold: &Hold) {
-        use KernelFault::{Clog, Cut, CutKinds, Shape, Throttle};
-        if let Cut(_) | CutKinds(..) | Clog(_) | Shape(..) | Throttle(..) = hold.fault {
-            self.link_holds.push(id);
-        } else {
-            self.hosts.extend(hold.host);
-        }
-    }
-}
 
 /// The reason why a fault is idle.
 #[derive(Clone, Copy)]
@@ -64,12 +46,57 @@ impl fmt::Display for Idleness {
     }
 }
 
-impl FaultInjector {
+impl FaultPlan {
+    /// Finds the first required fault that never took effect. The property is its path.
+    pub(crate) fn first_ineffective(&self, log: &FaultLog) -> Option<Reason> {
+        self.faults.iter().enumerate().find_map(|(fault_id, fault)| {
+            let took_effect = log.has_taken_effect(fault_id);
+            let why = self
+                .why_too_late(fault)
+                .or_else(|| fault.why_ineffective(took_effect).map(str::to_owned))?;
+            Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
+        })
+    }
+
+    /// Explains a required fault that an early heal has prevented.
+    fn why_too_late(&self, fault: &FaultState) -> Option<String> {
+        let cause = self.healed_by.as_ref()?;
+        let is_required = !fault.optional && !fault.fault.is_neutral();
+        if fault.attempts > 0 || !is_required || fault.source.in_script {
+            return None;
+        }
+        let window = self.agenda.offset_of(self.agenda.heal_at?).approximate();
+        Some(format!(
+            "never fired, because {cause} ended the faults after {window}: let the faults \
+             begin sooner, or the test last longer"
+        ))
+    }
+
+    /// The start, the end and the label of each fault, for time series. The label is the kind, with
+    /// the name that the scenario gives to an explicit fault.
+    pub(crate) fn intervals(&self, log: &FaultLog, end: SimTime) -> Vec<(u64, u64, String)> {
+        let interval = |span: &Span| {
+            let fault = span.exposure.fault_id.map(|id| &self.faults[id].fault);
+            let label =
+                match fault.filter(|fault| fault.kind() == span.kind).and_then(FaultSpec::name) {
+                    Some(name) => format!("{}: {name}", span.kind),
+                    None => span.kind.to_string(),
+                };
+            (span.from.nanos(), span.until(end).nanos(), label)
+        };
+        log.spans.iter().map(interval).collect()
+    }
+
     /// Explains each required fault that was idle in all its firings, by its path in the scenario.
-    pub(crate) fn idle_faults(&self, scenario: &Scenario, world: &World) -> VecMap<String, String> {
+    pub(crate) fn idle_faults(
+        &self,
+        log: &FaultLog,
+        scenario: &Scenario,
+        world: &World,
+    ) -> VecMap<String, String> {
         let mut first_reasons = vec![None; self.faults.len()];
         let mut has_met = vec![false; self.faults.len()];
-        for span in &self.spans {
+        for span in &log.spans {
             let Some(fault_id) = span.exposure.fault_id else { continue };
             let fault = &self.faults[fault_id];
             if has_met[fault_id] || fault.optional || fault.source.in_actions {

@@ -14,10 +14,11 @@ use seedbed_sim::control::{DiskFault, FailureMode, KernelFault, Rate, SpaceLimit
 use seedbed_sim::{NodeId, Rng};
 use serde_json::{Value, json};
 
-use super::decisions::ChosenFault;
-use super::holds::{FaultTarget, Hold, list};
-use super::select::Resolver;
+use super::chosen::ChosenFault;
+use super::resolver::Resolver;
 use super::settings::DiskSettings;
+use crate::faults::hold::{FaultTarget, Hold};
+use crate::faults::text::list;
 use crate::util::text::count_of;
 
 /// The maximum number of pieces into which a byte range is split for bit rot.
@@ -40,11 +41,11 @@ fn is_error(trouble: &FailureMode) -> bool {
 }
 
 /// The random settings from which a disk fault takes those of its kind.
-pub(super) struct DiskSeverity {
+pub(crate) struct DiskSeverity {
     /// From 5 to 50 % of the operations.
-    pub(super) often: Rate,
+    pub(crate) often: Rate,
     /// From 1 to 10 % of the operations.
-    pub(super) rarely: Rate,
+    pub(crate) rarely: Rate,
     places: u32,
     sticky: bool,
     free: u64,
@@ -67,19 +68,19 @@ impl DiskSeverity {
         }
     }
 
-    pub(super) fn read_errors(self) -> FailureMode {
+    pub(crate) fn read_errors(self) -> FailureMode {
         FailureMode::ReadErrors { rate: self.often, sticky: self.sticky }
     }
 
-    pub(super) fn bit_rot(self) -> FailureMode {
+    pub(crate) fn bit_rot(self) -> FailureMode {
         FailureMode::BitRot { within: Vec::new(), places: self.places }
     }
 
-    pub(super) fn full(self) -> FailureMode {
+    pub(crate) fn full(self) -> FailureMode {
         FailureMode::Full(SpaceLimit::Free(self.free))
     }
 
-    pub(super) fn slow(self) -> FailureMode {
+    pub(crate) fn slow(self) -> FailureMode {
         FailureMode::Slow { percent: self.percent, by: Duration::ZERO }
     }
 }
@@ -121,7 +122,7 @@ fn damage_of(trouble: &FailureMode) -> Option<Damage> {
 }
 
 /// The name and rate of a fault that affects individual operations. `None` for other faults.
-pub(super) fn operation_rate(trouble: &FailureMode) -> Option<(&'static str, &Rate)> {
+pub(crate) fn operation_rate(trouble: &FailureMode) -> Option<(&'static str, &Rate)> {
     match trouble {
         FailureMode::LostWrites(rate) => Some(("lost writes", rate)),
         FailureMode::TornWrites(rate) => Some(("torn writes", rate)),
@@ -208,7 +209,7 @@ fn in_files(fault: &DiskFault) -> String {
 }
 
 impl Resolver<'_> {
-    pub(super) fn target_disks(&mut self, settings: DiskSettings<'_>) -> Option<FaultTarget> {
+    pub(crate) fn target_disks(&mut self, settings: DiskSettings<'_>) -> Option<FaultTarget> {
         let hosts = self.hosts(settings.select)?;
         let mut target = self.target_disk_fault(&settings.fault, settings.bytes, &hosts);
         if matches!(settings.fault.trouble, FailureMode::ReadErrors { sticky: true, .. }) {
@@ -243,7 +244,7 @@ impl Resolver<'_> {
             disk_fault.salt = self.rng.next();
             holds.push(Hold::of_host(*host, KernelFault::Disk(*host, disk_fault)));
             taken.push(*host);
-            if self.injector.topology.members.contains(host) {
+            if self.topology.members.contains(host) {
                 for budget in budgets.iter_mut() {
                     budget.damaged.extend([*host]);
                 }
@@ -268,7 +269,7 @@ impl Resolver<'_> {
             Some((start, end)) => range.start.max(start)..range.end.min(end),
         };
         let mut ranges = Vec::new();
-        if self.injector.tolerance.is_some()
+        if self.limits.tolerance.is_some()
             && let Some(checked) = self.world.simulation.checked_ranges(host)
         {
             let named = checked.into_iter().filter(|(file, _)| file.starts_with(files));
@@ -290,7 +291,7 @@ impl Resolver<'_> {
     }
 
     /// Generates a random disk fault. Returns `None` if the chosen host cannot have it now.
-    pub(super) fn draw_disk(
+    pub(crate) fn draw_disk(
         &mut self,
         pool: &[NodeId],
         mode: fn(DiskSeverity) -> FailureMode,
@@ -299,7 +300,7 @@ impl Resolver<'_> {
         let trouble = mode(DiskSeverity::draw(self.rng));
         // A host usually crashes at a disk error. If too many crashes lose data, the contract must
         // count those too.
-        if self.injector.are_crashes_unsafe && is_error(&trouble) && !self.allows_another_crash() {
+        if self.limits.are_crashes_unsafe && is_error(&trouble) && !self.allows_another_crash() {
             return None;
         }
         let settings = disk_settings(&trouble);
@@ -308,9 +309,8 @@ impl Resolver<'_> {
     }
 
     /// The host of each active fault that makes disk operations fail.
-    pub(super) fn hosts_with_disk_errors(&self) -> impl Iterator<Item = NodeId> {
-        let holds = self.injector.active.values().flat_map(|active| active.holds.values());
-        holds.filter_map(|(_, hold)| match &hold.fault {
+    pub(crate) fn hosts_with_disk_errors(&self) -> impl Iterator<Item = NodeId> {
+        self.active.holds().filter_map(|hold| match &hold.fault {
             KernelFault::Disk(host, disk_fault) if is_error(&disk_fault.trouble) => Some(*host),
             _ => None,
         })
@@ -318,13 +318,13 @@ impl Resolver<'_> {
 
     /// The limits that the contract sets for new damage. Lost copies also count as damaged ones.
     fn damage_budgets(&self, damage: Option<Damage>) -> Vec<DamageBudget> {
-        let Some((tolerance, damage)) = self.injector.tolerance.zip(damage) else {
+        let Some((tolerance, damage)) = self.limits.tolerance.zip(damage) else {
             return Vec::new();
         };
-        let members = &self.injector.topology.members;
+        let members = &self.topology.members;
         let mut lost = BTreeSet::new();
         lost.extend(members.iter().filter(|host| self.world.disk(**host).has_lost_writes()));
-        for (_, hold) in self.injector.active.values().flat_map(|active| active.holds.values()) {
+        for hold in self.active.holds() {
             if let KernelFault::Disk(host, disk_fault) = &hold.fault
                 && damage_of(&disk_fault.trouble) == Some(Damage::Lost)
                 && members.contains(host)

@@ -1,14 +1,13 @@
-//! Counts the faults that take effect only if an operation, a message or a lookup meets them.
+//! Tells whether a fault has had an effect, if it has one only if an operation, a message or a lookup meets them.
 
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{HoldId, KernelFault, Shaping};
 
-use super::FaultInjector;
 use crate::world::World;
 
 /// The place where the kernel records the effect of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Evidence {
+pub(crate) enum Evidence {
     Disk(NodeId, HoldId),
     Message(HoldId),
     Lookup(HoldId),
@@ -17,7 +16,7 @@ pub(super) enum Evidence {
 }
 
 impl Evidence {
-    pub(super) fn of(hold: HoldId, fault: &KernelFault) -> Option<Evidence> {
+    pub(crate) fn of(hold: HoldId, fault: &KernelFault) -> Option<Evidence> {
         match fault {
             KernelFault::Disk(host, _) => Some(Evidence::Disk(*host, hold)),
             KernelFault::Message(_) => Some(Evidence::Message(hold)),
@@ -30,26 +29,12 @@ impl Evidence {
         }
     }
 
-    fn exists(self, world: &World) -> bool {
+    pub(crate) fn exists(self, world: &World) -> bool {
         match self {
             Evidence::Disk(host, hold) => world.disk_hits(host, hold) > 0,
             Evidence::Message(hold) => world.network().rule_met(hold),
             Evidence::Lookup(hold) => world.network().has_affected_lookup(hold),
             Evidence::Ports(label) => world.network().has_matched_ports(label),
-        }
-    }
-}
-
-impl FaultInjector {
-    /// Counts the faults that have taken effect by now. Call this before releasing them.
-    pub(crate) fn count_open(&mut self, world: &World) {
-        for (evidence, firing) in std::mem::take(&mut self.open) {
-            if evidence.exists(world) {
-                self.count_effect(&firing);
-            } else {
-                // The fault may stay active, as a disk fault outside a core does at the heal.
-                self.open.push((evidence, firing));
-            }
         }
     }
 }

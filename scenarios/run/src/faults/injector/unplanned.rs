@@ -1,0 +1,56 @@
+//! Starts and ends faults at the caller's demand, outside the schedule of `faults`.
+
+use seedbed_format::{FaultSpec, Heal};
+use seedbed_sim::NodeId;
+use seedbed_sim::control::NodeSet;
+
+use super::FaultInjector;
+use crate::faults::plan::FaultPlan;
+use crate::trace::recording::FaultSource;
+use crate::world::World;
+
+impl FaultInjector {
+    /// Injects a fault that the scenario does not have, and returns its id. `among` has the hosts
+    /// that count as the cluster.
+    pub(crate) fn inject_unplanned(
+        &mut self,
+        fault: &FaultSpec,
+        path: &str,
+        among: Option<&[NodeId]>,
+        world: &mut World,
+    ) -> usize {
+        // This entry lies beyond those of the scenario.
+        let source = FaultSource { entry: self.plan.faults.len(), ..FaultSource::default() };
+        // It may come at a random moment, so one run without an effect is normal.
+        let fault_id = self.plan.add_fault(fault, path.to_owned(), source, true);
+        if let FaultSpec::Random(random) = fault {
+            let FaultPlan { faults, random: draws, streams, agenda, .. } = &mut self.plan;
+            draws.draw_from_now(fault_id, random, &mut faults[fault_id], streams, agenda, world);
+            return fault_id;
+        }
+        if let FaultSpec::Heal(Heal { select: None, kinds: None, .. }) = fault {
+            self.plan.cancel_future(|_| true);
+        }
+        let cluster = NodeSet::new(among.unwrap_or(&self.topology.hosts));
+        let members = std::mem::replace(&mut self.topology.members, cluster);
+        let earlier = self.active.latest;
+        self.fire(fault_id, world);
+        let (mut injection, faults, _) = self.split(world);
+        let state = &faults[fault_id];
+        let firing = state.firing(fault_id, fault.kind(), fault.duration(), None);
+        injection.keep_down(fault, &firing, earlier, &mut state.rng.clone());
+        self.topology.members = members;
+        fault_id
+    }
+
+    /// Ends a fault, and cancels the further faults that it would cause.
+    pub(crate) fn end_fault(&mut self, fault_id: usize, world: &mut World) {
+        self.plan.cancel_future(|other| other == fault_id);
+        self.active.release_all_of(self.plan.faults[fault_id].source, world);
+    }
+
+    /// Lets new faults run their course, although the final heal has happened.
+    pub(crate) fn resume_after_heal(&mut self, world: &World) {
+        self.resumed_after.get_or_insert(world.latest_tag());
+    }
+}
