@@ -226,6 +226,8 @@ pub trait AnyParams {
     fn check(&self) -> Result<(), OptionsError>;
     /// The contract of the protocol with these options.
     fn contract(&self, hosts: usize) -> Contract;
+    /// The names of the invariants that the protocol has with these options.
+    fn invariants(&self) -> Vec<&'static str>;
     /// The scenario fields that the protocol declares for generated scenarios.
     fn generated_fields(&self) -> Declaration;
     /// The same for its service. The protocol's fields replace these.

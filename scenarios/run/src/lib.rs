@@ -20,17 +20,19 @@
 //! faults/      the fault injector
 //! steps/       performs one step of a script, of `actions` or of a test
 //! measure/     counters and measures
-//! drive/       the main loop
+//! drive/       the type `Run`, and its main loop
 //! script/      the control flow and the expectations of a script
 //! schedule.rs  follows the schedule that a search has planned
-//! prepare.rs   a request -> a simulation before its first event
+//! directions.rs  lets that schedule or a script direct the beginning of a run
 //! properties/  one type for each thing that a run must satisfy
+//! prepare.rs   a request -> a run before its first event
 //! verdict/     the finished run -> pass, fail or unknown
 //! record/      all of that -> a `RunOutput`
 //! execute/     calls the stages
 //! ```
 
 mod checks;
+mod directions;
 mod drive;
 mod execute;
 mod faults;

@@ -1,6 +1,6 @@
 //! The first stage of a run: builds a simulation from a scenario and a seed.
 //!
-//! `setup/` computes the hosts, links and clients, as a [`RunSetup`]. This file builds the
+//! `setup/` computes the hosts, links and clients, as a `RunSetup`. This file builds the
 //! [`World`] from that:
 //!
 //! ```text
@@ -13,45 +13,27 @@
 //!
 //! | type | says | for Raft |
 //! |---|---|---|
-//! | [`Contract`] | what the protocol promises, and when | no entry is lost, if disks work |
+//! | `Contract` | what the protocol promises, and when | no entry is lost, if disks work |
 //! | [`Promises`] | which promises hold in this scenario | not that one, if disks are wiped |
 //! | [`CheckPlan`] | which checks run, or why not | the check for lost entries is off |
 
-use std::cell::RefCell;
-use std::rc::Rc;
-
-use seedbed_interface::{CLIENTS_FINISHED, Contract};
+use seedbed_interface::CLIENTS_FINISHED;
 
 use crate::checks::plan::CheckPlan;
 use crate::checks::promises::Promises;
+use crate::directions::Directions;
+use crate::drive::Run;
 use crate::faults::FaultInjector;
 use crate::outcome::Reason;
 use crate::programs::{AllowedPrograms, NOT_ALLOWED};
+use crate::properties::properties_of;
 use crate::request::RunRequest;
-use crate::schedule::{PlannedSchedule, SearchFn, plan_schedule};
-use crate::script::ledger::{Ledger, attach_ledger};
-use crate::setup::build::{RunSetup, build};
+use crate::schedule::{SearchFn, plan_schedule};
+use crate::script::ledger::attach_ledger;
+use crate::setup::build::build;
 use crate::steps::{StepRunner, needs_manual_control};
 use crate::world::options::{apply_options, attach_recordings};
 use crate::world::{World, is_measured};
-
-/// A simulation before its first event.
-pub(super) struct ReadyRun<'a> {
-    pub(super) request: RunRequest<'a>,
-    /// The kernel with the protocol on its hosts.
-    pub(super) world: World,
-    pub(super) injector: FaultInjector,
-    /// The state of the steps that a script, a click or a test gives.
-    pub(super) steps: StepRunner,
-    /// The planned schedule, if the scenario has a search.
-    pub(super) schedule: Option<PlannedSchedule>,
-    /// The operations that hosts have applied, for a script's expectations.
-    pub(super) ledger: Rc<RefCell<Ledger>>,
-    /// The promises that the options of all hosts share.
-    pub(super) contract: Contract,
-    /// Whether the protocol promises that the clients finish.
-    pub(super) checks_liveness: bool,
-}
 
 /// Builds the simulation. Fails if it needs a program that the user has not allowed, or a search
 /// that this build lacks.
@@ -59,18 +41,19 @@ pub(super) fn prepare<'a>(
     request: RunRequest<'a>,
     allowed: &AllowedPrograms,
     search: Option<SearchFn>,
-) -> Result<ReadyRun<'a>, Reason> {
-    let setup = match build(request.protocol, request.scenario, request.seed) {
+) -> Result<(Run<'a>, Directions), Reason> {
+    let RunRequest { protocol, scenario, seed, options } = request;
+    let setup = match build(protocol, scenario, seed) {
         Ok(setup) => setup,
         Err(error) => panic!("{error}: scenarios are validated before they run"),
     };
     // A scenario may name external programs, but only the command line can allow them.
     allowed.check(&setup.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
 
-    // Decide what to check.
-    let RunRequest { protocol, scenario, seed, options } = request;
+    // Decide what to check. The vocabulary has the names of the invariants, milestones and measures.
+    let vocabulary = protocol.vocabulary();
     let promises = Promises::new(scenario, protocol, &setup);
-    let plan = CheckPlan::new(&promises, protocol, &setup.workloads);
+    let plan = CheckPlan::new(&promises, protocol, &setup, &vocabulary);
     let checks_liveness = promises.why_unchecked(CLIENTS_FINISHED).is_none();
     // `setup.contract` is for the scenario's options. This one also covers hosts with other ones.
     let contract = promises.common_contract();
@@ -80,7 +63,14 @@ pub(super) fn prepare<'a>(
 
     let injector = FaultInjector::new(scenario, seed, &setup, &contract, checks_liveness);
     let steps = StepRunner::new(&setup.contract);
-    let mut world = start_world(request, setup, &promises, plan, &contract);
+
+    // Start the protocol with the invariants and measures that apply.
+    let is_checked = |name: &str| plan.invariants.iter().any(|planned| planned == name);
+    let is_wanted = |name: &str| is_measured(&vocabulary, scenario, name);
+    let simulation = setup.simulation(protocol, &is_checked, &is_wanted);
+    let has_several = scenario.protocol.is_list();
+    let mut world =
+        World::new(protocol, simulation, setup, vocabulary, plan, &contract, has_several);
     apply_options(&mut world, options);
 
     // Only scripts and clicks need these two: a log of the applied operations for their
@@ -89,32 +79,9 @@ pub(super) fn prepare<'a>(
     if needs_manual_control(scenario) {
         world.manual_mut().enable();
     }
-
     attach_recordings(&mut world, request);
-    Ok(ReadyRun { request, world, injector, steps, schedule, ledger, contract, checks_liveness })
-}
 
-/// Starts the protocol with the invariants and measures that apply, and completes the plan.
-fn start_world(
-    request: RunRequest<'_>,
-    setup: RunSetup,
-    promises: &Promises<'_>,
-    plan: CheckPlan,
-    contract: &Contract,
-) -> World {
-    let RunRequest { protocol, scenario, .. } = request;
-    // The names of the protocol's invariants, milestones and measures.
-    let vocabulary = protocol.vocabulary();
-
-    // The protocol offers each of its invariants. The plan notes it, and answers whether the kernel
-    // checks it. The protocol takes a shared closure, so the plan is in a cell.
-    let plan = RefCell::new(plan);
-    let register_invariant = |name: &str| plan.borrow_mut().add_invariant(promises, name);
-    let wants_measure = |name: &str| is_measured(&vocabulary, scenario, name);
-    let simulation = setup.simulation(protocol, &register_invariant, &wants_measure);
-
-    let mut plan = plan.into_inner();
-    plan.complete(promises, &vocabulary);
-    let has_several = scenario.protocol.is_list();
-    World::new(protocol, simulation, setup, vocabulary, plan, contract, has_several)
+    let properties = properties_of(scenario, &world, &contract, checks_liveness);
+    let run = Run::new(request, world, injector, steps, properties, contract);
+    Ok((run, Directions { schedule, ledger }))
 }

@@ -10,7 +10,7 @@ use seedbed_sim::rng::Draws;
 
 use crate::checks::plan::CheckPlan;
 use crate::checks::promises::Promises;
-use crate::drive::{Claim, Driver};
+use crate::drive::{Claim, Run};
 use crate::outcome::{INVALID_SCENARIO, Reason, RunEnd};
 use crate::request::RunRequest;
 use crate::setup::build::RunSetup;
@@ -50,43 +50,43 @@ pub struct PlannedSchedule {
 
 impl PlannedSchedule {
     /// Follows the schedule in the run itself, and returns to simulated time.
-    pub(crate) fn follow(&mut self, driver: &mut Driver<'_>) -> Result<(), RunEnd> {
-        let scenario = driver.scenario;
+    pub(crate) fn follow(&mut self, run: &mut Run<'_>) -> Result<(), RunEnd> {
+        let scenario = run.scenario;
         let check = |stop| match stop {
             Stop::Violation => Err(RunEnd::Violation),
             Stop::Limit(limit) => Err(RunEnd::Limit(limit)),
             _ => Ok(()),
         };
-        check(driver.world.schedule_mut().begin())?;
+        check(run.world.schedule_mut().begin())?;
         let (is_printed, mut number) = (self.moves.len() <= PRINTED_STEPS_MAX, 0);
         if is_printed && self.findings.is_sample {
             self.findings.lines.push("a sample schedule:".to_owned());
         }
         for next in &self.moves {
-            if driver.is_past_until() {
-                return Err(RunEnd::stopped_at(driver.world.now()));
+            if run.is_past_until() {
+                return Err(RunEnd::stopped_at(run.world.now()));
             }
             if let Move::Step(step) = next
                 && is_printed
             {
                 number += 1;
-                let text = driver.world.schedule().describe_input(step.input);
+                let text = run.world.schedule().describe_input(step.input);
                 self.findings.lines.push(format!("{number:>3}. {text}"));
             }
-            next.perform(driver.world).map_or(Ok(()), |taken| check(taken.stop))?;
+            next.perform(&mut run.world).map_or(Ok(()), |taken| check(taken.stop))?;
         }
         match self.end.clone() {
             Ok(()) => {}
             // The checks at the end of the run find the wrong history.
             Err(EarlyEnd::Stopped) => return Err(RunEnd::End),
             Err(EarlyEnd::Interrupted) => return Err(RunEnd::Limit(Limit::Interrupt)),
-            Err(EarlyEnd::Failed(why)) => driver.miss(Claim::Expectation, SEARCH, why)?,
+            Err(EarlyEnd::Failed(why)) => run.miss(Claim::Expectation, SEARCH, why)?,
             Err(EarlyEnd::Unknown(why)) => {
                 return Err(RunEnd::Unfinished(Reason::new(SEARCH, why)));
             }
         }
         if scenario.end.is_some() || !scenario.script.is_empty() {
-            driver.world.schedule_mut().end();
+            run.world.schedule_mut().end();
         }
         Ok(())
     }

@@ -190,6 +190,10 @@ impl<P: Protocol> AnyParams for TypedParams<P> {
         P::contract(&self.0, hosts)
     }
 
+    fn invariants(&self) -> Vec<&'static str> {
+        Properties::<P>::of_protocol(&self.0).invariants.iter().map(|one| one.name()).collect()
+    }
+
     fn generated_fields(&self) -> Declaration {
         P::generated_fields(&self.0)
     }

@@ -48,7 +48,7 @@
 //! The compiler now asks for an arm in `scenarios/run/src/faults/effects/kinds.rs`. The arm
 //! builds a `FaultTarget`: faults of the kernel, and a text for traces. The runner counts and ends
 //! it. Healing a host releases all of an `of_hosts`, but only the host's links of an `of_links`.
-//! `target_pause` in `hosts.rs` there is a model, and `Resolver` turns selectors into hosts.
+//! `target_pause` in `targets/hosts.rs` is a model, and `Resolver` turns selectors into hosts.
 //!
 //! If the kernel lacks the effect, add a variant to `KernelFault` in `sim`. Add it at the end,
 //! because digests include its number.

@@ -2,13 +2,14 @@
 
 use seedbed_format::{Check, Named, PROMISED, Scenario};
 use seedbed_interface::{
-    AnyProtocol, CLIENTS_FINISHED, Circumstance, ClientPlan, Contract, Guarantee, NameAndAbout,
+    AnyProtocol, CLIENTS_FINISHED, Circumstance, Contract, Guarantee, NameAndAbout,
     OPERATIONS_RESUME, STABLE_LEADER, STEADY_TRAFFIC, Vocabulary,
 };
 use seedbed_sim::VecMap;
 use serde_json::{Value, json};
 
 use super::promises::Promises;
+use crate::setup::build::RunSetup;
 
 /// The name and summary of each check that a scenario must name to get it.
 pub const QUALITY_CHECKS: &[NameAndAbout] = &[
@@ -69,8 +70,10 @@ impl CheckPlan {
     pub(crate) fn new(
         promises: &Promises<'_>,
         protocol: &dyn AnyProtocol,
-        workloads: &[ClientPlan],
+        setup: &RunSetup,
+        vocabulary: &Vocabulary,
     ) -> CheckPlan {
+        let workloads = &setup.workloads;
         let (scenario, contract) = (promises.scenario, &promises.contract);
         let guarantees = history_guarantees(protocol, contract);
         let has_sticky_clients = workloads.iter().all(|workload| workload.is_sticky);
@@ -105,6 +108,11 @@ impl CheckPlan {
         }
         plan.skip_forfeited_promises(protocol, scenario.nodes.count() as usize);
         plan.skip_sweep_criteria(scenario);
+        plan.add_invariants(promises, &setup.params.invariants());
+        plan.reject_unchecked_invariants(vocabulary);
+        if let Some(reason) = promises.why_unchecked(CLIENTS_FINISHED) {
+            plan.skip(CLIENTS_FINISHED, reason);
+        }
         plan
     }
 
@@ -170,21 +178,12 @@ impl CheckPlan {
         }
     }
 
-    /// Counts an invariant of the protocol, and returns whether the run checks it.
-    pub(crate) fn add_invariant(&mut self, promises: &Promises<'_>, name: &str) -> bool {
-        let reason = promises.why_unchecked(name);
-        match reason {
-            Some(reason) => self.skip(name, reason),
-            None => self.invariants.push(name.to_owned()),
-        }
-        reason.is_none()
-    }
-
-    /// Call this after the last [`CheckPlan::add_invariant`].
-    pub(crate) fn complete(&mut self, promises: &Promises<'_>, vocabulary: &Vocabulary) {
-        self.reject_unchecked_invariants(vocabulary);
-        if let Some(reason) = promises.why_unchecked(CLIENTS_FINISHED) {
-            self.skip(CLIENTS_FINISHED, reason);
+    fn add_invariants(&mut self, promises: &Promises<'_>, names: &[&str]) {
+        for &name in names {
+            match promises.why_unchecked(name) {
+                Some(reason) => self.skip(name, reason),
+                None => self.invariants.push(name.to_owned()),
+            }
         }
     }
 

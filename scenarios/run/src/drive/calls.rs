@@ -1,25 +1,25 @@
-//! The methods of the driver that properties and scripts call.
+//! The methods of a run that properties and scripts call.
 
 use std::time::Duration;
 
 use seedbed_sim::SimTime;
 use seedbed_sim::control::Condition;
 
-use super::Driver;
+use super::Run;
 use super::property::{Alarm, Claim, Finding, Judgement};
 use crate::outcome::RunEnd;
 
-impl Driver<'_> {
-    /// Makes the driver call `Property::on_wake` with the returned alarm at the time `at`.
+impl Run<'_> {
+    /// Makes the main loop call `Property::on_wake` with the returned alarm at the time `at`.
     pub(crate) fn set_alarm(&mut self, at: SimTime) -> Alarm {
         Alarm(self.world.schedule_wake(at))
     }
 
     pub(crate) fn is_past_until(&self) -> bool {
-        self.options.until_ns.is_some_and(|until| self.world.now().nanos() >= until)
+        self.request.options.until_ns.is_some_and(|until| self.world.now().nanos() >= until)
     }
 
-    /// Like [`Driver::advance`], but stops after an event that sends a message. Returns whether
+    /// Like [`Run::advance`], but stops after an event that sends a message. Returns whether
     /// that has happened.
     pub(crate) fn advance_to_send(&mut self, until: SimTime) -> Result<bool, RunEnd> {
         let count = self.world.counts().sent + 1;
@@ -30,7 +30,7 @@ impl Driver<'_> {
     }
 
     pub(super) fn announce_final_operations(&mut self, due: SimTime) {
-        for property in self.properties {
+        for property in self.properties.clone().iter() {
             property.on_final_operations(self, due);
         }
     }
@@ -51,8 +51,8 @@ impl Driver<'_> {
         property: &str,
         message: String,
     ) -> Result<(), RunEnd> {
-        let finding = Finding::miss(claim, property, message, self.world);
-        let ends_run = finding.is_violation() && !self.options.keep_going;
+        let finding = Finding::miss(claim, property, message, &self.world);
+        let ends_run = finding.is_violation() && !self.request.options.keep_going;
         if let Judgement::Violated(violation) = &finding.judgement {
             self.world.trace_violation(property, &violation.message);
         }

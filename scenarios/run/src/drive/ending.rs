@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_format::{Nanos, Scenario};
 use seedbed_sim::SimTime;
 
-use super::Driver;
+use super::Run;
 use super::property::Alarm;
 use crate::outcome::RunEnd;
 use crate::world::World;
@@ -39,14 +39,14 @@ impl Ending {
     }
 }
 
-impl Driver<'_> {
+impl Run<'_> {
     /// The planned end, or the time of `--until` if that is earlier.
     pub(super) fn last_moment(&self) -> SimTime {
         self.ending.at.min(self.cut_off())
     }
 
     fn cut_off(&self) -> SimTime {
-        self.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos)
+        self.request.options.until_ns.map_or(SimTime::MAX, SimTime::from_nanos)
     }
 
     /// Ends the run if it has reached its last moment.
@@ -65,7 +65,7 @@ impl Driver<'_> {
         self.injector.heal_at().unwrap_or(SimTime::MAX).saturating_add(settle)
     }
 
-    /// Like [`Driver::set_alarm`], but the run also lasts at least until then.
+    /// Like [`Run::set_alarm`], but the run also lasts at least until then.
     pub(crate) fn stay_until(&mut self, at: SimTime) -> Alarm {
         self.ending.at = self.ending.at.max(at);
         self.set_alarm(at)
@@ -82,7 +82,7 @@ impl Driver<'_> {
         self.ending.has_reached_milestone = false;
     }
 
-    /// Whether the run still waits for the milestone of [`Driver::end_at_milestone`].
+    /// Whether the run still waits for the milestone of [`Run::end_at_milestone`].
     pub(crate) fn awaits_milestone(&self) -> bool {
         self.ending.watch.is_some() && !self.ending.has_reached_milestone
     }
@@ -101,7 +101,7 @@ impl Driver<'_> {
         is_waiting: impl Fn(&World) -> bool,
     ) -> Result<(), RunEnd> {
         let mut step = FIRST_EXTENSION;
-        while self.world.now() < deadline && is_waiting(self.world) {
+        while self.world.now() < deadline && is_waiting(&self.world) {
             self.extend(self.world.now().saturating_add(step).min(deadline))?;
             step = step.saturating_mul(2);
         }

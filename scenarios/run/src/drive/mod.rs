@@ -1,17 +1,23 @@
-//! After the set-up, executes the simulation until its end, a violation or a limit.
+//! A [`Run`] is one simulation from its first event to its verdict.
 //!
-//! `driver.rs` has the main loop. It knows the properties of a run only through the trait in
-//! `property.rs`. Those that wait for progress share the two stages in `progress/`.
+//! `main_loop.rs` executes it until its end, a violation or a limit. The loop knows the properties
+//! of a run only through the trait in `property.rs`. Those that wait for progress share the two
+//! stages in `progress/`.
 
 mod calls;
-mod driver;
 mod ending;
+mod main_loop;
 pub(super) mod progress;
 mod property;
 
+use std::rc::Rc;
+
+use seedbed_format::Scenario;
+use seedbed_interface::Contract;
 use seedbed_sim::VecMap;
 
-pub(super) use self::driver::Driver;
+use self::ending::Ending;
+use self::main_loop::Reminders;
 use self::progress::RecoveryProgress;
 pub(super) use self::property::{Alarm, Claim, Finding, Judgement, Property, Scope};
 use crate::faults::FaultInjector;
@@ -21,25 +27,65 @@ use crate::request::RunRequest;
 use crate::steps::StepRunner;
 use crate::world::World;
 
-/// A simulation after its last event.
-pub(super) struct FinishedRun<'a> {
-    pub(super) request: RunRequest<'a>,
-    pub(super) world: World,
-    pub(super) injector: FaultInjector,
-    pub(super) steps: StepRunner,
-    /// Invariant: after [`RunEnd::Violation`], the kernel or `misses` has one.
-    pub(super) end: RunEnd,
-    /// The measures that the script or the search has counted.
-    pub(super) counted: Vec<(&'static str, u64)>,
+/// The reason why a run that is not complete skips a property.
+pub(super) const ENDED_EARLY: &str = "the run ended early";
+
+/// One scenario with one seed. `prepare` builds it, the main loop advances it, and the verdict and
+/// the record then read it.
+pub(crate) struct Run<'a> {
+    pub(crate) request: RunRequest<'a>,
+    /// The scenario of `request`.
+    pub(crate) scenario: &'a Scenario,
+    /// The kernel with the protocol on its hosts.
+    pub(crate) world: World,
+    pub(crate) injector: FaultInjector,
+    /// The steps that a script, a click or a test has given so far.
+    pub(crate) steps: StepRunner,
+    /// They are shared, because each gets the whole run when it is called.
+    pub(crate) properties: Rc<[Box<dyn Property>]>,
+    /// Tells a slow cluster from a stuck one. Its `estimate` is the usual time of a recovery.
+    pub(crate) progress: RecoveryProgress,
+    pub(crate) ending: Ending,
+    reminders: Reminders,
+
     /// The deadlines and expectations that the run has missed, in order.
-    pub(super) misses: Vec<Finding>,
+    pub(crate) misses: Vec<Finding>,
+    pub(crate) warnings: VecMap<Warning, String>,
+    /// The measures that a script or a search has counted.
+    pub(crate) counted: Vec<(&'static str, u64)>,
     /// The report of the search.
-    pub(super) searched: Vec<String>,
-    pub(super) progress: RecoveryProgress,
-    pub(super) warnings: VecMap<Warning, String>,
+    pub(crate) searched: Vec<String>,
+    /// Why the run is over, once it is. After [`RunEnd::Violation`], the kernel or `misses` has one.
+    pub(crate) end: RunEnd,
 }
 
-impl FinishedRun<'_> {
+impl<'a> Run<'a> {
+    pub(crate) fn new(
+        request: RunRequest<'a>,
+        world: World,
+        injector: FaultInjector,
+        steps: StepRunner,
+        properties: Vec<Box<dyn Property>>,
+        contract: Contract,
+    ) -> Run<'a> {
+        Run {
+            request,
+            scenario: request.scenario,
+            world,
+            injector,
+            steps,
+            properties: properties.into(),
+            progress: RecoveryProgress::new(contract),
+            ending: Ending::new(request.scenario),
+            reminders: Reminders::default(),
+            misses: Vec::new(),
+            warnings: VecMap::new(),
+            counted: Vec::new(),
+            searched: Vec::new(),
+            end: RunEnd::End,
+        }
+    }
+
     pub(super) fn for_measures(&self) -> MeasuredRun<'_> {
         MeasuredRun {
             scenario: self.request.scenario,
@@ -68,6 +114,3 @@ impl FinishedRun<'_> {
         !self.world.violations().is_empty() || self.misses.iter().any(Finding::is_violation)
     }
 }
-
-/// The reason why a run that is not complete skips a property.
-pub(super) const ENDED_EARLY: &str = "the run ended early";

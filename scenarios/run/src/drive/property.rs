@@ -3,8 +3,7 @@
 use seedbed_sim::control::Violation;
 use seedbed_sim::{SimTime, Subject};
 
-use super::FinishedRun;
-use super::driver::Driver;
+use super::Run;
 use crate::measure::Measurements;
 use crate::outcome::{Reason, RunEnd};
 use crate::world::World;
@@ -15,38 +14,38 @@ use crate::world::World;
 /// and a property keeps its state in cells. A method that returns an error ends the run.
 pub(crate) trait Property {
     /// The faults are scheduled, and no event has been handled yet.
-    fn on_start(&self, _run: &mut Driver<'_>) {}
+    fn on_start(&self, _run: &mut Run<'_>) {}
 
     /// The final heal has happened.
-    fn on_heal(&self, _run: &mut Driver<'_>) {}
+    fn on_heal(&self, _run: &mut Run<'_>) {}
 
     /// The clients have begun a round of final operations. They should be done at the time `due`.
-    fn on_final_operations(&self, _run: &mut Driver<'_>, _due: SimTime) {}
+    fn on_final_operations(&self, _run: &mut Run<'_>, _due: SimTime) {}
 
     /// The kernel has stopped. A fault may begin next.
-    fn on_stop(&self, _run: &Driver<'_>) {}
+    fn on_stop(&self, _run: &Run<'_>) {}
 
     /// A fault may have begun or ended, or the `alarm` of some property is due.
-    fn on_wake(&self, _run: &mut Driver<'_>, _alarm: Alarm) -> Result<(), RunEnd> {
+    fn on_wake(&self, _run: &mut Run<'_>, _alarm: Alarm) -> Result<(), RunEnd> {
         Ok(())
     }
 
     /// A deadline that the scenario states, and that the run has not met yet. The world keeps the
     /// scenario's settings until then.
-    fn open_deadline(&self, _run: &Driver<'_>) -> Option<SimTime> {
+    fn open_deadline(&self, _run: &Run<'_>) -> Option<SimTime> {
         None
     }
 
     /// The scenario is over. The property may extend the run until it can judge it.
-    fn conclude(&self, _run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, _run: &mut Run<'_>) -> Result<(), RunEnd> {
         Ok(())
     }
 
-    /// The findings about the finished run, apart from those of [`Driver::miss`].
-    fn report(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding>;
+    /// The findings about the finished run, apart from those of [`Run::miss`].
+    fn report(&self, run: &Run<'_>, measured: &Measurements) -> Vec<Finding>;
 }
 
-/// Identifies a wake-up of the driver; see [`Driver::set_alarm`].
+/// Identifies a wake-up of the main loop; see [`Run::set_alarm`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Alarm(pub(super) u64);
 

@@ -1,18 +1,18 @@
 //! The path of one seed: set-up, run, verdict and record.
 
-mod direct;
 mod inspect;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use seedbed_sim::control::panic_message;
 
+use crate::directions::Directions;
+use crate::drive::Run;
 use crate::measure::Measurements;
-use crate::outcome::{RUN_PANICKED, Reason, Verdict};
+use crate::outcome::{RUN_PANICKED, Reason, RunEnd, Verdict};
 use crate::panics::{observed, with_location};
 use crate::prepare::prepare;
 use crate::programs::AllowedPrograms;
-use crate::properties::properties_of;
 use crate::record::output::RunOutput;
 use crate::record::output_of;
 use crate::request::RunRequest;
@@ -27,22 +27,44 @@ pub fn simulate(
     allowed: &AllowedPrograms,
     search: Option<SearchFn>,
 ) -> RunOutput {
-    let mut ready = match prepare(request, allowed, search) {
-        Ok(ready) => ready,
+    let (mut run, mut directions) = match prepare(request, allowed, search) {
+        Ok(prepared) => prepared,
         Err(reason) => return RunOutput::aborted(request, reason),
     };
     let inspection = request.options.inspection.as_ref();
     if let Some(options) = inspection {
-        inspect::attach(&mut ready.world, options);
+        inspect::attach(&mut run.world, options);
     }
-    let properties = properties_of(&ready);
-    let mut finished = direct::run_to_end(ready, &properties);
-    let measured = Measurements::of(&finished.for_measures());
-    let conclusion = decide(&finished, &properties, &measured);
-    let inspected = inspection.map(|options| inspect::inspect(&mut finished.world, options));
-    RunOutput {
-        inspected: inspected.unwrap_or_default(),
-        ..output_of(finished, measured, conclusion)
+
+    run.end = until_limit(|| run_to_end(&mut run, &mut directions));
+    run.injector.active.count_open(&run.world);
+    directions.report_to(&mut run);
+
+    let measured = Measurements::of(&run.for_measures());
+    let conclusion = decide(&run, &measured);
+    let inspected = inspection.map(|options| inspect::inspect(&mut run.world, options));
+    RunOutput { inspected: inspected.unwrap_or_default(), ..output_of(run, measured, conclusion) }
+}
+
+/// Executes all events of the run. Returns an error if it ends early.
+fn run_to_end(run: &mut Run<'_>, directions: &mut Directions) -> Result<(), RunEnd> {
+    directions.follow_schedule(run)?;
+    run.start();
+    directions.follow_script(run)?;
+    run.finish()
+}
+
+/// Calls `execute`, and returns why the run is over.
+///
+/// The fault injector and a script call the kernel between events. If such a call reaches a limit
+/// of the kernel, it unwinds.
+fn until_limit(execute: impl FnOnce() -> Result<(), RunEnd>) -> RunEnd {
+    match catch_unwind(AssertUnwindSafe(execute)) {
+        Ok(result) => result.err().unwrap_or(RunEnd::End),
+        Err(payload) => match payload.downcast_ref() {
+            Some(limit) => RunEnd::Limit(*limit),
+            None => resume_unwind(payload),
+        },
     }
 }
 

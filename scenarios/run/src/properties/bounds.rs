@@ -6,7 +6,7 @@ use seedbed_format::{Band, measure_name};
 use seedbed_sim::SimTime;
 use serde::Deserialize;
 
-use crate::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Claim, ENDED_EARLY, Finding, Judgement, Property, Run};
 use crate::faults::FaultInjector;
 use crate::measure::Measurements;
 use crate::measure::convergence::ConvergenceInterval;
@@ -50,13 +50,13 @@ impl MeasureBound {
     }
 
     /// The time that a measure without a value has already taken, if the runner knows its start.
-    fn elapsed_ns(&self, run: &FinishedRun<'_>) -> Option<f64> {
+    fn elapsed_ns(&self, run: &Run<'_>) -> Option<f64> {
         let interval = self.interval(&run.world, &run.injector)?;
         Some((run.world.now() - interval.start()).as_nanos() as f64)
     }
 
     /// The error describes a miss.
-    fn judge(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Result<Judgement, String> {
+    fn judge(&self, run: &Run<'_>, measured: &Measurements) -> Result<Judgement, String> {
         let (key, name) = (&self.measure, measure_name(&self.measure));
         if measured.unfinished.contains(key) {
             if let (Some(longest_ns), Some(elapsed_ns)) = (self.longest_ns(), self.elapsed_ns(run))
@@ -93,14 +93,14 @@ impl MeasureBound {
 
 impl Property for MeasureBound {
     /// An unfinished time of the protocol gets all of its bound in the scenario's own world.
-    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
+    fn open_deadline(&self, run: &Run<'_>) -> Option<SimTime> {
         let deadline = self.missed_at(run.injector.heal_at()?)?;
         let measures = run.world.simulation.measures();
         let own = measures.iter().find(|own| own.key == self.measure)?;
         own.value.is_infinite().then_some(deadline)
     }
 
-    fn report(&self, run: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, measured: &Measurements) -> Vec<Finding> {
         let name = measure_name(&self.measure);
         if !run.has_whole_history() {
             return vec![Finding::of_check(name, Judgement::skipped(ENDED_EARLY))];
@@ -123,20 +123,20 @@ impl ConvergenceDeadline {
 }
 
 impl Property for ConvergenceDeadline {
-    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
-        let interval = self.0.interval(run.world, &run.injector)?;
-        self.0.missed_at(interval.start()).filter(|_| interval.is_open(run.world, run.scenario))
+    fn open_deadline(&self, run: &Run<'_>) -> Option<SimTime> {
+        let interval = self.0.interval(&run.world, &run.injector)?;
+        self.0.missed_at(interval.start()).filter(|_| interval.is_open(&run.world, run.scenario))
     }
 
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
-        let Some(interval) = self.0.interval(run.world, &run.injector) else { return Ok(()) };
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
+        let Some(interval) = self.0.interval(&run.world, &run.injector) else { return Ok(()) };
         let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
         let scenario = run.scenario;
         run.extend_while(deadline, |world| interval.is_open(world, scenario))
     }
 
     /// [`MeasureBound`] judges the time.
-    fn report(&self, _: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, _: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         Vec::new()
     }
 }
@@ -165,18 +165,18 @@ impl ClientsDeadline {
 }
 
 impl Property for ClientsDeadline {
-    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
-        self.missed_at(run.world, &run.injector)
+    fn open_deadline(&self, run: &Run<'_>) -> Option<SimTime> {
+        self.missed_at(&run.world, &run.injector)
     }
 
     /// No other property waits for the clients if the protocol does not promise that they finish.
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
         run.extend_while(deadline, |world| !world.clients().have_finished())
     }
 
     /// Even a run that is cut off can have missed the deadline.
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let missed_at = self.missed_at(&run.world, &run.injector);
         let is_judged = !run.has_failed_while_running() || run.request.options.keep_going;
         if !is_judged || missed_at.is_none_or(|missed_at| run.world.now() < missed_at) {

@@ -9,7 +9,7 @@ use seedbed_sim::control::Outstanding;
 
 use super::NO_HEAL;
 use crate::drive::progress::{Awaited, approximate};
-use crate::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Alarm, Claim, Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::{RunEnd, Warning};
 
@@ -32,7 +32,7 @@ impl ClientsFinished {
     }
 
     /// Reports a client that is stuck, or extends the run for another look.
-    fn look(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn look(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         if run.world.finals.last_round.is_none() {
             run.progress.suspicion = None;
         }
@@ -61,7 +61,7 @@ impl ClientsFinished {
 
         let pause = estimate.max(run.time_in_fast_world().unwrap_or_default()) / LOOKS_PER_ESTIMATE;
         let next = now.saturating_add(pause).min(deadline);
-        if Outstanding::of(run.world, Duration::ZERO).work > next {
+        if Outstanding::of(&run.world, Duration::ZERO).work > next {
             self.has_seen_long_work.set(true);
         }
         self.next_look.set(Some(run.stay_until(next)));
@@ -70,18 +70,18 @@ impl ClientsFinished {
 }
 
 impl Property for ClientsFinished {
-    fn on_final_operations(&self, run: &mut Driver<'_>, due: SimTime) {
+    fn on_final_operations(&self, run: &mut Run<'_>, due: SimTime) {
         if self.is_promised {
             self.next_look.set(Some(run.set_alarm(due)));
         }
     }
 
-    fn on_wake(&self, run: &mut Driver<'_>, alarm: Alarm) -> Result<(), RunEnd> {
+    fn on_wake(&self, run: &mut Run<'_>, alarm: Alarm) -> Result<(), RunEnd> {
         if self.next_look.get() == Some(alarm) { self.look(run) } else { Ok(()) }
     }
 
     /// Takes the time, and warns if both the estimate and `settle` were too short.
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         run.progress.clients_finished_after = time_to_finish(run);
         let Some(took) = run.progress.clients_finished_after else { return Ok(()) };
         let is_explained = self.has_seen_long_work.get() || run.progress.stall.is_some();
@@ -96,8 +96,8 @@ impl Property for ClientsFinished {
         Ok(())
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
-        if !self.is_promised || run.request.scenario.workloads.is_empty() {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
+        if !self.is_promised || run.scenario.workloads.is_empty() {
             return Vec::new();
         }
         let judgement =
@@ -106,12 +106,12 @@ impl Property for ClientsFinished {
     }
 }
 
-fn heal_time(run: &Driver<'_>) -> SimTime {
+fn heal_time(run: &Run<'_>) -> SimTime {
     run.injector.heal_at().unwrap_or(SimTime::ZERO)
 }
 
 /// The time from the heal until the last client completed its final operations.
-fn time_to_finish(run: &Driver<'_>) -> Option<Duration> {
+fn time_to_finish(run: &Run<'_>) -> Option<Duration> {
     let has_finished = run.injector.healed && run.world.clients().have_finished();
     let last = run.world.records().iter().rfind(|record| !record.op.client.is_operator())?;
     has_finished.then(|| last.time.max(heal_time(run)) - heal_time(run))

@@ -2,7 +2,7 @@
 
 use seedbed_format::Scenario;
 
-use crate::drive::{Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Finding, Judgement, Property, Run};
 use crate::history::history_checks;
 use crate::measure::Measurements;
 use crate::outcome::Reason;
@@ -12,7 +12,7 @@ use crate::schedule::SEARCH;
 pub(super) struct FaultsTookEffect;
 
 impl Property for FaultsTookEffect {
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let idle = run
             .injector
             .plan
@@ -33,7 +33,7 @@ impl WorkloadsSucceeded {
 }
 
 impl Property for WorkloadsSucceeded {
-    fn report(&self, _: &FinishedRun<'_>, measured: &Measurements) -> Vec<Finding> {
+    fn report(&self, _: &Run<'_>, measured: &Measurements) -> Vec<Finding> {
         if measured.demand.has_success() {
             return Vec::new();
         }
@@ -58,7 +58,7 @@ impl SearchHadChecks {
 }
 
 impl Property for SearchHadChecks {
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let world = &run.world;
         let has_checked_replies = world.operations().ok > 0 && history_checks(world).count() > 0;
         if has_checked_replies || !world.check_plan.invariants.is_empty() {

@@ -2,7 +2,7 @@
 
 use seedbed_interface::Contract;
 
-use crate::drive::{Driver, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::RunEnd;
 
@@ -17,7 +17,7 @@ impl FinalMilestone {
 }
 
 impl Property for FinalMilestone {
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         if run.injector.healed {
             run.extend_to_milestone(self.name)?;
             if !run.awaits_milestone() {
@@ -27,7 +27,7 @@ impl Property for FinalMilestone {
         Err(RunEnd::before_milestone(self.name, run.world.now()))
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         vec![Finding::of_check(self.name, run.if_complete(Judgement::Held))]
     }
 }

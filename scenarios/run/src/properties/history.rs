@@ -10,7 +10,7 @@ use seedbed_sim::{NodeId, Target};
 
 use crate::checks::plan::Origin;
 use crate::drive::progress::{Awaited, PATIENCE, approximate};
-use crate::drive::{Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{ENDED_EARLY, Finding, Judgement, Property, Run};
 use crate::faults::list;
 use crate::history::growing::earliest_violation;
 use crate::history::{CheckResult, check_history, history_checks};
@@ -25,7 +25,7 @@ pub(super) struct HistoryChecks {
 }
 
 impl Property for HistoryChecks {
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         let results = check_until_converged(run)?;
         let has_failed = results.iter().any(CheckResult::has_failed);
         if run.injector.healed && results.iter().any(|result| result.is_eventual) {
@@ -40,7 +40,7 @@ impl Property for HistoryChecks {
         if has_failed { Err(RunEnd::End) } else { Ok(()) }
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let early = judges_prefixes(run).then(|| earliest_violation(&run.world));
         let early = early.flatten().map(|violation| {
             let name = violation.property.clone();
@@ -64,8 +64,8 @@ impl Property for HistoryChecks {
 }
 
 /// The finding about a history that no check has examined. The user may have chosen that.
-fn unexamined_history(results: &[CheckResult], run: &FinishedRun<'_>) -> Option<Finding> {
-    let (scenario, world) = (run.request.scenario, &run.world);
+fn unexamined_history(results: &[CheckResult], run: &Run<'_>) -> Option<Finding> {
+    let (scenario, world) = (run.scenario, &run.world);
     let is_chosen = !scenario.checks_promises() || scenario.has_optional_check(PROMISED);
     if is_chosen || scenario.workloads.is_empty() || world.operations().ok == 0 {
         return None;
@@ -90,8 +90,8 @@ fn unexamined_history(results: &[CheckResult], run: &FinishedRun<'_>) -> Option<
 }
 
 /// A check of convergence has nothing to compare if all other members have left.
-fn warn_of_single_replica(run: &mut Driver<'_>) {
-    let world = &*run.world;
+fn warn_of_single_replica(run: &mut Run<'_>) {
+    let world = &run.world;
     let &[last] = world.finals.hosts() else { return };
     if world.members().len() > 1 && reads_each(world, &[last]) {
         let message = format!("the final reads asked only {last}, so they compared no replicas");
@@ -106,8 +106,8 @@ fn reads_each(world: &World, hosts: &[NodeId]) -> bool {
 }
 
 /// No final read asks a spare host, unless the contract says that it becomes a replica.
-fn warn_of_unread_hosts(run: &mut Driver<'_>) {
-    let world = &*run.world;
+fn warn_of_unread_hosts(run: &mut Run<'_>) {
+    let world = &run.world;
     let has_joined =
         |host: &NodeId| world.is_up(*host) && world.members().binary_search(host).is_err();
     let joined: Vec<NodeId> = world.hosts.iter().copied().filter(has_joined).collect();
@@ -126,7 +126,7 @@ fn warn_of_unread_hosts(run: &mut Driver<'_>) {
 
 /// Whether to look for a wrong result in the history so far. No later event can make it right, so
 /// a run that cannot go on still fails by it.
-fn judges_prefixes(run: &FinishedRun<'_>) -> bool {
+fn judges_prefixes(run: &Run<'_>) -> bool {
     let options = run.request.options;
     let cannot_go_on = match run.end {
         // These two can depend on real time, so a replay might end elsewhere.
@@ -138,12 +138,12 @@ fn judges_prefixes(run: &FinishedRun<'_>) -> bool {
     cannot_go_on || options.checks_growing_history
 }
 
-fn finding_of(result: CheckResult, run: &FinishedRun<'_>) -> Finding {
+fn finding_of(result: CheckResult, run: &Run<'_>) -> Finding {
     let name = result.name().to_owned();
     let is_default = matches!(result.origin, Origin::Default(_));
     let lacks_final_reads =
         result.is_eventual && result.has_found_nothing && !run.world.clients().have_finished();
-    let is_needed = run.request.scenario.expects_work() && lacks_final_reads;
+    let is_needed = run.scenario.expects_work() && lacks_final_reads;
     let judgement = match result.verdict.expect("each history check has run") {
         Verdict::Pass => Judgement::Held,
         Verdict::Fail(message, subject) => {
@@ -167,8 +167,8 @@ fn unconverged(results: &[CheckResult]) -> Option<&CheckResult> {
 
 /// Checks the history. While only eventual checks fail, lets the hosts converge further and repeats
 /// the final operations.
-fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEnd> {
-    let mut results = check_history(run.world);
+fn check_until_converged(run: &mut Run<'_>) -> Result<Vec<CheckResult>, RunEnd> {
+    let mut results = check_history(&run.world);
     let heal_at = run.injector.heal_at().filter(|_| run.injector.healed);
     let (Some(heal_at), Some(failed)) = (heal_at, unconverged(&results)) else {
         return Ok(results);
@@ -177,7 +177,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
         if !await_reads(run, failed.name())? {
             return Ok(results);
         }
-        results = check_history(run.world);
+        results = check_history(&run.world);
     }
 
     // Many protocols state no time to converge, although they need some.
@@ -212,7 +212,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
         if !await_reads(run, failed.name())? {
             return Ok(results);
         }
-        results = check_history(run.world);
+        results = check_history(&run.world);
     }
 
     if !results.iter().any(CheckResult::has_failed) && run.progress.stall.is_none() {
@@ -228,7 +228,7 @@ fn check_until_converged(run: &mut Driver<'_>) -> Result<Vec<CheckResult>, RunEn
 
 /// Waits for a round of final reads, even if the protocol does not promise that clients finish.
 /// Returns false if they never do.
-fn await_reads(run: &mut Driver<'_>, check: &str) -> Result<bool, RunEnd> {
+fn await_reads(run: &mut Run<'_>, check: &str) -> Result<bool, RunEnd> {
     let description = format!("the final reads for `{check}` were not complete");
     run.await_progress(check, &description, |world| !world.clients().have_finished())
 }

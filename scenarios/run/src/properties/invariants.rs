@@ -4,7 +4,7 @@ use seedbed_sim::Premise;
 use seedbed_sim::control::NODE_PANICKED;
 use seedbed_sim::runtime::ASSERTIONS;
 
-use crate::drive::{Finding, FinishedRun, Judgement, Property, Scope};
+use crate::drive::{Finding, Judgement, Property, Run, Scope};
 use crate::measure::Measurements;
 use crate::panics;
 use crate::world::World;
@@ -15,7 +15,7 @@ const NOTHING_TO_COMPARE: &str = "nothing to compare";
 pub(super) struct Invariants;
 
 impl Property for Invariants {
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let (world, plan) = (&run.world, &run.world.check_plan);
         let mut findings = Vec::new();
         for violation in world.violations() {
@@ -32,7 +32,7 @@ impl Property for Invariants {
 
         for name in &plan.invariants {
             let judgement = judge(run, name);
-            if run.request.scenario.has_check(name) {
+            if run.scenario.has_check(name) {
                 findings.push(Finding::of_check(name, run.if_complete(judgement.clone())));
             }
             findings.push(Finding { property: name.clone(), scope: Scope::Invariant, judgement });
@@ -42,8 +42,8 @@ impl Property for Invariants {
 }
 
 /// Judges an invariant that no event has violated.
-fn judge(run: &FinishedRun<'_>, name: &str) -> Judgement {
-    let (world, scenario) = (&run.world, run.request.scenario);
+fn judge(run: &Run<'_>, name: &str) -> Judgement {
+    let (world, scenario) = (&run.world, run.scenario);
     let premise = world.simulation.premises().iter().find(|(invariant, _)| *invariant == name);
     let Some(&(_, premise)) = premise else { return Judgement::Held };
     let Some(missing) = describe_if_missing(premise, world) else { return Judgement::Held };

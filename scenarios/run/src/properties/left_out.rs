@@ -1,14 +1,14 @@
 //! The properties that the run's plan leaves out.
 
 use crate::checks::plan::Origin;
-use crate::drive::{Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 
 pub(super) struct LeftOut;
 
 impl Property for LeftOut {
     /// A run cannot pass without a check that its scenario asks for.
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let plan = &run.world.check_plan;
         let mut findings = Vec::new();
         for planned in &plan.checks {

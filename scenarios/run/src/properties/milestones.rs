@@ -6,7 +6,7 @@ use seedbed_format::{Check, EndShape, MilestoneCheck, Nanos, Scenario, Since};
 use seedbed_sim::SimTime;
 
 use super::NO_HEAL;
-use crate::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Alarm, Claim, Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::RunEnd;
 use crate::world::World;
@@ -41,7 +41,7 @@ impl MilestoneDeadline {
         })
     }
 
-    fn begin(&self, run: &mut Driver<'_>, since: Since) {
+    fn begin(&self, run: &mut Run<'_>, since: Since) {
         if self.check.after == since {
             let at = run.world.now().saturating_add(self.within.duration());
             self.deadline.set(Some((at, run.set_alarm(at))));
@@ -50,17 +50,17 @@ impl MilestoneDeadline {
 }
 
 impl Property for MilestoneDeadline {
-    fn on_start(&self, run: &mut Driver<'_>) {
+    fn on_start(&self, run: &mut Run<'_>) {
         self.begin(run, Since::Start);
     }
 
-    fn on_heal(&self, run: &mut Driver<'_>) {
+    fn on_heal(&self, run: &mut Run<'_>) {
         self.begin(run, Since::Heal);
     }
 
-    fn on_wake(&self, run: &mut Driver<'_>, alarm: Alarm) -> Result<(), RunEnd> {
+    fn on_wake(&self, run: &mut Run<'_>, alarm: Alarm) -> Result<(), RunEnd> {
         let is_due = self.deadline.get().is_some_and(|(_, own)| own == alarm);
-        if !is_due || is_reached(&self.check, run.world) {
+        if !is_due || is_reached(&self.check, &run.world) {
             return Ok(());
         }
         let (MilestoneCheck { name, after, .. }, within) = (&self.check, self.within);
@@ -72,17 +72,17 @@ impl Property for MilestoneDeadline {
         run.miss(claim, name, format!("`{name}` was not reached within {within} of {since}"))
     }
 
-    fn open_deadline(&self, run: &Driver<'_>) -> Option<SimTime> {
-        self.deadline.get().map(|(at, _)| at).filter(|_| !is_reached(&self.check, run.world))
+    fn open_deadline(&self, run: &Run<'_>) -> Option<SimTime> {
+        self.deadline.get().map(|(at, _)| at).filter(|_| !is_reached(&self.check, &run.world))
     }
 
     /// The deadline may lie after the end of the scenario. The check could then never fail.
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         let Some((deadline, _)) = self.deadline.get() else { return Ok(()) };
         run.extend_while(deadline, |world| !is_reached(&self.check, world))
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let judgement = match self.deadline.get() {
             Some(_) => Judgement::Held,
             None => Judgement::Undecided(NO_HEAL.to_owned()),
@@ -101,7 +101,7 @@ impl MilestoneProgress {
 }
 
 impl Property for MilestoneProgress {
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         let name = &self.0.name;
         let description = format!("`{name}` was not reached after the heal");
         if !run.injector.healed
@@ -114,7 +114,7 @@ impl Property for MilestoneProgress {
         run.miss(Claim::Recovery, name, message)
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let judgement = if run.injector.healed {
             Judgement::Held
         } else {
@@ -141,12 +141,12 @@ impl EndMilestone {
 }
 
 impl Property for EndMilestone {
-    fn on_start(&self, run: &mut Driver<'_>) {
+    fn on_start(&self, run: &mut Run<'_>) {
         self.alarm.set(Some(run.set_alarm(SimTime::from_nanos(self.at_most.0))));
         run.end_at_milestone(&self.name);
     }
 
-    fn on_wake(&self, run: &mut Driver<'_>, alarm: Alarm) -> Result<(), RunEnd> {
+    fn on_wake(&self, run: &mut Run<'_>, alarm: Alarm) -> Result<(), RunEnd> {
         if self.alarm.get() != Some(alarm) || !run.awaits_milestone() {
             return Ok(());
         }
@@ -155,7 +155,7 @@ impl Property for EndMilestone {
         Err(RunEnd::End)
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         vec![Finding::of_check(&self.name, run.if_complete(Judgement::Held))]
     }
 }

@@ -22,6 +22,7 @@ mod steps;
 mod too_slow;
 
 use seedbed_format::Scenario;
+use seedbed_interface::Contract;
 
 use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
 use self::clients_finished::ClientsFinished;
@@ -35,27 +36,32 @@ use self::operations_resume::OperationsResume;
 use self::recovers::Recovers;
 use self::stable_leader::StableLeader;
 use self::steady_traffic::SteadyTraffic;
-use self::steps::Steps;
+use self::steps::{HeldTimers, Steps};
 use self::too_slow::TooSlow;
-use crate::drive::{Driver, Judgement, Property};
-use crate::prepare::ReadyRun;
+use crate::drive::{Judgement, Property, Run};
+use crate::world::World;
 
 const NO_HEAL: &str = "the run has no final heal";
 
 /// The properties of a run. They conclude in this order. If several are violated at one event, or
 /// have no verdict, the first one gives the reason.
-pub(super) fn properties_of(ready: &ReadyRun<'_>) -> Vec<Box<dyn Property>> {
-    let (scenario, world) = (ready.request.scenario, &ready.world);
+pub(super) fn properties_of(
+    scenario: &Scenario,
+    world: &World,
+    contract: &Contract,
+    checks_liveness: bool,
+) -> Vec<Box<dyn Property>> {
     let mut list = PropertyList::default();
     list.add([Invariants]);
     list.add(Steps::of(scenario));
+    list.add(HeldTimers::of(scenario));
     list.add(EndMilestone::of(scenario));
-    list.add(FinalMilestone::of(&ready.contract));
+    list.add(FinalMilestone::of(contract));
     list.add(MilestoneDeadline::of(scenario));
     list.add(Recovers::of(world));
     list.add(ClientsDeadline::of(world));
     list.add(ConvergenceDeadline::of(world));
-    list.add([ClientsFinished::new(ready.checks_liveness)]);
+    list.add([ClientsFinished::new(checks_liveness)]);
     list.add(MilestoneProgress::of(scenario));
     list.add([TooSlow]);
     list.add([HistoryChecks::default()]);
@@ -88,7 +94,7 @@ fn unwatched(scenario: &Scenario, name: &str, why: &str) -> Judgement {
 }
 
 /// Whether no fault can still keep a hosted program from working.
-fn is_free_of_faults(run: &Driver<'_>) -> bool {
+fn is_free_of_faults(run: &Run<'_>) -> bool {
     let scenario = run.scenario;
     let is_core_only = scenario.end.as_ref().is_some_and(|end| end.core_only);
     let is_undisturbed = scenario.faults.is_empty()

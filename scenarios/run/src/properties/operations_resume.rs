@@ -12,7 +12,7 @@ use seedbed_interface::{OPERATIONS_RESUME, OperationTally};
 
 use super::unwatched;
 use crate::drive::progress::{Awaited, approximate};
-use crate::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Claim, ENDED_EARLY, Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::RunEnd;
 
@@ -40,17 +40,17 @@ impl OperationsResume {
 }
 
 impl Property for OperationsResume {
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         self.judgement.replace(resume_workloads(run)?);
         Ok(())
     }
 
-    fn report(&self, _: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, _: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         vec![Finding::of_check(OPERATIONS_RESUME, self.judgement.borrow().clone())]
     }
 }
 
-fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
+fn resume_workloads(run: &mut Run<'_>) -> Result<Judgement, RunEnd> {
     let scenario = run.scenario;
     let unjudged = |why| unwatched(scenario, OPERATIONS_RESUME, why);
     if !run.world.finals.reach_all(run.world.members()) || !run.world.clients().have_finished() {
@@ -98,7 +98,7 @@ fn resume_workloads(run: &mut Driver<'_>) -> Result<Judgement, RunEnd> {
     Ok(unjudged("a kind of operation that failed was too rare to judge"))
 }
 
-fn run_round(run: &mut Driver<'_>, growth: u32, timeout: Duration) -> Result<(), RunEnd> {
+fn run_round(run: &mut Run<'_>, growth: u32, timeout: Duration) -> Result<(), RunEnd> {
     let clients = run.world.finals.clients_without_cleanup();
     for &client in &clients {
         let steps = (STEPS_PER_ROUND / clients.len() as u32).max(STEPS_MIN);
@@ -113,7 +113,7 @@ fn run_round(run: &mut Driver<'_>, growth: u32, timeout: Duration) -> Result<(),
 /// The time that is left for a kind of operation that keeps failing. If there is none, reports the
 /// miss.
 fn longest_pause(
-    run: &mut Driver<'_>,
+    run: &mut Run<'_>,
     tally: &OperationTally,
     estimate: Duration,
 ) -> Result<Option<Duration>, RunEnd> {

@@ -6,7 +6,7 @@ use seedbed_sim::NodeId;
 use seedbed_sim::runtime::{RECOVERS, Startup};
 
 use super::is_free_of_faults;
-use crate::drive::{Claim, Driver, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Claim, Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::{Reason, RunEnd};
 use crate::world::World;
@@ -25,14 +25,14 @@ impl Recovers {
 impl Property for Recovers {
     /// Extends the run until all running hosts are ready. A host that has been ready before gets
     /// both stages of progress. For any other host, the scenario may be wrong instead.
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         if !is_free_of_faults(run) {
             self.is_blocked_by_faults.set(true);
             return Ok(());
         }
 
         let start = run.world.now();
-        while let Some((host, startup)) = first_starting_host(run.world) {
+        while let Some((host, startup)) = first_starting_host(&run.world) {
             let (now, deadline) = (run.world.now(), start.saturating_add(startup.time_max));
             if now < deadline {
                 run.extend_while(deadline, |world| first_starting_host(world).is_some())?;
@@ -46,7 +46,7 @@ impl Property for Recovers {
             let description = format!("{host} has not recovered from its restart");
             let is_starting = |world: &World| problem_of(host, world).is_some();
             if !run.await_progress(RECOVERS, &description, is_starting)? {
-                let problem = problem_of(host, run.world).unwrap_or_default();
+                let problem = problem_of(host, &run.world).unwrap_or_default();
                 let mut message = format!("{description} by {}: {problem}", run.world.now());
                 message.extend(run.describe_fast_world());
                 return run.miss(Claim::Recovery, RECOVERS, message);
@@ -56,7 +56,7 @@ impl Property for Recovers {
     }
 
     /// The runtime lists this property among its invariants, so it counts as one of those.
-    fn report(&self, _: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, _: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let skipped = Judgement::skipped("the run has no final heal that brings back all hosts");
         let finding = Finding::of_check(RECOVERS, skipped);
         if self.is_blocked_by_faults.get() { vec![finding] } else { Vec::new() }

@@ -7,7 +7,7 @@ use seedbed_interface::STABLE_LEADER;
 use seedbed_sim::{NodeId, SimTime};
 
 use super::unwatched;
-use crate::drive::{Alarm, Claim, Driver, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Alarm, Claim, Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::RunEnd;
 use crate::world::World;
@@ -32,7 +32,7 @@ impl StableLeader {
     }
 
     /// The first leader that has met a fault. One that appears after the faults has met none.
-    fn find_first(&self, run: &Driver<'_>) -> Option<Leadership> {
+    fn find_first(&self, run: &Run<'_>) -> Option<Leadership> {
         if let (None, Some((time, leadership))) = (self.first.get(), self.latest.get())
             && run.injector.active.log.spans.iter().any(|span| span.covers(time))
         {
@@ -41,9 +41,9 @@ impl StableLeader {
         self.first.get()
     }
 
-    fn look(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn look(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         let Some(first) = self.find_first(run) else { return Ok(()) };
-        let current = leadership_in(run.world);
+        let current = leadership_in(&run.world);
         let change = match current {
             Some(current) if current == first => return Ok(()),
             Some(current) if current.host == first.host => "it was elected again".to_owned(),
@@ -59,30 +59,28 @@ impl StableLeader {
 }
 
 impl Property for StableLeader {
-    fn on_stop(&self, run: &Driver<'_>) {
+    fn on_stop(&self, run: &Run<'_>) {
         if self.find_first(run).is_none() {
-            self.latest.set(leadership_in(run.world).map(|leader| (run.world.now(), leader)));
+            self.latest.set(leadership_in(&run.world).map(|leader| (run.world.now(), leader)));
             // An active fault may end at this stop.
             self.find_first(run);
         }
     }
 
-    fn on_wake(&self, run: &mut Driver<'_>, _: Alarm) -> Result<(), RunEnd> {
+    fn on_wake(&self, run: &mut Run<'_>, _: Alarm) -> Result<(), RunEnd> {
         self.look(run)
     }
 
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         self.look(run)
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let judgement = match self.first.get() {
             Some(_) => Judgement::Held,
-            None => unwatched(
-                run.request.scenario,
-                STABLE_LEADER,
-                "no fault began while there was a leader",
-            ),
+            None => {
+                unwatched(run.scenario, STABLE_LEADER, "no fault began while there was a leader")
+            }
         };
         vec![Finding::of_check(STABLE_LEADER, run.if_complete(judgement))]
     }

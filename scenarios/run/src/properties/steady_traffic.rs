@@ -8,7 +8,7 @@ use seedbed_sim::control::Outstanding;
 
 use super::{NO_HEAL, unwatched};
 use crate::drive::progress::TIMER_HORIZON;
-use crate::drive::{Claim, Driver, ENDED_EARLY, Finding, FinishedRun, Judgement, Property};
+use crate::drive::{Claim, ENDED_EARLY, Finding, Judgement, Property, Run};
 use crate::measure::Measurements;
 use crate::outcome::RunEnd;
 
@@ -30,7 +30,7 @@ impl SteadyTraffic {
 
 impl Property for SteadyTraffic {
     /// Lets the idle system run on, and counts its messages.
-    fn conclude(&self, run: &mut Driver<'_>) -> Result<(), RunEnd> {
+    fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         if !run.injector.healed {
             return Ok(());
         }
@@ -51,7 +51,7 @@ impl Property for SteadyTraffic {
         // Traffic also grows while hosts boot or join one by one. So the growth must go on after
         // all that is scheduled now, with at least a third of its speed.
         run.progress.suspicion = Some("the traffic kept growing".to_owned());
-        let Outstanding { work, arrivals, timers } = Outstanding::of(run.world, TIMER_HORIZON);
+        let Outstanding { work, arrivals, timers } = Outstanding::of(&run.world, TIMER_HORIZON);
         run.extend(work.max(arrivals).max(timers))?;
         for count in &mut counts {
             *count = count_next_period(run)?;
@@ -68,20 +68,20 @@ impl Property for SteadyTraffic {
         run.miss(Claim::Recovery, STEADY_TRAFFIC, message)
     }
 
-    fn report(&self, run: &FinishedRun<'_>, _: &Measurements) -> Vec<Finding> {
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
         let judgement = if self.has_watched.get() {
             Judgement::Held
         } else if run.injector.healed {
             Judgement::skipped(ENDED_EARLY)
         } else {
-            unwatched(run.request.scenario, STEADY_TRAFFIC, NO_HEAL)
+            unwatched(run.scenario, STEADY_TRAFFIC, NO_HEAL)
         };
         vec![Finding::of_check(STEADY_TRAFFIC, run.if_complete(judgement))]
     }
 }
 
 /// Extends the run by one period, and returns the number of its messages.
-fn count_next_period(run: &mut Driver<'_>) -> Result<u64, RunEnd> {
+fn count_next_period(run: &mut Run<'_>) -> Result<u64, RunEnd> {
     let before = run.world.counts().sent;
     run.extend(run.world.now().saturating_add(run.progress.estimate))?;
     Ok(run.world.counts().sent - before)

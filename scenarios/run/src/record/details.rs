@@ -8,7 +8,7 @@ use super::host_names::use_names;
 use super::output::{Inspected, RunOutput, ViolationPoint};
 use super::run_record::RunRecord;
 use super::{record_of, stall};
-use crate::drive::FinishedRun;
+use crate::drive::Run;
 use crate::measure::Measurements;
 use crate::measure::costs::series_end;
 use crate::measure::latency::OperationClass;
@@ -18,7 +18,7 @@ use crate::world::World;
 
 /// The record, and the details that the options have asked for.
 pub(crate) fn output_of(
-    mut run: FinishedRun<'_>,
+    mut run: Run<'_>,
     measured: Measurements,
     conclusion: Conclusion,
 ) -> RunOutput {
@@ -75,7 +75,7 @@ pub(crate) fn output_of(
 }
 
 /// The trace, with the source of each fault. `None` if the run was not traced.
-fn finish_recording(run: &FinishedRun<'_>) -> Option<Recording> {
+fn finish_recording(run: &Run<'_>) -> Option<Recording> {
     let mut recording = run.world.tracing.recorder.as_ref()?.borrow_mut().finish();
     run.injector.active.log.annotate(&mut recording.lines, &run.world);
     Some(recording)
@@ -83,7 +83,7 @@ fn finish_recording(run: &FinishedRun<'_>) -> Option<Recording> {
 
 /// The facts other than faults that may explain a violation.
 fn conditions_of(
-    run: &FinishedRun<'_>,
+    run: &Run<'_>,
     record: &RunRecord,
     violation: &Violation,
     has_active_faults: bool,
@@ -93,7 +93,7 @@ fn conditions_of(
     let failed = FailedRun {
         world: &run.world,
         topology: &run.injector.topology,
-        scenario: run.request.scenario,
+        scenario: run.scenario,
         property: &violation.property,
         has_faults: has_active_faults || (is_about_history && had_faults),
     };

@@ -27,7 +27,7 @@ use seedbed_sim::{VecMap, VecSet};
 pub(super) use self::details::output_of;
 use self::digest::RunDigest;
 use self::run_record::{RECORD_VERSION, RunRecord};
-use crate::drive::FinishedRun;
+use crate::drive::Run;
 use crate::measure::Measurements;
 use crate::measure::received::{received_in, succeeded_in};
 use crate::measure::workloads::WorkloadSuccesses;
@@ -36,8 +36,8 @@ use crate::programs::hash_program_files;
 use crate::verdict::Conclusion;
 
 /// The record without its series.
-fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusion) -> RunRecord {
-    let FinishedRun { request, world, injector, .. } = run;
+fn record_of(run: &Run<'_>, measured: Measurements, conclusion: Conclusion) -> RunRecord {
+    let Run { request, world, injector, .. } = run;
     let made_no_progress =
         conclusion.verdict == Verdict::Unknown && lacks_progress(run, &conclusion, &measured);
     let (property, message) =
@@ -118,13 +118,13 @@ fn record_of(run: &FinishedRun<'_>, measured: Measurements, conclusion: Conclusi
 }
 
 /// A run that a limit has cut short may only have lacked the time for its first operation.
-fn lacks_progress(run: &FinishedRun<'_>, conclusion: &Conclusion, measured: &Measurements) -> bool {
-    let has_idle_clients = run.request.scenario.expects_work() && !measured.demand.has_success();
+fn lacks_progress(run: &Run<'_>, conclusion: &Conclusion, measured: &Measurements) -> bool {
+    let has_idle_clients = run.scenario.expects_work() && !measured.demand.has_success();
     run.progress.stall.is_some() || (conclusion.tested_nothing && has_idle_clients)
 }
 
 /// How often each kind of fault took effect. Buggify points that fired count as faults.
-fn count_faults(run: &FinishedRun<'_>) -> VecMap<String, u64> {
+fn count_faults(run: &Run<'_>) -> VecMap<String, u64> {
     let effects =
         run.injector.active.log.effects.iter().map(|(kind, times)| (kind.to_string(), *times));
     let buggified = run.world.buggified().into_iter().filter(|(_, times)| *times > 0);

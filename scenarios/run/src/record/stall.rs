@@ -9,14 +9,11 @@ use seedbed_sim::Subject;
 
 use super::output::ViolationPoint;
 use super::run_record::RunRecord;
-use crate::drive::FinishedRun;
+use crate::drive::Run;
 use crate::util::text::is_time_measure;
 
 /// If the run was too slow, removes its later times, and returns the place of its stall.
-pub(super) fn cut_at_stall(
-    run: &FinishedRun<'_>,
-    record: &mut RunRecord,
-) -> Option<ViolationPoint> {
+pub(super) fn cut_at_stall(run: &Run<'_>, record: &mut RunRecord) -> Option<ViolationPoint> {
     let stall = run.progress.stall.as_ref().filter(|_| record.is_too_slow())?;
     if let Some(heal_at) = run.injector.heal_at() {
         leave_unfinished(record, stall.time - heal_at);

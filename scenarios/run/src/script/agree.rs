@@ -62,11 +62,11 @@ impl Program<'_, '_, '_> {
 
     /// Tries each connected host. Returns the submission number, the accepting host and the index.
     async fn offer(&mut self, op: &Value, path: &str) -> Option<(u64, NodeId, u64)> {
-        let members = self.shared().driver.injector.topology.members.clone();
+        let members = self.shared().run.injector.topology.members.clone();
         for _ in 0..members.len() {
             self.cursor = (self.cursor + 1) % members.len();
             let host = members[self.cursor];
-            if !self.connected().contains(&host) || self.shared().driver.world.is_paused(host) {
+            if !self.connected().contains(&host) || self.shared().run.world.is_paused(host) {
                 continue;
             }
             if let Some(number) = self.hand_over(host, op, path)

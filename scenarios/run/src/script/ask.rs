@@ -26,7 +26,7 @@ impl Program<'_, '_, '_> {
         let deadline = begun + duration(step.within);
         let hosts = match &step.among {
             Some(among) => self.wait_for_match(among).await.unwrap_or_default(),
-            None => self.shared().driver.injector.topology.members.to_vec(),
+            None => self.shared().run.injector.topology.members.to_vec(),
         };
         let hosts: Vec<NodeId> = hosts.into_iter().filter(|host| !host.is_client()).collect();
         if hosts.is_empty() {
@@ -34,19 +34,14 @@ impl Program<'_, '_, '_> {
         }
         let before = self.answered_last.take();
         let parsed = self.parse_op(&op, path);
-        let number = self
-            .shared()
-            .driver
-            .world
-            .operators_mut()
-            .ask(parsed, before.map(|(number, _)| number));
-        let op =
-            abridge(&self.shared().driver.world.operators().describe_request(number), BRIEF_MAX);
+        let number =
+            self.shared().run.world.operators_mut().ask(parsed, before.map(|(number, _)| number));
+        let op = abridge(&self.shared().run.world.operators().describe_request(number), BRIEF_MAX);
         let first = before.map(|(_, host)| host).filter(|host| hosts.contains(host));
         let (host, ret) = match self.answer_of(&hosts, first, number, deadline).await {
             (host, Reply::Returned(ret)) => (host, ret),
             (host, last) => {
-                self.shared().driver.world.operators_mut().give_up(number);
+                self.shared().run.world.operators_mut().give_up(number);
                 let within = step.within;
                 let message = match last {
                     Reply::Refused(_) => {
@@ -86,13 +81,13 @@ impl Program<'_, '_, '_> {
         deadline: SimTime,
     ) -> (NodeId, Reply) {
         // Retries are only safe if the service deduplicates operations.
-        let repeats = self.shared().driver.world.service.retry() == Retry::SameOperation;
+        let repeats = self.shared().run.world.service.retry() == Retry::SameOperation;
         let mut cycle = hosts.iter().copied().cycle();
         let mut next = || cycle.next().expect("there is a host to ask");
         let mut host = first.unwrap_or_else(&mut next);
         loop {
-            self.shared().driver.world.operator.asked_hosts.insert(host);
-            let is_up = self.shared().driver.world.operators_mut().hand_over(number, host);
+            self.shared().run.world.operator.asked_hosts.insert(host);
+            let is_up = self.shared().run.world.operators_mut().hand_over(number, host);
             // Without retries, wait for this host until the deadline.
             let until = if repeats { self.now() + ATTEMPT_MAX } else { deadline };
             let reply =
@@ -110,11 +105,10 @@ impl Program<'_, '_, '_> {
 
     async fn attempt(&mut self, number: u64, until: SimTime) -> Reply {
         self.sleep(Duration::ZERO).await;
-        let reply = self
-            .poll(until, POLL_INTERVAL, |script| script.shared().driver.world.reply(number))
-            .await;
+        let reply =
+            self.poll(until, POLL_INTERVAL, |script| script.shared().run.world.reply(number)).await;
         reply.unwrap_or_else(|| {
-            self.shared().driver.world.operators_mut().abandon_attempt(number);
+            self.shared().run.world.operators_mut().abandon_attempt(number);
             Reply::Lost
         })
     }
@@ -127,7 +121,7 @@ impl Program<'_, '_, '_> {
         let all = numbers.len();
         let mut open = 0;
         let look = |script: &mut Self| {
-            let replies = numbers.iter().map(|number| script.shared().driver.world.reply(*number));
+            let replies = numbers.iter().map(|number| script.shared().run.world.reply(*number));
             let replies: Vec<Option<Reply>> = replies.collect();
             open = replies.iter().filter(|reply| reply.is_none()).count();
             let is_done = |reply: &&Option<Reply>| matches!(reply, Some(Reply::Returned(_)));

@@ -38,7 +38,7 @@ impl Program<'_, '_, '_> {
                 Ok(leader) => {
                     if let Some(name) = &step.bind {
                         self.shared()
-                            .driver
+                            .run
                             .world
                             .operator
                             .variables
@@ -74,15 +74,15 @@ impl Program<'_, '_, '_> {
     pub(super) fn among(&mut self, targets: Option<&Targets>) -> Vec<NodeId> {
         let Some(targets) = targets else { return self.connected() };
         let mut shared = self.shared.borrow_mut();
-        let driver = &mut *shared.driver;
-        driver.injector.resolver(driver.world, &mut self.rng).pool(targets)
+        let run = &mut *shared.run;
+        run.injector.resolver(&run.world, &mut self.rng).pool(targets)
     }
 
     /// The hosts in `among` that consider themselves leader, the preferred one first.
     fn claimants(&self, among: &[NodeId]) -> Vec<NodeId> {
         let shared = self.shared();
-        let mut leaders = shared.driver.world.select(LEADER);
-        leaders.retain(|host| among.contains(host) && shared.driver.world.is_up(*host));
+        let mut leaders = shared.run.world.select(LEADER);
+        leaders.retain(|host| among.contains(host) && shared.run.world.is_up(*host));
         leaders
     }
 
@@ -106,7 +106,7 @@ impl Program<'_, '_, '_> {
     /// The term of each host, if it has one.
     pub(super) fn terms(&self, hosts: &[NodeId]) -> Vec<(Option<u64>, NodeId)> {
         let shared = self.shared();
-        hosts.iter().map(|host| (shared.driver.world.term(*host), *host)).collect()
+        hosts.iter().map(|host| (shared.run.world.term(*host), *host)).collect()
     }
 
     /// Terms never decrease, so it is enough to compare the start and the end of the interval.
@@ -148,7 +148,7 @@ impl Program<'_, '_, '_> {
     pub(super) fn expect_memory(&mut self, step: &ExpectMemory, path: &str) -> StepResult {
         let hosts = self.among(Some(&step.select));
         for host in hosts.into_iter().filter(|host| !host.is_client()) {
-            let size = Size(self.shared().driver.world.simulation.memory(host));
+            let size = Size(self.shared().run.world.simulation.memory(host));
             if size > step.at_most {
                 let message =
                     format!("{host} has {size} in memory, expected at most {}", step.at_most);
@@ -161,7 +161,7 @@ impl Program<'_, '_, '_> {
     pub(super) fn expect_disk(&mut self, step: &ExpectDisk, path: &str) -> StepResult {
         let hosts = self.among(Some(&step.select));
         for host in hosts.into_iter().filter(|host| !host.is_client()) {
-            let mut files = self.shared().driver.world.durable_files(host);
+            let mut files = self.shared().run.world.durable_files(host);
             if let Some(names) = &step.files {
                 files.retain(|(file, _)| {
                     let short = file.rsplit('/').next().unwrap_or_default();

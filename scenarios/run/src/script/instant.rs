@@ -8,7 +8,7 @@ use seedbed_sim::SimTime;
 
 use super::SharedState;
 use super::program::{Program, StepResult};
-use crate::drive::Driver;
+use crate::drive::Run;
 use crate::faults::{POLL, SELECTOR_TIMEOUT};
 use crate::outcome::{Reason, RunEnd, SCRIPT};
 use crate::steps::{NoEffect, StepOrigin};
@@ -38,7 +38,7 @@ impl Program<'_, '_, '_> {
         self.poll(self.now() + SELECTOR_TIMEOUT, POLL, |script| {
             let mut shared = script.shared();
             // No fault of a script fires after the final heal.
-            (shared.driver.injector.healed || shared.attempt(&step, path).is_ok()).then_some(())
+            (shared.run.injector.healed || shared.attempt(&step, path).is_ok()).then_some(())
         })
         .await;
     }
@@ -77,13 +77,13 @@ impl Program<'_, '_, '_> {
 
 impl SharedState<'_, '_> {
     fn register(&mut self, fault: &FaultSpec, path: &str) {
-        let Driver { steps, injector, .. } = &mut *self.driver;
+        let Run { steps, injector, .. } = &mut *self.run;
         steps.performer.register(fault, path, StepOrigin::Script(path), injector);
     }
 
     /// Performs a step, or says why it has no target now.
     fn attempt(&mut self, step: &Step, path: &str) -> Result<(), String> {
-        let Driver { steps, injector, world, .. } = &mut *self.driver;
+        let Run { steps, injector, world, .. } = &mut *self.run;
         match steps.performer.perform(step, StepOrigin::Script(path), injector, world) {
             Ok(_) | Err(NoEffect::Unchanged(_)) => Ok(()),
             Err(NoEffect::NoTarget(why)) => Err(why),
@@ -100,7 +100,7 @@ impl SharedState<'_, '_> {
     ) -> Result<bool, RunEnd> {
         match self.attempt(step, path) {
             Ok(()) => Ok(true),
-            Err(_) if self.driver.world.now() < deadline => Ok(false),
+            Err(_) if self.run.world.now() < deadline => Ok(false),
             Err(why) => {
                 let message = format!("{path} gave up after {SELECTOR_TIMEOUT:?}: {why}");
                 Err(RunEnd::CutOff(Reason::new(SCRIPT, message)))

@@ -67,7 +67,7 @@ impl Program<'_, '_, '_> {
         let from = self.end(step.from.as_ref()).await;
         let to = self.end(step.to.as_ref()).await;
         let shared = self.shared();
-        let index = |kind: &String| shared.driver.world.kind_index(kind);
+        let index = |kind: &String| shared.run.world.kind_index(kind);
         let kinds = step.kinds.as_ref().map(|kinds| kinds.iter().filter_map(index).collect());
         Some(MessageFilter { kinds, from, to })
     }
@@ -86,7 +86,7 @@ impl Program<'_, '_, '_> {
         let shared = self.shared();
         let sent = match chosen {
             None => {
-                let counts = shared.driver.world.counts();
+                let counts = shared.run.world.counts();
                 let (messages, bytes) = (counts.sent, counts.bytes);
                 Sent { messages, bytes }
             }
@@ -99,6 +99,6 @@ impl Program<'_, '_, '_> {
             }),
         };
         let operations = shared.ledger.borrow().operations();
-        TrafficSnapshot { sent, operations, time: shared.driver.world.now() }
+        TrafficSnapshot { sent, operations, time: shared.run.world.now() }
     }
 }

@@ -25,12 +25,12 @@ use seedbed_sim::{NodeId, SimTime, VecMap};
 
 use self::ledger::Ledger;
 use self::program::{Halt, Program, References, StepResult};
-use crate::drive::Driver;
+use crate::drive::Run;
 use crate::outcome::RunEnd;
 
 /// The state that all programs of a script share.
 pub(super) struct SharedState<'d, 'w> {
-    driver: &'d mut Driver<'w>,
+    run: &'d mut Run<'w>,
     ledger: Rc<RefCell<Ledger>>,
     /// Programs that were spawned but are not scheduled yet.
     begun: Vec<Spawn>,
@@ -123,9 +123,9 @@ pub(crate) struct Script<'d, 'w> {
 }
 
 impl<'d, 'w> Script<'d, 'w> {
-    pub(crate) fn new(driver: &'d mut Driver<'w>, ledger: &Rc<RefCell<Ledger>>) -> Self {
+    pub(crate) fn new(run: &'d mut Run<'w>, ledger: &Rc<RefCell<Ledger>>) -> Self {
         let shared = SharedState {
-            driver,
+            run,
             ledger: ledger.clone(),
             begun: Vec::new(),
             is_finishing: false,
@@ -146,12 +146,12 @@ impl<'d, 'w> Script<'d, 'w> {
 
     /// Runs the script and all programs that it spawns.
     pub(crate) fn run(&self) -> Result<(), RunEnd> {
-        let steps = self.shared.borrow().driver.scenario.script.clone().into();
+        let steps = self.shared.borrow().run.scenario.script.clone().into();
         let (references, bound) = (References::new(), Bound::new());
         let script = Spawn { steps, path: "script".to_owned(), references, bound };
         let mut programs = 0;
         let mut sleepers = Sleepers::default();
-        let now = || WakeUp::Until(self.shared.borrow().driver.world.now());
+        let now = || WakeUp::Until(self.shared.borrow().run.world.now());
         sleepers.add(now(), self.task(script, programs));
         while let Some(mut task) = self.advance_to_next(&mut sleepers)? {
             match self.poll_task(&mut task) {
@@ -179,12 +179,12 @@ impl<'d, 'w> Script<'d, 'w> {
 
     /// Advances the simulation until a program wakes. `None` if no program can go on.
     fn advance_to_next<'s>(&self, sleepers: &mut Sleepers<'s>) -> Result<Option<Task<'s>>, RunEnd> {
-        let driver = &mut *self.shared.borrow_mut().driver;
+        let run = &mut *self.shared.borrow_mut().run;
         let Some(first) = sleepers.tasks.keys().next() else { return Ok(None) };
         match first.wake_up {
-            WakeUp::Until(time) if sleepers.awaiting_send.is_empty() => driver.advance(time)?,
+            WakeUp::Until(time) if sleepers.awaiting_send.is_empty() => run.advance(time)?,
             WakeUp::Until(time) => {
-                if driver.advance_to_send(time)? {
+                if run.advance_to_send(time)? {
                     sleepers.on_send();
                 }
             }
@@ -203,7 +203,7 @@ impl<'d, 'w> Script<'d, 'w> {
     /// Passes a program's variables to the selectors, and polls the program.
     fn poll_task(&self, task: &mut Task<'_>) -> Poll<StepResult> {
         let swap = |bound: &mut Bound| {
-            std::mem::swap(bound, &mut self.shared.borrow_mut().driver.world.operator.variables);
+            std::mem::swap(bound, &mut self.shared.borrow_mut().run.world.operator.variables);
         };
         swap(&mut task.bound);
         let polled = task.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));

@@ -90,7 +90,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         number: u64,
         references: References,
     ) -> Self {
-        let streams = shared.borrow().driver.injector.plan.streams;
+        let streams = shared.borrow().run.injector.plan.streams;
         Program {
             shared,
             rng: streams.open(Purpose::Script, number),
@@ -221,8 +221,8 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         match step.condition() {
             StepCondition::Alive(comparison) => {
                 let shared = self.shared();
-                let members = shared.driver.injector.topology.members.iter();
-                let up = members.filter(|host| shared.driver.world.is_up(**host)).count();
+                let members = shared.run.injector.topology.members.iter();
+                let up = members.filter(|host| shared.run.world.is_up(**host)).count();
                 comparison.holds(up as u64)
             }
             StepCondition::Connected(comparison) => comparison.holds(self.connected().len() as u64),
@@ -233,7 +233,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 })
             }
             StepCondition::Leader(wanted) => {
-                self.shared().driver.world.select(super::expect::LEADER).is_empty() != wanted
+                self.shared().run.world.select(super::expect::LEADER).is_empty() != wanted
             }
             StepCondition::Accepted(wanted) => self.accepted == wanted,
             StepCondition::Round(rounds) => rounds.contains(&self.round),
@@ -264,8 +264,8 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     /// The highest term of any member, if the protocol has terms.
     fn latest_term(&self) -> Option<u64> {
         let shared = self.shared();
-        let members = shared.driver.injector.topology.members.iter();
-        members.filter_map(|host| shared.driver.world.term(*host)).max()
+        let members = shared.run.injector.topology.members.iter();
+        members.filter_map(|host| shared.run.world.term(*host)).max()
     }
 
     fn begin_beside(&mut self, step: &Beside, path: &str) -> StepResult {
@@ -274,7 +274,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         if shared.programs > PROGRAMS_MAX {
             let limit =
                 format!("at most {PROGRAMS_MAX} programs run beside a script. Add a `finish`");
-            let why = format!("the run reached a limit at {}: {limit}", shared.driver.world.now());
+            let why = format!("the run reached a limit at {}: {limit}", shared.run.world.now());
             return Err(RunEnd::CutOff(Reason::new(LIMITS, why)).into());
         }
         let steps: Rc<[Step]> = step.steps.clone().into();
@@ -283,7 +283,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 steps: steps.clone(),
                 path: format!("{path}(program {program}).steps"),
                 references: self.references.clone(),
-                bound: shared.driver.world.operator.variables.clone(),
+                bound: shared.run.world.operator.variables.clone(),
             };
             shared.begun.push(begun);
         }
@@ -309,7 +309,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
                 }
             }
         }
-        self.shared().driver.world.operator.variables.extend(found);
+        self.shared().run.world.operator.variables.extend(found);
         Ok(())
     }
 
@@ -319,7 +319,7 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     }
 
     pub(super) fn now(&self) -> SimTime {
-        self.shared().driver.world.now()
+        self.shared().run.world.now()
     }
 
     /// Sleeps for `time`. A zero duration processes the events of the current instant.
@@ -355,14 +355,14 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
         if self.term.is_some_and(|begun| self.latest_term() > begun) {
             return Err(Halt::NewTerm);
         }
-        Ok(self.shared().driver.miss(Claim::Expectation, property, format!("{path}: {message}"))?)
+        Ok(self.shared().run.miss(Claim::Expectation, property, format!("{path}: {message}"))?)
     }
 
     /// Resolves selectors now. Returns `None` if one of them has no match.
     pub(super) fn resolve(&mut self, targets: &Targets) -> Option<Vec<NodeId>> {
         let mut shared = self.shared.borrow_mut();
-        let driver = &mut *shared.driver;
-        driver.injector.resolver(driver.world, &mut self.rng).targets(targets)
+        let run = &mut *shared.run;
+        run.injector.resolver(&run.world, &mut self.rng).targets(targets)
     }
 
     /// Waits until all selectors match. Returns `None` after a timeout.
@@ -389,9 +389,9 @@ impl<'s, 'd, 'w> Program<'s, 'd, 'w> {
     /// The hosts that are up and that no partition isolates.
     pub(super) fn connected(&self) -> Vec<NodeId> {
         let shared = self.shared();
-        let isolated = shared.driver.injector.active.isolated();
-        let members = shared.driver.injector.topology.members.iter().copied();
-        let is_up = |host: &NodeId| shared.driver.world.is_up(*host);
+        let isolated = shared.run.injector.active.isolated();
+        let members = shared.run.injector.topology.members.iter().copied();
+        let is_up = |host: &NodeId| shared.run.world.is_up(*host);
         members.filter(|host| is_up(host) && !isolated.contains(host)).collect()
     }
 
@@ -412,7 +412,7 @@ impl SharedState<'_, '_> {
     /// Counts script steps against the event limits. Otherwise steps that cause no events could
     /// loop forever.
     pub(super) fn count_steps(&mut self, count: u64) -> Result<(), RunEnd> {
-        let (scenario, now) = (self.driver.scenario, self.driver.world.now());
+        let (scenario, now) = (self.run.scenario, self.run.world.now());
         if now > self.instant.0 {
             self.instant = (now, self.steps);
         }

@@ -84,26 +84,26 @@ impl Program<'_, '_, '_> {
         let (numbers, ops) = submitted.into_iter().unzip();
         self.references.insert(name.to_owned(), Reference { numbers, ops, taken: accepted });
         let mut shared = self.shared();
-        let isolated = shared.driver.injector.active.isolated();
+        let isolated = shared.run.injector.active.isolated();
         let hosts = || taken.iter().rev().map(|(host, _, _)| *host);
         let last = hosts().find(|host| !isolated.contains(host)).or(hosts().next());
-        shared.driver.world.operator.variables.insert(name.to_owned(), last.into_iter().collect());
+        shared.run.world.operator.variables.insert(name.to_owned(), last.into_iter().collect());
     }
 
     /// Submits an operation to a host. Returns `None` if the host is down.
     pub(super) fn hand_over(&self, host: NodeId, op: &Value, path: &str) -> Option<u64> {
         let op = self.parse_op(op, path);
-        self.shared().driver.world.submit(host, op)
+        self.shared().run.world.submit(host, op)
     }
 
     /// Normalizes an operation to the form used in the ledger.
     pub(super) fn canonical(&self, op: &Value, path: &str) -> Value {
         let op = self.parse_op(op, path);
-        self.shared().driver.world.service.op_json(&op)
+        self.shared().run.world.service.op_json(&op)
     }
 
     pub(super) fn parse_op(&self, op: &Value, path: &str) -> seedbed_sim::control::Value {
-        match self.shared().driver.world.service.parse_op(op) {
+        match self.shared().run.world.service.parse_op(op) {
             Ok(op) => op,
             Err(error) => panic!("{path}.op: {error}: scenarios are validated before they run"),
         }
@@ -115,7 +115,7 @@ impl Program<'_, '_, '_> {
         let deadline = self.now() + ACCEPT_TIMEOUT;
         let look = |script: &mut Self| {
             let shared = script.shared();
-            let submitted = shared.driver.world.operators().submission(number);
+            let submitted = shared.run.world.operators().submission(number);
             let is_known = submitted.accepted.is_some() || submitted.answer.is_some();
             is_known.then_some(submitted.accepted)
         };
@@ -156,7 +156,7 @@ impl Program<'_, '_, '_> {
 
     async fn expect_return(&mut self, wanted: &Value, numbers: &[u64], path: &str) -> StepResult {
         let returned = |script: &mut Self| {
-            let replies = numbers.iter().map(|number| script.shared().driver.world.reply(*number));
+            let replies = numbers.iter().map(|number| script.shared().run.world.reply(*number));
             let returned = replies.filter_map(|reply| match reply {
                 Some(Reply::Returned(ret)) => Some(ret),
                 _ => None,

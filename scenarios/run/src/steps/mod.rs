@@ -13,6 +13,8 @@ pub(super) mod actions;
 pub(super) mod commands;
 mod effects;
 
+use std::cell::RefCell;
+
 use seedbed_format::{FaultSpec, Path, Scenario, Segment, Step};
 use seedbed_interface::Contract;
 use seedbed_sim::rng::Purpose;
@@ -74,7 +76,7 @@ pub(crate) struct Performer {
     /// The other steps that the scenario has attempted, in order. Each property is a place.
     idle: Vec<Reason>,
     /// The names in `hold_timers` that no timer has had so far.
-    unseen_timers: VecSet<String>,
+    unseen_timers: RefCell<VecSet<String>>,
 }
 
 /// Performs the steps of one run, and keeps their results.
@@ -156,7 +158,7 @@ impl Performer {
         }
 
         if let Step::HoldTimers(hold) = step {
-            self.unseen_timers.extend(hold.timer.clone());
+            self.unseen_timers.get_mut().extend(hold.timer.clone());
         }
         self.look_for_held_timers(world);
 
@@ -226,20 +228,21 @@ impl Performer {
     }
 
     /// A held timer stays set, so it is enough to look whenever the kernel returns.
-    pub(crate) fn look_for_held_timers(&mut self, world: &World) {
-        if self.unseen_timers.is_empty() {
+    pub(crate) fn look_for_held_timers(&self, world: &World) {
+        let mut unseen = self.unseen_timers.borrow_mut();
+        if unseen.is_empty() {
             return;
         }
         for host in &world.hosts {
             for (_, name) in world.manual().pending_timers(*host) {
-                self.unseen_timers.remove(&name);
+                unseen.remove(&name);
             }
         }
     }
 
     /// The first step other than a fault that has never had an effect.
     pub(crate) fn first_idle(&self) -> Option<Reason> {
-        let unseen = self.unseen_timers.iter().next().map(|name| {
+        let unseen = self.unseen_timers.borrow().iter().next().map(|name| {
             let message = format!("hold_timers has held no timer: check the name `{name}`");
             Reason::new("hold_timers", message)
         });

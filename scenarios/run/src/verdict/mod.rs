@@ -20,7 +20,7 @@ use seedbed_sim::{VecMap, VecSet};
 
 pub(super) use self::conditions::FailedRun;
 use crate::checks::report::CheckReport;
-use crate::drive::{Finding, FinishedRun, Judgement, Property, Scope};
+use crate::drive::{Finding, Judgement, Run, Scope};
 use crate::measure::Measurements;
 use crate::measure::workloads::warnings_about_figures;
 use crate::outcome::{Reason, RunEnd, Verdict, Warning};
@@ -39,14 +39,10 @@ pub(super) struct Conclusion {
 }
 
 /// Asks each property for its findings. A run passes only if none of them objects.
-pub(super) fn decide(
-    run: &FinishedRun<'_>,
-    properties: &[Box<dyn Property>],
-    measured: &Measurements,
-) -> Conclusion {
+pub(super) fn decide(run: &Run<'_>, measured: &Measurements) -> Conclusion {
     let mut findings = Vec::from_iter(finding_of_end(run));
     findings.extend(run.misses.iter().cloned());
-    for property in properties {
+    for property in run.properties.iter() {
         findings.extend(property.report(run, measured));
     }
     let checks = report_of(&findings);
@@ -87,7 +83,7 @@ pub(super) fn decide(
 
 /// A pass says little if the clients got little done.
 fn warnings_of(
-    run: &FinishedRun<'_>,
+    run: &Run<'_>,
     measured: &Measurements,
     verdict: Verdict,
 ) -> VecMap<Warning, String> {
@@ -98,18 +94,18 @@ fn warnings_of(
         } else if let Some(message) = measured.demand.describe_overload() {
             warnings.insert(Warning::OverloadedClients, message);
         }
-        warnings.extend(warnings_about_figures(run.request.scenario, &run.world, &measured.demand));
+        warnings.extend(warnings_about_figures(run.scenario, &run.world, &measured.demand));
     }
     warnings
 }
 
 /// The reason why the run did not reach its end, unless that was a violation.
-fn finding_of_end(run: &FinishedRun<'_>) -> Option<Finding> {
+fn finding_of_end(run: &Run<'_>) -> Option<Finding> {
     let Reason { property, message } = match &run.end {
         RunEnd::End | RunEnd::Violation => return None,
         RunEnd::CutOff(reason) | RunEnd::Unfinished(reason) => reason.clone(),
         RunEnd::Limit(limit) => {
-            let mut message = limits::describe(*limit, &run.request.scenario.limits, &run.world);
+            let mut message = limits::describe(*limit, &run.scenario.limits, &run.world);
             if let Some(suspicion) = &run.progress.suspicion {
                 message += &format!("\nthe run went on because {suspicion}");
             }

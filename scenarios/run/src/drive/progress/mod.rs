@@ -19,7 +19,7 @@ use seedbed_sim::{NodeId, SimTime};
 use self::backlogs::BacklogTracker;
 pub(crate) use self::cause::saturated_link;
 use self::cause::{Cause, slowest_round_trip, slowest_sync};
-use super::driver::Driver;
+use super::Run;
 use crate::faults::list;
 use crate::outcome::{Reason, RunEnd};
 use crate::world::World;
@@ -118,7 +118,7 @@ impl Stall {
     }
 }
 
-impl Driver<'_> {
+impl Run<'_> {
     /// The time until which the run should go on for `wait`, or `None` if the system is stuck.
     /// Begins the second stage if the first one is over.
     ///
@@ -150,10 +150,10 @@ impl Driver<'_> {
         is_waiting: impl Fn(&World) -> bool,
     ) -> Result<bool, RunEnd> {
         let (since, estimate) = (self.world.now(), self.estimate_for_clients());
-        if is_waiting(self.world) {
+        if is_waiting(&self.world) {
             self.progress.suspicion = None;
         }
-        while is_waiting(self.world) {
+        while is_waiting(&self.world) {
             let now = self.world.now();
             let wait = Awaited { property, description, since, missing_at: now, estimate };
             let Some(deadline) = self.deadline_for(&wait)? else { return Ok(false) };
@@ -200,7 +200,8 @@ impl Driver<'_> {
                 if since == stall.time && wait.missing_at >= since.saturating_add(patience) {
                     stall.cause = Cause::of_long_wait(estimate, stall.last_arrival - stall.time);
                 }
-                let budget = self.options.fast_world_ns.map_or(BUDGET, Duration::from_nanos);
+                let budget =
+                    self.request.options.fast_world_ns.map_or(BUDGET, Duration::from_nanos);
                 (since, since.saturating_add(patience.max(budget)))
             }
         };
@@ -230,8 +231,8 @@ impl Driver<'_> {
 
     /// Raises an estimate to the least time that the network and the disks allow.
     fn allowing_for_hardware(&self, estimate: Duration) -> Duration {
-        let sync = slowest_sync(self.world).map_or(Duration::ZERO, |(_, time)| time);
-        let exchange = slowest_round_trip(self.world).saturating_add(sync);
+        let sync = slowest_sync(&self.world).map_or(Duration::ZERO, |(_, time)| time);
+        let exchange = slowest_round_trip(&self.world).saturating_add(sync);
         estimate.max(exchange.saturating_mul(ROUND_TRIPS_MIN))
     }
 
@@ -248,7 +249,7 @@ impl Driver<'_> {
         if let Some(grace) = self.progress.grace.as_ref().filter(|grace| grace.since == since) {
             return grace.until;
         }
-        let Outstanding { work, arrivals, timers } = Outstanding::of(self.world, TIMER_HORIZON);
+        let Outstanding { work, arrivals, timers } = Outstanding::of(&self.world, TIMER_HORIZON);
         let last =
             if self.progress.stall.is_some() { work.max(arrivals).max(timers) } else { work };
         let now = self.world.now();
@@ -267,13 +268,13 @@ impl Driver<'_> {
             event: self.world.events(),
             property: wait.property.to_owned(),
             description: wait.description.to_owned(),
-            cause: Cause::of_settings(self.world, &self.progress.contract),
-            last_arrival: Outstanding::of(self.world, TIMER_HORIZON).arrivals,
+            cause: Cause::of_settings(&self.world, &self.progress.contract),
+            last_arrival: Outstanding::of(&self.world, TIMER_HORIZON).arrivals,
         });
-        let latency = fast_latency(self.world, self.progress.estimate);
+        let latency = fast_latency(&self.world, self.progress.estimate);
         let text = "no progress, so the network, the disks and the processors become fast";
         self.world.trace_fault(FaultKind::Heal, &[], text);
-        FastWorld { latency }.apply(self.world);
+        FastWorld { latency }.apply(&mut self.world);
     }
 }
 

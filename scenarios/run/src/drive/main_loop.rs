@@ -9,56 +9,35 @@
 //! The *heal* ends all faults. The clients then send their *final operations*, which read the
 //! state back. A property that cannot judge yet may extend the run.
 //!
-//! `execute/direct.rs` calls [`Driver::start`], then runs the script if any, and then calls
-//! [`Driver::finish`]. Both the script and `finish` move time with [`Driver::advance`].
+//! A run calls [`Run::start`], then follows its script if it has one, and then calls
+//! [`Run::finish`]. Both the script and `finish` move time with [`Run::advance`].
 //!
-//! The kernel runs events by itself, and returns to the driver mainly for two reasons:
+//! The kernel runs events by itself, and returns to this loop mainly for two reasons:
 //!
-//! - A *wake-up* is a time that the injector, a property or the driver has asked for. Each knows
+//! - A *wake-up* is a time that the injector, a property or the loop has asked for. Each knows
 //!   its own wake-ups by their tags.
 //! - A *watch* is a condition, such as a milestone, that has become true.
 //!
-//! Each [`Property`] follows the run through `on_start`, then `on_stop` and `on_wake` many times,
+//! Each [`Property`](super::Property) follows the run through `on_start`, then `on_stop` and `on_wake` many times,
 //! `on_heal` once, and at last `conclude`.
 //!
 //! `Err(RunEnd)` means that the run is over, for any reason, so that `?` leaves all callers.
 //! `RunEnd::End` is the planned end, and `ending.rs` decides when that is. `calls.rs` has the
 //! methods for properties and scripts.
 
-use seedbed_format::Scenario;
 use seedbed_sim::control::{Condition, NODE_PANICKED, Stop};
-use seedbed_sim::{SimTime, VecMap, VecSet};
+use seedbed_sim::{SimTime, VecSet};
 
-use super::ending::{Ending, MILESTONE_PATIENCE};
-use super::progress::RecoveryProgress;
-use super::property::{Alarm, Finding, Property};
-use crate::faults::{FaultInjector, HealChange};
+use super::Run;
+use super::ending::MILESTONE_PATIENCE;
+use super::property::Alarm;
+use crate::faults::HealChange;
 use crate::outcome::{RunEnd, Warning};
-use crate::request::RunOptions;
 use crate::steps::StepRunner;
-use crate::world::World;
 
-/// A run in progress.
-pub(crate) struct Driver<'a> {
-    pub(crate) world: &'a mut World,
-    pub(crate) injector: FaultInjector,
-    /// The steps that a script, a click or a test has given so far.
-    pub(crate) steps: StepRunner,
-    pub(crate) scenario: &'a Scenario,
-    pub(super) options: &'a RunOptions,
-    pub(super) properties: &'a [Box<dyn Property>],
-    /// The deadlines and expectations that the run has missed, in order.
-    pub(crate) misses: Vec<Finding>,
-    pub(crate) warnings: VecMap<Warning, String>,
-    /// Tells a slow cluster from a stuck one. Its `estimate` is the usual time of a recovery.
-    pub(crate) progress: RecoveryProgress,
-    pub(crate) ending: Ending,
-    agenda: Agenda,
-}
-
-/// The wake-ups and milestones at which the driver itself must act.
+/// The wake-ups and milestones at which the main loop itself must act.
 #[derive(Default)]
-struct Agenda {
+pub(super) struct Reminders {
     /// The tags of the wake-ups at which the next entry of `actions` is due.
     action_wakes: VecSet<u64>,
     /// The milestone of `faults_after`, until the run reaches it.
@@ -73,42 +52,18 @@ pub(super) struct MilestoneWatch {
     name: String,
 }
 
-impl<'a> Driver<'a> {
-    pub(crate) fn new(
-        world: &'a mut World,
-        injector: FaultInjector,
-        steps: StepRunner,
-        scenario: &'a Scenario,
-        options: &'a RunOptions,
-        properties: &'a [Box<dyn Property>],
-        progress: RecoveryProgress,
-    ) -> Driver<'a> {
-        Driver {
-            world,
-            injector,
-            steps,
-            scenario,
-            options,
-            properties,
-            misses: Vec::new(),
-            warnings: VecMap::new(),
-            progress,
-            ending: Ending::new(scenario),
-            agenda: Agenda::default(),
-        }
-    }
-
+impl Run<'_> {
     /// Schedules faults and deadlines.
     pub(crate) fn start(&mut self) {
         let scenario = self.scenario;
         match &scenario.faults_after {
             Some(name) => {
-                self.agenda.faults_watch = self.watch_milestone(name);
+                self.reminders.faults_watch = self.watch_milestone(name);
                 self.ending.at = self.world.now().saturating_add(MILESTONE_PATIENCE);
             }
             None => self.start_faults(),
         }
-        for property in self.properties {
+        for property in self.properties.clone().iter() {
             property.on_start(self);
         }
     }
@@ -120,10 +75,10 @@ impl<'a> Driver<'a> {
             self.advance_to_end()?;
         }
         // The faults still wait for their milestone, so the run has tested nothing.
-        if let Some(MilestoneWatch { name, .. }) = self.agenda.faults_watch.take() {
+        if let Some(MilestoneWatch { name, .. }) = self.reminders.faults_watch.take() {
             return Err(RunEnd::before_milestone(&name, self.world.now()));
         }
-        for property in self.properties {
+        for property in self.properties.clone().iter() {
             property.conclude(self)?;
         }
         self.outlast_actions()
@@ -150,11 +105,11 @@ impl<'a> Driver<'a> {
                 Stop::Condition(watch) if awaited == Some(watch) => return Ok(()),
                 Stop::Condition(watch) => self.on_condition(watch),
                 // A waiting fault has struck, such as a crash at the next write.
-                Stop::TookEffect(hold) => self.injector.on_struck(hold, self.world),
+                Stop::TookEffect(hold) => self.injector.on_struck(hold, &mut self.world),
                 // A hosted program has sent steps, as the body of a test does.
                 Stop::Command => {
                     let StepRunner { performer, commands, .. } = &mut self.steps;
-                    commands.execute(performer, &mut self.injector, self.world);
+                    commands.execute(performer, &mut self.injector, &mut self.world);
                 }
                 Stop::Violation if self.survives_violation() => {}
                 Stop::Violation => return Err(RunEnd::Violation),
@@ -163,7 +118,7 @@ impl<'a> Driver<'a> {
                 // In the other cases, the kernel has reached its time, or has no event left.
                 // An action is scheduled only now, so that it cannot change an earlier event.
                 Stop::Until | Stop::Idle if action_at < goal => {
-                    self.agenda.action_wakes.insert(self.world.schedule_wake(action_at));
+                    self.reminders.action_wakes.insert(self.world.schedule_wake(action_at));
                 }
                 // Time only advances with events, so an idle kernel needs one.
                 Stop::Idle if self.world.now() < goal => {
@@ -180,12 +135,10 @@ impl<'a> Driver<'a> {
         Err(RunEnd::End)
     }
 
-    /// Lets the kernel handle events until it needs the driver, at the latest until `limit`.
+    /// Lets the kernel handle events until it needs this loop, at the latest until `limit`.
     fn run_kernel(&mut self, limit: SimTime) -> Stop {
         let stop = self.world.run(limit);
-        // This detects a step `hold_timers` whose name no timer ever has.
-        self.steps.performer.look_for_held_timers(self.world);
-        for property in self.properties {
+        for property in self.properties.iter() {
             property.on_stop(self);
         }
         stop
@@ -194,27 +147,27 @@ impl<'a> Driver<'a> {
     /// With `--keep-going`, only a panic ends the run, because it leaves its node in any state.
     fn survives_violation(&self) -> bool {
         let last = self.world.violations().last();
-        self.options.keep_going && last.is_none_or(|last| last.property != NODE_PANICKED)
+        self.request.options.keep_going && last.is_none_or(|last| last.property != NODE_PANICKED)
     }
 
-    /// Offers a wake-up to the injector, then to the properties, and then to the agenda.
+    /// Offers a wake-up to the injector, then to the properties, and then to the actions.
     fn on_wake(&mut self, tag: u64) -> Result<(), RunEnd> {
         // The quickstart's crash, partition and heal all happen in this call.
-        let heal = self.injector.on_wake(tag, self.world);
+        let heal = self.injector.on_wake(tag, &mut self.world);
         if heal == HealChange::Moved {
             self.ending.at = self.settled_at();
         }
-        for property in self.properties {
+        for property in self.properties.clone().iter() {
             property.on_wake(self, Alarm(tag))?;
         }
         if let HealChange::Happened { warning } = heal {
             self.warnings.extend(warning.map(|text| (Warning::SlowRecovery, text)));
             self.on_heal();
         }
-        if self.agenda.action_wakes.remove(&tag) {
+        if self.reminders.action_wakes.remove(&tag) {
             let StepRunner { performer, actions, .. } = &mut self.steps;
             let planned = &self.scenario.actions;
-            actions.perform_upcoming(planned, performer, &mut self.injector, self.world);
+            actions.perform_upcoming(planned, performer, &mut self.injector, &mut self.world);
         }
         Ok(())
     }
@@ -223,15 +176,15 @@ impl<'a> Driver<'a> {
     fn on_condition(&mut self, watch: u64) {
         if self.ending.watch == Some(watch) {
             self.ending.has_reached_milestone = true;
-        } else if self.agenda.faults_watch.take_if(|known| known.id == watch).is_some() {
+        } else if self.reminders.faults_watch.take_if(|known| known.id == watch).is_some() {
             self.start_faults();
-        } else if let Some(reached) = self.agenda.heal_watch.take_if(|known| known.id == watch) {
+        } else if let Some(reached) = self.reminders.heal_watch.take_if(|known| known.id == watch) {
             if !self.injector.healed {
-                self.injector.plan.heal_early(format!("`{}`", reached.name), self.world);
+                self.injector.plan.heal_early(format!("`{}`", reached.name), &mut self.world);
                 self.ending.at = self.settled_at();
             }
         } else {
-            self.injector.plan.on_condition(watch, self.world);
+            self.injector.plan.on_condition(watch, &mut self.world);
         }
     }
 
@@ -239,7 +192,7 @@ impl<'a> Driver<'a> {
     fn on_heal(&mut self) {
         let due = self.world.now().saturating_add(self.progress.estimate);
         self.announce_final_operations(due.min(self.ending.at));
-        for property in self.properties {
+        for property in self.properties.clone().iter() {
             property.on_heal(self);
         }
     }
@@ -257,10 +210,10 @@ impl<'a> Driver<'a> {
     }
 
     fn start_faults(&mut self) {
-        self.injector.plan.start(self.scenario, self.world);
+        self.injector.plan.start(self.scenario, &mut self.world);
         self.ending.at = self.settled_at();
         if let Some(name) = self.scenario.end.as_ref().and_then(|end| end.heal_when.as_ref()) {
-            self.agenda.heal_watch = self.watch_milestone(name);
+            self.reminders.heal_watch = self.watch_milestone(name);
         }
     }
 }
