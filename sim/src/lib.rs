@@ -83,7 +83,6 @@
 //!   handler call is atomic. The kernel applies its *effects* when the handler
 //!   returns.
 //! - A [`Message`] travels between nodes as a datagram or over an ordered stream.
-//! - A node may also open its own connections: [`Context::connections`].
 //! - A [`Service`] defines the operations that clients can invoke. Each client runs a [`Workload`]
 //!   on its own host and adds [`ClientRecord`]s to the history.
 //! - Each host has a [`disk`] and two clocks ([`clock`]). A power failure may lose unsynced writes,
@@ -120,11 +119,10 @@ pub use disk::{
     CrashModel, Cursor, DirEntry, DiskError, DiskErrorKind, DiskResult, DiskView, Metadata,
     OpenFlags,
 };
-pub use network::{CONNECTION_WINDOW, ConnectionError, ConnectionId, TransportNeeds};
+pub use network::TransportNeeds;
 pub use node::client::{
     ClientConfig, ClientRecord, ClientView, HistoryEvent, Next, Outcome, Target, Workload,
 };
-pub use node::connections::{ConnectionCalls, ConnectionEvent};
 pub use node::context::Context;
 pub use node::disk_handle::DiskHandle;
 pub use node::embedded::{Embedded, EmbeddedOutput, Embeds, embedded_kinds};
@@ -132,14 +130,13 @@ pub use node::files::{File, FileSystem, SyncToken};
 pub use node::foreign::Foreign;
 #[doc(hidden)]
 pub use node::foreign::listed_kinds;
-pub use node::logs::{LogLevel, LogLine};
+pub use node::logs::LogLevel;
 pub use node::or_crash::OrCrash;
 pub use node::{Answer, Item, Message, Never, Node, Op, Ret, Retry, Service, testing};
 // The library `seedbed` pairs this trait with another derive macro, so it needs the trait alone.
 #[doc(hidden)]
 pub use node::Message as MessageTrait;
 pub use seedbed_derive::Message;
-pub use util::debug_tree::DebugTree;
 pub use util::distribution::Distribution;
 pub use util::id::{NodeId, OpId};
 pub use util::rng::{Probability, Rng};

@@ -12,15 +12,12 @@ use seedbed_linux::exits::{CHILD_INVARIANT, ExitReason};
 use seedbed_linux::netstack::Sockets;
 use seedbed_sim::control::{Config, Simulation, Violation};
 use seedbed_sim::disk::DiskSnapshot;
-use seedbed_sim::runtime::net::Payload;
+use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId, Payload};
 use seedbed_sim::runtime::{
     ASSERTIONS_INVARIANT, Assertion, AssertionOutcome, Footprint, Inodes, RunView, Runtime,
     RuntimeSpec,
 };
-use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskResult, Message, Node, NodeId, SimTime, SyncToken,
-    TransportNeeds,
-};
+use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, SimTime, SyncToken, TransportNeeds};
 use serde::{Deserialize, Serialize};
 
 use crate::container::{Container, MountSource};

@@ -6,7 +6,8 @@ use seedbed_linux::exits::EXIT_INVARIANT;
 pub use seedbed_linux::netstack::Sockets;
 pub use seedbed_sim as sim;
 use seedbed_sim::runtime::RuntimeSpec;
-use seedbed_sim::{ConnectionEvent, ConnectionId, Context, DiskResult, Op, OpId, SyncToken};
+use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId};
+use seedbed_sim::{Context, DiskResult, Op, OpId, SyncToken};
 use serde::Serialize;
 
 #[cfg(has_runtime)]

@@ -129,8 +129,8 @@ macro_rules! hosted {
                 fn on_connection(
                     &mut self,
                     ctx: &mut kernel::Context<'_, Self>,
-                    connection: kernel::ConnectionId,
-                    event: kernel::ConnectionEvent<Self::Message>,
+                    connection: kernel::runtime::net::ConnectionId,
+                    event: kernel::runtime::net::ConnectionEvent<Self::Message>,
                 ) {
                     plumbing::handle(self, ctx, HostEvent::Connection(connection, event));
                 }

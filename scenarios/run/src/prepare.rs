@@ -50,7 +50,8 @@ pub(super) fn prepare<'a>(
     // A scenario may name external programs, but only the command line can allow them.
     allowed.check(&setup.programs).map_err(|message| Reason::new(NOT_ALLOWED, message))?;
 
-    // Decide what to check. The vocabulary has the names of the invariants, milestones and measures.
+    // Decide what to check. The vocabulary has the names of the invariants, milestones and
+    // measures.
     let vocabulary = protocol.vocabulary();
     let promises = Promises::new(scenario, protocol, &setup);
     let plan = CheckPlan::new(&promises, protocol, &setup, &vocabulary);

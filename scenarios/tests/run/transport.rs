@@ -6,7 +6,8 @@ use seedbed_common::{Protocol, ProtocolInfo};
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel};
-use seedbed_sim::{ConnectionEvent, ConnectionId, Context, Message, Node, NodeId, TransportNeeds};
+use seedbed_sim::runtime::net::{ConnectionCalls, ConnectionEvent, ConnectionId};
+use seedbed_sim::{Context, Message, Node, NodeId, TransportNeeds};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -33,7 +34,7 @@ impl Node for Greeter {
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
         ctx.broadcast(Hello);
-        ctx.connections().connect(NodeId::host(0), 80);
+        ConnectionCalls::of(ctx).connect(NodeId::host(0), 80);
     }
 
     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Hello) {}

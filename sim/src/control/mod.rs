@@ -42,7 +42,9 @@ pub use crate::network::{
 pub use crate::node::address_book::DnsFault;
 pub use crate::node::client::{AnyWorkload, OperationCounts};
 pub use crate::node::config::{Config, Cpu, DiskConfig, HostConfig, Limits};
+pub use crate::node::logs::LogLine;
 pub use crate::node::shared::Buggify;
+pub use crate::util::debug_tree::DebugTree;
 pub use crate::util::host_names::HostNames;
 pub use crate::util::id::HoldId;
 pub use crate::util::limit::Limit;

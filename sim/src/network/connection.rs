@@ -25,7 +25,7 @@ pub const CONNECTION_WINDOW: u64 = 256 << 10;
 const CONTROL_KIND: u16 = CLIENT_REPLY_KIND - 1;
 
 /// Names a connection on one host, like a file descriptor. The two ends have unrelated ids, and a
-/// host never reuses an id. See [`Context::connections`](crate::Context::connections) for an
+/// host never reuses an id. See [`ConnectionCalls`](crate::runtime::net::ConnectionCalls) for an
 /// example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ConnectionId(pub(crate) u32);

@@ -146,7 +146,8 @@ pub trait Node: Sized + Serialize + 'static {
     }
 
     /// Handles an event on a connection that the node has opened or accepted. See
-    /// [`Context::connections`] for an example. A node without connections can omit this method.
+    /// [`ConnectionCalls`](crate::runtime::net::ConnectionCalls) for an example. A node without
+    /// connections can omit this method.
     #[doc(hidden)]
     fn on_connection(
         &mut self,

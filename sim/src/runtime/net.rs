@@ -10,7 +10,6 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::network::ConnectionId;
 use crate::node::Node;
 use crate::node::address_book::AddressBook;
 use crate::node::connections::NetworkCall;
@@ -19,16 +18,17 @@ use crate::node::effects::RawEffect;
 use crate::node::files::mount::Mount;
 use crate::util::id::NodeId;
 
-pub use crate::network::TcpTimers;
 pub use crate::network::addresses::{
     EPHEMERAL_PORT_COUNT, NAME_SERVER, NETWORK_BROADCAST, address_of, ephemeral_port, is_broadcast,
     is_for_many,
 };
 pub use crate::network::payload::{DatagramHeader, DatagramRole, Payload, SocketKind};
 pub use crate::network::port_claims::{IPV6_LOOPBACK, IpVersions, PortClaim, TimeWait};
+pub use crate::network::{CONNECTION_WINDOW, ConnectionError, ConnectionId, TcpTimers};
 pub use crate::node::address_book::LookupFate;
+pub use crate::node::connections::{ConnectionCalls, ConnectionEvent};
 
-/// The calls that sockets need in addition to [`Context::connections`].
+/// The calls that sockets need in addition to [`ConnectionCalls`].
 pub struct HostNetwork<'a, 'step, N: Node> {
     ctx: &'a mut Context<'step, N>,
 }
@@ -52,17 +52,17 @@ impl<'a, 'step, N: Node> HostNetwork<'a, 'step, N> {
 
     /// Opens a connection between two addresses.
     pub fn connect(self, local: SocketAddrV4, peer: SocketAddrV4) -> ConnectionId {
-        self.ctx.connections().connect_from(local, peer)
+        ConnectionCalls::of(self.ctx).connect_from(local, peer)
     }
 
     /// Accepts connections to an address. Panics if the host already listens on it.
     pub fn listen(self, address: SocketAddrV4) {
-        self.ctx.connections().listen_on(address);
+        ConnectionCalls::of(self.ctx).listen_on(address);
     }
 
     /// Refuses further connections to an address.
     pub fn stop_listening(self, address: SocketAddrV4) {
-        self.ctx.connections().stop_listening_on(address);
+        ConnectionCalls::of(self.ctx).stop_listening_on(address);
     }
 
     /// A listener that does not accept ignores requests, so that their senders retransmit them.

@@ -13,7 +13,7 @@ const DEPTH_MAX: usize = 32;
 /// A value in `Debug` syntax. A text with any other syntax is a leaf.
 ///
 /// ```
-/// # use seedbed_sim::DebugTree;
+/// # use seedbed_sim::control::DebugTree;
 /// let tree = DebugTree::parse("Vote { term: 3, to: Some(2) }");
 /// assert_eq!((tree.name, tree.parts[0].key, tree.parts[0].name), ("Vote", Some("term"), "3"));
 /// ```

@@ -1,7 +1,8 @@
 //! The view of a peer after a process crash, and after a power failure.
 
 use seedbed_sim::control::{CrashPoint, CrashTiming, KernelFault, Transport};
-use seedbed_sim::{CONNECTION_WINDOW, CrashModel, NodeId};
+use seedbed_sim::runtime::net::{CONNECTION_WINDOW, ConnectionCalls};
+use seedbed_sim::{CrashModel, NodeId};
 
 use crate::connections::world::{N1, N2, PORT, SILENCE, Word, World, word};
 
@@ -19,7 +20,7 @@ fn a_process_crash_closes_connections_and_refuses_new_ones() {
     let ends = world.connect(0);
     world.inject(10, kill(N2));
     world.send(20, N1, ends.client, 1);
-    world.at(30, N1, |ctx| ctx.connections().connect(N2, PORT));
+    world.at(30, N1, |ctx| ConnectionCalls::of(ctx).connect(N2, PORT));
     assert_eq!(world.log(100), ["11ms n1 end", "22ms n1 Reset", "32ms n1 Refused"]);
     assert_eq!(world.sim.network().connection_count(), 0);
 }
@@ -61,7 +62,7 @@ fn a_power_failure_after_a_process_crash_silences_the_machine() {
     world.inject(10, kill(N2));
     world.inject(15, power_failure(N2));
     world.release(20, clog);
-    world.at(30, N1, |ctx| ctx.connections().connect(N2, PORT));
+    world.at(30, N1, |ctx| ConnectionCalls::of(ctx).connect(N2, PORT));
     assert_eq!(world.log(60_000), ["10030ms n1 TimedOut"]);
 }
 
@@ -87,7 +88,7 @@ fn a_connect_waits_for_a_machine_without_power() {
     let connect = |reboot_ms| {
         let mut world = World::new();
         let hold = world.inject(5, power_failure(N2));
-        world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT));
+        world.at(10, N1, |ctx| ConnectionCalls::of(ctx).connect(N2, PORT));
         world.release(reboot_ms, hold);
         world.log(60_000)
     };
@@ -100,7 +101,9 @@ fn an_idle_connection_stays_half_open_unless_it_has_keepalive() {
     let wait = |has_keepalive, reboot_ms| {
         let mut world = World::new();
         let ends = world.connect(0);
-        world.at(5, N1, move |ctx| ctx.connections().set_keepalive(ends.client, has_keepalive));
+        world.at(5, N1, move |ctx| {
+            ConnectionCalls::of(ctx).set_keepalive(ends.client, has_keepalive)
+        });
         let hold = world.inject(10, power_failure(N2));
         world.release(reboot_ms, hold);
         world.log(600_000)
@@ -115,9 +118,9 @@ fn an_idle_connection_stays_half_open_unless_it_has_keepalive() {
 fn a_sender_with_a_full_window_notices_a_power_failure() {
     let mut world = World::new();
     let ends = world.connect(0);
-    world.at(5, N2, move |ctx| ctx.connections().set_reading(ends.server, false));
+    world.at(5, N2, move |ctx| ConnectionCalls::of(ctx).set_reading(ends.server, false));
     let all = Word { value: 1, bytes: CONNECTION_WINDOW };
-    world.at(10, N1, move |ctx| ctx.connections().send_on(ends.client, all));
+    world.at(10, N1, move |ctx| ConnectionCalls::of(ctx).send_on(ends.client, all));
     world.inject(50_000, power_failure(N2));
     assert_eq!(world.log(600_000), ["60000ms n1 TimedOut"]);
 }
@@ -150,9 +153,9 @@ fn a_crash_can_fall_between_any_two_outputs_on_a_connection() {
         let point = CrashPoint { at, model: Some(CrashModel::Strict), blank: false, salt };
         world.inject(5, KernelFault::CrashAt(N1, point));
         world.at(10, N1, move |ctx| {
-            ctx.connections().send_on(ends.client, word(1));
-            ctx.connections().send_on(ends.client, word(2));
-            ctx.connections().close(ends.client);
+            ConnectionCalls::of(ctx).send_on(ends.client, word(1));
+            ConnectionCalls::of(ctx).send_on(ends.client, word(2));
+            ConnectionCalls::of(ctx).close(ends.client);
         });
         world.log(100)
     };

@@ -1,10 +1,12 @@
 //! `Node::TRANSPORT` in a simulation, in an enclosing node and in the harness.
 
 use seedbed_sim::control::Simulation;
+use seedbed_sim::runtime::net::{
+    CONNECTION_WINDOW, ConnectionCalls, ConnectionError, ConnectionEvent, ConnectionId,
+};
 use seedbed_sim::testing::{Effect, NetworkCall, NodeHarness};
 use seedbed_sim::{
-    CONNECTION_WINDOW, ConnectionError, ConnectionEvent, ConnectionId, Context, Embedded, Embeds,
-    Message, Never, Node, NodeId, Probability, SimTime, TransportNeeds,
+    Context, Embedded, Embeds, Message, Never, Node, NodeId, Probability, SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,16 +31,17 @@ impl<const NEEDS: u8> Node for Counter<NEEDS> {
     const TRANSPORT: TransportNeeds = TransportNeeds::from_bits_retain(NEEDS);
 
     fn boot(ctx: &mut Context<'_, Self>, &connects: &bool) -> Self {
-        let connection = (connects && ctx.me() == N1).then(|| ctx.connections().connect(N2, PORT));
+        let connection =
+            (connects && ctx.me() == N1).then(|| ConnectionCalls::of(ctx).connect(N2, PORT));
         for value in 0..20 {
             match connection {
-                Some(connection) => ctx.connections().send_on(connection, word(value)),
+                Some(connection) => ConnectionCalls::of(ctx).send_on(connection, word(value)),
                 None if ctx.me() == N1 => ctx.send(N2, word(value)),
                 None => {}
             }
         }
         if connects {
-            ctx.connections().listen(PORT);
+            ConnectionCalls::of(ctx).listen(PORT);
         }
         Counter { received: Vec::new(), connection }
     }
@@ -55,7 +58,7 @@ impl<const NEEDS: u8> Node for Counter<NEEDS> {
     ) {
         match event {
             ConnectionEvent::Message(word) => self.received.push(word.value),
-            ConnectionEvent::EndOfStream => ctx.connections().close(id),
+            ConnectionEvent::EndOfStream => ConnectionCalls::of(ctx).close(id),
             _ => {}
         }
     }
@@ -110,11 +113,12 @@ impl<const NEEDS: u8> Node for Outer<NEEDS> {
 
     fn boot(ctx: &mut Context<'_, Self>, (): &()) -> Self {
         let (inner, _) = Embedded::<Counter<CONNECTIONS>>::boot(ctx, "counter", &true);
-        ctx.connections().listen(PORT + 1);
+        ConnectionCalls::of(ctx).listen(PORT + 1);
         let me = ctx.me();
-        let own = ctx.connections().connect(me, PORT + 1);
-        ctx.connections().send_on(own, Envelope(word(99)));
-        let room_after_boot = inner.connection.map(|connection| ctx.connections().room(connection));
+        let own = ConnectionCalls::of(ctx).connect(me, PORT + 1);
+        ConnectionCalls::of(ctx).send_on(own, Envelope(word(99)));
+        let room_after_boot =
+            inner.connection.map(|connection| ConnectionCalls::of(ctx).room(connection));
         Outer { inner, own_events: 0, room_after_boot }
     }
 
@@ -179,7 +183,7 @@ fn the_harness_returns_calls_and_delivers_events() {
     assert!(matches!(effects[0], Effect::Network(NetworkCall::Connect { .. })));
     assert_eq!(effects[1], Effect::Network(NetworkCall::Send { connection, message: word(0) }));
     harness.connection(connection, ConnectionEvent::Failed(ConnectionError::Refused));
-    assert_eq!(harness.step(|_, ctx| ctx.connections().send_on(connection, word(1))), []);
+    assert_eq!(harness.step(|_, ctx| ConnectionCalls::of(ctx).send_on(connection, word(1))), []);
 
     assert!(harness.accept(N2, PORT + 1).is_none());
     let (accepted, _) = harness.accept(N2, PORT).unwrap();

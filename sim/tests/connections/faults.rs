@@ -1,6 +1,7 @@
 //! Network faults on connections.
 
 use seedbed_sim::control::{Capacity, KernelFault, MessageAction, MessageRule, Shaping, Transport};
+use seedbed_sim::runtime::net::ConnectionCalls;
 use seedbed_sim::{NodeId, Probability};
 
 use crate::connections::world::{N1, N2, PORT, SILENCE, Word, World, ms, word};
@@ -19,9 +20,9 @@ fn a_loss_delays_only_its_own_connection() {
     world.inject(0, first_message(MessageAction::Lose));
     let (one, other) = (world.connect(0), world.connect(5));
     world.at(10, N1, move |ctx| {
-        ctx.connections().send_on(one.client, word(1));
-        ctx.connections().send_on(one.client, word(2));
-        ctx.connections().send_on(other.client, word(3));
+        ConnectionCalls::of(ctx).send_on(one.client, word(1));
+        ConnectionCalls::of(ctx).send_on(one.client, word(2));
+        ConnectionCalls::of(ctx).send_on(other.client, word(3));
         ctx.send(N2, word(4));
     });
     let expected =
@@ -48,7 +49,7 @@ fn a_lost_handshake_is_repeated_until_it_times_out() {
         let mut world = World::tuned(|config| config.network.timeouts.dead_link = ms(2_000));
         let lossy = Shaping { loss: Probability::ALWAYS, ..Shaping::default() };
         let hold = world.inject(0, KernelFault::Shape(vec![(N2, N1)].into(), lossy));
-        world.at(10, N1, |ctx| ctx.connections().connect(N2, PORT));
+        world.at(10, N1, |ctx| ConnectionCalls::of(ctx).connect(N2, PORT));
         world.release(heal_ms, hold);
         (world.log(60_000), world.sim.network().connection_count())
     };
@@ -60,7 +61,7 @@ fn a_lost_handshake_is_repeated_until_it_times_out() {
 fn an_idle_connection_survives_any_cut_unless_it_has_keepalive() {
     let mut world = World::new();
     let (plain, probing) = (world.connect(0), world.connect(5));
-    world.at(9, N2, move |ctx| ctx.connections().set_keepalive(probing.server, true));
+    world.at(9, N2, move |ctx| ConnectionCalls::of(ctx).set_keepalive(probing.server, true));
     let hold = world.inject(10, cut(N1, N2));
     world.release(500_000, hold);
     assert_eq!(world.log(600_000), ["10010ms n2 TimedOut"]);
@@ -98,7 +99,7 @@ fn a_cut_loses_a_reset_and_a_clog_delays_it() {
         let mut world = World::new();
         let ends = world.connect(0);
         let hold = world.inject(5, fault);
-        world.at(10, N1, move |ctx| ctx.connections().abort(ends.client));
+        world.at(10, N1, move |ctx| ConnectionCalls::of(ctx).abort(ends.client));
         world.release(30_000, hold);
         world.log(60_000)
     };
@@ -116,7 +117,7 @@ fn connections_take_turns_on_a_full_link() {
     world.at(10, N1, move |ctx| {
         for value in 1..=6 {
             let connection = if value <= 4 { one.client } else { other.client };
-            ctx.connections().send_on(connection, Word { value, bytes: 125 });
+            ConnectionCalls::of(ctx).send_on(connection, Word { value, bytes: 125 });
         }
     });
     let order = (12..).zip([1, 2, 5, 3, 6, 4]);

@@ -4,9 +4,8 @@
 //! correct only if both requests share one order.
 
 use seedbed_sim::control::{Config, Simulation, Transport};
-use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, Message, Node, NodeId, SimTime, TransportNeeds,
-};
+use seedbed_sim::runtime::net::{ConnectionCalls, ConnectionEvent, ConnectionId};
+use seedbed_sim::{Context, Message, Node, NodeId, SimTime, TransportNeeds};
 use serde::{Deserialize, Serialize};
 
 use crate::connections::world::{N1, N2, PORT, ms};
@@ -41,7 +40,7 @@ impl Node for Register {
     const TRANSPORT: TransportNeeds = TransportNeeds::CONNECTIONS;
 
     fn boot(ctx: &mut Context<'_, Self>, &pool_size: &usize) -> Self {
-        ctx.connections().listen(PORT);
+        ConnectionCalls::of(ctx).listen(PORT);
         if ctx.me() == N1 {
             ctx.set_timer(Timer::Connect, ms(20));
             ctx.set_timer(Timer::Write, ms(100));
@@ -53,15 +52,16 @@ impl Node for Register {
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, timer: Timer) {
         let (request, connection) = match timer {
             Timer::Connect => {
-                self.pool =
-                    (0..self.pool_size).map(|_| ctx.connections().connect(N2, PORT)).collect();
+                self.pool = (0..self.pool_size)
+                    .map(|_| ConnectionCalls::of(ctx).connect(N2, PORT))
+                    .collect();
                 return;
             }
             Timer::Write => (Request::Write, self.pool.first()),
             Timer::Read => (Request::Read, self.pool.last()),
         };
         match connection {
-            Some(connection) => ctx.connections().send_on(*connection, request),
+            Some(connection) => ConnectionCalls::of(ctx).send_on(*connection, request),
             None => ctx.send(N2, request),
         }
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use seedbed_sim::control::{
     DiskFault, FailureMode, KernelFault, Rate, TraceEntry, TraceEvent, Tracer, Transport,
 };
+use seedbed_sim::runtime::net::ConnectionCalls;
 use seedbed_sim::{Context, CrashModel, Invariant, InvariantResult, Observation, View, Watch};
 
 use crate::connections::world::{N1, N2, PORT, Peer, World, word};
@@ -21,12 +22,12 @@ fn later_outputs_stay_behind_one_that_waits_for_a_sync() {
     let (one, other) = (world.connect(0), world.connect(5));
     world.at(10, N1, move |ctx| {
         write_and_sync(ctx);
-        ctx.connections().send_on(one.client, word(1));
+        ConnectionCalls::of(ctx).send_on(one.client, word(1));
     });
     world.at(12, N1, move |ctx| {
-        ctx.connections().send_on(one.client, word(2));
-        ctx.connections().close(one.client);
-        ctx.connections().send_on(other.client, word(3));
+        ConnectionCalls::of(ctx).send_on(one.client, word(2));
+        ConnectionCalls::of(ctx).close(one.client);
+        ConnectionCalls::of(ctx).send_on(other.client, word(3));
     });
     let expected = ["13ms n2 reads 3", "21ms n2 reads 1", "21ms n2 reads 2", "21ms n2 end"];
     assert_eq!(world.log(100), expected);
@@ -75,9 +76,9 @@ fn connect_shutdown_and_abort_wait_for_a_sync() {
     let (one, other) = (world.connect(0), world.connect(5));
     world.at(10, N1, move |ctx| {
         write_and_sync(ctx);
-        ctx.connections().shutdown(one.client);
-        ctx.connections().abort(other.client);
-        ctx.connections().connect(N2, PORT);
+        ConnectionCalls::of(ctx).shutdown(one.client);
+        ConnectionCalls::of(ctx).abort(other.client);
+        ConnectionCalls::of(ctx).connect(N2, PORT);
     });
     let expected = ["21ms n2 end", "21ms n2 Reset", "22ms n1 connected", "23ms n2 accepts"];
     assert_eq!(world.log(100), expected);
@@ -92,9 +93,9 @@ fn a_failed_sync_aborts_the_connection_instead_of_leaving_a_gap() {
         KernelFault::Disk(N1, DiskFault::new(FailureMode::FailedSyncs(Rate::next(1)), 0)),
     );
     world.at(10, N1, move |ctx| {
-        ctx.connections().send_on(ends.client, word(1));
+        ConnectionCalls::of(ctx).send_on(ends.client, word(1));
         write_and_sync(ctx);
-        ctx.connections().send_on(ends.client, word(2));
+        ConnectionCalls::of(ctx).send_on(ends.client, word(2));
     });
     world.send(15, N1, ends.client, 3);
     world.send(30, N1, ends.client, 4);
@@ -108,9 +109,9 @@ fn a_failed_sync_also_cancels_an_earlier_connect() {
     let mut world = World::new();
     world.at(10, N1, |ctx| {
         write_and_sync(ctx);
-        let connection = ctx.connections().connect(N2, PORT);
+        let connection = ConnectionCalls::of(ctx).connect(N2, PORT);
         write_and_sync(ctx);
-        ctx.connections().send_on(connection, word(1));
+        ConnectionCalls::of(ctx).send_on(connection, word(1));
     });
     let pause = world.inject(15, KernelFault::Pause(N1));
     world.inject(
@@ -128,7 +129,7 @@ fn a_process_crash_drops_the_outputs_that_wait_for_a_sync() {
     let ends = world.connect(0);
     world.at(10, N1, move |ctx| {
         write_and_sync(ctx);
-        ctx.connections().send_on(ends.client, word(1));
+        ConnectionCalls::of(ctx).send_on(ends.client, word(1));
     });
     world.inject(15, KernelFault::Crash(N1, Some(CrashModel::Process)));
     assert_eq!(world.log(100), ["16ms n2 end"]);
@@ -179,7 +180,7 @@ impl Tracer for Spy {
 fn talk(mut world: World, value: u64) -> u64 {
     let ends = world.connect(0);
     world.send(10, N1, ends.client, value);
-    world.at(20, N1, move |ctx| ctx.connections().close(ends.client));
+    world.at(20, N1, move |ctx| ConnectionCalls::of(ctx).close(ends.client));
     world.log(100);
     world.sim.digest()
 }

@@ -2,6 +2,7 @@
 
 use seedbed_sim::Probability;
 use seedbed_sim::control::{KernelFault, Links, Shaping, Transport};
+use seedbed_sim::runtime::net::ConnectionCalls;
 
 use crate::connections::world::{N1, N2, SILENCE, World, word};
 
@@ -46,7 +47,7 @@ fn the_end_of_the_stream_waits_like_a_message() {
     let hold = world.inject(5, KernelFault::Cut(back()));
     world.send(10, N1, ends.client, 1);
     assert_eq!(world.log(500), ["11ms n2 reads 1"]);
-    world.at(500, N1, move |ctx| ctx.connections().close(ends.client));
+    world.at(500, N1, move |ctx| ConnectionCalls::of(ctx).close(ends.client));
     assert_eq!(world.log(999), SILENCE);
     world.release(1_000, hold);
     assert_eq!(world.log(2_000), ["1001ms n2 end"]);

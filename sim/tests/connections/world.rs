@@ -6,9 +6,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use seedbed_sim::control::{Config, HoldId, KernelFault, Simulation, Stop};
+use seedbed_sim::runtime::net::{ConnectionCalls, ConnectionEvent, ConnectionId};
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskError, Distribution, Message, Never, Node, NodeId,
-    OpId, Service, SimTime, TransportNeeds,
+    Context, DiskError, Distribution, Message, Never, Node, NodeId, OpId, Service, SimTime,
+    TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 
@@ -90,7 +91,7 @@ impl Node for Peer {
     const TRANSPORT: TransportNeeds = TransportNeeds::CONNECTIONS.union(TransportNeeds::DATAGRAMS);
 
     fn boot(ctx: &mut Context<'_, Self>, script: &Rc<Script>) -> Self {
-        ctx.connections().listen(PORT);
+        ConnectionCalls::of(ctx).listen(PORT);
         Peer { script: script.clone() }
     }
 
@@ -110,7 +111,7 @@ impl Node for Peer {
     ) {
         let text = match event {
             ConnectionEvent::Accepted { from, port } => {
-                assert_eq!((ctx.connections().peer_of(id), port), (Some(from), PORT));
+                assert_eq!((ConnectionCalls::of(ctx).peer_of(id), port), (Some(from), PORT));
                 self.script.accepted.set(Some(id));
                 "accepts".to_owned()
             }
@@ -196,12 +197,12 @@ impl World {
     }
 
     pub fn send(&mut self, millis: u64, host: NodeId, connection: ConnectionId, value: u64) {
-        self.at(millis, host, move |ctx| ctx.connections().send_on(connection, word(value)));
+        self.at(millis, host, move |ctx| ConnectionCalls::of(ctx).send_on(connection, word(value)));
     }
 
     /// Connects n1 to n2, which takes until `millis + 3`. Clears the log.
     pub fn connect(&mut self, millis: u64) -> Ends {
-        let client = self.at(millis, N1, |ctx| ctx.connections().connect(N2, PORT));
+        let client = self.at(millis, N1, |ctx| ConnectionCalls::of(ctx).connect(N2, PORT));
         self.log(millis + 3);
         Ends { client, server: self.script.accepted.take().expect("an accepted connection") }
     }

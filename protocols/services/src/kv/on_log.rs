@@ -9,9 +9,8 @@ use seedbed_common::{
     ProtocolInfo, Status, TestableService,
 };
 use seedbed_sim::{
-    Answer, ConnectionEvent, ConnectionId, Context, DiskError, DiskResult, Embedded,
-    EmbeddedOutput, Embeds, Node, NodeId, OpId, Rng, SyncToken, TransportNeeds, VecMap, VecSet,
-    View, codec,
+    Answer, Context, DiskError, DiskResult, Embedded, EmbeddedOutput, Embeds, Node, NodeId, OpId,
+    Rng, SyncToken, TransportNeeds, VecMap, VecSet, View, codec,
 };
 use serde::{Deserialize, Serialize};
 
@@ -127,15 +126,6 @@ impl<L: Node<Service = Log>> Node for KvOnLog<L> {
 
     fn on_disconnect(&mut self, ctx: &mut Context<'_, Self>, peer: NodeId) {
         self.run_log(ctx, |log, ctx| log.on_disconnect(ctx, peer));
-    }
-
-    fn on_connection(
-        &mut self,
-        ctx: &mut Context<'_, Self>,
-        connection: ConnectionId,
-        event: ConnectionEvent<L::Message>,
-    ) {
-        self.run_log(ctx, |log, ctx| log.on_connection(ctx, connection, event));
     }
 
     fn on_disk_error(&mut self, ctx: &mut Context<'_, Self>, error: DiskError) {

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use seedbed_sim::runtime::RunView;
 use seedbed_sim::runtime::net::{
-    Bookmarks, HostNetwork, Payload, PortClaim, SocketKind, TcpTimers,
+    Bookmarks, ConnectionCalls, ConnectionError, ConnectionEvent, ConnectionId, HostNetwork,
+    Payload, PortClaim, SocketKind, TcpTimers,
 };
-use seedbed_sim::{ConnectionError, ConnectionEvent, ConnectionId, Context, Node, NodeId};
+use seedbed_sim::{Context, Node, NodeId};
 
 use super::tcp::{ByteStream, StreamPhase};
 use super::{Socket, SocketId, SocketSettings, SocketState, Sockets};
@@ -103,7 +104,7 @@ impl Sockets {
         let known = self.by_connection.get(&connection).filter(|id| self.sockets.contains_key(id));
         let Some(&id) = known else { return };
         let Ok(stream) = self.stream_mut(id) else { return };
-        stream.room = ctx.connections().room(connection);
+        stream.room = ConnectionCalls::of(ctx).room(connection);
         let is_accepted = stream.phase != StreamPhase::Unaccepted;
         match event {
             ConnectionEvent::Accepted { .. } | ConnectionEvent::Writable => {}
@@ -127,7 +128,7 @@ impl Sockets {
     }
 
     fn on_accepted<N: Node>(&mut self, ctx: &mut Context<'_, N>, connection: ConnectionId) {
-        let room = ctx.connections().room(connection);
+        let room = ConnectionCalls::of(ctx).room(connection);
         let Some((local, remote)) = HostNetwork::of(ctx).addresses(connection) else { return };
         let Some(listener) = self.listener_for(remote, local) else { return };
         let mut stream = ByteStream::connecting(remote);
@@ -200,7 +201,7 @@ impl Sockets {
             SocketAction::SetTimers { socket, timers, has_keepalive } => {
                 if let Some(&connection) = self.connections.get(&socket) {
                     HostNetwork::of(ctx).set_timers(connection, timers);
-                    ctx.connections().set_keepalive(connection, has_keepalive);
+                    ConnectionCalls::of(ctx).set_keepalive(connection, has_keepalive);
                 }
             }
             SocketAction::SetWindow { socket, bytes } => {
@@ -208,14 +209,16 @@ impl Sockets {
                     HostNetwork::of(ctx).set_window(connection, bytes);
                 }
             }
-            SocketAction::Shutdown(socket) => ctx.connections().shutdown(self.connections[&socket]),
+            SocketAction::Shutdown(socket) => {
+                ConnectionCalls::of(ctx).shutdown(self.connections[&socket])
+            }
             SocketAction::Close(socket) | SocketAction::Abort(socket) => {
                 let Some(connection) = self.connections.remove(&socket) else { return };
                 self.by_connection.remove(&connection);
                 if let SocketAction::Close(_) = action {
-                    ctx.connections().close(connection);
+                    ConnectionCalls::of(ctx).close(connection);
                 } else {
-                    ctx.connections().abort(connection);
+                    ConnectionCalls::of(ctx).abort(connection);
                 }
             }
             SocketAction::EnterTimeWait(claim) => {
@@ -253,9 +256,9 @@ impl Sockets {
         if len > 1 && ctx.buggify("split-tcp-write") {
             let at = ctx.rng().range(1..len) as usize;
             let first = Payload { bytes: payload.bytes.drain(..at).collect(), ..payload };
-            ctx.connections().send_on(connection, wrap(SocketKind::Tcp, first));
+            ConnectionCalls::of(ctx).send_on(connection, wrap(SocketKind::Tcp, first));
         }
-        ctx.connections().send_on(connection, wrap(SocketKind::Tcp, payload));
+        ConnectionCalls::of(ctx).send_on(connection, wrap(SocketKind::Tcp, payload));
     }
 
     /// The listener that gets a new connection. It has a full backlog only if all of them have.
@@ -283,11 +286,11 @@ impl Sockets {
             }
             (SocketState::Stream(stream), Some(&connection)) => {
                 // A message is larger than its payload, so the window fills a little sooner.
-                stream.room = stream.room.min(ctx.connections().room(connection));
+                stream.room = stream.room.min(ConnectionCalls::of(ctx).room(connection));
                 let wants_input = stream.wants_input(socket.settings.receive_buffer);
                 if stream.is_reading != wants_input {
                     stream.is_reading = wants_input;
-                    ctx.connections().set_reading(connection, stream.is_reading);
+                    ConnectionCalls::of(ctx).set_reading(connection, stream.is_reading);
                 }
                 HostNetwork::of(ctx).set_exit_effects(
                     connection,

@@ -11,7 +11,7 @@
 //!    write that precedes a blocking sync therefore leaves before the data is durable.
 //!
 //! With buggify, the layer splits some writes and merges others, because TCP keeps no message
-//! boundaries. A node that uses sockets must not also use `ctx.connections()`.
+//! boundaries. A node that uses sockets must not also use `ConnectionCalls::of(ctx)`.
 //!
 //! ```
 //! # use seedbed_linux::netstack::*;
@@ -83,11 +83,9 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use seedbed_sim::runtime::RunView;
 use seedbed_sim::runtime::net::{
-    Bookmarks, HostNetwork, PortClaim, Resolver, SocketKind, TimeWait,
+    Bookmarks, ConnectionId, HostNetwork, PortClaim, Resolver, SocketKind, TimeWait,
 };
-use seedbed_sim::{
-    ConnectionId, Context, LocalTime, Node, NodeId, SimTime, TransportNeeds, VecMap, VecSet,
-};
+use seedbed_sim::{Context, LocalTime, Node, NodeId, SimTime, TransportNeeds, VecMap, VecSet};
 
 use self::events::{ActionQueue, SocketAction};
 pub use self::names::{DnsAnswer, NameServer};

@@ -2,8 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use seedbed_sim::CONNECTION_WINDOW;
-use seedbed_sim::runtime::net::{IpVersions, TcpTimers};
+use seedbed_sim::runtime::net::{CONNECTION_WINDOW, IpVersions, TcpTimers};
 
 use super::events::SocketAction;
 use super::{SocketId, SocketState, Sockets};

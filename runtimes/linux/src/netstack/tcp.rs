@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use std::net::{Shutdown, SocketAddrV4};
 
-use seedbed_sim::ConnectionError;
-use seedbed_sim::runtime::net::{DatagramHeader, Payload};
+use seedbed_sim::runtime::net::{ConnectionError, DatagramHeader, Payload};
 
 use super::events::SocketAction;
 use super::{Readiness, SocketError, SocketId, SocketResult, SocketState, Sockets};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io::ErrorKind;
 
-use seedbed_sim::ConnectionError;
+use seedbed_sim::runtime::net::ConnectionError;
 
 /// Names a socket of one process. A process never reuses an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

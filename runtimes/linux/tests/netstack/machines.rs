@@ -6,10 +6,9 @@ use std::rc::Rc;
 
 use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_sim::control::{Config, Simulation};
-use seedbed_sim::runtime::net::{Payload, SocketKind};
+use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId, Payload, SocketKind};
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskError, Message, Never, Node, NodeId, OpId, SimTime,
-    TransportNeeds,
+    Context, DiskError, Message, Never, Node, NodeId, OpId, SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 

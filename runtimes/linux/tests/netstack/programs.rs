@@ -6,10 +6,9 @@ use std::rc::Rc;
 
 use seedbed_linux::netstack::{SocketId, Sockets};
 use seedbed_sim::control::{Buggify, Config, Simulation};
-use seedbed_sim::runtime::net::{Payload, SocketKind};
+use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId, Payload, SocketKind};
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, FileSystem, Message, Never, Node, NodeId, Probability,
-    SimTime, TransportNeeds,
+    Context, FileSystem, Message, Never, Node, NodeId, Probability, SimTime, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 

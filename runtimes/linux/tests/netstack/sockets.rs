@@ -3,9 +3,9 @@
 use std::net::Ipv4Addr;
 
 use seedbed_linux::netstack::{Readiness, SocketError};
+use seedbed_sim::CrashModel;
 use seedbed_sim::control::KernelFault;
-use seedbed_sim::runtime::net::{DatagramHeader, Payload, SocketKind};
-use seedbed_sim::{CONNECTION_WINDOW, CrashModel};
+use seedbed_sim::runtime::net::{CONNECTION_WINDOW, DatagramHeader, Payload, SocketKind};
 
 use crate::machines::{Machines, address};
 use crate::world::{N1, N2};

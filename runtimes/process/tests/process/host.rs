@@ -6,10 +6,9 @@ use std::time::Duration;
 use seedbed_linux::netstack::Sockets;
 use seedbed_process::{CommandEnd, CommandId, ExitReason, Process, ProcessSpec};
 use seedbed_sim::control::{Config, KernelFault, Simulation, Stop};
-use seedbed_sim::runtime::net::Payload;
+use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId, Payload};
 use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, CrashModel, DiskResult, Message, Node, NodeId, SimTime,
-    SyncToken, TransportNeeds,
+    Context, CrashModel, DiskResult, Message, Node, NodeId, SimTime, SyncToken, TransportNeeds,
 };
 use serde::{Deserialize, Serialize};
 

@@ -23,12 +23,9 @@ use std::time::Duration;
 use seedbed_linux::describe::Decoders;
 use seedbed_linux::netstack::Sockets;
 use seedbed_process::{Process, ProcessSpec, quote_line};
-use seedbed_sim::runtime::net::SocketKind;
+use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId, SocketKind};
 use seedbed_sim::runtime::{Obstacle, RunView, Runtime, RuntimeSpec};
-use seedbed_sim::{
-    ConnectionEvent, ConnectionId, Context, DiskResult, Node, NodeId, Op, OpId, SyncToken,
-    TransportNeeds,
-};
+use seedbed_sim::{Context, DiskResult, Node, NodeId, Op, OpId, SyncToken, TransportNeeds};
 use serde::Serialize;
 
 use self::container::RunningContainer;

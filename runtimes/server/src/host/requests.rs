@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
+use seedbed_sim::VecSet;
 use seedbed_sim::runtime::Activity;
-use seedbed_sim::runtime::net::{DatagramRole, Payload, SocketKind};
-use seedbed_sim::{ConnectionEvent, VecSet};
+use seedbed_sim::runtime::net::{ConnectionEvent, DatagramRole, Payload, SocketKind};
 
 #[derive(Debug, Default)]
 pub(super) struct RequestCounter {

@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use env_filter::Filter;
-use seedbed_sim::LogLine;
+use seedbed_sim::control::LogLine;
 use tracing_core::dispatcher::{self, DefaultGuard};
 use tracing_core::{Dispatch, Event, Interest, LevelFilter, Metadata, Subscriber, span};
 

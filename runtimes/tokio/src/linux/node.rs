@@ -13,8 +13,9 @@ use std::time::Duration;
 
 use seedbed_linux::describe::Decoders;
 use seedbed_linux::exits::{Excuses, ExitReason, KEEPS_RUNNING, STOP_GRACE};
+use seedbed_sim::runtime::net::ConnectionEvent;
 use seedbed_sim::runtime::{Obstacle, Runtime};
-use seedbed_sim::{Answer, ConnectionEvent, Context, NodeId, Op, OpId, VecMap};
+use seedbed_sim::{Answer, Context, NodeId, Op, OpId, VecMap};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;

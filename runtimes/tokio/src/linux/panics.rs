@@ -5,8 +5,8 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
 
 use seedbed_linux::exits::ExitReason;
-use seedbed_sim::control::panic_message;
-use seedbed_sim::{LogLevel, LogLine};
+use seedbed_sim::LogLevel;
+use seedbed_sim::control::{LogLine, panic_message};
 
 use super::ending::{Ending, backtrace, full_backtrace};
 use super::logs;

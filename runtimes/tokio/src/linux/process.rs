@@ -11,8 +11,9 @@ use seedbed_linux::exits::NOT_SIMULATED;
 use seedbed_linux::machine::{ClockKind, SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls};
 use seedbed_linux::time::{Clocks, is_cpu_clock};
+use seedbed_sim::control::LogLine;
 use seedbed_sim::runtime::{Obstacle, RunView, Runtime};
-use seedbed_sim::{Context, LogLine, Node, NodeId, OpId, Rng};
+use seedbed_sim::{Context, Node, NodeId, OpId, Rng};
 
 use super::calls::signals::Signals;
 use super::calls::{FutexKey, Io};

@@ -18,8 +18,8 @@
 //!   its own wake-ups by their tags.
 //! - A *watch* is a condition, such as a milestone, that has become true.
 //!
-//! Each [`Property`](super::Property) follows the run through `on_start`, then `on_stop` and `on_wake` many times,
-//! `on_heal` once, and at last `conclude`.
+//! Each [`Property`](super::Property) follows the run through `on_start`, then `on_stop` and
+//! `on_wake` many times, `on_heal` once, and at last `conclude`.
 //!
 //! `Err(RunEnd)` means that the run is over, for any reason, so that `?` leaves all callers.
 //! `RunEnd::End` is the planned end, and `ending.rs` decides when that is. `calls.rs` has the

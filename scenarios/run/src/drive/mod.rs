@@ -55,7 +55,8 @@ pub(crate) struct Run<'a> {
     pub(crate) counted: Vec<(&'static str, u64)>,
     /// The report of the search.
     pub(crate) searched: Vec<String>,
-    /// Why the run is over, once it is. After [`RunEnd::Violation`], the kernel or `misses` has one.
+    /// Why the run is over, once it is. After [`RunEnd::Violation`], the kernel or `misses` has
+    /// one.
     pub(crate) end: RunEnd,
 }
 

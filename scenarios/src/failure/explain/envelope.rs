@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use seedbed_sim::DebugTree;
+use seedbed_sim::control::DebugTree;
 
 /// The usual values are counted in about this many messages of a run.
 const SAMPLE_MAX: usize = 2_000;

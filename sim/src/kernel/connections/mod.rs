@@ -1,4 +1,4 @@
-//! Connections: one mechanism for `ctx.connections()` and for the streams that `ctx.send` opens.
+//! Connections: one mechanism for `ConnectionCalls` and for the streams that `ctx.send` opens.
 //!
 //! | file | subject |
 //! |---|---|

@@ -9,76 +9,7 @@ use crate::node::effects::RawEffect;
 use crate::node::{Message, Node};
 use crate::util::id::NodeId;
 
-impl<'step, N: Node> Context<'step, N> {
-    /// The calls with which a node opens, accepts and uses its own connections.
-    ///
-    /// ```
-    /// # use seedbed_sim::{control::*, *};
-    /// # use serde::{Deserialize, Serialize};
-    /// # use std::time::Duration;
-    /// #[derive(Clone, Debug, Serialize, Deserialize, Message)]
-    /// struct Number(u64);
-    ///
-    /// /// n1 doubles numbers for n2.
-    /// #[derive(Serialize)]
-    /// struct Doubler {
-    ///     answer: Option<u64>,
-    /// }
-    ///
-    /// const SERVER: NodeId = NodeId::host(0);
-    ///
-    /// impl Node for Doubler {
-    ///     type Service = ();
-    ///     type Message = Number;
-    ///     type Timer = ();
-    ///     type Params = ();
-    ///     const TRANSPORT: TransportNeeds = TransportNeeds::CONNECTIONS;
-    ///
-    ///     fn boot(ctx: &mut Context<'_, Self>, _: &()) -> Self {
-    ///         if ctx.me() == SERVER {
-    ///             ctx.connections().listen(80);
-    ///         } else {
-    ///             ctx.set_timer((), Duration::from_millis(100));
-    ///         }
-    ///         Doubler { answer: None }
-    ///     }
-    ///
-    ///     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: ()) {
-    ///         let connection = ctx.connections().connect(SERVER, 80);
-    ///         ctx.connections().send_on(connection, Number(21));
-    ///         ctx.connections().shutdown(connection);
-    ///     }
-    ///
-    ///     fn on_connection(
-    ///         &mut self,
-    ///         ctx: &mut Context<'_, Self>,
-    ///         connection: ConnectionId,
-    ///         event: ConnectionEvent<Number>,
-    ///     ) {
-    ///         match event {
-    ///             ConnectionEvent::Message(Number(number)) if ctx.me() == SERVER => {
-    ///                 ctx.connections().send_on(connection, Number(2 * number));
-    ///             }
-    ///             ConnectionEvent::Message(Number(number)) => self.answer = Some(number),
-    ///             ConnectionEvent::EndOfStream => ctx.connections().close(connection),
-    ///             _ => {}
-    ///         }
-    ///     }
-    ///
-    ///     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Number) {}
-    /// }
-    ///
-    /// let mut sim = Simulation::<Doubler>::new(Config::new(1, 2), ());
-    /// sim.run(SimTime::MAX);
-    /// assert_eq!(sim.view().node(NodeId::host(1)).unwrap().answer, Some(42));
-    /// assert_eq!(sim.network().connection_count(), 0);
-    /// ```
-    #[doc(hidden)]
-    #[inline]
-    pub fn connections(&mut self) -> ConnectionCalls<'_, 'step, N> {
-        ConnectionCalls { ctx: self }
-    }
-
+impl<N: Node> Context<'_, N> {
     /// Like [`Context::send`], but always sends a datagram, even if the run uses streams.
     ///
     /// Panics if [`Node::TRANSPORT`] lacks `DATAGRAMS`.
@@ -115,14 +46,81 @@ impl<'step, N: Node> Context<'step, N> {
     }
 }
 
-/// The connections of a node. See [`Context::connections`] for an example.
+/// The calls with which a runtime opens, accepts and uses the connections of its host. Calls on a
+/// connection that is closed or has failed do nothing.
 ///
-/// Calls on a connection that is closed or has failed do nothing.
+/// ```
+/// # use seedbed_sim::{control::*, runtime::net::*, *};
+/// # use serde::{Deserialize, Serialize};
+/// # use std::time::Duration;
+/// #[derive(Clone, Debug, Serialize, Deserialize, Message)]
+/// struct Number(u64);
+///
+/// /// n1 doubles numbers for n2.
+/// #[derive(Serialize)]
+/// struct Doubler {
+///     answer: Option<u64>,
+/// }
+///
+/// const SERVER: NodeId = NodeId::host(0);
+///
+/// impl Node for Doubler {
+///     type Service = ();
+///     type Message = Number;
+///     type Timer = ();
+///     type Params = ();
+///     const TRANSPORT: TransportNeeds = TransportNeeds::CONNECTIONS;
+///
+///     fn boot(ctx: &mut Context<'_, Self>, _: &()) -> Self {
+///         if ctx.me() == SERVER {
+///             ConnectionCalls::of(ctx).listen(80);
+///         } else {
+///             ctx.set_timer((), Duration::from_millis(100));
+///         }
+///         Doubler { answer: None }
+///     }
+///
+///     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, _: ()) {
+///         let connection = ConnectionCalls::of(ctx).connect(SERVER, 80);
+///         ConnectionCalls::of(ctx).send_on(connection, Number(21));
+///         ConnectionCalls::of(ctx).shutdown(connection);
+///     }
+///
+///     fn on_connection(
+///         &mut self,
+///         ctx: &mut Context<'_, Self>,
+///         connection: ConnectionId,
+///         event: ConnectionEvent<Number>,
+///     ) {
+///         match event {
+///             ConnectionEvent::Message(Number(number)) if ctx.me() == SERVER => {
+///                 ConnectionCalls::of(ctx).send_on(connection, Number(2 * number));
+///             }
+///             ConnectionEvent::Message(Number(number)) => self.answer = Some(number),
+///             ConnectionEvent::EndOfStream => ConnectionCalls::of(ctx).close(connection),
+///             _ => {}
+///         }
+///     }
+///
+///     fn on_message(&mut self, _: &mut Context<'_, Self>, _: NodeId, _: Number) {}
+/// }
+///
+/// let mut sim = Simulation::<Doubler>::new(Config::new(1, 2), ());
+/// sim.run(SimTime::MAX);
+/// assert_eq!(sim.view().node(NodeId::host(1)).unwrap().answer, Some(42));
+/// assert_eq!(sim.network().connection_count(), 0);
+/// ```
 pub struct ConnectionCalls<'a, 'step, N: Node> {
     ctx: &'a mut Context<'step, N>,
 }
 
-impl<N: Node> ConnectionCalls<'_, '_, N> {
+impl<'a, 'step, N: Node> ConnectionCalls<'a, 'step, N> {
+    /// The handle for one call in the step of `ctx`.
+    #[inline]
+    pub fn of(ctx: &'a mut Context<'step, N>) -> Self {
+        ConnectionCalls { ctx }
+    }
+
     /// Opens a connection to a port of a host, which may be this host. The node may send at once;
     /// its messages wait for the handshake.
     ///
@@ -173,15 +171,17 @@ impl<N: Node> ConnectionCalls<'_, '_, N> {
     }
 
     /// The bytes that the node can send before it fills the connection's window. When the room has
-    /// grown, the node gets [`ConnectionEvent::Writable`](crate::ConnectionEvent::Writable).
+    /// grown, the node gets [`Writable`](super::ConnectionEvent::Writable).
     ///
     /// ```
-    /// # use seedbed_sim::*;
+    /// # use seedbed_sim::{runtime::net::*, *};
     /// /// Call this after `Connected` and after each `Writable`.
     /// fn upload<N: Node>(ctx: &mut Context<'_, N>, to: ConnectionId, rest: &mut Vec<N::Message>) {
-    ///     while ctx.connections().room(to) > 0 {
-    ///         let Some(chunk) = rest.pop() else { return ctx.connections().close(to) };
-    ///         ctx.connections().send_on(to, chunk);
+    ///     while ConnectionCalls::of(ctx).room(to) > 0 {
+    ///         let Some(chunk) = rest.pop() else {
+    ///             return ConnectionCalls::of(ctx).close(to);
+    ///         };
+    ///         ConnectionCalls::of(ctx).send_on(to, chunk);
     ///     }
     /// }
     /// ```

@@ -15,7 +15,7 @@ pub(crate) use self::table::{ConnectionTable, Listener};
 use crate::network::{ConnectionError, ConnectionId, TcpTimers};
 use crate::util::id::NodeId;
 
-/// An event on a connection. See [`Context::connections`](crate::Context::connections) for an
+/// An event on a connection. See [`ConnectionCalls`](crate::runtime::net::ConnectionCalls) for an
 /// example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ConnectionEvent<M> {
@@ -30,7 +30,7 @@ pub enum ConnectionEvent<M> {
     Connected,
     /// The next message has arrived.
     Message(M),
-    /// The peer has read messages, so [`room`](crate::ConnectionCalls::room) has grown.
+    /// The peer has read messages, so [`room`](ConnectionCalls::room) has grown.
     Writable,
     /// The peer has finished sending: it has called `shutdown` or `close`, or its process has
     /// ended. This node may keep sending, and must close the connection itself.

@@ -1,7 +1,8 @@
 //! The calls that apply to every kind of descriptor.
 
 use seedbed_linux::files::FileControl;
-use seedbed_sim::{LogLevel, LogLine};
+use seedbed_sim::LogLevel;
+use seedbed_sim::control::LogLine;
 
 use super::files::description_of;
 use super::io::{Description, DescriptionId, Io, Object};

@@ -8,7 +8,8 @@ use seedbed_linux::sockets::{
     SOCKET_CALLS, SocketCall, SocketHandle, SocketStatus, SocketType, control_interface,
     is_plain_transfer,
 };
-use seedbed_sim::{LogLevel, LogLine};
+use seedbed_sim::LogLevel;
+use seedbed_sim::control::LogLine;
 
 use super::copy::Copier;
 use super::io::{DescriptionId, Io, Object};

@@ -1,4 +1,5 @@
-//! Tells whether a fault has had an effect, if it has one only if an operation, a message or a lookup meets them.
+//! Tells whether a fault has had an effect, if it has one only if an operation, a message or a
+//! lookup meets them.
 
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{HoldId, KernelFault, Shaping};
