@@ -115,6 +115,26 @@ fn an_option_that_decides_a_guarantee_stays() {
     assert_eq!(after.scenario["default_seed"], after.seed);
 }
 
+/// The bug ignores the option, so the run is the same without it. But the script relies on it.
+#[test]
+fn an_option_that_an_expectation_relies_on_stays() {
+    let runner = &*crate::RUNNER;
+    let ask = |op| json!({ "ask": { "op": op, "among": "n2", "within": "2s" } });
+    let mut last = ask(json!({ "get": "x" }));
+    last["ask"]["ret"] = json!({ "value": "2" });
+    let scenario = json!({
+        "format_version": 1, "name": "gutter", "protocol": "memcache",
+        "params": { "gutter_ttl": "1s", "bug": "gutter-never-expires" },
+        "nodes": { "database": ["n1"], "web": ["n2"], "memcached": ["n3"], "gutter": ["n4"] },
+        "script": [
+            { "wait": "100ms" }, ask(json!({ "put": ["x", "1"] })), { "crash": { "select": "n3" } },
+            ask(json!({ "get": "x" })), ask(json!({ "put": ["x", "2"] })), { "wait": "5s" }, last,
+        ],
+    });
+    let after = shrunk_briefly(runner, &first_failure(runner, &scenario, "memcache")).after;
+    assert_eq!(after.scenario["params"]["gutter_ttl"], "1s");
+}
+
 #[test]
 fn settings_that_the_failure_does_not_need_disappear() {
     let runner = &*crate::RUNNER;

@@ -170,6 +170,11 @@ impl Case {
         control::expectations(&self.parsed)
     }
 
+    /// Whether the failure is that of something which the scenario itself expects.
+    fn misses_expectation(&self) -> bool {
+        self.expectations().iter().any(|name| self.record.violates(name))
+    }
+
     /// Whether faults outside a core outlast the heal.
     fn has_lasting_faults(&self) -> bool {
         self.parsed.end.as_ref().is_some_and(|end| end.core_only)
@@ -182,7 +187,7 @@ impl Case {
 
     /// Whether the violated property must hold in every scenario, as an invariant does.
     fn is_safety_failure(&self) -> bool {
-        let is_expected = self.expectations().iter().any(|name| self.record.violates(name));
+        let is_expected = self.misses_expectation();
         !is_expected && !self.record.violates(CLIENTS_FINISHED) && !self.record.is_too_slow()
     }
 }
@@ -314,6 +319,9 @@ impl Shrinker<'_> {
     }
 
     fn reset_settings(&mut self, more_seeds: u64) {
+        if self.case.misses_expectation() {
+            return;
+        }
         // Once the scenario checks only promises, every candidate that still fails is sound.
         let promised = settings::with_only_promises(&self.case);
         let promised = promised.and_then(|scenario| self.trials.same_run(&self.case, &scenario));

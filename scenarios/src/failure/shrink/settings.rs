@@ -3,6 +3,9 @@
 //! A default can be harsher than the value that it replaces, and an option can decide what the
 //! protocol guarantees. So a setting goes only if the run stays exactly as it is, or if the
 //! protocol promises the violated property in the new scenario. A correct one then still passes.
+//!
+//! If the failure is a missed expectation of the scenario, all settings stay. The bug may be that
+//! the protocol ignores one, so an unchanged run would not show that a correct one can do without.
 
 use serde_json::{Value, json};
 
