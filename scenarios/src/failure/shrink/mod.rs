@@ -332,6 +332,7 @@ impl Shrinker<'_> {
             let smaller = match is_promised {
                 _ if self.trials.is_over() => return,
                 true => self.trials.first(&self.case, &[scenario], &self.seeds(more_seeds)),
+                false if settings::is_option(&place) => None,
                 false => self.trials.same_run(&self.case, &scenario),
             };
             match smaller {

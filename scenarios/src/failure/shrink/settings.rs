@@ -61,6 +61,12 @@ fn ends_with_any(place: &Path, names: &[&str]) -> bool {
     matches!(place.0.last(), Some(Segment::Key(name)) if names.contains(&name.as_str()))
 }
 
+/// Whether this setting is an option of the protocol. A bug may consist in ignoring one, so an
+/// unchanged run is no reason to remove it.
+pub(super) fn is_option(place: &Path) -> bool {
+    matches!(place.0.first(), Some(Segment::Key(name)) if name == "params")
+}
+
 /// The scenario without one setting. `None` if that has gone already.
 pub(super) fn without(scenario: &Value, place: &Path) -> Option<Value> {
     let mut scenario = scenario.clone();
