@@ -9,6 +9,7 @@
 //! keeps all entries in memory too, so reads never touch the disk.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use seedbed_sim::{DiskHandle, DiskResult};
 use serde::de::DeserializeOwned;
@@ -38,6 +39,10 @@ pub struct LsmTree<K: Ord, V> {
     /// The number of SSTables on disk.
     #[serde(skip)]
     tables: u32,
+    /// The files from before the current log that no flush has replaced yet. On a slow disk the
+    /// directory can hold many more, which only wait for their removal.
+    #[serde(skip)]
+    earlier_files: Vec<String>,
 }
 
 /// The files that a new SSTable replaces. Remove them only after the table is durable.
@@ -57,6 +62,12 @@ impl ObsoleteFiles {
     }
 }
 
+impl fmt::Display for ObsoleteFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.join(", "))
+    }
+}
+
 impl<K, V> LsmTree<K, V>
 where
     K: Ord + Clone + Serialize + DeserializeOwned,
@@ -71,13 +82,14 @@ where
             generation: 0,
             changes: 0,
             tables: 0,
+            earlier_files: Vec::new(),
         }
     }
 
     /// Replays all files, oldest first.
     pub fn recover(&mut self, disk: &mut DiskHandle<'_>) -> DiskResult {
         disk.sync_before_recovery()?;
-        for path in self.files(disk) {
+        for path in disk.list(&format!("{}/", self.name)) {
             // New changes go to a log that sorts after all existing files.
             if let Some(generation) = generation_of(&path) {
                 self.generation = generation + 1;
@@ -89,6 +101,7 @@ where
             } else {
                 self.load_table(&disk.read(&path)?);
             }
+            self.earlier_files.push(path);
         }
         Ok(())
     }
@@ -133,7 +146,6 @@ where
     /// Writes the memtable to an SSTable, and starts a new commit log.
     pub fn flush(&mut self, disk: &mut DiskHandle<'_>) -> DiskResult<ObsoleteFiles> {
         let is_compacted = self.needs_compaction();
-        let mut obsolete = self.files(disk);
         let entries: Vec<(&K, Option<&V>)> = if is_compacted {
             // Section 5.4, a major compaction: the table replaces all files, so it needs no record
             // of deleted keys.
@@ -141,12 +153,18 @@ where
         } else {
             // A minor compaction: the table replaces only the logs. A key without a value hides
             // that key in the older tables.
-            obsolete.retain(|path| path.ends_with(".log"));
             self.memtable.iter().map(|key| (key, self.entries.get(key))).collect()
         };
         // One block is enough, because only recovery reads the file.
         let (table, _) = sstable::encode(&entries, u64::MAX, is_compacted);
         disk.write_at(&self.path("table"), 0, &table)?;
+
+        if disk.exists(&self.path("log")) {
+            self.earlier_files.push(self.path("log"));
+        }
+        let is_replaced = |path: &mut String| is_compacted || path.ends_with(".log");
+        let obsolete = self.earlier_files.extract_if(.., is_replaced).collect();
+        self.earlier_files.push(self.path("table"));
         self.tables = if is_compacted { 1 } else { self.tables + 1 };
         self.generation += 1;
         self.changes = 0;
@@ -170,10 +188,6 @@ where
     /// The leading zeros make the order of names the order of generations.
     fn path(&self, extension: &str) -> String {
         format!("{}/{:08}.{extension}", self.name, self.generation)
-    }
-
-    fn files(&self, disk: &DiskHandle<'_>) -> Vec<String> {
-        disk.list(&format!("{}/", self.name))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Cassandra with three replicas, at the level `quorum` unless a request names another.
 
-use seedbed_protocols_testing::str;
+use seedbed_protocols_testing::{Conversation, str};
 
 use crate::dynamo::conversation;
 
@@ -180,6 +180,47 @@ fn a_serial_read_finishes_the_proposal_of_a_crashed_coordinator() {
   179 n2 -> n3, n1, n2: propose (key x, ballot 138000.n2, no columns, request 6)
   189 n1 misses the propose of n2
   200 o2#2 returns "a"
+pass
+"#]]);
+}
+
+/// On n3, the second flush comes before the first is durable, and replaces only its own log. If
+/// each flush named all files that await their removal, a slow disk would make a run take quadratic
+/// time, as it did with the generated seed 4394473779061339.
+#[test]
+fn overlapping_flushes_replace_each_file_once() {
+    let scenario = r#"{
+        "protocol": "cassandra", "nodes": 3,
+        "params": { "ring": { "repair": null, "memtable": 1 } },
+        "network": { "latency": "10ms" },
+        "hosts": [{ "select": "n3", "disk": { "latency": "200ms" } }],
+        "script": [
+            { "wait": "1s" },
+            { "ask": { "among": "n1", "op": { "put": ["x", "a"] }, "within": "1s" } },
+            { "wait": "100ms" },
+            { "ask": { "among": "n1", "op": { "put": ["x", "b"] }, "within": "1s" } },
+            { "wait": "1s" }
+        ]
+    }"#;
+    Conversation::new(seedbed_course::dynamo::protocols(), scenario)
+        .hide(&["ring-gossip", "replica-write", "write-ack", "handoff", "handoff-ack"])
+        .assert_transcript(str![[r#"
+ 1000 o1#1 asks: put x "a"
+ 1020 o1#1 returns done
+ 1080 n1 keeps a hint of x for n3
+ 1083 n1 -> n1: flushed (replaces hints/00000000.log)
+ 1084 n1 -> n1: flushed (replaces rows/00000000.log)
+ 1087 n2 -> n2: flushed (replaces rows/00000000.log)
+ 1121 o1#2 asks: put x "b"
+ 1141 o1#2 returns done
+ 1183 n1 -> n1: flushed (replaces rows/00000001.log)
+ 1188 n2 -> n2: flushed (replaces rows/00000001.log)
+ 1201 n1 keeps a hint of x for n3
+ 1283 n1 -> n1: flushed (replaces hints/00000001.log)
+ 1410 n3 -> n3: flushed (replaces rows/00000000.log)
+ 1810 n3 -> n3: flushed (replaces rows/00000001.log)
+ 1820 n1 has handed x to n3, and deletes the hint
+ 1883 n1 -> n1: flushed (replaces hints/00000002.log)
 pass
 "#]]);
 }

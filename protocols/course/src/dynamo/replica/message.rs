@@ -145,7 +145,7 @@ where
             }
             Self::Tree(level) => write!(f, "{level}"),
             Self::RepairAck { last_key } => write!(f, "up to key {last_key}"),
-            Self::Flushed(_) => Ok(()),
+            Self::Flushed(files) => write!(f, "replaces {files}"),
         }
     }
 }
