@@ -140,7 +140,10 @@ fn a_replay_without_the_project_confirms_nothing() {
     let replay = "replay out/failures/app-0.json --trust";
     assert!(folder.run(replay).stdout.contains("\n     its log ends with"));
     fs::remove_file(folder.path("s")).unwrap();
-    assert_says(&folder.run(replay), 5, &["./s is missing"]);
+    for command in ["replay", "inspect", "explain"] {
+        let output = folder.run(&replay.replace("replay", command));
+        assert_says(&output, 5, &["./s is missing"]);
+    }
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! `replay`: repeats a run, and compares it with the first one.
 
-use std::path::Path;
-
 use clap::Args;
 use seedbed_reports::compare::verdict_name;
 use seedbed_scenarios::failure::Failure;
@@ -17,15 +15,15 @@ use serde_json::json;
 
 use super::run::exit_of;
 use crate::files::{failures_folder, save_failure, write_file};
-use crate::filters;
 use crate::flags::{
     JobsFlag, NamedRun, OUTPUT, OneRunArgs, OutputFlags, StoredFailure, TraceFlags, with_note,
 };
 use crate::pages::write_pages;
 use crate::progress::new_bar;
-use crate::text::{FailureBlock, failure_command, indented, push_field};
-use crate::text::{describe_checks, message_lines};
-use crate::{CommandError, Console, Exit, Testbed};
+use crate::text::{
+    FailureBlock, describe_checks, failure_command, indented, message_lines, push_field,
+};
+use crate::{CommandError, Console, Exit, Testbed, filters};
 
 /// The most changed inputs of an external program that `replay` names.
 const CHANGES_MAX: usize = 20;
@@ -41,7 +39,7 @@ const CHANGES_MAX: usize = 20;
 pub struct ReplayArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,
-    /// The digest that the run must have.
+    /// The digest (the hash of all events) that the run must have.
     #[arg(long, value_name = "HEX")]
     digest: Option<RunDigest>,
     /// Uses exit codes for `git bisect run`: 100 if the property is violated again, 0 if not, and
@@ -120,14 +118,6 @@ impl ReplayArgs {
         let replay = replay_failure(failure, unit, testbed, &build, self.digest)
             .map_err(|error| CommandError::bad_file(path, error))?;
         filters::require_working_filters(&replay.output.record)?;
-        // A service without its files fails too, and may violate the same property.
-        if replay.violated_again
-            && replay.divergence.is_some()
-            && let Some(file) = missing_project_file(failure)
-        {
-            console.conclude(format!("{file} is missing: replay from the folder of the project"));
-            return Ok(if self.bisect { Exit::Skip } else { Exit::Unknown });
-        }
         let record = &replay.output.record;
         let mut text = describe(console, failure, &replay);
         if record.verdict != Verdict::Fail {
@@ -246,19 +236,11 @@ impl ReplayArgs {
 
 fn conclusion(seed: u64, failure: &Failure, is_repeated: bool) -> String {
     match (failure.is_too_slow(), is_repeated) {
-        (true, true) => format!("seed {seed} is too slow for its world"),
+        (true, true) => format!("seed {seed} is too slow to judge"),
         (true, false) => format!("seed {seed} is not too slow"),
         (false, true) => format!("seed {seed} violates {}", failure.property),
         (false, false) => format!("seed {seed} does not violate {}", failure.property),
     }
-}
-
-/// A file of the failure's project, if the working directory has none of them.
-fn missing_project_file(failure: &Failure) -> Option<&String> {
-    let names = failure.external.as_ref()?.files.keys();
-    let in_project = Vec::from_iter(names.filter(|name| name.starts_with("./")));
-    let is_elsewhere = in_project.iter().all(|name| !Path::new(name).exists());
-    in_project.last().copied().filter(|_| is_elsewhere)
 }
 
 fn describe(console: &Console, failure: &Failure, replay: &Replay) -> String {

@@ -144,13 +144,30 @@ impl RunFlags {
             ));
         }
         let failure = read_failure(path)?;
+        let unit = testbed.unit_of_failure(path, &failure)?;
+        // A service fails without its files too, which would look like a bug of the application.
+        if let Some(file) = missing_project_file(&failure) {
+            let message = format!(
+                "{file} is missing, but the failing run read it\n  \
+                 help: run this command in the folder in which the failure was found"
+            );
+            return Err(CommandError::new(Exit::Unknown, message));
+        }
         Ok(NamedRun {
-            unit: testbed.unit_of_failure(path, &failure)?,
+            unit,
             seed: failure.seed,
             is_generated: false,
             stored: Some(StoredFailure { path: path.to_owned(), failure }),
         })
     }
+}
+
+/// A file of the failure's project, if the working directory has none of them.
+fn missing_project_file(failure: &Failure) -> Option<&String> {
+    let names = failure.external.as_ref()?.files.keys();
+    let in_project = Vec::from_iter(names.filter(|name| name.starts_with("./")));
+    let is_elsewhere = in_project.iter().all(|name| !Path::new(name).exists());
+    in_project.last().copied().filter(|_| is_elsewhere)
 }
 
 impl NamedRun {
