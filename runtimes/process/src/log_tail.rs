@@ -40,6 +40,11 @@ impl LogTail {
         }
     }
 
+    /// Lets the next line begin a new burst, even without a pause.
+    pub(crate) fn end_burst(&mut self) {
+        self.burst_len = 0;
+    }
+
     /// Describes the end of the program in one line, with the log line that most likely explains
     /// it. Failures are grouped by their first line, so each error gets its own group.
     pub fn describe_exit(&self, exit: &ExitReason) -> String {

@@ -20,11 +20,10 @@ pub use self::commands::CommandProgress;
 use self::commands::Commands;
 use crate::container::Container;
 use crate::log_tail::LogTail;
-use crate::name_server;
 use crate::platform::{SharedVolumes, SupervisorLink, describe_machine};
 use crate::sdk::{self, SdkReader};
-use crate::setup;
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput, SubstituteError};
+use crate::{name_server, setup};
 
 /// The exit of a shell, of `env` and of the dynamic linker if a file is missing.
 const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
@@ -295,11 +294,10 @@ impl Process {
         record(ctx, &mut output);
         let is_setup_complete = self.sdk.as_mut().is_some_and(|sdk| sdk.read(ctx, &mut output));
         self.has_exited = output.ending.is_some();
-        let log = self.stderr.push(&output.stderr, self.has_exited);
+        let log = self.read_log(&output, now);
         for line in &log {
             ctx.log(LogLevel::Info, || line.clone());
         }
-        self.log_tail.extend(&log, now);
         if self.has_disk && output.awaits_input {
             Runtime::of(ctx).set_recovering(false);
         }
@@ -364,6 +362,21 @@ impl Process {
             let message = format!("the child process `{name}` on {} {exit}{log}", ctx.me());
             Runtime::of(ctx).violate(NO_CHILD_CRASHES, message);
         }
+    }
+
+    /// Returns the lines that a step has added to the log, and keeps the last of them.
+    fn read_log(&mut self, output: &StepOutput, now: Duration) -> Vec<String> {
+        let (earlier, later) = output.stderr.split_at(output.turn_to_stderr.unwrap_or(0));
+        let mut lines = self.stderr.push(earlier, false);
+        self.log_tail.extend(&lines, now);
+        // An exiting program flushes its buffered output, which may be old, and then says why.
+        if output.turn_to_stderr.is_some() {
+            self.log_tail.end_burst();
+        }
+        let later = self.stderr.push(later, self.has_exited);
+        self.log_tail.extend(&later, now);
+        lines.extend(later);
+        lines
     }
 
     /// The latest lines of the program's log.

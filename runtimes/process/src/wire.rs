@@ -139,6 +139,9 @@ pub(crate) struct StepOutput {
     pub(crate) stdout: Vec<u8>,
     #[serde(with = "codec::bytes")]
     pub(crate) stderr: Vec<u8>,
+    /// If standard output is logged in `stderr` too, the position at which the program has last
+    /// turned from it to standard error.
+    pub(crate) turn_to_stderr: Option<usize>,
     /// The virtual time that the step took.
     pub(crate) busy_ns: u64,
     /// The time from the end of this step until a thread can run, if no input arrives.

@@ -74,6 +74,8 @@ fn a_driver_must_exit_with_zero_in_time() {
     assert_says(&after_retry, 100, &["code 3: lost"]);
     let log = &after_retry.stdout;
     assert!(log.find("| lost").unwrap() < log.find("* exited").unwrap());
+    // An old error that comes out of a buffer at the exit is not the reason for that exit.
+    assert_says(&drive("echo 500 Error; echo lost >&2; exit 3"), 100, &["code 3: lost"]);
     assert_says(&drive(IDLE), 100, &["drivers-finish", "driver_timeout"]);
     let retried =
         service(&first_then("exit 1", ":"), json!({ "driver": true, "restart": "always" }));

@@ -33,6 +33,8 @@ struct RunningCommand {
 pub struct Console {
     /// The streams of the main program.
     pub streams: StandardStreams,
+    /// The stream to which it has last written a part of its log.
+    last_logged: Option<OutputStream>,
     commands: BTreeMap<CommandId, RunningCommand>,
     session: Option<Session>,
     node: NodeChannel,
@@ -40,7 +42,7 @@ pub struct Console {
 
 impl Console {
     pub fn new(streams: StandardStreams, node: NodeChannel) -> Console {
-        Console { streams, commands: BTreeMap::new(), session: None, node }
+        Console { streams, last_logged: None, commands: BTreeMap::new(), session: None, node }
     }
 
     /// Takes the bytes of a write if the file is one of the outputs. Returns whether it is.
@@ -51,6 +53,10 @@ impl Console {
                 output.stdout.extend(bytes);
                 host.log.has_sent = true;
             } else {
+                let previous = self.last_logged.replace(stream);
+                if previous == Some(OutputStream::Stdout) && stream == OutputStream::Stderr {
+                    output.turn_to_stderr = Some(output.stderr.len());
+                }
                 output.stderr.extend(bytes);
             }
             return true;
