@@ -224,7 +224,7 @@ impl FailureReport {
 /// The group of a failure: its property, and a hash of the first line of its message.
 ///
 /// The hash ignores punctuation and every word with a digit, such as hosts, numbers and times. It
-/// also ignores `and` and a plural `s`, so that the length of a list does not matter.
+/// also ignores `and`, a plural `s` and repeated words, so that a list's length does not matter.
 /// For a panic it includes the place, because all `unwrap`s share one message.
 /// The first line of a false assertion has only its id, so each character counts.
 #[must_use]
@@ -232,7 +232,10 @@ pub fn signature(property: &str, message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     let words = line.split(|letter: char| !letter.is_alphanumeric());
     let words = words.filter(|word| *word != "and" && !word.contains(char::is_numeric));
-    let mut text: String = words.map(|word| word.trim_end_matches('s')).collect();
+    let mut stems: Vec<&str> = words.map(|word| word.trim_end_matches('s')).collect();
+    stems.retain(|stem| !stem.is_empty());
+    stems.dedup();
+    let mut text = stems.concat();
     if property == seedbed_sim::control::NODE_PANICKED {
         text += crate::run::stable_location(message).unwrap_or_default();
     } else if property == seedbed_sim::runtime::ASSERTIONS {

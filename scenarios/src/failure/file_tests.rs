@@ -117,5 +117,6 @@ fn signatures_ignore_hosts_numbers_and_times() {
     let one = of("script[1](round 2): 7 is on 1 host (n1) after 1.5s");
     assert_eq!(one, of("script[1](round 31): 80 is on 3 hosts (n2, n4 and n5) after 20ms"));
     assert_ne!(one, of("script[1](round 2): 7 is not on 1 host (n1) after 1.5s"));
+    assert_eq!(of("lost: ['job-1']"), of("lost: ['job-20', 'job-7']"));
     assert_ne!(of("n1 failed"), signature("ask", "n1 failed"));
 }
