@@ -56,8 +56,8 @@ pub(super) fn table(context: &PlotContext<'_>) -> StudyTable {
     }
 
     let rows = vec![Vec::new(); members.len()];
-    let mut table =
-        StudyTable { title: title(context), headings: Vec::new(), rows, caption: caption(&specs) };
+    let caption = caption(&specs, &members);
+    let mut table = StudyTable { title: title(context), headings: Vec::new(), rows, caption };
     let mut add_column = |heading: String, cell: &dyn Fn(&Member<'_>) -> String| {
         let cells: Vec<String> = members.iter().map(|member| cell(member)).collect();
         if cells.iter().any(|cell| !cell.is_empty()) {
@@ -123,14 +123,24 @@ fn statistic_name(spec: &PlotSpec) -> &'static str {
     }
 }
 
-/// Names the statistic of the first column, and the columns that show another one.
-fn caption(specs: &[PlotSpec]) -> String {
+/// Names the statistic of the first column, the columns that show another one, and those in which a
+/// run can count several times.
+fn caption(specs: &[PlotSpec], members: &[&Member<'_>]) -> String {
     let first = specs.first().map_or("median", statistic_name);
     let mut text = format!("Each value is the {first} of the runs in its row");
     for spec in specs.iter().filter(|spec| statistic_name(spec) != first) {
         text += &format!("; \"{}\" is the {}", heading(spec), statistic_name(spec));
     }
-    text + "."
+    text.push('.');
+    for spec in specs {
+        let key = Quantity::parse(&spec.name).key();
+        if members.iter().any(|member| member.group.spread.repeats.contains_key(&key)) {
+            let heading = heading(spec);
+            text +=
+                &format!(" For \"{heading}\", every occurrence counts, and some runs had several.");
+        }
+    }
+    text
 }
 
 fn cell(context: &PlotContext<'_>, group: &Group, spec: &PlotSpec) -> String {
