@@ -14,8 +14,45 @@ use crate::netstack::Sockets;
 pub(super) const PREFIX_BITS: u8 = 8;
 pub(super) const NETMASK: Ipv4Addr = Ipv4Addr::from_bits(!(u32::MAX >> PREFIX_BITS));
 const REQUEST_BYTES: usize = size_of::<libc::ifreq>();
-/// The last of the requests that each driver defines for itself.
-const LAST_PRIVATE_REQUEST: u64 = 0x89ff;
+
+// The requests of `linux/sockios.h` that the libc crate lacks.
+const SIOCGIFVLAN: u64 = 0x8982;
+const SIOCSIFVLAN: u64 = 0x8983;
+const SIOCBONDENSLAVE: u64 = 0x8990;
+const SIOCBONDSLAVEINFOQUERY: u64 = 0x8993;
+const SIOCBONDINFOQUERY: u64 = 0x8994;
+const SIOCBONDCHANGEACTIVE: u64 = 0x8995;
+const SIOCBRADDBR: u64 = 0x89a0;
+const SIOCBRDELIF: u64 = 0x89a3;
+/// The first of the requests that each driver defines for itself.
+const SIOCDEVPRIVATE: u64 = 0x89f0;
+const LAST_PRIVATE_REQUEST: u64 = SIOCDEVPRIVATE + 15;
+
+/// The requests that need `CAP_NET_ADMIN`, apart from those that change bonds and bridges.
+const PRIVILEGED_REQUESTS: &[u64] = &[
+    libc::SIOCSIFFLAGS,
+    libc::SIOCSIFADDR,
+    libc::SIOCSIFDSTADDR,
+    libc::SIOCSIFBRDADDR,
+    libc::SIOCSIFNETMASK,
+    libc::SIOCSIFMETRIC,
+    libc::SIOCSIFMTU,
+    libc::SIOCSIFNAME,
+    libc::SIOCSIFHWADDR,
+    libc::SIOCSIFSLAVE,
+    libc::SIOCADDMULTI,
+    libc::SIOCDELMULTI,
+    libc::SIOCSIFHWBROADCAST,
+    libc::SIOCSIFTXQLEN,
+    libc::SIOCSIFMAP,
+    libc::SIOCSHWTSTAMP,
+    libc::SIOCGMIIPHY,
+    libc::SIOCGMIIREG,
+    libc::SIOCSMIIREG,
+    libc::SIOCGSKNS,
+    libc::SIOCDARP,
+    libc::SIOCSARP,
+];
 
 /// An interface. Its value is its index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +161,7 @@ pub fn control_interface(
 }
 
 /// The error with which Linux refuses a request about any interface of a container, which lacks
-/// `CAP_NET_ADMIN`. The numbers are those of `linux/sockios.h`.
+/// `CAP_NET_ADMIN`.
 fn refusal_of(request: u64) -> Option<i32> {
     match request {
         libc::SIOCGIFNAME
@@ -139,20 +176,14 @@ fn refusal_of(request: u64) -> Option<i32> {
         | libc::SIOCGIFMETRIC
         | libc::SIOCGIFTXQLEN
         | libc::SIOCGIFMAP => None,
-        // Questions for the driver: ethtool, WAN, bonding, time stamps and private ones.
-        libc::SIOCETHTOOL | 0x894a | 0x8993 | 0x8994 | 0x89b1 | 0x89f0..=LAST_PRIVATE_REQUEST => {
-            None
-        }
-        // Changes of addresses, flags and other settings.
-        0x8914 | 0x8916 | 0x8918 | 0x891a | 0x891c | 0x891e | 0x8922..=0x8924 => Some(libc::EPERM),
-        0x8930..=0x8932 | 0x8937 | 0x8943 | 0x8971 | 0x89b0 => Some(libc::EPERM),
-        // The registers of a transceiver, namespaces, and changes of ARP, bonds and bridges.
-        0x8947..=0x8949 | 0x894c | 0x8953 | 0x8955 => Some(libc::EPERM),
-        0x8990..=0x8992 | 0x8995 | 0x89a0..=0x89a3 => Some(libc::EPERM),
+        // These are questions for the device's driver.
+        libc::SIOCETHTOOL | libc::SIOCWANDEV | libc::SIOCGHWTSTAMP => None,
+        SIOCBONDSLAVEINFOQUERY | SIOCBONDINFOQUERY | SIOCDEVPRIVATE..=LAST_PRIVATE_REQUEST => None,
+        _ if PRIVILEGED_REQUESTS.contains(&request) => Some(libc::EPERM),
+        SIOCBONDENSLAVE..=SIOCBONDCHANGEACTIVE | SIOCBRADDBR..=SIOCBRDELIF => Some(libc::EPERM),
         libc::SIOCGIFSLAVE | libc::SIOCSIFPFLAGS | libc::SIOCGIFPFLAGS => Some(libc::EINVAL),
         libc::SIOCGIFBR | libc::SIOCSIFBR => Some(libc::EOPNOTSUPP),
-        // Virtual LANs.
-        0x8982 | 0x8983 => Some(libc::ENOPKG),
+        SIOCGIFVLAN | SIOCSIFVLAN => Some(libc::ENOPKG),
         _ => Some(libc::ENOTTY),
     }
 }

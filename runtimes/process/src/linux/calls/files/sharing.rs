@@ -39,8 +39,13 @@ pub struct SharedFiles {
 
 impl SharedFiles {
     pub fn new(node: NodeChannel) -> SharedFiles {
-        let (devices, written, locked, proxies) = Default::default();
-        SharedFiles { node, devices, written, locked, proxies }
+        SharedFiles {
+            node,
+            devices: BTreeSet::new(),
+            written: BTreeMap::new(),
+            locked: BTreeMap::new(),
+            proxies: BTreeMap::new(),
+        }
     }
 
     /// Fails if the file is shared, and another host uses it in such a way too.
