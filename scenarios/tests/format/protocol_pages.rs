@@ -6,8 +6,7 @@ use std::path::Path;
 use seedbed_scenarios::format::{Document, Entry, ProtocolEntry, load_document, measure_name};
 use seedbed_scenarios::load::reference::words::{one_line, options_in_order};
 use seedbed_scenarios::load::{Point, Runner, plan_units};
-use seedbed_scenarios::run::{RunOptions, TraceKind, TraceLevel, TraceLine, Verdict};
-use seedbed_scenarios::util::text::abridge;
+use seedbed_scenarios::run::{RunOptions, Verdict};
 use serde_json::Value;
 
 use crate::format::assert_golden;
@@ -15,25 +14,28 @@ use crate::format::faults_page::sentence;
 use crate::{CORE, RUNNER, sample_of_protocols};
 
 const GENERATED: &str = "<!-- Generated: `cargo xtask bless`. -->";
-const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select": "n2" } }]"#;
-/// The examples of messages come from this many events.
-const TRACED_EVENTS: u64 = 5_000;
+const HOW_TO_READ: &str = "\
+Each protocol's page begins with a scenario. Save it as `example.json`, and
+`seedbed run example.json --out example` draws its timeline. The rest of the page lists the names
+that a [scenario](../scenario.md) can use with that protocol.
 
-/// Runs an example of the documents, which must pass. Returns the start of its trace.
-pub fn run_example(text: &str) -> Vec<TraceLine> {
+*Options* go into `params`, and `nodes` can give the number of hosts for each *role*. A fault can
+choose its hosts with a *selector*, and its *messages* by their `kinds`. The *measures* that you
+name under `measures` end up in the results, and every run notes when it first reaches each
+*milestone*. A run fails as soon as an *invariant* is violated. To see that happen, choose a
+*planted bug* with `--set params.bug=NAME`. [One table](../planted-bugs.md) shows how soon a sweep
+finds each of them.";
+const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select": "n2" } }]"#;
+
+/// Runs an example of the documents, which must pass.
+pub fn run_example(text: &str) {
     let files = RUNNER.registry.files(Vec::new());
     let document = Document::from_bytes(&files, Path::new("example.json"), text.as_bytes(), &[]);
     let loaded = load_document(&files, document.expect(text), &RUNNER.catalog).expect(text);
     let grid = vec![(Point::new(), loaded.scenario, loaded.document.value().clone())];
     let unit = plan_units(vec![grid]).expect(text).remove(0);
-    let omitted = TRACED_EVENTS..u64::MAX;
-    let output = RUNNER.run(
-        &unit,
-        0,
-        &RunOptions { trace: TraceLevel::Full, omitted, ..RunOptions::default() },
-    );
-    assert_eq!(output.record.verdict, Verdict::Pass, "{text}: {:?}", output.record.message);
-    output.recording.expect("a trace").lines
+    let record = RUNNER.run(&unit, 0, &RunOptions::default()).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{text}: {:?}", record.message);
 }
 
 fn example_of(protocol: &str) -> String {
@@ -49,46 +51,34 @@ fn example_of(protocol: &str) -> String {
     format!("{{\n  \"protocol\": \"{protocol}\",\n  {fields}\n}}")
 }
 
-/// A table after its introduction. Empty without rows.
-fn table<const N: usize>(introduction: &str, head: [&str; N], rows: Vec<[String; N]>) -> String {
+/// A table after its heading, if it has one. Empty without rows.
+fn table<const N: usize>(heading: &str, head: [&str; N], rows: Vec<[String; N]>) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    let mut text = format!("\n{introduction}\n\n| {} |\n{}|\n", head.join(" | "), "|---".repeat(N));
+    let mut text = if heading.is_empty() { String::new() } else { format!("\n{heading}\n") };
+    text += &format!("\n| {} |\n{}|\n", head.join(" | "), "|---".repeat(N));
     for row in rows {
         text += &format!("| {} |\n", row.map(|cell| cell.replace('|', "\\|")).join(" | "));
     }
     text
 }
 
-fn entries<'a>(introduction: &str, entries: impl IntoIterator<Item = &'a Entry>) -> String {
+fn entries<'a>(heading: &str, entries: impl IntoIterator<Item = &'a Entry>) -> String {
     let row = |entry: &Entry| [format!("`{}`", measure_name(&entry.name)), sentence(&entry.about)];
-    table(introduction, ["name", "meaning"], entries.into_iter().map(row).collect())
+    table(heading, ["name", "meaning"], entries.into_iter().map(row).collect())
 }
 
 /// A list that each protocol has, and in which related protocols repeat each other.
 struct Section {
     title: &'static str,
-    introduction: &'static str,
+
     of: fn(&ProtocolEntry) -> &[Entry],
 }
 
-const MEASURES: Section = Section {
-    title: "Measures",
-    introduction: "Name these under `measures`, like \
-                   [those of every protocol](index.md#measures-of-every-protocol).",
-    of: |protocol| &protocol.measures,
-};
-const MILESTONES: Section = Section {
-    title: "Milestones",
-    introduction: "A run notes when it first reaches each of these.",
-    of: |protocol| &protocol.milestones,
-};
-const INVARIANTS: Section = Section {
-    title: "Invariants",
-    introduction: "A run fails as soon as one of these is violated.",
-    of: |protocol| &protocol.invariants,
-};
+const MEASURES: Section = Section { title: "Measures", of: |protocol| &protocol.measures };
+const MILESTONES: Section = Section { title: "Milestones", of: |protocol| &protocol.milestones };
+const INVARIANTS: Section = Section { title: "Invariants", of: |protocol| &protocol.invariants };
 
 impl Section {
     /// The entries of all protocols, with repetitions.
@@ -103,13 +93,13 @@ impl Section {
     }
 
     fn on_page(&self, protocol: &ProtocolEntry) -> String {
-        let Section { title, introduction, of } = self;
+        let Section { title, of } = self;
         if of(protocol).is_empty() {
             return String::new();
         }
         let (shared, own): (Vec<_>, _) =
             of(protocol).iter().partition(|entry| self.is_shared(entry));
-        let mut text = format!("\n## {title}\n") + &entries(introduction, own);
+        let mut text = format!("\n## {title}\n") + &entries("", own);
         if !shared.is_empty() {
             let anchor = format!("shared-{}", title.to_lowercase());
             text += &format!(
@@ -133,82 +123,116 @@ fn names<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> String {
     Vec::from_iter(quoted).join(", ")
 }
 
-fn option_rows(prefix: &str, schema: &Value, defaults: Option<&Value>) -> Vec<[String; 4]> {
+/// The names of all protocols, with those of the default build first.
+fn protocols_in_order() -> impl Iterator<Item = &'static str> {
+    let all = RUNNER.catalog.protocols.keys().map(String::as_str);
+    CORE.into_iter().chain(all.filter(|name| !CORE.contains(name)))
+}
+
+/// A row of a table of options.
+#[derive(Clone, PartialEq)]
+struct OptionRow {
+    name: String,
+    /// In backticks, or empty if there is none.
+    default: String,
+    usual: String,
+    meaning: String,
+}
+
+/// The options of a schema. Those of an inner protocol are left to that protocol's page.
+fn option_rows(schema: &Value, defaults: Option<&Value>) -> Vec<OptionRow> {
     let mut rows = Vec::new();
     for (key, option) in options_in_order(schema) {
         // The default of a nested struct replaces those of its fields.
         let default = defaults.and_then(|all| all.get(key)).unwrap_or(&option["default"]);
         let is_shown = !default.is_null() && default.as_object().is_none_or(|all| all.len() < 2);
-        let usual = option["range"]["usual"].as_str().unwrap_or_default();
-        rows.push([
-            format!("`{prefix}{key}`"),
-            if is_shown { format!("`{default}`") } else { String::new() },
-            usual.replace("..", " to "),
-            one_line(&option["description"]),
-        ]);
-        rows.extend(option_rows(&format!("{prefix}{key}."), option, Some(default)));
+        let mut row = OptionRow {
+            name: key.to_string(),
+            default: if is_shown { format!("`{default}`") } else { String::new() },
+            usual: option["range"]["usual"].as_str().unwrap_or_default().replace("..", " to "),
+            meaning: one_line(&option["description"]),
+        };
+        let inner = option_rows(option, Some(default));
+        if let Some(link) = link_to_inner_protocol(option, &inner) {
+            row.meaning += &link;
+            rows.push(row);
+        } else {
+            rows.push(row);
+            let qualify = |row: OptionRow| OptionRow { name: format!("{key}.{}", row.name), ..row };
+            rows.extend(inner.into_iter().map(qualify));
+        }
     }
     rows
 }
 
-fn options(introduction: &str, schema: &Value) -> String {
-    table(introduction, ["option", "default", "usual", "meaning"], option_rows("", schema, None))
-}
-
-fn messages(protocol: &ProtocolEntry, trace: &[TraceLine]) -> String {
-    let (mut rows, mut others) = (Vec::new(), Vec::new());
-    for kind in &protocol.kinds {
-        let is_sample =
-            |line: &&TraceLine| line.what == TraceKind::Sent && line.kind.as_ref() == Some(kind);
-        match trace.iter().find(is_sample) {
-            Some(line) => rows.push([format!("`{kind}`"), abridge(&line.text, 90)]),
-            None => others.push(format!("`{kind}`")),
+/// If a group of options is that of another protocol, refers to its page, and lists the defaults
+/// that differ from those that it shows.
+fn link_to_inner_protocol(group: &Value, rows: &[OptionRow]) -> Option<String> {
+    let keys = |schema| Vec::from_iter(options_in_order(schema).into_iter().map(|(key, _)| key));
+    let schema_of = |name: &str| &RUNNER.catalog.protocols[name].schema;
+    if rows.is_empty() {
+        return None;
+    }
+    let name = protocols_in_order().find(|name| keys(schema_of(name)) == keys(group))?;
+    let mut text = format!(" See [{name}]({name}.md#options).");
+    for (here, there) in rows.iter().zip(option_rows(schema_of(name), None)) {
+        if here.default != there.default {
+            let default = if here.default.is_empty() { "none" } else { &here.default };
+            text += &format!(" Here the default of `{}` is {default}.", here.name);
         }
     }
-    let introduction = "A fault can select these under `kinds`.";
-    let mut text = "\n## Messages\n".to_owned()
-        + &table(introduction, ["kind", "the first one in the example"], rows);
-    if !others.is_empty() {
-        text += &format!("\nOther kinds: {}.\n", others.join(", "));
-    }
-    text
+    Some(text)
 }
 
+fn options(heading: &str, rows: Vec<OptionRow>) -> String {
+    let cells = |row: OptionRow| [format!("`{}`", row.name), row.default, row.usual, row.meaning];
+    table(heading, ["option", "default", "usual", "meaning"], rows.into_iter().map(cells).collect())
+}
+
+/// Protocols that share their code also share its bugs, which only the first one describes.
 fn bugs(name: &str) -> String {
-    let bugs = RUNNER.registry.bugs(name);
-    let rows = bugs.iter().map(|bug| {
-        [
-            format!("`{}`", bug.name),
-            bug.about.to_owned(),
-            format!("`{}`", bug.property),
-            bug.source.to_owned(),
-        ]
-    });
-    let introduction = "## Planted bugs\n\n`--set params.bug=NAME` plants one. \
-                        [One table](../planted-bugs.md) says how soon a sweep finds each.";
-    table(introduction, ["bug", "mistake", "violates", "source"], rows.collect())
+    let mut rows = Vec::new();
+    let mut shared: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for bug in RUNNER.registry.bugs(name) {
+        let has_bug = |other: &&str| RUNNER.registry.bugs(other).contains(bug);
+        let mut protocols = RUNNER.registry.protocols().map(|(other, _)| other);
+        let first = protocols.find(has_bug).expect("this protocol has the bug");
+        let quoted = format!("`{}`", bug.name);
+        if first == name {
+            let property = format!("`{}`", bug.property);
+            rows.push([quoted, bug.about.to_owned(), property, bug.source.to_owned()]);
+        } else {
+            shared.entry(first).or_default().push(quoted);
+        }
+    }
+    let mut text = table("", ["bug", "mistake", "violates", "source"], rows);
+    for (first, bugs) in shared {
+        text +=
+            &format!("\nShared with [{first}]({first}.md#planted-bugs): {}.\n", bugs.join(", "));
+    }
+    if text.is_empty() { text } else { format!("\n## Planted bugs\n{text}") }
 }
 
 fn page(name: &str, protocol: &ProtocolEntry) -> String {
-    let (title, about, example) = (name, sentence(&protocol.about), example_of(name));
+    let (about, example) = (sentence(&protocol.about), example_of(name));
+    run_example(&example);
     let mut text = format!(
-        "# {title}\n\n{GENERATED}\n\n`{name}`: {about}\n\n## Example\n\n```json\n{example}\n```\n\n\
-         Save [this scenario](../scenario.md) as `example.json`, and \
-         `seedbed run example.json --out example` draws its timeline.\n"
+        "# {name}\n\n{GENERATED}\n\n`{name}`: {about} [The index](index.md) explains how to use \
+         the names on this page.\n\n```json\n{example}\n```\n"
     );
-    text += &options("## Options\n\nThese go into `params`.", &protocol.schema);
-    text += &entries("## Roles\n\n`nodes` can give the number of hosts for each.", &protocol.roles);
-    text += &entries("## Selectors\n\nA fault can name its hosts with these.", &protocol.selectors);
+    text += &options("## Options", option_rows(&protocol.schema, None));
+    text += &entries("## Roles", &protocol.roles);
+    text += &entries("## Selectors", &protocol.selectors);
     if let Some(service) = &protocol.service {
         text += &format!(
-            "\n## Workloads\n\n[The `{service}` service](services.md#{service}) describes the \
-             workloads and the checks of their histories: {}.\n",
+            "\n## Workloads\n\nThose of [the `{service}` service](services.md#{service}): {}.\n",
             names(&RUNNER.catalog.services[service].workloads)
         );
     }
     text += &MEASURES.on_page(protocol);
     text += &MILESTONES.on_page(protocol);
-    text += &messages(protocol, &run_example(&example));
+    let kinds = Vec::from_iter(protocol.kinds.iter().map(|kind| format!("`{kind}`")));
+    text += &format!("\n## Messages\n\n{}.\n", kinds.join(", "));
     text += &INVARIANTS.on_page(protocol);
     text + &bugs(name)
 }
@@ -231,9 +255,8 @@ fn the_table_of_contents_lists_each_protocol() {
     let (before, rest) = contents.split_once(HEADING).expect("the contents have that line");
     let after = &rest[rest.find("- [Services]").expect("the services follow the protocols")..];
 
-    let names = RUNNER.catalog.protocols.keys().map(String::as_str);
     let mut text = format!("{before}{HEADING}");
-    for name in CORE.into_iter().chain(names.filter(|name| !CORE.contains(name))) {
+    for name in protocols_in_order() {
         text += &format!("  - [{name}](reference/protocols/{name}.md)\n");
     }
     assert_golden("../docs/SUMMARY.md", &(text + after));
@@ -247,7 +270,7 @@ fn the_index_of_protocols_is_current() {
         [format!("[{name}]({name}.md)"), sentence(&protocol.about)]
     };
     let others = protocols.keys().map(String::as_str).filter(|name| !CORE.contains(name));
-    let mut text = format!("# Protocols\n\n{GENERATED}\n");
+    let mut text = format!("# Protocols\n\n{GENERATED}\n\n{HOW_TO_READ}\n");
     text += &table(
         "The default build includes these four:",
         ["protocol", "summary"],
@@ -262,17 +285,48 @@ fn the_index_of_protocols_is_current() {
     assert_page("index", &text);
 }
 
+/// The options that mean the same in at least a third of all workloads.
+fn common_workload_options() -> Vec<OptionRow> {
+    let services = RUNNER.catalog.services.values();
+    let workloads = Vec::from_iter(services.flat_map(|service| &service.workloads));
+    let mut uses: BTreeMap<(String, String), Vec<OptionRow>> = BTreeMap::new();
+    for row in workloads.iter().flat_map(|workload| option_rows(&workload.schema, None)) {
+        uses.entry((row.name.clone(), row.meaning.clone())).or_default().push(row);
+    }
+    let common = uses.into_values().filter(|rows| 3 * rows.len() >= workloads.len());
+    common.map(|rows| rows[0].clone()).collect()
+}
+
+fn workload(entry: &Entry, common: &[OptionRow]) -> String {
+    let is_common = |row: &OptionRow| {
+        common.iter().any(|other| other.name == row.name && other.meaning == row.meaning)
+    };
+    let (shared, own): (Vec<_>, _) =
+        option_rows(&entry.schema, None).into_iter().partition(is_common);
+    let mut text = format!("\n**Workload `{}`**: {}", entry.name, sentence(&entry.about));
+    if !shared.is_empty() {
+        let defaults = shared.iter().map(|row| format!("`{}` ({})", row.name, row.default));
+        text += &format!(" Common options: {}.", Vec::from_iter(defaults).join(", "));
+    }
+    text + "\n" + &options("", own)
+}
+
 #[test]
 fn the_page_of_services_is_current() {
     let mut text = format!(
         "# Services\n\n{GENERATED}\n\nAll protocols that offer a service share its workloads and \
          checks. Write a workload as `\"workloads\": [{{ \"NAME\": {{ OPTIONS }} }}]`.\n"
     );
+    let common = common_workload_options();
+    text += &table(
+        "Many workloads take these common options, and list them with their defaults in brackets.",
+        ["option", "meaning"],
+        common.iter().map(|row| [format!("`{}`", row.name), row.meaning.clone()]).collect(),
+    );
     for (name, service) in RUNNER.catalog.services.iter() {
         text += &format!("\n## {name}\n");
-        for Entry { name, about, schema, .. } in &service.workloads {
-            text += &format!("\n**Workload `{name}`**: {}\n", sentence(about));
-            text += &options("", schema).replacen("\n\n", "", 1);
+        for entry in &service.workloads {
+            text += &workload(entry, &common);
         }
         text += &entries("**Checks**", &service.checks);
     }

@@ -53,10 +53,7 @@ const ASSERTING_STEPS: &[&str] = &[
 
 /// The assertion that each checker or bound corresponds to.
 const CHECKS: &[(&str, &str)] = &[
-    (
-        "linearizable",
-        "every write takes effect once, in its client's order, and the history is linearizable",
-    ),
+    ("linearizable", "the history is linearizable"),
     ("mutual-exclusion", "at most one client holds the lock at a time"),
     ("operations_ok", "enough operations complete in time"),
     ("operations_info", "a client receives `maybe` at least once"),
@@ -101,12 +98,10 @@ fn scenario_of(folder: &str, file: &str) -> PathBuf {
     library("library").join(format!("labs/{folder}/{file}.json"))
 }
 
-/// One of MIT's assertions and the step that checks it.
+/// One of MIT's assertions.
 struct Assertion {
     claim: String,
-    /// The step's path, such as `script[2].agree`.
-    step: String,
-    /// The step's bounds, such as `on 3, within 10s`.
+    /// The bounds of the step that checks it, such as `on 3, within 10s`.
     bounds: String,
 }
 
@@ -125,7 +120,7 @@ fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
         assert!(claim.is_some() == asserts || is_free, "{place}: missing or unexpected `Asserts:`");
         if let Some(claim) = claim {
             let bounds = bounds(&stripped(step));
-            found.push(Assertion { claim: claim.to_owned(), step: place.clone(), bounds });
+            found.push(Assertion { claim: claim.to_owned(), bounds });
         }
         for key in ["steps", "else"] {
             assertions(&options[key], &format!("{place}.{key}"), found);
@@ -160,12 +155,11 @@ fn stripped(value: &Value) -> Value {
     }
 }
 
-/// Looks up a scenario field, following `extends`. Returns its value and the defining file's name.
-fn field(path: &Path, key: &str) -> Option<(Value, String)> {
+/// Looks up a scenario field, following `extends`.
+fn field(path: &Path, key: &str) -> Option<Value> {
     let scenario = read(path);
     if let Some(value) = scenario.get(key) {
-        let name = path.file_name().expect("a file").to_string_lossy().into_owned();
-        return Some((value.clone(), name));
+        return Some(value.clone());
     }
     field(&path.with_file_name(scenario["extends"].as_str()?), key)
 }
@@ -175,27 +169,22 @@ fn write_test(page: &mut String, test: &str, path: &Path) {
     let inside = path.strip_prefix(library("")).expect("a path inside the crate");
     let about = scenario["about"].as_str().expect("an `about` field");
     let about = about.split_once(": ").map_or(about, |(_, about)| about);
-    let _ = writeln!(page, "### {test}\n");
-    let link = format!("[{0}](../../scenarios/{0})", inside.display());
-    let _ = writeln!(page, "{link}: {about}\n");
+    let _ = writeln!(page, "**[{test}](../../scenarios/{})**: {about}\n", inside.display());
     if let Some(line) = scenario["$comment"].as_str() {
         let _ = writeln!(page, "{line}\n");
     }
     let mut found = Vec::new();
-    if let Some((steps, from)) = field(path, "script") {
-        if from != path.file_name().expect("a file").to_string_lossy() {
-            let _ = writeln!(page, "The script comes from `{from}`.\n");
-        }
+    if let Some(steps) = field(path, "script") {
         assertions(&steps, "script", &mut found);
     }
-    let checks = field(path, "checks").map(|(checks, _)| checks).unwrap_or_default();
+    let checks = field(path, "checks").unwrap_or_default();
     found.extend(checks.as_array().into_iter().flatten().map(checked));
-    let measures = field(path, "measures").map(|(measures, _)| measures).unwrap_or_default();
+    let measures = field(path, "measures").unwrap_or_default();
     found.extend(measures.as_array().into_iter().flatten().filter_map(bounded_mean));
     assert!(!found.is_empty(), "{path:?} checks nothing");
-    let _ = writeln!(page, "| MIT asserts | checked by | bounds |\n|---|---|---|");
-    for Assertion { claim, step, bounds } in found {
-        let _ = writeln!(page, "| {claim} | `{step}` | {bounds} |");
+    for Assertion { claim, bounds } in found {
+        let bounds = if bounds.is_empty() { bounds } else { format!(" ({bounds})") };
+        let _ = writeln!(page, "- {claim}{bounds}");
     }
     page.push('\n');
 }
@@ -209,7 +198,7 @@ fn checked(check: &Value) -> Assertion {
         (None, None) => panic!("invalid check: {check}"),
     };
     let claim = CHECKS.iter().find(|(known, _)| *known == name).expect("an entry in `CHECKS`");
-    Assertion { claim: claim.1.to_owned(), step: name.to_owned(), bounds: bound.replace('_', " ") }
+    Assertion { claim: claim.1.to_owned(), bounds: bound.replace('_', " ") }
 }
 
 /// The assertion that an entry of `measures` corresponds to, if it bounds the mean of all seeds.
@@ -233,7 +222,8 @@ fn page(lab: &Lab) -> String {
     page.push_str(
         "```\n\n\
          The output has the same figures as MIT's tests: time, servers, messages, bytes and \
-         commands.\n\n\
+         commands. Below, the name of each test leads to its scenario, and is followed by what \
+         MIT asserts, with our bounds in brackets.\n\n\
          ## The test harness\n\n| MIT | seedbed |\n|---|---|\n",
     );
     for (there, here) in lab.tester {
