@@ -93,7 +93,7 @@ pub(super) fn urgent_sections(
             (cards(source, overview, &unexpected, links))
         }
         @if !too_slow.is_empty() {
-            @let summary = html! { b { "Runs that made progress only in a fast world" } };
+            @let summary = html! { b { "Runs that needed a faster network and hosts" } };
             (fold(summary, !is_comparison, &cards(source, overview, &too_slow, links)))
         }
         (scenarios(overview, Standing::Violated, usize::MAX))

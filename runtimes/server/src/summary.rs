@@ -30,7 +30,8 @@ pub fn describe_application(params: &Value) -> Vec<String> {
         }
     }
     let mut unchecked_remark =
-        " Each only had to run and listen again, or to exit with 0 before any fault.".to_owned();
+        " To pass, each only had to run and listen again, or exit with 0 before any fault."
+            .to_owned();
     if unchecked.iter().any(|name| params.services[*name].may_be_job()) {
         let wait = params.unmarked_job_wait();
         unchecked_remark += &format!(" Mark a test with `driver` if it may run for over {wait}.");

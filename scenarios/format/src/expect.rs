@@ -12,7 +12,6 @@ use super::named::Named;
 use super::notation::{Notations, deserialize_by_notations, is_default, only_key};
 use super::selector::{Selector, Targets};
 use super::units::{Nanos, Quantity};
-
 use crate::schema::derive::*;
 
 /// The check that stands for those in `Contract::guarantees`.
@@ -36,7 +35,7 @@ pub struct MilestoneCheck {
     /// The milestone.
     pub name: String,
     /// The deadline. With `"after": "heal"`, you may omit it. The run then fails only if it does
-    /// not reach the milestone even in a fast world.
+    /// not reach the milestone even with a faster network and hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within: Option<Nanos>,
     /// The point from which `within` is counted.

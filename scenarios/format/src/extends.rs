@@ -34,7 +34,7 @@ pub(super) fn read_with_bases(
     if !first.source.may_be_quoted() {
         let message = "this file is not a scenario";
         let help =
-            "if it is one, add `\"format_version\": 1`, and the error will quote its mistake";
+            "if it is meant to be one, add `\"format_version\": 1` to see what is wrong with it";
         let error = Error::new(ErrorKind::Shape, Path::root(), message).help(Some(help.to_owned()));
         let cause = decode::<Scenario>(&Value::Object(first.fields)).err();
         let path = cause.map(|cause| cause.path).unwrap_or_default();

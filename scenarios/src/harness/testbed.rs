@@ -19,16 +19,11 @@ use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
 use crate::harness::machine::require_features;
 use crate::harness::{CommandError, Exit};
-use crate::load::Point;
-use crate::load::Reachable;
-use crate::load::RegistryRunner;
-use crate::load::Runner;
-use crate::load::ScenarioLoader;
-use crate::load::Unit;
 use crate::load::library::{DiskAndLibrary, ROOT, is_built_in};
-use crate::load::plan_units;
-use crate::load::trial;
-use crate::load::{Registry, RunPlan};
+use crate::load::{
+    Point, Reachable, Registry, RegistryRunner, RunPlan, Runner, ScenarioLoader, Unit, plan_units,
+    trial,
+};
 use crate::run::{RunOptions, RunOutput};
 use crate::sweep::grid_points;
 
@@ -184,8 +179,10 @@ impl Testbed {
         let path = self.locate(name)?;
         if self.files.library.is_folder(&path) {
             let folder = name.display();
-            let problem =
-                format!("this is a folder: use `sweep`, or see `list scenarios {folder}`");
+            let problem = format!(
+                "this is a folder: run all of its scenarios with `sweep`, or choose one from \
+                 `list scenarios {folder}`"
+            );
             return Err(CommandError::bad_file(name, problem));
         }
         expect_kind(&path, FileKind::Scenario)?;
@@ -393,7 +390,7 @@ fn describe_single_point(loaded: &LoadedScenario) -> String {
         return String::new();
     }
     let (name, values) = (&loaded.scenario.name, values.join(", "));
-    format!("note: {name} runs only with {values}; `sweep` runs all of its points\n")
+    format!("note: {name} runs only with {values}; `sweep` tries every combination\n")
 }
 
 /// The line about a scenario that does not apply to the chosen protocol.

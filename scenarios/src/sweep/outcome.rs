@@ -188,8 +188,8 @@ fn resume(
     if holds_results(out) && !options.resume {
         let folder = out.display();
         return Err(StoreError::Refused(format!(
-            "`{folder}` has results: add --overwrite to replace them, or --resume if that sweep \
-             has not finished"
+            "`{folder}` already contains results: add --overwrite to replace them, or --resume \
+             if that sweep has not finished"
         )));
     }
     for path in results_of(out) {

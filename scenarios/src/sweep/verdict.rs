@@ -165,7 +165,7 @@ pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict 
     } else if whole && tally.runs > 0 {
         let seeds = count_of(criteria.seeds, "seed");
         warnings.push(format!(
-            "warning: the milestones under `sometimes` need {seeds}, and were not checked"
+            "warning: the milestones under `sometimes` were not checked, as that takes {seeds}"
         ));
     }
     let assertions = tally.assertions.summarize(tally.runs);

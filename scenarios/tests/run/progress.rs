@@ -132,7 +132,7 @@ fn a_bad_environment_is_too_slow_and_the_verdict_names_its_setting() {
         assert_too_slow(&output.record, cause);
         assert!(output.violation.is_some(), "its page needs the moment of the stall");
         let skipped = output.record.checks.expect("a report").skipped;
-        assert_eq!(skipped["clients-finished"], "it held only in a fast world");
+        assert_eq!(skipped["clients-finished"], "it held only with a faster network and hosts");
     }
 }
 
@@ -348,7 +348,7 @@ fn split_votes_are_blamed_on_the_timeouts_and_only_as_a_guess() {
         "params": { "election_timeout": ["150ms", "150ms"] },
     });
     let record = raft(changes).record;
-    assert_too_slow(&record, "perhaps because of an unsuitable option");
+    assert_too_slow(&record, "the cause may be an unsuitable option");
     assert!(record.made_no_progress && record.message.unwrap().contains("votes may split"));
 }
 

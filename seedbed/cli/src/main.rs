@@ -63,9 +63,9 @@ enum CompleteCommand {
     /// Tests a program in any language with Maelstrom's workloads or the Gossip Glomers.
     #[command(subcommand)]
     Maelstrom(Box<maelstrom::MaelstromCommand>),
-    /// Tests the application of a Compose file with faults.
+    /// Tests the application in a Compose file by injecting faults.
     Test(Box<seedbed_compose::TestArgs>),
-    /// Shows or clears the images and the first boots that `test` keeps.
+    /// Shows or clears the unpacked images and booted disks that `test` caches.
     Cache(seedbed_compose::CacheArgs),
     /// Prints a script that completes commands and flags in your shell.
     Completions(completions::CompletionsArgs),

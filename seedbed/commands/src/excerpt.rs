@@ -47,7 +47,7 @@ fn describe_steps(graph: &EventGraph, mut steps: Vec<&ExplainedStep>) -> String 
             !is_dropped
         });
         let omitted = count_of((count - steps.len()) as u64, "key event");
-        lines.push(format!("{:>8}  without {omitted}, which `explain` shows", "..."));
+        lines.push(format!("{:>8}  ({omitted} omitted; `explain` shows them all)", "..."));
     }
     for step in steps {
         let mut text = step.text.clone();

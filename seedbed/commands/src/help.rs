@@ -10,7 +10,7 @@ use crate::text::wrap;
 /// The first lines of the help.
 pub const ABOUT: &str = "\
 seedbed: deterministic simulation testing for distributed systems.
-A scenario describes hosts, clients and faults. Each seed gives one run of it.";
+A scenario describes hosts, clients and faults; a seed makes its run repeatable.";
 
 /// The commands of all programs, with the main job first. A program shows those that it has.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -31,8 +31,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("run raft/calm --set network.loss=5% -v", "with a changed field, and all details"),
     ("run raft/calm --crash-points --for 1m", "with a crash at every possible point"),
     ("play", "choose a protocol on the page"),
-    ("play failures/raft-calm-0.json", "go back in a failure, and try something else"),
-    ("test", "lists all that it would run and mount"),
+    ("play failures/raft-calm-0.json", "rewind a failure, and try something else"),
+    ("test", "lists what it would run and mount"),
     ("test compose.yaml driver.yaml --trust", "merges two files, and runs them"),
     ("test --root host --trust", "uses this machine's programs"),
     ("maelstrom test -w broadcast --bin ./node.py --nemesis partition", "one workload"),
@@ -46,7 +46,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("inspect raft/quickstart --at 3s --host n2", "the hosts, and the state of one"),
     ("inspect failures/raft-calm-0.json --files disks", "all disks at the failure"),
     ("inspect failures/shop-3.json --trust --host db -- sh", "a shell in a service"),
-    ("shrink failures/raft-calm-0.json", "writes beside the failure file"),
+    ("shrink failures/raft-calm-0.json", "saves next to the failure file"),
     ("shrink raft/bugs/commit-by-half --out small.json", "starts from a scenario"),
     ("export raft/calm --seed 1 --to perfetto --out trace.json", "for ui.perfetto.dev"),
     ("report results --plots plots", "the plots of a sweep"),
@@ -55,18 +55,18 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("merge part-1 part-2 --out all", "two folders from `sweep --shard`"),
     ("list scenarios raft", "the built-in scenarios of Raft"),
     ("list faults --about crash", "one fault, with its fields"),
-    ("copy raft/quickstart --out mine.json", "a file that has all inherited fields"),
+    ("copy raft/quickstart --out mine.json", "a complete scenario, ready to edit"),
     ("validate mine.json", "one file, with its hosts and short trial runs"),
-    ("validate scenarios", "all files of a folder"),
-    ("schema", "save it in a file, and name that in `$schema`"),
+    ("validate scenarios", "every file in a folder"),
+    ("schema", "save the output, and point `$schema` at that file"),
     ("new my-protocol", "a node with handlers, scenarios and tests"),
     ("new --lab raft", "the skeleton and the handout of a lab"),
     ("grade A", "part A, in the package of a lab"),
     ("grade --lab raft --program ./raft.py", "a solution in any language"),
     ("serve kv --local 3", "answers curl and redis-cli"),
-    ("serve swim --local 5 --set preset=serf -v", "like Serf, with all notes"),
+    ("serve swim --local 5 --set preset=serf -v", "Serf's settings, with the nodes' logs"),
     ("doctor", "before the first test of an external program"),
-    ("cache --clear", "frees the space; no run changes"),
+    ("cache --clear", "frees disk space, without affecting any results"),
     ("completions bash", "in ~/.bashrc: source <(seedbed completions bash)"),
 ];
 
@@ -75,7 +75,7 @@ pub fn arrange(program: Command) -> Command {
     let header = *program.get_styles().get_header();
     let template = format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}\
-         To start: `seedbed sweep raft/quickstart`, or `seedbed sweep --protocol raft`.\n\
+         To get started, try `seedbed sweep raft/quickstart`.\n\
          `seedbed help COMMAND` shows the options of a command, with examples.\n\n\
          {header}Options:{header:#}\n{{options}}{{after-help}}",
         list_groups(&program)

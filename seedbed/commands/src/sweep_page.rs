@@ -74,7 +74,7 @@ fn draw_study(console: &Console, out: &OutputFolder, results: &Results) {
             }
             Ok(_) => {
                 let file = shell_path(&out.join(format!("{name}.svg")));
-                console.print_aside(&format!("picture of the study: {file}\n"));
+                console.print_aside(&format!("plots: {file}\n"));
             }
             Err(why) => {
                 console

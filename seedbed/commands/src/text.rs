@@ -161,7 +161,7 @@ pub fn describe_defaults(description: &Description) -> String {
     let fields = description.defaults.iter().map(|(key, text)| format!("{key}: {text}"));
     let mut lines: Vec<String> = fields.collect();
     if !lines.is_empty() {
-        lines.push("validate --print shows the completed scenario".to_owned());
+        lines.push("validate --print shows the scenario with these defaults filled in".to_owned());
     }
     let mut text = String::new();
     push_wrapped(&mut text, "defaults", &lines.join("\n"));

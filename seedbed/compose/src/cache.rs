@@ -9,7 +9,7 @@ use serde_json::json;
 /// The arguments of `cache`.
 #[derive(Debug, Args)]
 pub struct CacheArgs {
-    /// Removes everything that no running test uses.
+    /// Empties the cache, except for what a running test is using.
     #[arg(long)]
     clear: bool,
 }

@@ -39,12 +39,12 @@ const START_FAILURES: &[&str] = &["first-boot-failed", "never-ready", "setup-fai
 /// The arguments of `test`.
 #[derive(Debug, Args)]
 #[command(mut_arg("seeds", with_note("Defaults to 16")))]
-#[command(mut_arg("for", with_note("Without --seeds, the test uses all of the time")))]
+#[command(mut_arg("for", with_note("Without --seeds, the test runs until the time is up")))]
 #[command(mut_arg("out", with_note("PATH is a folder. Defaults to a new one in `.seedbed`")))]
 pub struct TestArgs {
     #[command(flatten)]
     project: ProjectFlags,
-    /// Prints the scenario, and runs nothing.
+    /// Prints the scenario without running it.
     #[arg(long, conflicts_with_all = ["out", "junit"])]
     dry_run: bool,
     #[command(flatten)]

@@ -85,8 +85,8 @@ pub(crate) fn describe_pass(
     }
     if warm_boots > 0 {
         console.print_aside(&format!(
-            "{warm_boots} of {runs} runs started from the disks of one first boot, \
-             and did not repeat its jobs.\n"
+            "{warm_boots} of {runs} runs reused the disks from an earlier boot, \
+             so they did not repeat its one-time jobs.\n"
         ));
     }
     let [calm_answers, calm_time] = [good_answers, working_time].map(|of| calm.map_or(0, of));

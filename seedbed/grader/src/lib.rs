@@ -77,31 +77,32 @@ impl Execute for LabCommand {
 /// The arguments of `grade`.
 #[derive(Debug, Args)]
 #[command(mut_arg("program", with_note("Grades this program instead of the Rust package")))]
-#[command(mut_arg("seeds", with_note("Defaults to each test's own number")))]
+#[command(mut_arg("seeds", with_note("Defaults to the number that each test specifies")))]
 #[command(mut_arg("campaign", |flag| flag.help(
-    "Takes fresh seeds from a name, such as the number of a CI run. A teacher gets seeds that no \
-     student has seen"
+    "Derives fresh seeds from a name, such as the number of a CI run. This lets a teacher grade \
+     with seeds that no student has seen"
 )))]
 #[command(mut_arg(
     "for",
-    with_note("Each test gets the same share of it, and gives no points if it does not finish")
+    with_note("The tests share the time equally, and an unfinished test earns no points")
 ))]
-#[command(mut_arg("fail_fast", with_note("The grading continues with the next test")))]
+#[command(mut_arg("fail_fast", with_note("Grading then continues with the next test")))]
 #[command(mut_arg("out", with_note("PATH is a folder for marks.json and failures/")))]
 #[command(mut_arg("program", |flag| flag.requires("lab")))]
 pub struct GradeArgs {
     /// The parts or tests to run, such as `A` or `re-election`. Defaults to all.
     #[arg(value_name = "PART|TEST")]
     chosen: Vec<String>,
-    /// The lab. Needed with --program. Otherwise the current folder decides.
+    /// The lab. Required with --program, and otherwise detected from the current folder.
     #[arg(long, value_enum)]
     lab: Option<LabName>,
-    /// In a folder of MIT's course, runs its own `go test` in virtual time, in place of our tests.
+    /// Runs MIT's own `go test` in virtual time instead of seedbed's tests. Use it in a folder of
+    /// MIT's course.
     #[arg(long, conflicts_with = "program")]
     go_test: bool,
     #[command(flatten)]
     program: ProgramFlag,
-    /// The arguments of the --program.
+    /// The arguments to pass to --program.
     #[arg(last = true, value_name = "ARGUMENT", requires = "program")]
     arguments: Vec<String>,
     /// Runs N times as many seeds of each test.

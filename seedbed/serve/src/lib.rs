@@ -22,7 +22,7 @@ const ONE_HOST: &str = "One host of a cluster";
 /// The commands `C`, and `serve`.
 #[derive(Debug, Subcommand)]
 pub enum WithServe<C: Subcommand> {
-    /// Runs a protocol as real processes, for teaching and measuring. Not for production.
+    /// Runs a protocol as real processes, for teaching and measuring (not production).
     Serve(Box<ServeArgs>),
     /// Another command.
     #[command(flatten)]
@@ -50,18 +50,17 @@ pub struct ServeArgs {
     /// A protocol such as `kv`, or a scenario. Only its options, roles and zones apply.
     #[arg(value_name = "PROTOCOL|SCENARIO")]
     subject: String,
-    /// The folder with the data. With --local it has one folder for each host, and defaults to
+    /// The data folder. With --local, it contains one folder for each host and defaults to
     /// `seedbed-data/PROTOCOL`.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Sets a field of the scenario. For example: `preset=etcd`.
+    /// Overrides a field of the scenario. For example: `preset=etcd`.
     #[arg(long = "set", value_name = "PATH=VALUE", value_parser = parse_setting)]
     settings: Vec<String>,
-    /// Gives up a client's operation after this time.
+    /// The timeout for a client's operation.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = Nanos::parse)]
     timeout: Nanos,
-    /// Prints all details.
-    /// Here those are the notes and log lines of the nodes.
+    /// Prints more details. These are the notes and log lines of the nodes.
     #[arg(short, long)]
     verbose: bool,
 
@@ -70,22 +69,22 @@ pub struct ServeArgs {
     #[arg(value_parser = clap::value_parser!(u16).range(1..=100))]
     #[arg(conflicts_with_all = ["addresses", "new", "listen", "cluster"])]
     local: Option<u16>,
-    /// The port on 127.0.0.1. It is that of n1, and the other hosts take the following ones.
+    /// The port on 127.0.0.1. n1 listens on it, and the other hosts use the ports that follow.
     #[arg(long, default_value_t = 7001, conflicts_with = "host", help_heading = LOCAL)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=65_400))]
     port: u16,
 
-    /// Chooses a host by its name. `n1` has the first of --addresses.
+    /// Chooses a host by its name. `n1` is the first host in --addresses.
     #[arg(long, value_name = "NAME", requires_all = ["addresses", "data"], help_heading = ONE_HOST)]
     host: Option<String>,
-    /// The addresses of all hosts, in their order: `a:7001,b:7001,c:7001`.
+    /// The addresses of all hosts in order, such as `a:7001,b:7001,c:7001`.
     #[arg(long, value_name = "LIST", value_delimiter = ',', help_heading = ONE_HOST)]
     #[arg(value_parser = parse_address)]
     addresses: Vec<String>,
-    /// Allows a blank data folder. Use it only at a host's first start.
+    /// Allows an empty data folder. Use it only the first time that a host starts.
     #[arg(long, help_heading = ONE_HOST)]
     new: bool,
-    /// Listens on this IP address, and not on loopback. There is no authentication.
+    /// Listens on this IP address instead of loopback. There is no authentication.
     #[arg(long, value_name = "IP", help_heading = ONE_HOST)]
     listen: Option<IpAddr>,
     /// The name that all hosts and their data must share. Defaults to the list of addresses.

@@ -1,5 +1,5 @@
-//! Enumerates every state in which a power failure can leave the classic update patterns. The
-//! tables of `docs/reference/files.md`, "The classic patterns", list the same states.
+//! Enumerates every state in which a power failure can leave the classic update patterns.
+//! `docs/reference/files.md` lists these states under "The classic patterns".
 
 use proptest::prelude::*;
 use seedbed_extent::extent;

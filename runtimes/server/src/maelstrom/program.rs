@@ -28,7 +28,7 @@ const SETUP_SECONDS_MAX: u32 = 10;
 /// sends during its setup is not lost. This is the default of `boot_spread`.
 const INIT_DELAY: Duration = Duration::from_millis(10);
 /// Maelstrom passes on all variables, so a missing one is a likely cause of a failed start.
-const ENVIRONMENT_HINT: &str = "the program inherits only PATH and HOME; pass other variables with \
+const ENVIRONMENT_HINT: &str = "the program inherits no variables, so pass what it needs with \
                                 `--env NAME`, or in `params.environment`";
 
 /// A line of a program's standard output.

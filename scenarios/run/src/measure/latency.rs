@@ -348,8 +348,8 @@ impl Demand {
         }
         let shown = |time: Duration| Nanos(time.as_nanos() as u64).approximate();
         Some(format!(
-            "latency_p50 is {}, but only {} without the wait for a busy client: unless a fault has \
-             stopped the system, add `clients` or lower `rate`",
+            "latency_p50 is {}, but only {} without the time spent waiting for a busy client. \
+             Unless a fault stopped the system, add `clients` or lower `rate`",
             shown(latency),
             shown(service_time)
         ))

@@ -69,7 +69,7 @@ impl MeasureBound {
             }
             // Only a time can miss its bound before it has finished.
             if run.progress.stall.is_some() && !is_time_measure(key) {
-                return Ok(Judgement::skipped("the run went on in a fast world"));
+                return Ok(Judgement::skipped("seedbed had to speed up the network and hosts"));
             }
             // The run may have ended just after the interval began, so this is not a violation.
             return Ok(Judgement::Undecided(format!(
@@ -82,7 +82,7 @@ impl MeasureBound {
         // A time that is too long even with the help of the fast world has missed its deadline.
         let is_late = self.longest_ns().is_some_and(|longest_ns| value > longest_ns);
         if run.progress.stall.is_some() && !is_late {
-            return Ok(Judgement::skipped("the run went on in a fast world"));
+            return Ok(Judgement::skipped("seedbed had to speed up the network and hosts"));
         }
         if self.band.contains(value) {
             return Ok(Judgement::Held);

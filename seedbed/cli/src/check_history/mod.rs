@@ -53,7 +53,7 @@ pub struct CheckHistoryArgs {
     /// The maximum number of states that a search stores.
     #[arg(long, value_name = "N", default_value_t = Budget::default().states)]
     budget_states: u64,
-    /// For `eventual-convergence`: the time from which reads must agree: `2.5s`.
+    /// For `eventual-convergence`, the time from which reads must agree, such as `2.5s`.
     #[arg(long, value_name = "TIME", value_parser = Nanos::parse)]
     quiet_from: Option<Nanos>,
     #[command(flatten)]

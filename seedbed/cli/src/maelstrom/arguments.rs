@@ -34,8 +34,9 @@ fn is_mistaken_for_hyphen(character: char) -> bool {
 /// contain the secrets of a CI job.
 #[derive(Debug, Args)]
 pub(super) struct EnvironmentFlag {
-    /// Passes an environment variable to the program, which inherits only PATH and HOME. Without a
-    /// value, it has that of your shell. The scenario and the failure files contain the value.
+    /// Passes an environment variable to the program, which inherits none from your shell.
+    /// If you omit VALUE, seedbed takes your own. The value is stored in the scenario and in
+    /// failure files.
     #[arg(long = "env", value_parser = read_variable, value_name = "NAME[=VALUE]")]
     variables: Vec<Variable>,
 }

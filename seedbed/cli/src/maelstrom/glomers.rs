@@ -197,8 +197,9 @@ pub struct GlomersArgs {
     /// solution.
     #[arg(value_name = "CHALLENGE")]
     challenges: Vec<String>,
-    /// The program of a node. It may also be a folder of solutions. There, a file is named after
-    /// its part (`3d.py`) or its challenge: echo, unique-ids, broadcast, counter, kafka or txn.
+    /// The program that each node runs. You can also name a folder of solutions, in which each file
+    /// is named after its part (`3d.py`) or its challenge: echo, unique-ids, broadcast, counter,
+    /// kafka or txn.
     #[arg(long, visible_alias = "program", value_name = "PROGRAM")]
     bin: String,
     #[command(flatten)]

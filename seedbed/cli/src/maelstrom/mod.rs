@@ -9,7 +9,10 @@ mod statistics;
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
+use arguments::{EnvironmentFlag, read_argument};
 use clap::{Args, Subcommand};
+use logs::LogOptions;
+use scenario::TestOptions;
 use seedbed_commands::commands::doctor;
 use seedbed_commands::commands::sweep::SweepArgs;
 use seedbed_commands::flags::{
@@ -22,17 +25,13 @@ use seedbed_scenarios::failure::shrink::text_of;
 use seedbed_scenarios::sweep::{Row, read_rows};
 use serde_json::Value;
 
-use arguments::{EnvironmentFlag, read_argument};
-use logs::LogOptions;
-use scenario::TestOptions;
-
 /// The logs come from a trace in memory, so a run with more events gets none.
 const LOGGED_EVENTS_MAX: u64 = 500_000;
 
 /// A subcommand of `maelstrom`.
 #[derive(Debug, Subcommand)]
 pub enum MaelstromCommand {
-    /// Tests a node. It takes the options of `maelstrom test`, and runs several seeds.
+    /// Tests a node with several seeds, taking the same options as Maelstrom's own `test`.
     Test(Box<TestArgs>),
     /// Grades solutions of the Gossip Glomers challenges.
     Glomers(Box<glomers::GlomersArgs>),
@@ -56,13 +55,13 @@ impl MaelstromCommand {
 /// The arguments of `maelstrom test`.
 #[derive(Debug, Args)]
 pub struct TestArgs {
-    /// The program of a node.
+    /// The program that each node runs.
     #[arg(long, visible_alias = "program", value_name = "PROGRAM")]
     bin: String,
-    /// The arguments of the --bin program.
+    /// The arguments to pass to the program.
     #[arg(value_name = "ARGUMENT", value_parser = read_argument)]
     arguments: Vec<String>,
-    /// Further arguments of the program, which may begin with a dash.
+    /// Further arguments for the program, which may begin with a dash.
     #[arg(last = true, value_name = "ARGUMENT")]
     raw_arguments: Vec<String>,
     #[command(flatten)]
@@ -125,7 +124,7 @@ fn write_scenario(
 #[derive(Debug, Args)]
 #[command(mut_arg("seeds", |flag| flag.alias("test-count")))]
 #[command(mut_arg("seeds", with_note("Defaults to 3")))]
-#[command(mut_arg("for", with_note("Without --seeds, the test uses all of the time")))]
+#[command(mut_arg("for", with_note("Without --seeds, the test runs until the time is up")))]
 #[command(mut_arg("out", with_note("PATH is a folder. Defaults to a new one in `store`")))]
 struct SweepOptions {
     #[command(flatten)]

@@ -78,7 +78,7 @@ pub(super) struct TestOptions {
     /// The number of clients. `2n` means two for each node.
     #[arg(long, default_value = "1n", value_parser = read_concurrency, value_name = "N")]
     concurrency: Concurrency,
-    /// The mean latency between nodes. Messages of clients have none.
+    /// The mean latency between nodes. Messages to and from clients are not delayed.
     #[arg(long, default_value_t = 0, value_name = "MILLIS")]
     latency: u32,
     /// The distribution of that latency.
@@ -112,7 +112,7 @@ pub(super) struct TestOptions {
     /// The maximum number of operations in a transaction. Defaults to 4.
     #[arg(long, value_name = "N")]
     max_txn_length: Option<NonZeroU64>,
-    /// A new key replaces one that had this many writes. Defaults to 16.
+    /// The number of writes after which a key is replaced by a new one. Defaults to 16.
     #[arg(long, value_name = "N")]
     max_writes_per_key: Option<NonZeroU64>,
 }

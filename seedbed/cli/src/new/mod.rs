@@ -13,15 +13,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use families::Family;
+use labs::Language;
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_grader::LabName;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde_json::json;
-
-use families::Family;
-use labs::Language;
 use source::Source;
 
 /// The name that the manifest uses for its package.
@@ -108,17 +107,18 @@ pub struct NewArgs {
     /// The new folder. Its name, such as `my-paxos`, also names the package and the protocol.
     #[arg(value_name = "NAME", required_unless_present = "lab")]
     folder: Option<PathBuf>,
-    /// The lab. Writes its skeleton and its handout. NAME then defaults to `my-` and the lab.
+    /// The lab. Creates its skeleton and handout, in `my-LAB` unless you give a NAME.
     #[arg(long, value_enum, conflicts_with_all = ["tokio", "with"])]
     lab: Option<LabName>,
     /// The language of the lab's skeleton.
     #[arg(long, value_enum, default_value_t, requires = "lab")]
     language: Language,
-    /// Writes a package for async code on tokio, in place of a node. Its tests need Linux.
+    /// Creates a package for testing async code on tokio, instead of a protocol. Its tests need
+    /// Linux.
     #[arg(long, conflicts_with = "with")]
     tokio: bool,
-    /// Includes a family of seedbed's protocols, such as `raft`, or all with `standard`. The build
-    /// takes longer.
+    /// Includes a family of seedbed's protocols, such as `raft`, or all of them with `standard`.
+    /// This makes the build slower.
     #[arg(long, value_name = "FAMILY", value_delimiter = ',')]
     with: Vec<String>,
     /// The Git repository to get seedbed from. By default the package depends on the source that

@@ -28,7 +28,8 @@ impl CompareArgs {
         let comparison = compare(&self.first, &self.second)?;
         console.print_result(|| json!(comparison), || comparison.to_string());
         if comparison.groups.is_empty() {
-            let message = "the two results have no scenario, protocol and point in common";
+            let message =
+                "the two sweeps share no scenario with the same protocol and varied values";
             return Err(CommandError::new(Exit::NothingRan, message));
         }
         Ok(Exit::Success)

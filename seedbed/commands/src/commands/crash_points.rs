@@ -41,9 +41,9 @@ const SINGLE_RUN_FLAGS: [&str; 11] = [
 #[allow(clippy::duplicated_attributes, reason = "each `mut_arg` changes another flag")]
 #[command(mut_arg("for", only_for_crash_points), mut_arg("jobs", only_for_crash_points))]
 pub struct CrashPointArgs {
-    /// Repeats the run with a crash at each handler call, disk operation and send of each host.
-    /// Unsynced writes are lost, kept, torn and reordered in turn. Then crashes each host again
-    /// while it recovers.
+    /// Repeats the run many times, crashing each host at every handler call, disk operation and
+    /// send, and again while it recovers. Unsynced writes are lost, kept, torn and reordered in
+    /// turn.
     #[arg(id = "crash_points", long = "crash-points")]
     #[arg(conflicts_with_all = SINGLE_RUN_FLAGS)]
     pub is_requested: bool,

@@ -19,7 +19,7 @@ use crate::{CommandError, Console, Exit, Testbed};
 #[derive(Debug, Args)]
 #[command(mut_arg(
     "verbose",
-    with_note("Adds the events on which the violation depends less directly")
+    with_note("It adds the events that contributed less directly to the failure")
 ))]
 pub struct ExplainArgs {
     #[command(flatten)]
@@ -114,7 +114,7 @@ fn describe(
         remarks.extend(graph.omission.as_ref().map(ToString::to_string));
     } else if !explanation.folded.is_empty() {
         let count = count_of(explanation.folded.len() as u64, "event");
-        remarks.push(format!("-v adds {count} on which the violation depends less directly."));
+        remarks.push(format!("-v adds {count} that contributed less directly."));
     }
     if remarks.is_empty() { text } else { format!("{text}\n{}\n", remarks.join("\n")) }
 }

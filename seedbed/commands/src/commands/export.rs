@@ -37,9 +37,10 @@ enum ExportFormat {
     Mermaid,
     /// The trace that `run --trace` writes.
     Jsonl,
-    /// The logs of all hosts and the faults, as text in order of time.
+    /// The logs of all hosts and the faults, as text in chronological order.
     Log,
-    /// The same, with the requests, replies and datagrams.
+    /// Like `log`, but also with what programs send over sockets. For the messages of a built-in
+    /// protocol, use `jsonl` or `perfetto`.
     Traffic,
 }
 

@@ -30,28 +30,30 @@ const NODE_HELP: &str = "  --host NAME                  # the state of a node
 pub struct InspectArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,
-    /// The moment: a time (`3.2s`), a time before the failure (`-10ms`), a key event of `explain`
-    /// (`key:4`), or `event:120`. Defaults to the failure, or else the end.
+    /// When to stop: a time (`3.2s`), a time before the failure (`-10ms`), a key event as numbered
+    /// by `explain` (`key:4`), or any event (`event:120`). Defaults to the failure, or to the end
+    /// of a run without one.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     at: Option<Moment>,
-    /// Chooses a host by its name. The report lists the hosts and services.
+    /// Chooses a host by its name. Run `inspect` without it to list the hosts and services.
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
     /// Writes the files of the host to this new folder. Without --host, each host gets a folder
     /// in it.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["cores", "gdb", "command"])]
     files: Option<PathBuf>,
-    /// Omits all writes that are not synced from those files.
+    /// Leaves unsynced writes out of --files, as if the power had failed.
     #[arg(long, requires = "files", conflicts_with_all = ["cores", "gdb", "command"])]
     power_failure: bool,
-    /// Writes a core file of each process that has crashed, and of each process of the host, to
-    /// this new folder.
+    /// Writes core files to this new folder, for every process that has crashed and every process
+    /// on the host.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["gdb", "command"])]
     cores: Option<PathBuf>,
-    /// Runs the nodes under gdb. With --at, gdb stops there. The words after `--` go to gdb.
+    /// Runs the nodes under gdb, stopping at --at if you give it. Arguments after `--` are passed
+    /// to gdb.
     #[arg(long)]
     gdb: bool,
-    /// Ends all faults before the command starts. Otherwise they last.
+    /// Ends all faults before the command starts. By default, they stay in effect.
     #[arg(long, requires = "command", conflicts_with_all = ["files", "cores", "gdb"])]
     heal: bool,
     /// A command or a shell to run inside the service.

@@ -32,13 +32,13 @@ pub struct ListArgs {
 enum Kind {
     /// Protocols that scenarios can name.
     Protocols,
-    /// The built-in scenarios, including the studies.
+    /// The built-in scenarios, including the studies, which draw plots.
     Scenarios,
-    /// Invariants, history checkers, bounds.
+    /// Invariants, history checkers and bounds.
     Checks,
     /// Faults that scenarios can inject.
     Faults,
-    /// Published bugs that `params.bug` plants.
+    /// Published bugs that you can plant with `params.bug`.
     Bugs,
     /// The models, levels and formats of `check-history`.
     Models,

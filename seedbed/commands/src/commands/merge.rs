@@ -27,12 +27,10 @@ use crate::{CommandError, Console, Exit, Format, Testbed, ci, junit};
 #[derive(Debug, Args)]
 #[command(mut_arg(
     "out",
-    with_note(
-        "PATH is a folder, as for `sweep`. If it has runs of the same sweep, they are merged too"
-    )
+    with_note("PATH is a folder, as for `sweep`. Any runs of the same sweep in it are merged too")
 ))]
 #[command(mut_arg("out", |flag| flag.required(true)))]
-#[command(mut_arg("campaign", with_note("The seeds are those of the shards")))]
+#[command(mut_arg("campaign", with_note("`merge` itself uses the seeds that the shards ran")))]
 pub struct MergeArgs {
     /// The --out folders of the shards, finished or not.
     #[arg(required = true, value_name = "DIR")]

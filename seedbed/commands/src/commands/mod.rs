@@ -29,28 +29,26 @@ mod validate_hosts;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
+pub use list::ModelList;
 use seedbed_scenarios::format::schema_text;
 
 use crate::flags::ScenarioOverrides;
 use crate::help::ABOUT;
 use crate::{CommandError, Console, Exit, Format, ProgramInfo, Testbed};
 
-pub use list::ModelList;
-
 const AFTER_HELP: &str = "\
 Exit codes:
-    0  everything as expected
+    0  everything went as expected
     1  internal or I/O error
     2  invalid command line
     3  invalid scenario, failure or history file
     4  nothing ran
-    5  verdict unknown
+    5  the verdict is unknown
   100  a property was violated
   110  a run was non-deterministic, or did not have the expected digest
   130  interrupted (partial results are written)
 
-Terms such as heal, contract, settle and hold are defined in docs/reference/glossary.md of
-the repository.";
+For unfamiliar terms, see docs/reference/glossary.md in seedbed's repository.";
 
 const GLOBAL_OPTIONS: &str = "Global options";
 
@@ -68,14 +66,16 @@ pub(crate) struct CommandLine<C: Subcommand> {
     /// Lets scenarios read `inputs` from this folder, in addition to their own folder.
     #[arg(long, global = true, value_name = "DIR", help_heading = GLOBAL_OPTIONS)]
     pub allow_read: Vec<PathBuf>,
-    /// Lets scenario and failure files start this program, with the arguments that they give it.
+    /// Lets scenario and failure files start this program, with any arguments.
     #[arg(long, global = true, value_name = "PROGRAM", help_heading = GLOBAL_OPTIONS)]
     pub allow_run: Vec<String>,
-    /// Lets scenario and failure files pass these variables or secrets to their programs: `A,B`.
+    /// Lets scenario and failure files pass these environment variables or secrets to their
+    /// programs (separated by commas).
     #[arg(long, global = true, value_name = "NAMES", help_heading = GLOBAL_OPTIONS)]
     #[arg(value_delimiter = ',')]
     pub allow_env: Vec<String>,
-    /// Lets files start any program, mount any path, and read any variable.
+    /// Lets the files that you run start any program, mount any path and read any environment
+    /// variable.
     #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
     pub trust: bool,
     /// The subcommand.
@@ -98,21 +98,21 @@ pub trait Execute: Subcommand {
 /// A command that every program has, with its arguments.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Searches for failures: runs scenarios with many seeds.
+    /// Runs scenarios with many seeds, to find failures and take measurements.
     Sweep(Box<sweep::SweepArgs>),
     /// Runs a scenario with one seed, and prints its verdict.
     Run(run::RunArgs),
     /// Reproduces a failure or a seed, and checks that the run is identical.
     Replay(replay::ReplayArgs),
-    /// Shows why a run failed: the events that led there, and the faults needed.
+    /// Shows the events and faults that made a run fail.
     Explain(explain::ExplainArgs),
-    /// Stops a run at a moment, and gives you its files, a shell, core files or gdb.
+    /// Stops a run at a chosen moment, so that you can look at its state and files.
     Inspect(inspect::InspectArgs),
     /// Finds the smallest scenario that still fails in the same way.
     Shrink(shrink::ShrinkArgs),
     /// Writes the trace of a run for Perfetto, ShiViz or Mermaid, or as JSON Lines.
     Export(export::ExportArgs),
-    /// Writes an HTML page or plots of a sweep, or a page or picture of a failure.
+    /// Turns a sweep or a single run into an HTML page, plots or a picture.
     Report(report::ReportArgs),
     /// Compares two sweeps, and shows which differences are statistically significant.
     Compare(compare::CompareArgs),
@@ -122,7 +122,7 @@ pub enum Command {
     List(list::ListArgs),
     /// Copies a built-in scenario to a file, for editing.
     Copy(copy::CopyArgs),
-    /// Finds mistakes in scenario files.
+    /// Checks scenario files for mistakes.
     Validate(validate::ValidateArgs),
     /// Prints the JSON schema of scenario files, for an editor.
     Schema,

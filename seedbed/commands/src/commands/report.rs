@@ -19,12 +19,11 @@ use seedbed_scenarios::sweep::{Overview, holds_results, recount};
 use serde_json::{Value, json};
 
 use crate::files::{expect_kind, read_results, write_file};
-use crate::filters;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
 };
 use crate::pages::{explain_runs, trace_outline, write_timeline};
-use crate::{CommandError, Console, Exit, Testbed, sweep_page};
+use crate::{CommandError, Console, Exit, Testbed, filters, sweep_page};
 
 /// The arguments of `report`.
 #[derive(Debug, Args)]
@@ -36,8 +35,8 @@ use crate::{CommandError, Console, Exit, Testbed, sweep_page};
     )
 ))]
 pub struct ReportArgs {
-    /// One failure file, scenario or trace of a test, or the results of sweeps. A result is a
-    /// `sweep --out` folder, a results.jsonl or a summary.json. Several results share their plots.
+    /// A failure file, scenario or test trace, or the results of one or more sweeps (a `sweep
+    /// --out` folder, results.jsonl or summary.json). Several results are drawn in the same plots.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Plots only the scenario with this name. Can be repeated.
@@ -61,8 +60,8 @@ struct ReportFiles {
     /// Writes a picture of the events that led to the violation.
     #[arg(long, value_name = "FILE", group = DESTINATIONS, help_heading = OUTPUT)]
     svg: Option<PathBuf>,
-    /// Writes each plot to this folder as SVG and PNG, and its values as CSV. Skips a plot that
-    /// would be empty or flat, and says so. The plot of one run is its timeline.
+    /// Writes each plot to this folder as SVG and PNG, with its values as CSV. Empty or flat plots
+    /// are skipped. For a single run, the plot is its timeline.
     #[arg(long, value_name = "DIR", group = DESTINATIONS, help_heading = OUTPUT)]
     plots: Option<PathBuf>,
 }

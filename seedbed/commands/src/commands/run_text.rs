@@ -6,8 +6,9 @@ use seedbed_scenarios::util::text::{count_of, format_measure};
 use seedbed_sim::VecMap;
 
 use crate::Console;
-use crate::text::{describe_all_checks, describe_checks, message_lines, plain};
-use crate::text::{push_wrapped, seconds, wrap_list};
+use crate::text::{
+    describe_all_checks, describe_checks, message_lines, plain, push_wrapped, seconds, wrap_list,
+};
 
 /// The headline for a run that has no failure file.
 pub fn headline(console: &Console, record: &RunRecord) -> String {
@@ -143,7 +144,7 @@ pub fn conclusion(record: &RunRecord, is_one_of_several: bool) -> String {
         (Verdict::Pass, _) => run,
         (Verdict::Fail, Some(property)) => format!("{run} violates {property}"),
         (Verdict::Fail, None) => format!("{run} fails"),
-        (Verdict::Unknown, _) if record.is_too_slow() => format!("{run} is too slow for its world"),
+        (Verdict::Unknown, _) if record.is_too_slow() => format!("{run} is too slow to judge"),
         (Verdict::Unknown, _) if record.tested_nothing => format!("{run} has tested nothing"),
         (Verdict::Unknown, _) => format!("{run} has an unknown result"),
     }

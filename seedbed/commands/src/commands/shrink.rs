@@ -37,12 +37,12 @@ const PARAMS_LINES_MAX: usize = 20;
 #[derive(Debug, Args)]
 #[command(mut_arg(
     "for",
-    with_note("Defaults to 60s, or 5min for programs. The same command then resumes")
+    with_note("Defaults to 60s, or 5min for external programs. Repeat the command to resume")
 ))]
 #[command(mut_arg(
     "out",
     with_note(
-        "PATH is the file for the shrunk scenario. The default replaces FAILURE.shrunk.json"
+        "PATH is the file for the shrunk scenario. By default, it overwrites FAILURE.shrunk.json"
     )
 ))]
 pub struct ShrinkArgs {
@@ -217,7 +217,8 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &
     if !shrunk.is_done {
         let reason =
             if STOP.load(Ordering::Relaxed) { "Interrupted" } else { "Time limit reached" };
-        text += &format!("{reason}. This is the best result so far; the same command continues.\n");
+        text +=
+            &format!("{reason}. This is the best result so far; repeat the command to resume.\n");
     }
     let (program, file) = (&console.program, shell_path(output));
     let scenario = &shrunk.after.scenario;
@@ -230,7 +231,7 @@ fn describe(shrunk: &ShrinkOutcome, output: &Path, permissions: &str, console: &
             &format!("\nWithout its `params`, which are unchanged:\n{}\n", text_of(&fields.into()));
     }
     if shrunk.after.scenario.get("expect").is_some() {
-        text += "`sweep` expects this file to fail. After your fix, remove its `expect`.\n";
+        text += "`sweep` expects this file to fail, so remove `expect` once you fix the bug.\n";
     }
     text + &format!("{program} run {file}{permissions}\n")
 }

@@ -57,12 +57,10 @@ const FIRST_RUNS_SHARE: f64 = 0.45;
 
 /// The arguments of `sweep`.
 #[derive(Debug, Default, Args)]
-#[command(mut_arg("seeds", with_note("Defaults to each scenario's own number")))]
+#[command(mut_arg("seeds", with_note("Defaults to the number in each scenario")))]
 #[command(mut_arg(
     "for",
-    with_note(
-        "Each scenario gets the same share of it. Without --seeds, the sweep uses all of the time"
-    )
+    with_note("The scenarios share the time equally. Without --seeds, the sweep uses all of it")
 ))]
 #[command(mut_arg(
     "out",
@@ -72,14 +70,14 @@ const FIRST_RUNS_SHARE: f64 = 0.45;
 ))]
 #[command(mut_arg("series", |flag| flag.requires("out")))]
 pub struct SweepArgs {
-    /// Scenario files, or folders of them. Built-in names such as `raft` or `raft/quickstart` work
-    /// too, and `builtin:` is the whole library. A scenario with `plots` runs only if you name it.
+    /// Scenario files, folders of them, or built-in names such as `raft` or `raft/quickstart`
+    /// (`builtin:` means all of them). A scenario with `plots` runs only if you name it directly.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
     #[command(flatten)]
     many: ManyRunsFlags,
-    /// Runs only shard M of N of the seeds: `2/5`. `auto` detects the shard on Slurm, Kubernetes,
-    /// GitLab, CircleCI, Buildkite and Bitbucket.
+    /// Splits the seeds into N shards and runs only shard M, as in `2/5`. `auto` detects the shard
+    /// on Slurm, Kubernetes, GitLab, CircleCI, Buildkite and Bitbucket.
     #[arg(long, value_name = "M/N", value_parser = read_shard)]
     shard: Option<ChosenShard>,
     #[command(flatten)]
@@ -88,8 +86,8 @@ pub struct SweepArgs {
     output: OutputFlags,
     #[command(flatten)]
     pub(super) overrides: ScenarioOverrides,
-    /// Varies a field over these values: `network.loss=1%,2%`. The first field is the x axis of the
-    /// plots, and a second one makes their series.
+    /// Tries each of these values for a field, as in `network.loss=1%,2%`. The first field that you
+    /// vary becomes the x axis of the plots, and the second becomes their series.
     #[arg(long, value_name = "PATH=A,B,C", value_parser = parse_vary)]
     vary: Vec<VariedField>,
     #[command(flatten)]

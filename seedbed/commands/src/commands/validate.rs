@@ -18,11 +18,11 @@ use crate::{CommandError, Console, Exit, Testbed};
 /// The arguments of `validate`.
 #[derive(Debug, Args)]
 pub struct ValidateArgs {
-    /// Scenario files, folders of them, or built-in names. A scenario that is named
-    /// directly also gets a list of its hosts and a few short trial runs.
+    /// Scenario files, folders of them, or built-in names. If you name a scenario directly,
+    /// `validate` also lists its hosts and tries a few short runs.
     #[arg(required_unless_present = "protocol", value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Prints one scenario as it runs: with its default workload and end, and its inherited fields.
+    /// Prints a scenario as it will run, with its defaults and inherited fields filled in.
     #[arg(long)]
     print: bool,
     #[command(flatten)]

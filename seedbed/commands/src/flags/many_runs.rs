@@ -15,7 +15,7 @@ use crate::CommandError;
 /// The flags of `sweep`, `maelstrom` and `grade`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ManyRunsFlags {
-    /// The number or range of seeds: `200`, `5..10` (excludes 10), `random:50`.
+    /// The seeds to run: a number (`200`), a range (`5..10`, which excludes 10) or `random:50`.
     #[arg(long, value_name = "SEEDS", value_parser = SeedRange::parse, help_heading = EFFORT)]
     pub seeds: Option<SeedRange>,
     /// `--campaign`.
@@ -27,7 +27,7 @@ pub struct ManyRunsFlags {
     /// `--jobs`.
     #[command(flatten)]
     pub jobs: JobsFlag,
-    /// Starts no new run after N unexpected failures (default 1).
+    /// Stops starting new runs after N unexpected failures (default 1).
     #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true, help_heading = EFFORT)]
     #[arg(default_missing_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
     pub fail_fast: Option<u64>,
@@ -67,8 +67,8 @@ impl ManyRunsFlags {
 /// The flag `--campaign`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct CampaignFlag {
-    /// Takes fresh seeds from a name, such as the number of a CI run. Adds each new kind of failure
-    /// to the folder `seedbed-regressions`.
+    /// Derives fresh seeds from a name, such as the number of a CI run. Each new kind of failure is
+    /// saved in the `seedbed-regressions` folder.
     // An unset variable must not give each night the same seeds.
     #[arg(id = "campaign", long, value_name = "NAME", help_heading = EFFORT)]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -85,7 +85,7 @@ impl CampaignFlag {
 /// The flag `--for`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct TimeLimitFlag {
-    /// Starts no new run after this much real time: `10m`.
+    /// Stops starting new runs after this much real time, such as `10m`.
     #[arg(id = "for", long, value_name = "TIME", value_parser = Nanos::parse)]
     #[arg(help_heading = EFFORT)]
     limit: Option<Nanos>,
@@ -101,7 +101,7 @@ impl TimeLimitFlag {
 /// The flag `--jobs`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct JobsFlag {
-    /// Makes at most J runs at once. Defaults to the number of cores.
+    /// The number of runs to execute in parallel. Defaults to the number of cores.
     #[arg(short, long, value_name = "J", help_heading = EFFORT)]
     jobs: Option<NonZeroUsize>,
 }
@@ -116,8 +116,8 @@ impl JobsFlag {
 /// The flag `--require-reached`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ReachedFlag {
-    /// Exits with 5 if a protocol has a milestone, call of `ctx.reached`, message kind or operation
-    /// that no seed reached. For shards, pass it to `merge`.
+    /// Exits with 5 if no seed reached one of a protocol's milestones, `ctx.reached` calls, message
+    /// kinds or operations. If you use shards, pass this to `merge`.
     #[arg(id = "require-reached", long)]
     pub is_required: bool,
 }

@@ -45,8 +45,7 @@ pub struct OutputFlags {
     /// Saves the results.
     #[arg(short, long, value_name = "PATH", group = DESTINATIONS, help_heading = OUTPUT)]
     pub out: Option<PathBuf>,
-    /// Replaces earlier results. Without it, the command refuses to start if a place that you name
-    /// has any.
+    /// Replaces earlier results. Without this flag, the command refuses to overwrite them.
     #[arg(long, requires = DESTINATIONS, help_heading = OUTPUT)]
     pub overwrite: bool,
 }
@@ -140,11 +139,12 @@ pub struct JunitFlag {
 /// The flags `--series` and `--bin-width`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct SeriesFlags {
-    /// Adds time series of messages, operations, latencies and faults to every run, and records
-    /// when each host reached each milestone. Without it, `sweep --out` does so for up to 20 seeds.
+    /// Records how messages, operations, latencies and faults change during every run, and when
+    /// each host reached each milestone. By default, `sweep --out` records this for up to 20 seeds.
     #[arg(id = "series", long, help_heading = OUTPUT)]
     pub is_requested: bool,
-    /// The bin width for --series: `100ms`. By default a run has at most 200 bins.
+    /// The bin width for --series, such as `100ms`. By default, a run is divided into at most 200
+    /// bins.
     #[arg(long, value_name = "TIME", value_parser = read_bin_width, requires = "series")]
     #[arg(help_heading = OUTPUT)]
     pub bin_width: Option<Nanos>,
@@ -169,7 +169,7 @@ fn read_bin_width(text: &str) -> Result<Nanos, String> {
 /// The flag `--verbose`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct VerboseFlag {
-    /// Prints all details.
+    /// Prints more details.
     #[arg(id = "verbose", short, long, help_heading = OUTPUT)]
     pub is_set: bool,
 }

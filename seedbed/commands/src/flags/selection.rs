@@ -17,8 +17,8 @@ use crate::{CommandError, Testbed};
 /// The changes to the scenarios of a command.
 #[derive(Debug, Default, Args)]
 pub struct ScenarioOverrides {
-    /// Runs this protocol. Without a scenario, each seed generates the options, hosts, clients and
-    /// faults. A scenario of another protocol loses the parts that do not apply, or is skipped.
+    /// Runs this protocol. If you name no scenario, each seed generates its own. A scenario written
+    /// for another protocol runs without the parts that do not apply, or is skipped.
     #[arg(long, value_name = "NAME", help_heading = SCENARIO)]
     pub protocol: Option<String>,
     /// `--program`.
@@ -40,7 +40,7 @@ pub struct ProgramFlag {
 /// The flag `--set`.
 #[derive(Debug, Default, Args)]
 pub struct SetFlag {
-    /// Sets a field of the scenario. For example: `network.loss=2%`.
+    /// Overrides a field of the scenario. For example: `network.loss=2%`.
     #[arg(id = "set", long, value_name = "PATH=VALUE", help_heading = SCENARIO)]
     pub settings: Vec<String>,
 }

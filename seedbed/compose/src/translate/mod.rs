@@ -15,13 +15,6 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use clap::Args;
-use seedbed_commands::CommandError;
-use seedbed_scenarios::format::imports::{Import, ImportOrigin};
-use seedbed_scenarios::format::names::list_names;
-use seedbed_scenarios::format::{Errors, Size};
-
-use crate::read::{IMPORTS_MAX, Ledger, Node, Project, Resource, Result, Variables, definition};
-use crate::secrets::{describe_import, describe_origin};
 use keys::Diagnostics;
 pub(crate) use mounts::MountSource;
 use networks::Attachments;
@@ -29,8 +22,15 @@ pub(crate) use roots::HOST_ROOT;
 use roots::RootFinder;
 pub(crate) use scenario::TestPlan;
 use scenario::UpgradePlan;
+use seedbed_commands::CommandError;
+use seedbed_scenarios::format::imports::{Import, ImportOrigin};
+use seedbed_scenarios::format::names::list_names;
+use seedbed_scenarios::format::{Errors, Size};
 use service::{Condition, Service};
 pub use standalone::read_service;
+
+use crate::read::{IMPORTS_MAX, Ledger, Node, Project, Resource, Result, Variables, definition};
+use crate::secrets::{describe_import, describe_origin};
 
 const REPLICAS_MAX: u32 = 100;
 
@@ -40,35 +40,37 @@ type Replicas<'a> = BTreeMap<&'a str, Vec<String>>;
 /// The arguments that choose the files and their services.
 #[derive(Debug, Default, Args)]
 pub struct ProjectFlags {
-    /// Compose files, of which each changes those before it. A folder stands for its compose.yaml
+    /// Compose files, where later ones override earlier ones. A folder stands for its compose.yaml
     /// and compose.override.yaml. Defaults to the current folder.
     #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// Reads variables from this file, and not from `.env`.
+    /// Reads variables from this file instead of `.env`.
     #[arg(long = "env-file", value_name = "FILE")]
     pub env_files: Vec<PathBuf>,
     /// Also starts the services of this profile.
     #[arg(long = "profile", value_name = "NAME")]
     pub profiles: Vec<String>,
-    /// Takes the programs from here, and not from each service's image: `host` for this machine, a
-    /// folder, `oci:FOLDER:TAG`, `oci-archive:FILE` or `docker-archive:FILE`.
+    /// Takes the programs from here instead of from each service's image: `host` for this machine,
+    /// a folder, `oci:FOLDER:TAG`, `oci-archive:FILE` or `docker-archive:FILE`.
     #[arg(long, value_name = "ROOT")]
     pub root: Option<String>,
-    /// Tests the application without a key that seedbed cannot honour: `cap_add,sysctls`.
+    /// Ignores Compose keys that seedbed cannot honour, such as `cap_add,sysctls`.
     #[arg(long, value_name = "KEYS", value_delimiter = ',')]
     pub ignore: Vec<String>,
-    /// Lets the results contain the values of these variables: `TAG,LOG_LEVEL`. A replay then does
-    /// not need them. By default, the results have only the names.
+    /// Stores the values of these variables in the results, so that a replay does not need them
+    /// (separated by commas). By default, only their names are stored.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub store_env: Vec<String>,
-    /// Boots the version in this Compose file, and upgrades it service by service during the
-    /// faults. Repeat the option for files that change each other.
+    /// Starts with the old version in this Compose file, and upgrades it service by service during
+    /// the faults. Repeat the option to add override files.
     #[arg(long, value_name = "OLD.yaml")]
     pub upgrade_from: Vec<PathBuf>,
-    /// In half of the seeds, returns some services to the old version, and upgrades them again.
+    /// In half of the seeds, rolls some services back to the old version and then upgrades them
+    /// again.
     #[arg(long, requires = "upgrade_from")]
     pub rollbacks: bool,
-    /// Runs this command instead, in virtual time and without faults. It must exit with 0.
+    /// Runs this command instead of a Compose application, in virtual time and without faults. It
+    /// must exit with 0.
     #[arg(last = true, value_name = "COMMAND")]
     #[arg(conflicts_with_all = ["files", "env_files", "profiles", "upgrade_from"])]
     pub command: Vec<String>,

@@ -41,6 +41,13 @@ fn a_sweep_prints_its_main_measure_and_opens_its_page_with_it() {
 }
 
 #[test]
+fn a_table_says_when_a_run_counts_several_times() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = run(folder.path(), "sweep raft/quickstart --seeds 3 --vary nodes=3,5", 0);
+    assert!(text.contains(r#"For "failover_time", every occurrence counts"#), "{text}");
+}
+
+#[test]
 fn each_loss_of_a_leader_counts_and_a_percentile_needs_enough_of_them() {
     let folder = tempfile::tempdir().unwrap();
     let text = run(folder.path(), "sweep raft/quickstart --seeds 3 --out few", 0);

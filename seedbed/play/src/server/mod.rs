@@ -22,7 +22,7 @@ use crate::{EVENTS_MAX, Launch, error_answer, read_only_answer, why_read_only};
 /// The commands of a program with a playground.
 #[derive(Debug, Subcommand)]
 pub enum PlayCommand {
-    /// Shows a run in your browser, where a click crashes a host or drops a message.
+    /// Opens a run in your browser, where you can crash hosts and drop messages.
     Play(Box<PlayArgs>),
     /// A command that every program has.
     #[command(flatten)]
@@ -52,10 +52,10 @@ pub struct PlayArgs {
     /// The port on 127.0.0.1. Defaults to 7333, or to any free port if that one is in use.
     #[arg(long)]
     port: Option<u16>,
-    /// Only prints the address, and opens no browser.
+    /// Prints the address without opening a browser.
     #[arg(long)]
     no_open: bool,
-    /// Gives up a run after this much real time.
+    /// Abandons a run after this much real time.
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = Nanos::parse)]
     run_timeout: Nanos,
     /// Answers the requests on stdin, for the server.

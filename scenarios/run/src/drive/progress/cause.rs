@@ -67,8 +67,8 @@ impl Cause {
             return Cause { setting: "a long delay of a message or a boot", evidence };
         }
         let evidence = format!(
-            "the protocol expects to need {}, but needed far longer even in the fast world: \
-             shorten its timeouts, or raise `end.settle`",
+            "the protocol expects to need {}, but needed far longer even with a faster network \
+             and hosts: shorten its timeouts, or raise `end.settle`",
             approximate(estimate)
         );
         Cause { setting: "the protocol's own timing", evidence }

@@ -112,8 +112,8 @@ impl Stall {
     pub(crate) fn describe(&self) -> String {
         let Stall { time, description, cause: Cause { setting, evidence }, .. } = self;
         format!(
-            "no progress until the world became fast, perhaps because of {setting}\n{evidence}\n\
-             at {time}, {description}"
+            "no progress until seedbed sped up the network and hosts; the cause may be {setting}\n\
+             {evidence}\nat {time}, {description}"
         )
     }
 }
@@ -135,7 +135,7 @@ impl Run<'_> {
         }
         let Some(excuse) = self.why_unpromised() else { return Ok(None) };
         let why = format!(
-            "no progress even in a fast world, but none is promised: {excuse}\n{}",
+            "no progress even with a faster network and hosts, but none is promised: {excuse}\n{}",
             wait.description
         );
         Err(RunEnd::CutOff(Reason::new(wait.property, why)))

@@ -39,13 +39,13 @@ use crate::{CommandError, Console, Exit, Format, Testbed, filters};
     "out",
     with_note(
         "PATH is a folder for run.json, run.html, the timeline, trace.jsonl, history.jsonl, \
-         failures/ and the output files"
+         failures/ and any output files"
     )
 ))]
 pub struct RunArgs {
     #[command(flatten)]
     pub(super) run: OneRunArgs,
-    /// Ends the run at this virtual time: `3.2s`.
+    /// Ends the run at this virtual time, such as `3.2s`.
     #[arg(long, value_name = "TIME", value_parser = Nanos::parse)]
     until: Option<Nanos>,
     /// Shows a host's state at the end of the run.
