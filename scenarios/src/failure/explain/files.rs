@@ -27,7 +27,7 @@ impl Event {
 
     /// Such as `the power failure lost the write to log`. A lost rename is always named, because
     /// programs rely on renames.
-    pub(super) fn describe_losses(&self) -> Option<String> {
+    pub(crate) fn describe_losses(&self) -> Option<String> {
         let mut losses = self.losses();
         if losses.len() > LOSSES_MAX {
             losses.sort_by_key(|loss| !loss.starts_with("rename"));

@@ -74,7 +74,7 @@ fn print_log(testbed: &Testbed, unit: &Unit, seed: u64) {
         .is_some_and(|protocol| protocol.isolation().is_some())
     {
         print_note(&format!(
-            "the log of seed {seed} of `{}` follows; {SEEDS}=7..8 would choose seed 7",
+            "the log of seed {seed} of `{}` follows; set {SEEDS} to choose another seed",
             test_name()
         ));
         let inspection = Some(InspectOptions { prints_log: true, ..InspectOptions::default() });

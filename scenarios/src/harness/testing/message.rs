@@ -22,6 +22,8 @@ const LINES_PER_HOST: usize = 8;
 const LOG_LINES_MAX: usize = 40;
 /// A message lists this many of the latest faults.
 const FAULTS_MAX: usize = 12;
+/// A message lists the losses of this many of the latest power failures.
+const POWER_FAILURES_MAX: usize = 4;
 /// A longer list of thread switches would explain nothing.
 const SWITCHES_PER_HOST: usize = 20;
 
@@ -32,6 +34,7 @@ pub(super) struct FailureText {
     pub(super) how: String,
     pub(super) steps: String,
     pub(super) faults: String,
+    pub(super) losses: String,
     pub(super) switches: String,
     pub(super) log: String,
     /// The fields `replay`, `inspect`, `page` and `help`.
@@ -60,6 +63,7 @@ impl FailureText {
             push_field(&mut text.how, "how", &run.explanation.how);
             text.steps = steps(&run);
             text.faults = latest_faults(&run.graph);
+            text.losses = latest_losses(&run.graph);
             text.switches = remaining_switches(&run.graph);
             text.log = last_log_lines(&run.graph);
             let page = write_page_or_trace(library, path, TraceFile { replay, inspect, run });
@@ -134,6 +138,19 @@ fn latest_faults(graph: &EventGraph) -> String {
     let latest = graph.faults[omitted..].iter();
     let lines = latest.map(|fault| describe_fault(fault, graph.end_ns));
     section(if omitted == 0 { "faults" } else { "last faults" }, &lines.collect::<Vec<_>>())
+}
+
+/// The key events cannot follow a value through a program's files, so they miss a forgotten sync.
+fn latest_losses(graph: &EventGraph) -> String {
+    let mut lines = Vec::new();
+    for event in &graph.events {
+        if let Some(losses) = event.describe_losses() {
+            let (time, host) = (seconds(event.time_ns), &graph.lanes[event.lane].name);
+            lines.push(format!("{time} on {host}, {losses}"));
+        }
+    }
+    let omitted = lines.len().saturating_sub(POWER_FAILURES_MAX);
+    section("changes that were not synced", &lines[omitted..])
 }
 
 /// The switches that shrinking has left. It cannot remove those within a real program.

@@ -209,10 +209,10 @@ fn describe(
     report: &FailureReport,
     shrinking: &str,
 ) -> String {
-    let FailureText { steps, faults, switches, log, next_steps, .. } =
+    let FailureText { steps, faults, losses, switches, log, next_steps, .. } =
         FailureText::new(testbed, library, path, report);
     let Failure { message, seed, virtual_time_ns, .. } = &report.failure;
-    let mut text = format!("{message}\n\n{steps}{log}{faults}{switches}");
+    let mut text = format!("{message}\n\n{steps}{log}{faults}{losses}{switches}");
     push_field(&mut text, "seed", &format!("{seed}, which fails at {}", seconds(*virtual_time_ns)));
     push_field(&mut text, "shrunk", shrinking);
     text + &next_steps
