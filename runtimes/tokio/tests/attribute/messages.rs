@@ -6,6 +6,8 @@ use std::process::{Command, Stdio};
 
 use seedbed::prelude::{Protocol, ProtocolInfo, Serialize, json, sweep};
 use seedbed::tokio::{RandomFaults, Result, Sim};
+use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::harness::testing::TEST_PROTOCOL;
 use seedbed_tokio::plumbing::install_body;
 use seedbed_tokio::{Host, Program, TestOptions, hosted};
 
@@ -85,6 +87,9 @@ fn a_failure_is_shrunk_described_and_replayed() {
     ];
     assert_in_order(&message, &parts);
     assert_in_order(field(&message, "shrunk"), &["from 12 random faults to 1,"]);
+    // The command line recognises the file of a test by this name.
+    let file = field(&message, "page").trim_matches('\'').replace(".html", ".json");
+    assert_eq!(Failure::read(file.as_ref()).unwrap().protocol, TEST_PROTOCOL);
     let page = std::fs::read_to_string(field(&message, "page").trim_matches('\'')).unwrap();
     assert!(page.contains(">server<") && !page.contains(">n2<") && !page.contains("cargo run"));
     let replayed = output_of(&format!("RUST_BACKTRACE=1 {}", field(&message, "replay")));
@@ -155,6 +160,23 @@ fn an_error_comes_with_its_client_a_hint_and_the_ends_of_faults() {
         &["partition", ", ended at", "crash server, ended at", "reconnect bob"],
     );
     assert!(!message.contains("passed") && !message.contains("shrunk"), "{message}");
+}
+
+#[seedbed::test(seeds = 20)]
+#[should_panic(expected = "the note is gone")]
+async fn unsynced_folder(sim: Sim) {
+    sim.host("server", std::future::pending).await;
+    let write = async { std::fs::File::create("/data/note").unwrap().sync_all().unwrap() };
+    sim.client("server", write).await;
+    sim.bounce("server").await;
+    let is_there = sim.client("server", async { std::fs::exists("/data/note").unwrap() }).await;
+    assert!(is_there, "the note is gone");
+}
+
+#[test]
+fn a_failure_names_what_a_power_failure_has_lost() {
+    let message = output_of(&format!("cargo test -p {PACKAGE} -- unsynced_folder"));
+    assert_in_order(&message, &["not synced:", "on server, ", "creation of data/note"]);
 }
 
 #[test]

@@ -39,7 +39,9 @@ use crate::util::threads::parallel_for;
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
 /// The variable that names a failure file for its test to replay.
-const REPLAY: &str = "SEEDBED_REPLAY";
+pub const REPLAY: &str = "SEEDBED_REPLAY";
+/// The protocol in the failure file of a `#[seedbed::test]`. Only that test registers it.
+pub const TEST_PROTOCOL: &str = "test";
 
 /// The built-in folder whose scenarios suit any protocol of their service.
 const SUITES: &str = "suites";

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::harness::testing::{REPLAY, TEST_PROTOCOL};
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::programs::option_for;
 use seedbed_scenarios::sweep::trace_failure;
@@ -144,6 +145,15 @@ impl RunFlags {
             ));
         }
         let failure = read_failure(path)?;
+        let is_known = testbed.runner.registry.protocol(&failure.protocol).is_some();
+        if failure.protocol == TEST_PROTOCOL && !is_known {
+            let problem = format!(
+                "this is the failure of a simulation test, which only that test can run: use \
+                 `{REPLAY}={} cargo test`",
+                shell_path(path)
+            );
+            return Err(CommandError::bad_file(path, problem));
+        }
         let unit = testbed.unit_of_failure(path, &failure)?;
         // A service fails without its files too, which would look like a bug of the application.
         if let Some(file) = missing_project_file(&failure) {
