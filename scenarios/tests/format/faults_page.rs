@@ -137,12 +137,18 @@ impl Page<'_> {
         let (heading, about) = title(area);
         self.line(&format!("## {heading}"));
         self.line(about);
+        let shared = shared_fields(&faults);
+        if !shared.is_empty() {
+            self.line("Several of them share these fields:");
+            self.table(&shared);
+        }
         for fault in faults {
-            self.fault(&fault);
+            self.fault(&fault, &shared, heading);
         }
     }
 
-    fn fault(&mut self, fault: &FaultEntry) {
+    /// `shared` has the fields that are described once, under the heading `area`.
+    fn fault(&mut self, fault: &FaultEntry, shared: &[Field], area: &str) {
         self.line(&format!("### {}", fault.name));
         // Skip the summary if the details repeat it.
         let first_word = |text: &str| text.split_whitespace().next().map(str::to_owned);
@@ -152,10 +158,14 @@ impl Page<'_> {
             self.line(format!("{} {}", fault.about, fault.details).trim_end());
         }
         self.line(&format!("**In the real world.** {}", sentence(fault.models)));
-        if fault.fields.is_empty() {
-            self.line("It has no fields of its own.");
-        } else {
-            self.table(&fault.fields);
+        let (described, own): (Vec<Field>, Vec<Field>) =
+            fault.fields.iter().cloned().partition(|field| shared.contains(field));
+        if !own.is_empty() {
+            self.table(&own);
+        }
+        if !described.is_empty() {
+            let names = Vec::from_iter(described.iter().map(|field| format!("`{}`", field.name)));
+            self.line(&format!("**[Shared fields](#{}):** {}.", anchor(area), names.join(", ")));
         }
         let needs = if fault.needs.is_empty() { "" } else { ", " };
         let example = format!("{{ \"faults\": [ {} ]{needs}{} }}", fault.example, fault.needs);
@@ -294,6 +304,18 @@ impl Page<'_> {
             self.text.push('\n');
         }
     }
+}
+
+/// The fields that at least three of the faults describe in the same words, one for each name.
+fn shared_fields(faults: &[FaultEntry]) -> Vec<Field> {
+    let mut shared: Vec<Field> = Vec::new();
+    for field in faults.iter().flat_map(|fault| &fault.fields) {
+        let users = faults.iter().filter(|fault| fault.fields.contains(field)).count();
+        if users >= 3 && shared.iter().all(|known| known.name != field.name) {
+            shared.push(field.clone());
+        }
+    }
+    shared
 }
 
 /// Formats fields as a table, followed by an empty line.
