@@ -8,8 +8,8 @@ pub const LAB: Lab = Lab {
     about: "Each test of the key/value labs of MIT 6.5840 has a scenario. The labs are the single \
             server with exactly-once requests (lab 2 of 2024), the versioned server and its lock \
             (lab 2 of 2025), the replicated state machine (lab 4A of 2025), and the service on \
-            Raft (lab 3 until 2023, then lab 4). This page shows where each assertion is checked. \
-            Scenarios that use Raft also check all Raft invariants after every event.",
+            Raft (lab 3 until 2023, then lab 4). Scenarios that use Raft also check all of its \
+            invariants after every event.",
     commands: &[
         "seedbed sweep scenarios/library/labs/kvsrv --seeds 1",
         "seedbed sweep scenarios/library/labs/kvsrv1 --seeds 1",

@@ -6,10 +6,9 @@ pub const LAB: Lab = Lab {
     title: "MIT's MapReduce lab",
     page: "../docs/reference/mapreduce-labs.md",
     about: "Each test of lab 1 of MIT 6.5840 has a scenario. This covers the shell script, the Go \
-            tests that replaced it, and the tests used until 2018. This page shows where each \
-            assertion is checked. MIT's test jobs sleep, crash and write marker files; seedbed \
-            simulates them with jobs of the same names. The measures count what the workers did \
-            and do not rely on the coordinator's state.",
+            tests that replaced it, and the tests used until 2018. MIT's test jobs sleep, crash \
+            and write marker files, and seedbed simulates them with jobs of the same names. The \
+            measures count what the workers did, and do not rely on the coordinator's state.",
     commands: &["seedbed sweep scenarios/library/labs/mr --seeds 1"],
     tester: TESTER,
     parts: PARTS,

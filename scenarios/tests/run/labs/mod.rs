@@ -1,5 +1,5 @@
-//! MIT's labs. These tests generate pages that map each assertion to a check. They also prove that
-//! the scenarios can fail.
+//! MIT's labs. These tests generate pages that map each of their tests to a scenario. They also
+//! prove that the scenarios can fail.
 
 mod kv;
 mod mapreduce;
@@ -51,37 +51,6 @@ const ASSERTING_STEPS: &[&str] = &[
     "expect_memory",
 ];
 
-/// The assertion that each checker or bound corresponds to.
-const CHECKS: &[(&str, &str)] = &[
-    ("linearizable", "the history is linearizable"),
-    ("mutual-exclusion", "at most one client holds the lock at a time"),
-    ("operations_ok", "enough operations complete in time"),
-    ("operations_info", "a client receives `maybe` at least once"),
-    ("jobs-over", "the job finishes and its client is notified"),
-    ("job_time", "the job's duration is within the bounds"),
-    ("map_runs", "the number of map task executions is within the bounds"),
-    ("maps_at_once", "the number of concurrent map tasks is within the bounds"),
-    ("reduces_at_once", "the number of concurrently reduced keys is within the bounds"),
-    ("workers_used", "the expected number of workers run tasks"),
-];
-
-/// The step fields that the page lists as bounds.
-const BOUNDS: &[&str] = &[
-    "accepted",
-    "on",
-    "index",
-    "ret",
-    "done",
-    "not_before",
-    "within",
-    "for",
-    "at_least",
-    "at_most",
-    "tries",
-    "files",
-    "kinds",
-];
-
 /// The prefix of a step comment that describes one of MIT's assertions.
 const ASSERTS: &str = "Asserts: ";
 
@@ -98,61 +67,25 @@ fn scenario_of(folder: &str, file: &str) -> PathBuf {
     library("library").join(format!("labs/{folder}/{file}.json"))
 }
 
-/// One of MIT's assertions.
-struct Assertion {
-    claim: String,
-    /// The bounds of the step that checks it, such as `on 3, within 10s`.
-    bounds: String,
-}
-
-/// Collects the assertions from step comments. Panics if an asserting step has no such comment.
-fn assertions(steps: &Value, path: &str, found: &mut Vec<Assertion>) {
+/// Counts the assertions in step comments. Panics if an asserting step has no such comment.
+fn count_assertions(steps: &Value, path: &str) -> usize {
+    let mut count = 0;
     for (index, step) in steps.as_array().into_iter().flatten().enumerate() {
-        let comment = step["$comment"].as_str().unwrap_or_default();
         let fields = step.as_object().expect("a step is an object");
         let (verb, options) = fields.iter().find(|(key, _)| *key != "$comment").expect("a verb");
         let place = format!("{path}[{index}].{verb}");
-        let claim = comment.strip_prefix(ASSERTS);
+        let has_claim = step["$comment"].as_str().is_some_and(|text| text.starts_with(ASSERTS));
         let asserts = ASSERTING_STEPS.contains(&verb.as_str())
             || ["expect", "ret", "not_before"].iter().any(|key| options.get(*key).is_some());
         // An `ask` may be there only for its side effect, so its `Asserts:` comment is optional.
         let is_free = verb == "ask" && !asserts;
-        assert!(claim.is_some() == asserts || is_free, "{place}: missing or unexpected `Asserts:`");
-        if let Some(claim) = claim {
-            let bounds = bounds(&stripped(step));
-            found.push(Assertion { claim: claim.to_owned(), bounds });
-        }
+        assert!(has_claim == asserts || is_free, "{place}: missing or unexpected `Asserts:`");
+        count += usize::from(has_claim);
         for key in ["steps", "else"] {
-            assertions(&options[key], &format!("{place}.{key}"), found);
+            count += count_assertions(&options[key], &format!("{place}.{key}"));
         }
     }
-}
-
-/// Formats the bounds of a step, including default values.
-fn bounds(step: &Value) -> String {
-    let step: Step = seedbed_interface::decode(step).expect("a step");
-    let whole = serde_json::json!(step);
-    let options = &whole[step.key()];
-    let options = options.get("expect").unwrap_or(options);
-    let given = BOUNDS.iter().filter_map(|key| Some((key, options.get(*key)?)));
-    let texts = given.map(|(key, value)| format!("{} {}", key.replace('_', " "), plain(value)));
-    texts.collect::<Vec<String>>().join(", ")
-}
-
-fn plain(value: &Value) -> String {
-    value.to_string().replace('"', "").replace(',', ", ")
-}
-
-/// Copies `value` without its `$comment` fields.
-fn stripped(value: &Value) -> Value {
-    match value {
-        Value::Array(items) => items.iter().map(stripped).collect(),
-        Value::Object(fields) => {
-            let fields = fields.iter().filter(|(key, _)| *key != "$comment");
-            fields.map(|(key, inner)| (key.clone(), stripped(inner))).collect()
-        }
-        other => other.clone(),
-    }
+    count
 }
 
 /// Looks up a scenario field, following `extends`.
@@ -169,44 +102,7 @@ fn write_test(page: &mut String, test: &str, path: &Path) {
     let inside = path.strip_prefix(library("")).expect("a path inside the crate");
     let about = scenario["about"].as_str().expect("an `about` field");
     let about = about.split_once(": ").map_or(about, |(_, about)| about);
-    let _ = writeln!(page, "**[{test}](../../scenarios/{})**: {about}\n", inside.display());
-    if let Some(line) = scenario["$comment"].as_str() {
-        let _ = writeln!(page, "{line}\n");
-    }
-    let mut found = Vec::new();
-    if let Some(steps) = field(path, "script") {
-        assertions(&steps, "script", &mut found);
-    }
-    let checks = field(path, "checks").unwrap_or_default();
-    found.extend(checks.as_array().into_iter().flatten().map(checked));
-    let measures = field(path, "measures").unwrap_or_default();
-    found.extend(measures.as_array().into_iter().flatten().filter_map(bounded_mean));
-    assert!(!found.is_empty(), "{path:?} checks nothing");
-    for Assertion { claim, bounds } in found {
-        let bounds = if bounds.is_empty() { bounds } else { format!(" ({bounds})") };
-        let _ = writeln!(page, "- {claim}{bounds}");
-    }
-    page.push('\n');
-}
-
-/// The assertion that an entry of `checks` corresponds to.
-fn checked(check: &Value) -> Assertion {
-    let fields = check.as_object().into_iter().flatten().next();
-    let (name, bound) = match (check.as_str(), fields) {
-        (Some(name), _) => (name, String::new()),
-        (None, Some((name, bound))) => (name.as_str(), plain(bound).replace(['{', '}'], "")),
-        (None, None) => panic!("invalid check: {check}"),
-    };
-    let claim = CHECKS.iter().find(|(known, _)| *known == name).expect("an entry in `CHECKS`");
-    Assertion { claim: claim.1.to_owned(), bounds: bound.replace('_', " ") }
-}
-
-/// The assertion that an entry of `measures` corresponds to, if it bounds the mean of all seeds.
-fn bounded_mean(measure: &Value) -> Option<Assertion> {
-    let name = measure["name"].as_str()?;
-    let mut assertion = checked(&serde_json::json!({ name: measure.get("mean")? }));
-    assertion.bounds += ", on average";
-    Some(assertion)
+    let _ = writeln!(page, "- [{test}](../../scenarios/{}): {about}", inside.display());
 }
 
 fn page(lab: &Lab) -> String {
@@ -222,8 +118,8 @@ fn page(lab: &Lab) -> String {
     page.push_str(
         "```\n\n\
          The output has the same figures as MIT's tests: time, servers, messages, bytes and \
-         commands. Below, the name of each test leads to its scenario, and is followed by what \
-         MIT asserts, with our bounds in brackets.\n\n\
+         commands. Below, the name of each test leads to its scenario, whose comments say what \
+         MIT asserts at each step, and where we differ.\n\n\
          ## The test harness\n\n| MIT | seedbed |\n|---|---|\n",
     );
     for (there, here) in lab.tester {
@@ -232,10 +128,10 @@ fn page(lab: &Lab) -> String {
     page.push('\n');
     for Part { title, folder, tests } in lab.parts {
         let _ = writeln!(page, "## {title}\n");
-        let tests = tests.iter();
-        for (test, file) in tests {
+        for (test, file) in *tests {
             write_test(&mut page, test, &scenario_of(folder, file));
         }
+        page.push('\n');
     }
     page.truncate(page.trim_end().len());
     page.push('\n');
@@ -258,6 +154,22 @@ fn lab_pages_are_up_to_date() {
     for lab in LABS.iter() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(lab.page);
         snapbox::assert_data_eq!(page(lab), snapbox::Data::read_from(&path, None).raw());
+    }
+}
+
+#[test]
+fn every_lab_scenario_checks_something_and_says_what() {
+    for part in LABS.iter().flat_map(|lab| lab.parts) {
+        for (_, file) in part.tests {
+            let path = scenario_of(part.folder, file);
+            let [script, checks, measures] =
+                ["script", "checks", "measures"].map(|key| field(&path, key).unwrap_or_default());
+            let has_assertions = count_assertions(&script, &format!("{file}: script")) > 0;
+            let has_checks = checks.get(0).is_some();
+            let mut measures = measures.as_array().into_iter().flatten();
+            let has_bounds = measures.any(|measure| measure.get("mean").is_some());
+            assert!(has_assertions || has_checks || has_bounds, "{path:?} checks nothing");
+        }
     }
 }
 
@@ -286,7 +198,8 @@ fn lab_pages_use_only_known_names() {
     let mut known: BTreeSet<&str> = properties.map(|entry| entry.name.as_str()).collect();
     known
         .extend(Step::NAMES.iter().chain(FaultSpec::NAMES).chain(&["isolate", "params", "halves"]));
-    known.extend(CHECKS.iter().map(|(name, _)| *name));
+    let measures = catalog.protocols.values().flat_map(|protocol| &protocol.measures);
+    known.extend(measures.map(|measure| measure.name.trim_end_matches("_ns")));
     for (_, here) in LABS.iter().flat_map(|lab| lab.tester) {
         let named = here.split('`').skip(1).step_by(2);
         for name in named {

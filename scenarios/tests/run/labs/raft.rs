@@ -9,8 +9,8 @@ pub const LAB: Lab = Lab {
     page: "../docs/reference/raft-labs.md",
     about: "Each test of the Raft lab of MIT 6.5840, Distributed Systems, has a scenario (tests 3A \
             to 3D of 2025, formerly lab 2). It uses the same number of servers, network, faults, \
-            load and bounds, in virtual time. This page shows where each assertion is checked. The \
-            scenarios also check all Raft invariants after every event.",
+            load and bounds, in virtual time. The scenarios also check all Raft invariants after \
+            every event.",
     commands: &["seedbed sweep scenarios/library/labs/raft --seeds 1"],
     tester: TESTER,
     parts: PARTS,
