@@ -36,7 +36,7 @@ fn a_warm_run_follows_a_clean_stop_and_repeats_no_job() {
         "echo test >>diary; case $(echo $(cat diary)) in
         'job test') ;; 'job stop again test') [ $(date +%s) -gt $(cat time) ] ;; *) exit 1 ;; esac",
     );
-    assert_says(&folder.run(&format!("{TEST} --seeds 9")), 0, &["8 of 9 runs started from"]);
+    assert_says(&folder.run(&format!("{TEST} --seeds 9")), 0, &["8 of 9 runs reused the disks"]);
 
     let digest = || {
         let output = folder.run(&format!("{WARM_SEED} --format json"));
@@ -69,7 +69,7 @@ fn an_application_that_needs_a_fresh_boot_gets_it() {
 fn the_cache_keeps_no_disk_that_may_have_a_secret() {
     let folder = project("");
     folder.write(".env", "TOKEN=very-secret");
-    assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["2 of 2 runs started from"]);
+    assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["2 of 2 runs reused the disks"]);
     assert_says(&folder.run("cache"), 0, &["holds 0MiB"]);
 }
 
@@ -100,7 +100,7 @@ services:
         "condition": true,
     } });
     folder.write("report", format!("{hit}\n"));
-    assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["2 of 2 runs started from"]);
+    assert_says(&folder.run(&format!("{TEST} --seeds 2")), 0, &["2 of 2 runs reused the disks"]);
 }
 
 #[test]

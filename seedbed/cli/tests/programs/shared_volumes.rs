@@ -6,10 +6,11 @@ use crate::programs::compose::folder_with;
 const CALM: &str = "{kinds: []}";
 const DRIVER: &str = "driver: true";
 
-/// Two services with these scripts work in one volume.
+/// Two services with these scripts work in one volume. They boot on fresh disks, so that a fault
+/// can undo their first writes.
 fn project(faults: &str, role_of_second: &str, scripts: [&str; 2]) -> TestDir {
     let folder = folder_with(&format!(
-        "x-seedbed: {{faults: {faults}}}
+        "x-seedbed: {{boot: fresh, faults: {faults}}}
 volumes: {{data: }}
 x-both: &both {{volumes: [data:/data, ./scripts:/scripts:ro], working_dir: /data, init: true}}
 services:
@@ -125,7 +126,7 @@ services:
 fn a_driver_that_mounts_the_project_does_not_hide_a_lost_write() {
     let with_mount = |mount: &str| {
         folder_with(&format!(
-            "x-seedbed: {{faults: {{kinds: [crash], lose: [strict]}}}}
+            "x-seedbed: {{boot: fresh, faults: {{kinds: [crash], lose: [strict]}}}}
 services:
   a:
     command: sh -ec '[ -e /made ] || {{ >/made; sync; >/data/f; }}; cat /data/f; sleep 999'

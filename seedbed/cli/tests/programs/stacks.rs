@@ -99,7 +99,7 @@ fn a_tmpfs_has_its_size() {
 #[ignore = "needs python3"]
 fn the_report_names_a_lost_file_that_the_service_misses() {
     let folder = folder_with(
-        "x-seedbed: {faults: {kinds: [crash], lose: [strict]}}
+        "x-seedbed: {boot: fresh, faults: {kinds: [crash], lose: [strict]}}
 services:
   a:
     command: sh -ec '[ -e /made ] || { >/made; sync; echo >/a.conf; }; cat /a.conf; sleep 999'
