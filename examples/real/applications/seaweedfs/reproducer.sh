@@ -14,4 +14,8 @@ sleep 8
 for n in 1 2; do curl -s -w " GET $n: %{http_code}\n" 127.0.0.1:18180/${fid}_$n; done
 curl -s -X PUT -d value-3 "127.0.0.1:18180/${fid}?fsync=true"; echo
 grep -iE 'integrity|truncat|actual' $d/log
-kill -9 $server $master; rm -rf $d
+
+# A new volume's first eight bytes are not synced either. If they come back as zeros, no volume is served.
+kill -9 $server; head -c 8 /dev/zero >$d/v/99.dat; : >$d/v/99.idx
+timeout 20 $volume 2>&1 | grep 'Unsupported volume'
+kill -9 $master; rm -rf $d
