@@ -301,9 +301,10 @@ fn answer_truth(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
             Observation::Replied { host, op, answer: Answer::Done(reply) }
                 if !is_of_read(reply) =>
             {
-                if let Some(server) = world.node(host) {
-                    reference.catch_up(server);
-                }
+                // A server can commit an entry, reply, and crash in the same step. We then never
+                // see its commit index, and have to leave this reply to the history checker.
+                let Some(server) = world.node(host) else { return Ok(()) };
+                reference.catch_up(server);
                 reference.check_reply(host, op, reply)
             }
             _ => Ok(()),

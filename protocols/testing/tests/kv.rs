@@ -154,3 +154,9 @@ linearizable is violated: cannot linearize 2 operations on key "x": the longest 
 fn a_final_read_need_not_show_a_concurrent_addition() {
     assert_seeds_pass(protocols(), "kv/cart-final-reads", &[7]);
 }
+
+/// The leader replied, and then crashed on a snapshot. `answer-truth` had not seen the commit.
+#[test]
+fn a_leader_may_crash_in_the_step_of_its_reply() {
+    assert_seeds_pass(protocols(), "kv/write-errors", &[6, 16]);
+}
