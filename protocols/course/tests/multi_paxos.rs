@@ -1,5 +1,5 @@
 use seedbed_course::multi_paxos::protocols;
-use seedbed_protocols_testing::{Conversation, str};
+use seedbed_protocols_testing::{Conversation, assert_seeds_pass, str};
 
 /// Runs a scenario on three hosts, whose timeouts make n1 the first leader and n2 the second.
 /// `fields` are the other fields of the scenario. The transcript omits heartbeats.
@@ -270,4 +270,10 @@ fn a_membership_change_takes_effect_a_window_later() {
   191 n1 -> n2, n3: decision (slot 3, no-op)
 pass
 "#]]);
+}
+
+/// A boot applied the snapshot and then crashed, so `applied-in-order` did not see the restart.
+#[test]
+fn a_boot_may_apply_entries_before_it_crashes() {
+    assert_seeds_pass(protocols(), "multi-paxos-log/read-errors", &[0, 13]);
 }

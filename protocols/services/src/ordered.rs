@@ -95,9 +95,10 @@ fn in_order<N: Node>(
 ) -> Box<dyn Invariant<N>> {
     let mut order = DeliveryOrder::default();
     let about = "hosts apply operations in log order, without gaps";
-    let watches = Watch::DELIVERED | Watch::BOOTED;
+    let watches = Watch::DELIVERED | Watch::BOOTED | Watch::CRASHED;
     invariant::<N>("applied-in-order", about, watches, move |seen, _| match *seen {
-        Observation::Booted { host, .. } => {
+        // We see no boot that crashes its host, but we do see what it has applied until then.
+        Observation::Booted { host, .. } | Observation::Crashed { host } => {
             order.hosts.get_or_insert_with(host, ApplyProgress::default).last = last_at_boot;
             Ok(())
         }

@@ -315,7 +315,8 @@ pub enum Observation<'a, N: Node> {
         /// The disk's host.
         host: NodeId,
     },
-    /// A host has booted.
+    /// A host has booted, and has not crashed while doing so. A boot that crashes may still have
+    /// delivered or sent something, so forget a host's volatile state at [`Observation::Crashed`].
     Booted {
         /// The host.
         host: NodeId,

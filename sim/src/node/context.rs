@@ -422,8 +422,9 @@ impl<N: Node> Context<'_, N> {
     /// `restart_after`. Unsynced writes stay in the page cache, and connections end.
     ///
     /// The call returns, but the rest of the handler has no effect: its messages, replies and
-    /// writes are all discarded, and no invariant sees the node again. To crash after an error of
-    /// the disk, use [`or_crash`](crate::OrCrash::or_crash).
+    /// writes are all discarded. Invariants see what the handler did before the call, but they
+    /// never see the node's state again. To crash after an error of the disk, use
+    /// [`or_crash`](crate::OrCrash::or_crash).
     pub fn crash(&mut self) {
         self.effects().list.push(RawEffect::Crash);
         self.machine.remember_crash();

@@ -9,13 +9,13 @@ use super::Broadcast;
 /// A host delivers each value at most once per incarnation, however often it receives the value.
 pub fn delivered_once<N: Node<Service = Broadcast>>() -> Box<dyn Invariant<N>> {
     let mut values: VecMap<u64, VecSet<NodeId>> = VecMap::new();
-    let watches = Watch::DELIVERED | Watch::BOOTED;
+    let watches = Watch::DELIVERED | Watch::CRASHED;
     invariant::<N>(
         "delivered-once",
         "a host delivers a value only once",
         watches,
         move |seen, _| match *seen {
-            Observation::Booted { host, .. } => {
+            Observation::Crashed { host } => {
                 for hosts in values.values_mut() {
                     hosts.remove(&host);
                 }

@@ -35,11 +35,13 @@ pub fn no_resurrection<N: Node<Service = Membership>>() -> Box<dyn Invariant<N>>
     let mut informed: VecMap<NodeId, VecSet<NodeId>> = VecMap::new();
     let mut has_booted: HostMap<()> = HostMap::default();
     let about = "a member marked dead is marked alive again only with a newer version";
-    let watches = Watch::DELIVERED | Watch::BOOTED;
+    let watches = Watch::DELIVERED | Watch::BOOTED | Watch::CRASHED;
     invariant::<N>("no-resurrection", about, watches, move |seen, world| {
         match *seen {
-            Observation::Booted { host, .. } => {
+            Observation::Crashed { host } => {
                 tombstones.remove(host);
+            }
+            Observation::Booted { host, .. } => {
                 for tombstones in tombstones.values_mut() {
                     tombstones.remove(host);
                 }
