@@ -12,6 +12,20 @@ const ENDLESS_LOOP: &str = "endless-loop";
 
 /// The most frames that a message shows.
 const FRAMES_MAX: usize = 16;
+/// The frames of these crates say little about a hang or a panic.
+const LIBRARIES: [&str; 11] = [
+    "alloc",
+    "core",
+    "futures_core",
+    "futures_util",
+    "lock_api",
+    "mio",
+    "parking_lot",
+    "parking_lot_core",
+    "seedbed_tokio",
+    "std",
+    "tokio",
+];
 
 /// Why the threads of a process stop running.
 #[derive(Debug)]
@@ -84,18 +98,51 @@ pub(super) fn backtrace() -> String {
     frames.iter().take(FRAMES_MAX).map(|frame| format!("\n  in {}", frame.function)).collect()
 }
 
-/// All functions of the running thread, with their source lines.
-pub(super) fn full_backtrace() -> String {
+/// How much of its backtrace a panic shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BacktraceStyle {
+    /// Only the program's own functions. tokio's would bury them under fifty more.
+    Short,
+    Full,
+}
+
+impl BacktraceStyle {
+    /// Reads `RUST_BACKTRACE` as `std` does.
+    pub(super) fn of_environment() -> Option<BacktraceStyle> {
+        match std::env::var_os("RUST_BACKTRACE")?.to_str() {
+            Some("0") => None,
+            Some("full") => Some(BacktraceStyle::Full),
+            _ => Some(BacktraceStyle::Short),
+        }
+    }
+}
+
+/// The functions of the running thread, with their source lines.
+pub(super) fn located_backtrace(style: BacktraceStyle) -> String {
+    let mut frames = frames_of(&Backtrace::force_capture());
+    // A task may consist only of a library's code.
+    if style == BacktraceStyle::Short && frames.iter().any(is_of_program) {
+        frames.retain(is_of_program);
+    }
     let mut text = "\nstack backtrace:".to_owned();
-    for (number, Frame { function, location }) in
-        frames_of(&Backtrace::force_capture()).iter().enumerate()
-    {
+    for (number, Frame { function, location }) in frames.iter().enumerate() {
         text += &format!("\n{number:4}: {function}");
         if let Some(location) = location {
             text += &format!("\n             {location}");
         }
     }
     text
+}
+
+pub(super) fn is_of_program(Frame { function, location }: &Frame) -> bool {
+    // The name of an inlined function may lack its crate.
+    let Some((start, _)) = function.split_once("::") else {
+        return location
+            .as_ref()
+            .is_some_and(|place| place.starts_with("at ./") && place.contains(".rs:"));
+    };
+    let name = start.rsplit(['<', '&', ' ']).next().unwrap_or(start);
+    !LIBRARIES.contains(&name)
 }
 
 /// The frames of a hosted thread, innermost first. It omits the frames of this crate.

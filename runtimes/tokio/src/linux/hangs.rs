@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use seedbed_sim::NodeId;
 
-use super::ending::{Frame, frames_of};
+use super::ending::{Frame, frames_of, is_of_program};
 use super::native::Mode;
 pub(crate) use super::native::probe::waker as probe;
 use super::process::Run;
@@ -17,20 +17,6 @@ use crate::testing::state::TestState;
 
 const PLACES_MAX: usize = 16;
 const FRAMES_MAX: usize = 6;
-/// The frames of these crates only pass a wait on.
-const LIBRARIES: [&str; 11] = [
-    "alloc",
-    "core",
-    "futures_core",
-    "futures_util",
-    "lock_api",
-    "mio",
-    "parking_lot",
-    "parking_lot_core",
-    "seedbed_tokio",
-    "std",
-    "tokio",
-];
 
 pub(super) struct WaitingPlace {
     host: NodeId,
@@ -175,15 +161,4 @@ fn describe_frames(frames: &[Frame]) -> Option<String> {
 fn without_closures(function: &str) -> String {
     let is_closure = |part: &str| part.starts_with("{{closure") || part.starts_with("{closure#");
     Vec::from_iter(function.split("::").filter(|part| !is_closure(part))).join("::")
-}
-
-fn is_of_program(Frame { function, location }: &Frame) -> bool {
-    // The name of an inlined function may lack its crate.
-    let Some((start, _)) = function.split_once("::") else {
-        return location
-            .as_ref()
-            .is_some_and(|place| place.starts_with("at ./") && place.contains(".rs:"));
-    };
-    let name = start.rsplit(['<', '&', ' ']).next().unwrap_or(start);
-    !LIBRARIES.contains(&name)
 }

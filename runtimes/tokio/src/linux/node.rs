@@ -19,7 +19,7 @@ use seedbed_sim::{Answer, Context, NodeId, Op, OpId, VecMap};
 use tokio::sync::mpsc::{self, UnboundedSender};
 
 use super::calls::signals;
-use super::ending::Ending;
+use super::ending::{BacktraceStyle, Ending};
 use super::native::{Mode, heap, statics};
 use super::panics::is_unrelated_panic;
 use super::process::{Process, Run};
@@ -41,7 +41,7 @@ thread_local! {
 
 pub(super) fn allow_boots() {
     let run: &Run = Box::leak(Box::default());
-    run.wants_backtraces.set(std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0"));
+    run.backtrace_style.set(BacktraceStyle::of_environment());
     run.gaps.borrow_mut().extend(statics::describe_gap());
     RUN.set(Some(run));
 }

@@ -8,7 +8,7 @@ use seedbed_linux::exits::ExitReason;
 use seedbed_sim::LogLevel;
 use seedbed_sim::control::{LogLine, panic_message};
 
-use super::ending::{Ending, backtrace, full_backtrace};
+use super::ending::{Ending, backtrace, located_backtrace};
 use super::logs;
 use super::native::Mode;
 use super::thread::Thread;
@@ -56,8 +56,8 @@ pub(super) fn judge(thread: &Thread, payload: &(dyn Any + Send), location: Optio
     if let Some(location) = &location {
         text += &format!("\nat {location}");
     }
-    if run.wants_backtraces.get() {
-        text += &full_backtrace();
+    if let Some(style) = run.backtrace_style.get() {
+        text += &located_backtrace(style);
     } else if location.is_none() {
         text += &backtrace();
     }

@@ -17,7 +17,7 @@ use seedbed_sim::{Context, Node, NodeId, OpId, Rng};
 
 use super::calls::signals::Signals;
 use super::calls::{FutexKey, Io};
-use super::ending::Ending;
+use super::ending::{BacktraceStyle, Ending};
 use super::hangs::WaitingPlace;
 use super::native::statics::Statics;
 use super::native::{heap, traps};
@@ -52,7 +52,7 @@ pub(super) struct Run {
     pub(super) shares_values: Cell<bool>,
     /// A panic unwinds as usual if its message contains one of these texts.
     pub(super) allowed_panics: RefCell<Vec<String>>,
-    pub(super) wants_backtraces: Cell<bool>,
+    pub(super) backtrace_style: Cell<Option<BacktraceStyle>>,
     pub(super) sites: RefCell<Sites>,
     pub(super) counters: RefCell<Counters>,
     /// The warnings of the current step. See `Footprint::gaps`.
