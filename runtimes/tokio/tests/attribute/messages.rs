@@ -81,7 +81,8 @@ fn a_failure_is_shrunk_described_and_replayed() {
         "right: 2",
         "messages.rs:",
         "key events:",
-        "server",
+        "alice receives data",
+        "last log lines:",
         "the counter listens",
         "seed",
     ];
