@@ -20,7 +20,7 @@ pub use self::picture::picture;
 /// One run on the page of a failure.
 #[derive(Clone, Debug)]
 pub struct PageRun {
-    /// `Shrunk run` or `Original run`.
+    /// The name of its tab, such as `Shrunk run` or `Original run`.
     pub label: &'static str,
     /// The run and its explanation.
     pub explained: ExplainedRun,
@@ -31,7 +31,8 @@ pub struct PageRun {
 impl From<TraceFile> for PageRun {
     fn from(TraceFile { replay, inspect, run }: TraceFile) -> PageRun {
         PageRun {
-            label: "Original run",
+            // A test saves only one run, which it has usually shrunk.
+            label: "Failing run",
             explained: run,
             commands: vec![("Replay", replay), ("Inspect", inspect)],
         }
