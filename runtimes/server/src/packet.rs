@@ -11,6 +11,7 @@ use seedbed_sim::Message;
 use seedbed_sim::runtime::PacketFormat;
 use seedbed_sim::runtime::net::{Payload, SocketKind};
 use serde::{Deserialize, Serialize};
+use tracing_core::{Dispatch, dispatcher};
 
 /// A datagram, or the bytes of one write to a connection.
 #[derive(Clone, Serialize, Deserialize)]
@@ -34,6 +35,8 @@ impl Packet {
         decoders: Option<&mut Decoders>,
     ) -> Packet {
         let text = decoders.map(|decoders| {
+            // The decoders' libraries log, and a trace would show their lines as the server's.
+            let _muted = dispatcher::set_default(&Dispatch::none());
             let description = decoders.describe(kind, &payload, |_| None);
             match &hidden_values::find(&payload.bytes, &description)[..] {
                 [] => description,
