@@ -8,8 +8,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use seedbed::prelude::*;
-use seedbed_scenarios::failure::TraceFile;
-use seedbed_scenarios::harness::testing::{LibraryBuild, TestSweep};
+use seedbed_scenarios::failure::{Failure, TraceFile};
+use seedbed_scenarios::harness::testing::{LibraryBuild, TEST_PROTOCOL, TestSweep};
 use seedbed_sim::control::panic_message;
 
 /// The smallest protocol: each host greets the others, and assumes that no greeting arrives twice.
@@ -112,6 +112,18 @@ fn a_program_without_the_protocol_draws_the_same_page_from_the_trace() {
     assert_eq!(output.status.code(), Some(3));
     assert!(String::from_utf8_lossy(&output.stderr).contains("the trace is damaged"));
     fs::remove_dir_all(trace.parent().unwrap()).unwrap();
+}
+
+#[test]
+fn the_failure_file_of_a_simulation_test_says_how_to_replay_it() {
+    let path = Path::new(&page_field(None)[2]).with_extension("json");
+    let failure = Failure { protocol: TEST_PROTOCOL.to_owned(), ..Failure::read(&path).unwrap() };
+    fs::write(&path, failure.to_text()).unwrap();
+
+    let output = Command::new(env!("CARGO_BIN_EXE_seedbed")).arg("replay").arg(&path).output();
+    let error = String::from_utf8(output.unwrap().stderr).unwrap();
+    assert!(error.contains("SEEDBED_REPLAY=") && error.contains("cargo test"), "{error}");
+    fs::remove_dir_all(path.parent().unwrap()).unwrap();
 }
 
 #[test]
