@@ -95,6 +95,9 @@ fn a_failure_is_shrunk_described_and_replayed() {
     assert!(page.contains(">server<") && !page.contains(">n2<") && !page.contains("cargo run"));
     let replayed = output_of(&format!("RUST_BACKTRACE=1 {}", field(&message, "replay")));
     assert_in_order(&replayed, &["replayed exactly", "right: 2", "forgetful_counter", "log lines"]);
+    assert!(!replayed.contains("tokio::runtime::"), "{replayed}");
+    let in_full = output_of(&format!("RUST_BACKTRACE=full {}", field(&message, "replay")));
+    assert!(in_full.contains("tokio::runtime::"), "{in_full}");
 }
 
 #[test]

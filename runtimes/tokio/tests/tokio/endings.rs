@@ -98,13 +98,10 @@ fn a_failed_assertion_keeps_its_values_and_its_line() {
 #[test]
 fn a_backtrace_changes_neither_the_digest_nor_the_signature() {
     let test = "endings::a_failed_assertion_keeps_its_values_and_its_line";
-    let [plain, detailed, full] =
-        ["0", "1", "full"].map(|value| output_of_test(test, "RUST_BACKTRACE", value));
+    let [plain, detailed] = ["0", "1"].map(|value| output_of_test(test, "RUST_BACKTRACE", value));
     assert_eq!(plain.split(['<', '>']).nth(1), detailed.split(['<', '>']).nth(1));
     assert!(detailed.contains("::compare\n"), "{detailed}");
     assert!(!plain.contains("compare"), "{plain}");
-    assert!(!detailed.contains("tokio::runtime::"), "{detailed}");
-    assert!(full.contains("tokio::runtime::"), "{full}");
 }
 
 async fn failed_assertion(_: Host<Probe>) -> Result<String> {
