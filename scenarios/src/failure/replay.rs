@@ -19,6 +19,8 @@ pub enum Divergence {
     Between(u64, u64),
     /// Only the final digests are known to differ.
     AtTheEnd,
+    /// The file has no digests of events. A campaign leaves them out of the files that it keeps.
+    Somewhere,
 }
 
 /// The result of replaying a failure file.
@@ -160,6 +162,9 @@ pub fn first_difference(one: &[u64], other: &[u64]) -> Option<u64> {
 /// Locates the divergence from the `known` digests. A digest covers all earlier events, so the
 /// divergence lies between the last match and the first mismatch.
 fn diverges_from(known: &VecMap<u64, u64>, digests: &[u64]) -> Option<Divergence> {
+    if known.is_empty() {
+        return Some(Divergence::Somewhere);
+    }
     let mut agreed = 0;
     for (event, digest) in known {
         let index = usize::try_from(event.checked_sub(1)?).ok()?;
@@ -198,6 +203,7 @@ impl std::fmt::Display for Divergence {
             Divergence::AtTheEnd => {
                 f.write_str("all stored events match, but the final digest differs")
             }
+            Divergence::Somewhere => f.write_str("the file stores too little to tell where"),
         }
     }
 }
@@ -232,5 +238,10 @@ mod tests {
         assert_eq!(diverges_from(&known, &run(11)[..9]), Some(Divergence::At(10)));
         let longer: Vec<u64> = (1..=11).map(|event| event * 10).collect();
         assert_eq!(diverges_from(&known, &longer), Some(Divergence::At(11)));
+    }
+
+    #[test]
+    fn no_event_is_blamed_without_stored_digests() {
+        assert_eq!(diverges_from(&known(&[]), &[10, 20]), Some(Divergence::Somewhere));
     }
 }
