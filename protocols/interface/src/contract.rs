@@ -169,7 +169,8 @@ impl Waiver {
 /// A fact about a scenario. See [`Waiver`] for an example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Circumstance {
-    /// It has a fault of one of these kinds. Every fault that stops a host counts as a crash.
+    /// It has a fault of one of these kinds. Every fault that stops a host counts as a crash, and
+    /// a loss of all messages also counts as a partition.
     Faults(&'static [RandomKind]),
     /// A host leaves for good.
     Leave,

@@ -9,6 +9,7 @@ use crate::faults::{FaultKind, FaultSpec, RandomKind};
 use crate::hosts::ClockSettings;
 use crate::selector::Targets;
 use crate::spec::Scenario;
+use crate::units::Probability;
 
 impl Scenario {
     /// The classes of fault that a protocol must tolerate in this scenario, including those of the
@@ -76,7 +77,10 @@ impl Scenario {
         match circumstance {
             Circumstance::Faults(kinds) => {
                 let mut used = self.fault_kinds().into_iter().filter_map(as_circumstance);
+                let has_total_loss =
+                    self.all_faults().iter().any(|(_, fault)| fault.may_lose_all());
                 used.any(|kind| kinds.contains(&kind))
+                    || (has_total_loss && kinds.contains(&RandomKind::Partition))
             }
             Circumstance::Leave => self.fault_kinds().contains(&FaultKind::Leave),
             Circumstance::CoreOnly => self.end.as_ref().is_some_and(|end| end.core_only),
@@ -111,6 +115,18 @@ impl ClockSettings {
 }
 
 impl FaultSpec {
+    /// Whether this is a loss that can take every message of a link, as a partition does.
+    fn may_lose_all(&self) -> bool {
+        match self {
+            FaultSpec::Loss(loss) => loss.chance == Probability::ALWAYS && loss.kinds.is_none(),
+            // A random loss is total only if a trigger aims it at one link.
+            FaultSpec::Random(random) => {
+                random.kinds.contains(&RandomKind::Loss) && random.trigger.is_some()
+            }
+            _ => false,
+        }
+    }
+
     /// The hosts whose disks this fault erases, if it does that.
     #[must_use]
     pub fn erased_hosts(&self) -> Option<&Targets> {

@@ -336,3 +336,17 @@ fn a_waiver_applies_only_in_its_circumstances() {
     assert_eq!(reason(false, false), None);
     assert_eq!(reason(true, true), None);
 }
+
+/// A partial loss ends with the heal, so it is no reason to waive progress.
+#[test]
+fn only_a_total_loss_counts_as_a_partition() {
+    let reason = |chance: &str| {
+        let fields = json!({
+            "workloads": [{ "transactions": { "clients": 2, "think_time": "300ms" } }],
+            "faults": [{ "loss": { "at": "1s", "chance": chance } }],
+            "end": { "heal_at": "2s", "settle": "10s", "core_only": true } });
+        why_skipped("spanner", fields, "clients-finished")
+    };
+    assert!(reason("100%").is_some_and(|reason| reason.contains("a lasting cut")));
+    assert_eq!(reason("30%"), None);
+}

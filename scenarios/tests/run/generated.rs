@@ -20,6 +20,12 @@ fn late_steps_of_other_transactions_do_not_join_a_session() {
     passing_saved("spanner", 4_394_473_779_060_721);
 }
 
+/// A loss of 100 % outlasted the heal of the core, and the contract did not count it as a cut.
+#[test]
+fn a_total_loss_outside_the_core_is_no_failure_of_progress() {
+    passing_saved("spanner", 3_278_420_695_614_393);
+}
+
 /// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may test nothing.
 fn assert_generated_seeds_pass(settings: &Value) {
     let plan = try_plan("suites/generated.base", settings);

@@ -134,8 +134,6 @@ pub fn core_waivers(raft: &Contract) -> Vec<Waiver> {
         RandomKind::PartialPartition,
         RandomKind::Clog,
         RandomKind::SwizzleClog,
-        // A loss of 100 % cuts a link too, and so outlasts the heal.
-        RandomKind::Loss,
     ]);
     waivers.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly).when(cuts));
     waivers
