@@ -25,6 +25,7 @@ fn event_name<'a>(graph: &'a EventGraph, event: &Event) -> &'a str {
         Trigger::Pause => "pause",
         Trigger::Resume => "resume",
         Trigger::Timer => "timer",
+        Trigger::Woken => "woken",
         Trigger::Durable => "sync completes",
         Trigger::Synced => "synced",
         Trigger::DiskError => "disk error",

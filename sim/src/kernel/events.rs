@@ -36,6 +36,8 @@ pub(crate) enum InternalEvent {
     WokenByPeer {
         host: NodeId,
         incarnation: u32,
+        /// The number of the event in which it did so.
+        by: u64,
     },
     /// The node is notified of a disk error, or of the end of a sync.
     DiskNotice {
@@ -153,7 +155,7 @@ impl Kernel {
             | InternalEvent::SyncDone { host, incarnation, .. }
             | InternalEvent::MidWriteCrash { host, incarnation, .. }
             | InternalEvent::DiskNotice { host, incarnation }
-            | InternalEvent::WokenByPeer { host, incarnation }
+            | InternalEvent::WokenByPeer { host, incarnation, .. }
                 if !self.core.hosts[host.index()].is_in(incarnation) => {}
             InternalEvent::DiskNotice { host, .. } | InternalEvent::WokenByPeer { host, .. }
                 if !self.core.hosts[host.index()].is_ready(self.core.now) =>
@@ -161,7 +163,9 @@ impl Kernel {
                 return self.postpone(host, Slot::InternalEvent(slot));
             }
             InternalEvent::DiskNotice { host, .. } => self.deliver_disk_notice(host),
-            InternalEvent::WokenByPeer { host, .. } => return self.deliver_peer_wake(slot, host),
+            InternalEvent::WokenByPeer { host, by, .. } => {
+                return self.deliver_peer_wake(slot, host, by);
+            }
             InternalEvent::Wake { host, .. } => self.drain_inbox(host),
             InternalEvent::StepEnd { host, .. } => {
                 self.core.event(tag::STEP_END | u64::from(host.number()), 0);

@@ -90,7 +90,7 @@ impl HostedState {
         let Some(host) = self.host_watcher else { return };
         core.shared.halts.push(halt);
         let incarnation = core.hosts[host.index()].machine.incarnation;
-        core.push_internal(core.now, InternalEvent::WokenByPeer { host, incarnation });
+        core.wake_host(host, incarnation);
     }
 }
 
@@ -126,7 +126,15 @@ fn enabled_reports(core: &Core, host: NodeId) -> Option<&AssertionReports> {
 /// Ignores every other kind of event.
 pub(super) fn schedule_peer_wake(core: &mut Core, event: &HostedEvent) {
     if let HostedEvent::Wake { host, incarnation } = *event {
-        core.push_internal(core.now, InternalEvent::WokenByPeer { host, incarnation });
+        core.wake_host(host, incarnation);
+    }
+}
+
+impl Core {
+    /// Gives a hosted program a step at the current time, because of the current event.
+    pub(super) fn wake_host(&mut self, host: NodeId, incarnation: u32) {
+        let by = self.events;
+        self.push_internal(self.now, InternalEvent::WokenByPeer { host, incarnation, by });
     }
 }
 
@@ -218,12 +226,10 @@ impl Kernel {
         }
     }
 
-    pub(super) fn deliver_peer_wake(&mut self, slot: u32, id: NodeId) {
-        /// The host has not set this timer, so it has no entry.
-        const FIRED: TraceEvent<'_> = TraceEvent::TimerFired { timer: u32::MAX };
+    pub(super) fn deliver_peer_wake(&mut self, slot: u32, id: NodeId, by: u64) {
         self.core.internals.remove(slot);
         self.core.event(tag::PEER_WAKE | u64::from(id.number()), 0);
-        self.core.trace(Some(id), FIRED, &"wake-up by another host");
+        self.core.trace(Some(id), TraceEvent::Woken { by }, &"");
         self.step(id, |nodes, core| nodes.woken_by_peer(id, core));
     }
 

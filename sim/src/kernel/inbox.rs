@@ -84,7 +84,9 @@ impl Kernel {
                 return self.deliver_disk_notice(host);
             }
             InternalEvent::Readable { end } => return self.read_next(slot, end),
-            InternalEvent::WokenByPeer { host, .. } => return self.deliver_peer_wake(slot, host),
+            InternalEvent::WokenByPeer { host, by, .. } => {
+                return self.deliver_peer_wake(slot, host, by);
+            }
             other => unreachable!("{other:?} cannot be in an inbox"),
         };
         let timer = &self.core.hosts[host.index()].timers[entry as usize];

@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::disk::{CrashModel, Disk, DiskSnapshot, SavedFile};
-use crate::kernel::events::InternalEvent;
 use crate::kernel::{Kernel, Stop};
 use crate::node::files::SharedDisk;
 use crate::node::inspection::{HostRequest, Inspection};
@@ -81,7 +80,7 @@ impl<'a> Inspector<'a> {
         let core = &mut self.kernel.core;
         core.limits.events = u64::MAX;
         core.pending_stops.clear();
-        core.push_internal(asked_at, InternalEvent::WokenByPeer { host, incarnation });
+        core.wake_host(host, incarnation);
         loop {
             let stop = self.kernel.run(self.kernel.now() + POLL_PERIOD);
             let mut inspection = self.inspection();

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use crate::disk::{CrashLoss, CrashModel};
 use crate::kernel::core::Core;
-use crate::kernel::events::InternalEvent;
 use crate::node::files::SharedDisk;
 use crate::util::id::NodeId;
 use crate::util::vec_map::VecMap;
@@ -47,7 +46,7 @@ impl SharedDisks {
     pub(super) fn wake_neighbours(&self, core: &mut Core, down: NodeId) {
         for &host in self.of(down).flat_map(|users| &users.hosts).filter(|host| **host != down) {
             let incarnation = core.hosts[host.index()].machine.incarnation;
-            core.push_internal(core.now, InternalEvent::WokenByPeer { host, incarnation });
+            core.wake_host(host, incarnation);
         }
     }
 

@@ -177,6 +177,11 @@ pub enum TraceEvent<'a> {
         /// When it is due.
         at: SimTime,
     },
+    /// The host was woken without a message, usually by another host.
+    Woken {
+        /// The number of the event that woke it.
+        by: u64,
+    },
     /// A timer fired.
     TimerFired {
         /// The timer's index on its host.

@@ -82,6 +82,7 @@ fn a_failure_is_shrunk_described_and_replayed() {
         "messages.rs:",
         "key events:",
         "alice receives data",
+        "is woken by alice",
         "last log lines:",
         "the counter listens",
         "seed",

@@ -47,6 +47,7 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
         E::ConnectionCall { peer, ports } => on_socket(peer, ports, plain(K::ConnectionCall)),
         E::TimerSet { .. } => plain(K::TimerSet),
         E::TimerFired { .. } => plain(K::TimerFired),
+        E::Woken { .. } => plain(K::Woken),
         E::SyncStarted { .. } => plain(K::Sync),
         E::Durable { .. } => plain(K::Durable),
         E::SyncFailed { .. } => plain(K::SyncFailed),

@@ -154,6 +154,8 @@ pub enum TraceKind {
     TimerSet,
     /// A timer fires.
     TimerFired,
+    /// A hosted program is woken without a message, as a test is when its client has finished.
+    Woken,
     /// A sync starts.
     Sync,
     /// A sync completes.

@@ -187,6 +187,7 @@ impl Recorder {
                 | E::Disconnected { .. }
                 | E::Connection { .. }
                 | E::TimerFired { .. }
+                | E::Woken { .. }
                 | E::DiskError
                 | E::Synced
         );
@@ -332,6 +333,7 @@ impl Recorder {
                 Some(step)
             }
             TraceEvent::TimerFired { timer } => node.timers.get(&timer.into()).copied(),
+            TraceEvent::Woken { by } => Some(by),
             TraceEvent::SyncStarted { sync } => {
                 node.syncs.insert(sync, step);
                 Some(step)

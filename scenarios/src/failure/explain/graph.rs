@@ -105,6 +105,8 @@ pub enum Trigger {
     Message,
     /// A timer fires.
     Timer,
+    /// A hosted program is woken without a message.
+    Woken,
     /// A sync completes.
     Durable,
     /// The node learns that a sync has completed.
@@ -149,7 +151,7 @@ pub struct Event {
     pub own_kind: String,
     /// The message that arrived from another lane.
     pub received: Option<usize>,
-    /// The event that sent the message, set the timer or started the sync.
+    /// The event that sent the message, set the timer, started the sync or woke the host.
     pub cause: Option<usize>,
     /// The previous event of the same lane.
     pub previous: Option<usize>,

@@ -234,6 +234,10 @@ impl EventGraph {
                 format!("fires a timer ({text})")
             }
             Trigger::Timer => format!("fires its {text} timer"),
+            Trigger::Woken => match event.cause {
+                Some(cause) => format!("is woken by {}", self.actor(cause)),
+                None => "is woken".to_owned(),
+            },
             Trigger::Durable => "completes a disk sync".to_owned(),
             Trigger::Synced => "learns that its sync has completed".to_owned(),
             Trigger::DiskError => format!("gets a disk error ({text})"),

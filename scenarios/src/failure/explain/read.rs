@@ -188,6 +188,7 @@ impl GraphBuilder {
             TraceKind::Pause => Trigger::Pause,
             TraceKind::Resume => Trigger::Resume,
             TraceKind::TimerFired => Trigger::Timer,
+            TraceKind::Woken => Trigger::Woken,
             TraceKind::Durable => Trigger::Durable,
             TraceKind::SyncFailed | TraceKind::DiskError => Trigger::DiskError,
             TraceKind::Disconnected => Trigger::Disconnect,
@@ -215,6 +216,12 @@ impl GraphBuilder {
             | TraceKind::Violation => return self.add_effect(lane, line),
         };
         let event = self.begin(lane, trigger, line);
+        if trigger == Trigger::Woken {
+            // The cause lies in another lane.
+            let earlier = &self.graph.events[..event];
+            let find = |number| earlier.binary_search_by_key(&number, |other| other.number).ok();
+            self.graph.events[event].cause = line.cause.and_then(find);
+        }
         if trigger == Trigger::Message {
             self.graph.events[event].own_kind = line.kind.clone().unwrap_or_default();
         }

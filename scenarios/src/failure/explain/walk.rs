@@ -266,8 +266,7 @@ impl<'a> Walk<'a> {
         {
             return;
         }
-        let earlier = |event: &usize| self.source(*event).or_else(|| self.graph.waker(*event));
-        let sources = std::iter::successors(Some(handler), earlier);
+        let sources = std::iter::successors(Some(handler), |event| self.source(*event));
         for source in Vec::from_iter(sources.take(1 + usize::from(DISTANCE_MAX))) {
             self.visit(source, DIRECT);
         }
@@ -312,8 +311,8 @@ impl<'a> Walk<'a> {
 }
 
 impl EventGraph {
-    /// The event of a host whose handler has sent the message of `event`, set its timer or started
-    /// its sync. A periodic timer has none.
+    /// The event of a host whose handler has sent the message of `event`, set its timer, started
+    /// its sync or woken it. A periodic timer has none.
     pub(super) fn source(&self, event: usize) -> Option<usize> {
         let own = &self.events[event];
         let cause = self.received(event).map(|message| message.producer).or(own.cause)?;
@@ -321,15 +320,6 @@ impl EventGraph {
         let is_periodic = own.trigger == Trigger::Timer && self.events[cause].text == own.text;
         let is_outage = own.trigger == Trigger::Restart;
         (!is_periodic && !is_outage && !self.is_client(cause)).then_some(cause)
-    }
-
-    /// The event that has probably woken a host, as a test's client does when it hands its result
-    /// to the test. The trace only shows a timer that nobody has set, right after that event.
-    fn waker(&self, event: usize) -> Option<usize> {
-        let previous = event.checked_sub(1)?;
-        let (own, other) = (&self.events[event], &self.events[previous]);
-        let is_woken = own.trigger == Trigger::Timer && own.cause.is_none();
-        (is_woken && other.time_ns == own.time_ns && other.lane != own.lane).then_some(previous)
     }
 
     /// The events that took a host down before this restart, latest first. There are two if the
