@@ -124,7 +124,7 @@ impl Excuses {
     ) -> Option<DiskTrouble> {
         let (host, now) = (ctx.me(), ctx.monotonic_clock());
         if let Some(trouble) = self.recent_trouble(exit, now) {
-            ctx.note(|| format!("has a process that {exit} after an error of the disk"));
+            ctx.note(|| format!("finds that a process {exit} after an error of the disk"));
             return Some(trouble);
         }
         if let Some((call, time)) = &self.refusal

@@ -110,7 +110,7 @@ impl<T: Copy> CommandBoot<T> {
     }
 
     fn judge_exit<N: Node>(&self, ctx: &mut Context<'_, N>, reason: &ExitReason) -> ProgramStatus {
-        ctx.note(|| format!("has a program that {reason}"));
+        ctx.note(|| format!("finds that its program {reason}"));
         if self.is_stopping && !reason.is_crash() {
             return ProgramStatus::Ended;
         }

@@ -275,7 +275,7 @@ impl<P: Program> Instance<P> {
                 }
             }
             Ending::Exit(reason, text) => {
-                ctx.note(|| format!("has a program that {text}"));
+                ctx.note(|| format!("finds that its program {text}"));
                 if self.is_stopping.get() && reason.is_orderly() {
                     return Sequel::Stop;
                 }

@@ -187,7 +187,7 @@ fn an_exit_fails_the_run_unless_the_scenario_allows_restarts() {
     assert_ends(Trial::of("exit_twice"), Verdict::Fail, "keeps-running", &["exited with code 3"]);
     let checks = json!([{ "without": ["keeps-running"] }]);
     let output = Trial::of("exit_twice").with("checks", checks).traced().output();
-    let notes = ["has a program that exited with code 3"; 2];
+    let notes = ["finds that its program exited with code 3"; 2];
     assert_eq!(lines(&output, "note"), notes);
     assert_eq!(output.shown[0].1["result"], "boot 3");
 }
