@@ -101,6 +101,27 @@ fn a_failure_is_shrunk_described_and_replayed() {
     assert!(in_full.contains("tokio::runtime::"), "{in_full}");
 }
 
+#[seedbed::test(seeds = 1)]
+#[should_panic(expected = "File exists")]
+async fn starts_only_once(sim: Sim) {
+    sim.host("server", || async {
+        std::fs::create_dir("/state")?;
+        counter().await
+    })
+    .await;
+    sim.sleep(ms(100)).await;
+    sim.kill("server");
+    sim.restart("server").await;
+    sim.sleep(ms(100)).await;
+}
+
+#[test]
+fn a_kill_is_told_before_the_restart_of_the_same_instant() {
+    let message = output_of(&format!("cargo test -p {PACKAGE} -- starts_only_once"));
+    let parts = ["key events:", "fault: kill server", "fault: restart server", "server restarts"];
+    assert_in_order(&message, &parts);
+}
+
 #[test]
 fn a_sweep_has_the_whole_message_and_replays() {
     if std::env::var("CARGO_PKG_NAME").is_ok_and(|name| name == PACKAGE) {

@@ -7,6 +7,7 @@ use super::fields::{describe_change, describe_changes};
 use super::graph::{EventGraph, FaultSpan, Message, Trigger};
 use super::phrases::join;
 use super::walk::{VIOLATION, Walk};
+use crate::format::FaultKind;
 use crate::run::Change;
 use crate::util::text::seconds;
 
@@ -165,7 +166,14 @@ impl ExplainedStep {
     ) -> ExplainedStep {
         let hit = fault.lanes.iter().find(|lane| hosts.contains(lane));
         let lane = hit.or(fault.lanes.first()).or(hosts.first()).copied().unwrap_or(0);
-        let before = graph.events.partition_point(|event| event.time_ns < fault.from_ns);
+        let mut before = graph.events.partition_point(|event| event.time_ns < fault.from_ns);
+        if fault.kind == FaultKind::Restart {
+            // The host may have crashed at the same instant, and that must be told first.
+            let mut now =
+                graph.events[before..].iter().take_while(|one| one.time_ns == fault.from_ns);
+            let restart = now.position(|one| one.trigger == Trigger::Restart && one.lane == lane);
+            before += restart.unwrap_or(0);
+        }
         let step =
             ExplainedStep::at(graph, before.saturating_sub(1), graph.fault_sentence(fault, None));
         ExplainedStep { lane, time_ns: fault.from_ns, is_fault: true, ..step }
