@@ -43,6 +43,11 @@ fn values_that_cannot_run_are_refused() {
         ("raft", "params.snapshot_chunk=0B", "outside the valid range"),
         ("raft", "params.clock_drift_ppm=200000", "outside the valid range"),
         ("raft", "workloads[0].log.clients=0", "outside the valid range"),
+        (
+            "spanner",
+            r#"workloads=[{"transactions":{"shape":"bank","keys":1000000}}]"#,
+            "at most 10000 keys",
+        ),
         ("raft", "workloads[0].log.timeout=0s", "outside the valid range"),
         ("raft", "workloads[0].log.payload=2MiB", "outside the valid range"),
         ("gossip", "params.cycle=0s", "outside the valid range"),

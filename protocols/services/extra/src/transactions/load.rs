@@ -63,6 +63,8 @@ enum TransactionShape {
     Spread,
 }
 
+/// A run's limits apply between events, so they cannot stop a single huge audit.
+const MAX_ACCOUNTS: u32 = 10_000;
 /// An account stores its balance times this number. The remainder keeps the values unique.
 const BALANCE_UNIT: u64 = 10_000_000_000;
 /// The balance of an account without a value.
@@ -84,6 +86,13 @@ pub(super) fn workload() -> WorkloadKind<Transactions> {
         if writes_depend_on_reads && !options.interactive {
             let message = "the writes of this shape depend on its reads: set `interactive` to true";
             return Err(OptionsError::new("interactive", message));
+        }
+        if options.shape == Bank && options.keys > MAX_ACCOUNTS {
+            let message = format!(
+                "the shape `bank` allows at most {MAX_ACCOUNTS} keys, because an audit reads them \
+                 all in one request"
+            );
+            return Err(OptionsError::new("keys", message));
         }
         let config = client_config(options.clients, options.rate, options.timeout);
         // Across regions, the final reads need more than the default time.
