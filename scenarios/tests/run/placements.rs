@@ -238,6 +238,17 @@ fn vary_density_gives_some_seeds_fewer_and_shorter_faults() {
     assert_eq!(Vec::from_iter(counts), [2, 4, 8]);
 }
 
+/// The short runs of `seedbed test` heal soon after that quarter, and some had no fault at all.
+#[test]
+fn vary_density_keeps_a_fault_in_the_first_quarter() {
+    let plan = plan(json!({ "faults": [{ "random": { "from": "100ms", "until": "1300ms",
+        "kinds": ["loss"], "times": [4, 4], "for": ["1ms", "80ms"], "vary_density": true } }] }));
+    for seed in 0..30 {
+        let (first_start, _) = intervals(&plan.run(seed, &RunOptions::default()))[0];
+        assert!(first_start <= 400_000_000, "seed {seed} begins at {first_start} ns");
+    }
+}
+
 #[test]
 fn stable_keeps_a_gap_between_random_faults() {
     let storm = |kinds: Value, stable: Value| {

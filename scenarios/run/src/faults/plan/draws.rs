@@ -64,8 +64,16 @@ impl RandomDraws {
         let most = most.max(fewest);
         let count = state.rng.range(fewest.max(1).min(most)..most + 1);
         let divisor = if random.vary_density { 1 << state.rng.below(3) } else { 1 };
-        for number in 1..=count.div_ceil(divisor) {
-            let (at, kind, lasts) = draw_one(&mut state.rng, random, random.from);
+        let count = count.div_ceil(divisor);
+        // A few faults may all be due late, and then an early heal would leave the run with none.
+        let in_first_quarter = |at: Nanos| Nanos(random.from.0 + (at.0 - random.from.0) / 4);
+        let mut needs_early_fault = random.vary_density;
+        for number in 1..=count {
+            let (mut at, kind, lasts) = draw_one(&mut state.rng, random, random.from);
+            needs_early_fault &= at > in_first_quarter(random.until);
+            if needs_early_fault && number == count {
+                at = in_first_quarter(at);
+            }
             let lasts = Nanos(lasts.0 / divisor).max(random.duration.0);
             let own = state.stream(streams, number);
             // Omitted faults still consume their random numbers, so that the others do not change.
