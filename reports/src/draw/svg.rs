@@ -2,7 +2,7 @@
 
 use std::io;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use plotters::backend::SVGBackend;
 use plotters::drawing::IntoDrawingArea;
 
@@ -47,7 +47,7 @@ impl SvgSurface {
     pub(super) fn finish(self, title: &str, description: &str) -> String {
         let view =
             format!("0 0 {} {}", self.width * UNITS_PER_PIXEL, self.height * UNITS_PER_PIXEL);
-        printable(&html! {
+        printable(html! {
             svg xmlns="http://www.w3.org/2000/svg" width=(self.width) height=(self.height)
                 viewBox=(view) role="img" font-family=(FONT_FAMILY) stroke-linejoin="round"
             {
@@ -62,7 +62,7 @@ impl SvgSurface {
 }
 
 impl SvgLayer {
-    fn to_group(&self) -> Markup {
+    fn to_group(&self) -> Html {
         // The first and the last line of the document are the tags of its `svg` element.
         let (_, rest) = self.document.split_once('\n').unwrap_or_default();
         let shapes = rest.strip_suffix("</svg>\n").unwrap_or(rest);
@@ -76,7 +76,7 @@ impl SvgLayer {
             @if !shapes.is_empty() {
                 g stroke-dasharray=[dash] {
                     @if let Some(tooltip) = &self.tooltip { title { (tooltip) } }
-                    "\n" (PreEscaped(shapes))
+                    "\n" (Html::from_already_escaped(shapes))
                 }
                 "\n"
             }

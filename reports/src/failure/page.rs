@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use seedbed_scenarios::failure::explain::ExplainedRun;
 use seedbed_scenarios::util::text::{count_of, seconds};
 use serde_json::{Map, json};
@@ -32,8 +32,8 @@ pub fn page(runs: &[PageRun]) -> String {
     let body = html! {
         div #app {}
         @for run in runs { (article(run)) }
-        script type="importmap" { (PreEscaped(import_map())) }
-        script type="module" { (PreEscaped(START)) }
+        script type="importmap" { (Html::from_already_escaped(import_map())) }
+        script type="module" { (Html::from_already_escaped_const(START)) }
     };
     // Every document already has `base.css`.
     let styles = ASSETS.iter().filter(|(name, _)| name.ends_with(".css") && *name != "base.css");
@@ -60,7 +60,7 @@ fn compress(json: &str) -> String {
 }
 
 /// One run. `failure.js` reads its name, its commands and its data from this element.
-fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
+fn article(PageRun { label, explained, commands }: &PageRun) -> Html {
     let ExplainedRun { explanation, output, .. } = explained;
     let record = &output.record;
     let scene = Scene::new(explained);
@@ -80,14 +80,14 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Markup {
             @for (purpose, command) in commands {
                 p { (purpose) ": " code data-purpose=(purpose) { (command) } }
             }
-            figure.still { (PreEscaped(diagram)) }
+            figure.still { (Html::from_already_escaped(diagram)) }
             (details(explained))
-            script type="text/plain" { (PreEscaped(compress(&pack(explained, &scene)))) }
+            script type="text/plain" { (Html::from_already_escaped(compress(&pack(explained, &scene)))) }
         }
     }
 }
 
-fn details(explained: &ExplainedRun) -> Markup {
+fn details(explained: &ExplainedRun) -> Html {
     let explanation = &explained.explanation;
     html! {
         ol {

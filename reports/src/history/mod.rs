@@ -1,6 +1,6 @@
 //! The page of a history that is not linearizable: each operation is a bar in its process's lane.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use seedbed_checkers::timeline::{Bar, Mark, Timeline};
 
 use crate::html::{document, masthead};
@@ -42,7 +42,7 @@ struct OrderBadge {
     y: usize,
 }
 
-fn drawing(timeline: &Timeline) -> Markup {
+fn drawing(timeline: &Timeline) -> Html {
     let layout = timeline.layout(|bar| text_of(bar).chars().count() + 6);
     let name_lengths = layout.lanes.iter().map(|lane| lane.process.to_string().len());
     let margin = (name_lengths.max().unwrap_or(0) + 3) * CHARACTER;
@@ -87,7 +87,7 @@ fn drawing(timeline: &Timeline) -> Markup {
 }
 
 /// Draws a bar that starts at `x` and is centred on `y`.
-fn bar_shape(bar: &Bar, x: usize, y: usize, width: usize) -> Markup {
+fn bar_shape(bar: &Bar, x: usize, y: usize, width: usize) -> Html {
     let class = match bar.mark {
         Mark::Placed(_) => "placed",
         Mark::Blocked => "blocked",
@@ -114,7 +114,7 @@ fn text_of(bar: &Bar) -> String {
 }
 
 /// Lists the operations in linearization order, as text that can be searched and copied.
-fn table(timeline: &Timeline) -> Markup {
+fn table(timeline: &Timeline) -> Html {
     let mut bars: Vec<&Bar> = timeline.bars.iter().collect();
     bars.sort_by_key(|bar| match bar.mark {
         Mark::Placed(number) => (0, number, bar.invoked_ns),

@@ -1,6 +1,6 @@
 //! The skeleton and the styles of all HTML pages.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use seedbed_scenarios::run::CheckReport;
 
 /// The typography, and the colours of the light and dark themes.
@@ -11,8 +11,8 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src dat
                       script-src 'unsafe-inline' data:; base-uri 'none'; form-action 'none'";
 
 /// A self-contained page.
-pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
-    printable(&html! {
+pub(crate) fn document(title: &str, extra_css: &str, body: &Html) -> String {
+    printable(html! {
         (DOCTYPE)
         html lang="en" {
             head {
@@ -20,7 +20,7 @@ pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) }
-                style { (PreEscaped(BASE_CSS)) (PreEscaped(extra_css)) }
+                style { (Html::from_already_escaped([BASE_CSS, extra_css].concat())) }
             }
             body { (body) }
         }
@@ -28,24 +28,24 @@ pub(crate) fn document(title: &str, extra_css: &str, body: &Markup) -> String {
 }
 
 /// The header of a page without scripts. The viewer builds the same one for itself.
-pub(crate) fn masthead(subject: &str) -> Markup {
+pub(crate) fn masthead(subject: &str) -> Html {
     html! { header.row { b.brand { "seedbed" } span { (subject) } } }
 }
 
 /// Replaces control characters with question marks. XML 1.0 forbids them, and maud keeps them.
-pub(crate) fn printable(markup: &Markup) -> String {
+pub(crate) fn printable(html: Html) -> String {
     let is_forbidden = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t');
-    markup.0.replace(is_forbidden, "?")
+    html.into_string().replace(is_forbidden, "?")
 }
 
 /// Escapes a text for XML. Control characters become question marks.
 #[must_use]
 pub fn escape_xml(text: &str) -> String {
-    printable(&html! { (text) })
+    printable(html! { (text) })
 }
 
 /// Sets the parts of a text that stand in backticks as code.
-pub(crate) fn with_code(text: &str) -> Markup {
+pub(crate) fn with_code(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -54,7 +54,7 @@ pub(crate) fn with_code(text: &str) -> Markup {
 }
 
 /// The properties behind a verdict.
-pub(crate) fn checks(report: Option<&CheckReport>) -> Markup {
+pub(crate) fn checks(report: Option<&CheckReport>) -> Html {
     html! {
         @if let Some(report) = report {
             p.checks {

@@ -1,12 +1,12 @@
 //! The table of the programs' own assertions.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use seedbed_scenarios::sweep::{AssertionStatus, AssertionSummary, Overview, count_statuses};
 
 use super::verdicts::unit_name;
 use super::{fold, rows};
 
-pub(super) fn section(overview: Overview<'_>) -> Markup {
+pub(super) fn section(overview: Overview<'_>) -> Html {
     let verdicts = overview.verdicts.iter();
     let verdicts = Vec::from_iter(verdicts.filter(|verdict| !verdict.assertions.is_empty()));
     html! {
@@ -19,7 +19,7 @@ pub(super) fn section(overview: Overview<'_>) -> Markup {
     }
 }
 
-fn table(assertions: &[AssertionSummary]) -> Markup {
+fn table(assertions: &[AssertionSummary]) -> Html {
     html! {
         div.card {
             table.assertions {
@@ -30,7 +30,7 @@ fn table(assertions: &[AssertionSummary]) -> Markup {
     }
 }
 
-fn row(assertion: &AssertionSummary) -> Markup {
+fn row(assertion: &AssertionSummary) -> Html {
     let (class, sign) = match assertion.status {
         AssertionStatus::Violated => ("bad", '✗'),
         AssertionStatus::NeverReached => ("open", '○'),

@@ -1,6 +1,6 @@
 //! Shows which faults took effect, and which milestones and messages occurred.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use seedbed_scenarios::VecMap;
 use seedbed_scenarios::sweep::{Overview, unreached};
 
@@ -57,7 +57,7 @@ fn count(overview: Overview<'_>) -> [CoverageMap<'_>; 2] {
 }
 
 /// Both tables, side by side.
-pub(super) fn tables(overview: Overview<'_>) -> Markup {
+pub(super) fn tables(overview: Overview<'_>) -> Html {
     let [faults, milestones] = count(overview);
     html! {
         div.columns {
@@ -93,7 +93,7 @@ fn requirement(milestone: &Coverage) -> String {
     }
 }
 
-fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String) -> Markup {
+fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String) -> Html {
     if rows.is_empty() {
         return html! { p { "None." } };
     }
@@ -119,7 +119,7 @@ fn table(heads: [&str; 3], rows: &CoverageMap<'_>, note: fn(&Coverage) -> String
 }
 
 /// For each protocol, the milestones and messages that no run has reached.
-pub(super) fn unreached_section(overview: Overview<'_>) -> Markup {
+pub(super) fn unreached_section(overview: Overview<'_>) -> Html {
     let mut cards = Vec::new();
     for (protocol, unreached) in unreached(overview.tallies, overview.verdicts) {
         let Some(unreached) = unreached else { continue };
@@ -157,12 +157,12 @@ pub(super) fn unreached_section(overview: Overview<'_>) -> Markup {
 
 /// Formats the same counts as [`tables`] in only two lines. This keeps the page small even with
 /// hundreds of scenarios.
-pub(super) fn lines(overview: Overview<'_>) -> Markup {
+pub(super) fn lines(overview: Overview<'_>) -> Html {
     let [faults, milestones] = count(overview);
     html! { (line("Faults", &faults)) (line("Milestones", &milestones)) }
 }
 
-fn line(noun: &str, rows: &CoverageMap<'_>) -> Markup {
+fn line(noun: &str, rows: &CoverageMap<'_>) -> Html {
     let parts: Vec<String> =
         rows.iter().map(|(name, row)| format!("{name} ({})", grouped(row.runs))).collect();
     html! {

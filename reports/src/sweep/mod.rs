@@ -10,7 +10,7 @@ mod verdicts;
 
 use std::path::Path;
 
-use maud::{Markup, PreEscaped, Render, html};
+use maud::{Html, ToHtml, html};
 use seedbed_scenarios::sweep::Overview;
 
 use crate::draw::to_inline_svg;
@@ -120,7 +120,7 @@ pub fn page(
     document(&title, include_str!("page.css"), &body)
 }
 
-fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>]) -> Markup {
+fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>]) -> Html {
     let count = scenarios.len();
     let mut folds = Vec::new();
     let mut shared = Vec::new();
@@ -152,7 +152,7 @@ fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>])
 
 /// A card with a plot. The page says what was run, so a figure needs its source only to cite a
 /// publication.
-fn picture(figure: &Figure) -> Markup {
+fn picture(figure: &Figure) -> Html {
     let has_citation = figure.curves.iter().any(|curve| curve.role == Role::Published);
     html! {
         figure.card {
@@ -160,7 +160,7 @@ fn picture(figure: &Figure) -> Markup {
             @if figure.is_empty() {
                 p { (figure.if_empty) }
             } @else {
-                (PreEscaped(to_inline_svg(figure)))
+                (Html::from_already_escaped(to_inline_svg(figure)))
             }
             figcaption { (figure.full_note()) @if has_citation { " " (figure.source) } }
         }
@@ -168,7 +168,7 @@ fn picture(figure: &Figure) -> Markup {
 }
 
 /// Draws figures until they exceed `bytes_max`. A figure without a curve becomes a line of text.
-fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
+fn gallery(figures: &[Figure], bytes_max: usize) -> Html {
     let mut pictures = Vec::new();
     let mut empty = Vec::new();
     let mut bytes = 0;
@@ -177,9 +177,9 @@ fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
         if figure.is_empty() {
             empty.push(figure);
         } else if bytes < bytes_max {
-            let picture = picture(&figure);
-            bytes += picture.0.len();
-            pictures.push(picture);
+            let picture = picture(&figure).into_string();
+            bytes += picture.len();
+            pictures.push(Html::from_already_escaped(picture));
         } else {
             omitted += 1;
         }
@@ -200,14 +200,14 @@ fn gallery(figures: &[Figure], bytes_max: usize) -> Markup {
 }
 
 /// A part that the reader can open and close.
-fn fold(summary: impl Render, is_open: bool, content: &Markup) -> Markup {
+fn fold(summary: impl ToHtml, is_open: bool, content: &Html) -> Html {
     html! {
         details open[is_open] { summary { (summary) } (content) }
     }
 }
 
 /// Renders a row for each item, up to `ROWS_MAX`.
-fn rows<T>(items: &[T], row: impl Fn(&T) -> Markup) -> Markup {
+fn rows<T>(items: &[T], row: impl Fn(&T) -> Html) -> Html {
     html! {
         @for item in items.iter().take(ROWS_MAX) { (row(item)) }
         @if items.len() > ROWS_MAX {

@@ -1,6 +1,6 @@
 //! The first screen of a sweep's page: what was run, its convergence time, and its messages.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{FindRun, RunLink, ShownRun, picture};
 use crate::plots::StudyTable;
@@ -11,7 +11,7 @@ use crate::{MeasureRow, ShownValue};
 const NARROW_COLUMNS_MAX: usize = 4;
 
 /// The question and a description of the scenario.
-pub(super) fn setup(opening: &Opening<'_>) -> Markup {
+pub(super) fn setup(opening: &Opening<'_>) -> Html {
     html! {
         @if !opening.question.is_empty() { p.question { (opening.question) } }
         @if let Some(description) = opening.description {
@@ -21,7 +21,7 @@ pub(super) fn setup(opening: &Opening<'_>) -> Markup {
 }
 
 /// The plots, the table, and the ways to single runs.
-pub(super) fn answer(opening: &Opening<'_>, find_run: FindRun<'_>) -> Markup {
+pub(super) fn answer(opening: &Opening<'_>, find_run: FindRun<'_>) -> Html {
     let (upper, lower) = opening.figures.split_at(opening.figures.len().min(2));
     html! {
         div.columns {
@@ -35,13 +35,13 @@ pub(super) fn answer(opening: &Opening<'_>, find_run: FindRun<'_>) -> Markup {
 }
 
 /// A name that may break after each underscore, so that a table fits a narrow window.
-fn breakable(name: &str) -> Markup {
+fn breakable(name: &str) -> Html {
     html! {
         @for part in name.split_inclusive('_') { (part) @if part.ends_with('_') { wbr; } }
     }
 }
 
-fn study_table(table: &StudyTable) -> Markup {
+fn study_table(table: &StudyTable) -> Html {
     html! {
         section.card.wide[table.headings.len() > NARROW_COLUMNS_MAX] {
             div.numbers {
@@ -57,7 +57,7 @@ fn study_table(table: &StudyTable) -> Markup {
     }
 }
 
-fn measure_table(rows: &[MeasureRow]) -> Markup {
+fn measure_table(rows: &[MeasureRow]) -> Html {
     let has_p99 = rows.iter().any(|row| row.p99.is_some());
     let cell = |ShownValue { text, run }: &ShownValue| {
         html! { td { (text) @if let Some(run) = run { small { "seed " (run.seed) } } } }
@@ -95,7 +95,7 @@ fn measure_table(rows: &[MeasureRow]) -> Markup {
     }
 }
 
-fn single_runs(runs: &[ShownRun<'_>], find_run: FindRun<'_>) -> Markup {
+fn single_runs(runs: &[ShownRun<'_>], find_run: FindRun<'_>) -> Html {
     html! {
         @if !runs.is_empty() {
             section.card {

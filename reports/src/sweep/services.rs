@@ -1,11 +1,11 @@
 //! The table of an application's services.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use seedbed_scenarios::sweep::{Overview, service_table};
 
 use super::verdicts::unit_name;
 
-pub(super) fn section(overview: Overview<'_>) -> Markup {
+pub(super) fn section(overview: Overview<'_>) -> Html {
     html! {
         @for (tally, verdict) in overview.tallies.iter().zip(overview.verdicts) {
             @if let Some((head, rows)) = service_table(&tally.services, tally.runs).split_first() {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::sweep::{
     CheckTally, FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict, describe_result,
@@ -51,7 +51,7 @@ impl Standing {
     }
 
     /// Formats the result of `subject`, which has these units.
-    fn state(self, subject: &str, verdicts: &[UnitVerdict]) -> Markup {
+    fn state(self, subject: &str, verdicts: &[UnitVerdict]) -> Html {
         let (class, sign) = match self {
             Standing::Violated => ("bad", '✗'),
             Standing::Unknown => ("open", '⚠'),
@@ -68,7 +68,7 @@ fn cards(
     overview: Overview<'_>,
     groups: &[(usize, FailureGroup)],
     links: FindLinks<'_>,
-) -> Markup {
+) -> Html {
     let out = source.file.parent().unwrap_or(Path::new(""));
     rows(groups, |(unit, group)| {
         let links = links(&overview.failure_file(out, *unit, group.seed));
@@ -81,7 +81,7 @@ pub(super) fn urgent_sections(
     source: &Source,
     overview: Overview<'_>,
     links: FindLinks<'_>,
-) -> Markup {
+) -> Html {
     let (too_slow, unexpected): (Vec<_>, Vec<_>) =
         overview.failure_groups(false).into_iter().partition(|(_, group)| group.is_too_slow());
     let expected = overview.failure_groups(true);
@@ -109,10 +109,10 @@ pub(super) fn urgent_sections(
 }
 
 /// The first warning, and a fold with the others.
-fn warnings(all: &[String]) -> Markup {
+fn warnings(all: &[String]) -> Html {
     let line =
         |text: &String| html! { p.warning { "⚠ " (with_code(&abridge(text, MESSAGE_MAX))) } };
-    let Some((first, others)) = all.split_first() else { return Markup::default() };
+    let Some((first, others)) = all.split_first() else { return Html::default() };
     html! {
         (line(first))
         @if !others.is_empty() {
@@ -122,7 +122,7 @@ fn warnings(all: &[String]) -> Markup {
 }
 
 /// The scenarios without a finding.
-pub(super) fn other_scenarios(overview: Overview<'_>) -> Markup {
+pub(super) fn other_scenarios(overview: Overview<'_>) -> Html {
     html! {
         (scenarios(overview, Standing::Open, OPEN_MAX))
         (scenarios(overview, Standing::Expected, OPEN_MAX))
@@ -131,7 +131,7 @@ pub(super) fn other_scenarios(overview: Overview<'_>) -> Markup {
 
 /// Renders the worst result, and warnings about missing runs or skipped files. The result is green
 /// only if the sweep exited with 0. A question stands above the result, unless something failed.
-pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option<&str>) -> Markup {
+pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option<&str>) -> Html {
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
     let subject = match &source.criteria[..] {
@@ -178,7 +178,7 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option
 }
 
 /// Renders the number of runs per verdict, and what they have checked.
-pub(super) fn counts(overview: Overview<'_>) -> Markup {
+pub(super) fn counts(overview: Overview<'_>) -> Html {
     let groups = overview.failure_groups(true);
     let failed = groups.iter().filter(|(_, group)| !group.is_too_slow());
     let expected: u64 = failed.map(|(_, group)| group.runs).sum();
@@ -207,7 +207,7 @@ pub(super) fn unit_name(unit: &UnitInfo) -> String {
 }
 
 /// Renders a failure group. `links` is `None` if its shortest run has no failure file.
-fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Markup {
+fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> Html {
     html! {
         article.card.alert[!group.is_too_slow() && !unit.criteria.tolerates(&group.signature)] {
             h3 {
@@ -237,10 +237,10 @@ fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> 
 }
 
 /// Lists the scenarios with one result, if there are any. More than `open_max` are collapsed.
-fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Markup {
+fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Html {
     let units = standing.units(overview);
     if units.is_empty() {
-        return Markup::default();
+        return Html::default();
     }
     let verdicts = Vec::from_iter(units.iter().map(|unit| overview.verdicts[*unit].clone()));
     let summary = standing.state(&count_of(units.len() as u64, "scenario"), &verdicts);
@@ -250,7 +250,7 @@ fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Mar
 
 /// Renders a unit as one line, followed by its findings. The reader can expand the line to see
 /// faults and milestones.
-fn scenario(overview: Overview<'_>, unit: usize) -> Markup {
+fn scenario(overview: Overview<'_>, unit: usize) -> Html {
     let (verdict, tally) = (&overview.verdicts[unit], &overview.tallies[unit]);
     let verdicts = [(tally.pass, "passed"), (tally.fail, "failed"), (tally.unknown(), "unknown")];
     let line = html! {

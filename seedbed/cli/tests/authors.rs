@@ -198,7 +198,7 @@ fn new_writes_a_package_and_overwrites_nothing() {
     assert!(code == 2 && error.contains("did you mean `multi-paxos`?"), "{error}");
     let (code, error) = new(&["other", "--git", ""]);
     assert!(code == 2 && error.contains("expected a URL"), "{error}");
-    let reserved = ["serde", "fn", "crate", "chrono"].map(|name| (name, "reserved"));
+    let reserved = ["serde", "fn", "crate", "jiff"].map(|name| (name, "reserved"));
     for (name, help) in [("mine", "exists"), ("My_Paxos", "`my-paxos`")].into_iter().chain(reserved)
     {
         let (code, error) = new(&[name]);

@@ -47,7 +47,7 @@ impl WatchedFiles {
             let metadata = if entry.depth() == 0 {
                 entry.path().metadata().ok()
             } else {
-                entry.metadata().ok()
+                entry.path().symlink_metadata().ok()
             };
             let metadata = metadata.filter(|metadata| !metadata.is_dir())?;
             Some((entry.into_path(), (metadata.len(), change_time(&metadata))))
@@ -99,7 +99,7 @@ pub fn first_unreadable(root: &Path) -> Option<PathBuf> {
     })
 }
 
-fn walk(root: &Path) -> impl Iterator<Item = walkdir::Result<DirEntry>> {
+fn walk(root: &Path) -> impl Iterator<Item = Result<DirEntry, walkdir::Error>> {
     let is_wanted = |entry: &DirEntry| !SKIPPED_NAMES.iter().any(|name| entry.file_name() == *name);
     WalkDir::new(root).sort_by_file_name().into_iter().filter_entry(is_wanted).take(ENTRIES_MAX)
 }

@@ -43,12 +43,12 @@ pub(crate) fn shell_variables() -> Environment {
 
 /// The value that stands for the content of a secret's file. It stays in memory.
 pub(crate) fn value_of_file(path: &Path) -> io::Result<String> {
-    Ok(format!("{:x}", Sha256::digest(read_regular(path)?)))
+    Ok(hex::encode(Sha256::digest(read_regular(path)?)))
 }
 
 /// The entry of the scenario. Its salt is fixed, so that a test has the same scenario each time.
 pub(crate) fn describe_import(project: &str, key: &str, imported: &ImportedValue) -> Import {
-    let salt = format!("{:.16x}", Sha256::digest(format!("{project} {key}")));
+    let salt = hex::encode(&Sha256::digest(format!("{project} {key}"))[..8]);
     Import { from: imported.origin.clone(), check: remember(&salt, &imported.value) }
 }
 

@@ -126,7 +126,7 @@ pub(crate) fn digest_of(bytes: &[u8]) -> String {
 }
 
 pub(crate) fn finish_digest(hasher: Sha256) -> String {
-    format!("sha256:{:x}", hasher.finalize())
+    format!("sha256:{}", hex::encode(hasher.finalize()))
 }
 
 pub(crate) fn verify(found: &str, expected: &Digest) -> io::Result<()> {

@@ -42,7 +42,7 @@ pub fn hard_link(name: &str, target: &str) -> Vec<u8> {
 }
 
 pub fn hash(bytes: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }
 
 pub fn config_of(layers: &[Vec<u8>]) -> Value {
