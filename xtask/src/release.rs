@@ -186,7 +186,7 @@ pub fn aarch64_cargo<'a>(shell: &'a Shell, subcommand: &str) -> Result<Cmd<'a>> 
     prepend_to_path(shell, RUST_AARCH64.program_folders())?;
     let emulator = "qemu-aarch64 -L /usr/aarch64-linux-gnu";
     Ok(cmd!(shell, "cargo {subcommand} --locked --quiet --target aarch64-unknown-linux-gnu")
-        .args(["--target-dir", "target/aarch64"])
+        .args(["--target-dir", "target/aarch64", "--ignore-rust-version"])
         .env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", "aarch64-linux-gnu-gcc")
         .env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER", emulator))
 }

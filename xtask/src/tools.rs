@@ -57,7 +57,6 @@ pub const MOSQUITTO_CLIENT: Tool = python("mosquitto", "import paho.mqtt");
 pub const NEXTEST: Tool = program("cargo-nextest");
 pub const NGINX: Tool = file("nginx", "/usr/sbin/nginx");
 pub const NODE: Tool = program("node");
-pub const NPM: Tool = program("npm");
 pub const ETCD_3_3: Tool = program("etcd-3.3.15");
 pub const OLD_ETCD: Tool = program("etcd-3.4.16");
 pub const PARALLEL: Tool = program("parallel");
@@ -72,7 +71,6 @@ pub const REDIS_CLIENT: Tool = python("redis-server", "import redis");
 pub const ROCKSDB: Tool = file("rocksdb", "lib/librocksdb.so.11");
 pub const RUBY: Tool = program("ruby");
 pub const RUST_AARCH64: Tool = file("rust-aarch64", "bin/cargo");
-pub const RUST_MINIMUM: Tool = file("rust-minimum", "bin/cargo");
 pub const RUST_WASM: Tool = file("rust-wasm", "bin/cargo");
 pub const SKOPEO: Tool = program("skopeo");
 pub const SLURM: Tool = program("sbatch");
@@ -127,7 +125,7 @@ fn search_path(shell: &Shell) -> Vec<PathBuf> {
 /// Adds the developers' tools to the end of the path. Toolchains and servers are left out, because
 /// their folders have programs with the same names as the system's.
 pub fn extend_path(shell: &Shell) -> Result<()> {
-    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, CARGO_MUTANTS, MDBOOK, NEXTEST] {
+    for tool in [ACTIONLINT, CARGO_DENY, CARGO_FUZZ, CARGO_MUTANTS, MDBOOK, NEXTEST, NODE] {
         append_to_path(shell, tool.program_folders())?;
     }
     Ok(())

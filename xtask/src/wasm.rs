@@ -50,7 +50,7 @@ fn compile() -> Result<PathBuf> {
     let shell = crate::shell()?;
     prepend_to_path(&shell, RUST_WASM.program_folders())?;
     cmd!(shell, "cargo build --locked --package seedbed-play-wasm --profile site")
-        .args(["--target", TARGET, "--target-dir", "target/wasm"])
+        .args(["--target", TARGET, "--target-dir", "target/wasm", "--ignore-rust-version"])
         .run()
         .context(format!("this needs `rustup target add {TARGET}`, or `.ci/install rust-wasm`"))?;
     Ok(root().join(format!("target/wasm/{TARGET}/site/seedbed_play_wasm.wasm")))

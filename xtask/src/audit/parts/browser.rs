@@ -6,7 +6,7 @@ use xshell::cmd;
 use super::SITE_TURN;
 use crate::audit::builds::Build;
 use crate::audit::unit::{Turn, Unit, UnitRun};
-use crate::tools::{CHROMIUM, MDBOOK, NODE, NPM, PYTHON, RUST_WASM};
+use crate::tools::{CHROMIUM, MDBOOK, NODE, PYTHON, RUST_WASM};
 use crate::{cargo, root};
 
 const PLAYGROUND: &[&str] = &["seedbed/play", "reports/src/viewer"];
@@ -30,7 +30,7 @@ pub fn units() -> Vec<Unit> {
             .about(PLAYGROUND),
         Unit::new("browser/exports", 0.5, parse_exports)
             .on(Turn::new(2, 4))
-            .needs(&[NPM])
+            .needs(&[NODE])
             .about(&["reports/src"]),
     ]
 }

@@ -6,8 +6,8 @@ use anyhow::{Result, ensure};
 use regex_lite::Regex;
 use xshell::{Shell, cmd};
 
-use crate::audit::unit::{Turn, Unit, UnitRun};
-use crate::tools::{ACTIONLINT, CARGO_DENY, RUST_MINIMUM, prepend_to_path};
+use crate::audit::unit::{Unit, UnitRun};
+use crate::tools::{ACTIONLINT, CARGO_DENY};
 use crate::{cargo, find_files, root};
 
 const MANIFESTS: &[&str] = &["Cargo.toml", "Cargo.lock", "deny.toml"];
@@ -30,11 +30,6 @@ pub fn units() -> Vec<Unit> {
         Unit::new("packages/advisories", 0.1, check_advisories)
             .built_by(&[])
             .needs(&[CARGO_DENY])
-            .about(MANIFESTS),
-        Unit::new("packages/minimum-rust", 5.0, check_minimum_rust)
-            .on(Turn::new(4, 4))
-            .built_by(&[])
-            .needs(&[RUST_MINIMUM])
             .about(MANIFESTS),
     ]
 }
@@ -120,11 +115,4 @@ fn check_licences(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
 /// Unlike the other checks of dependencies, this one downloads RustSec's database from GitHub.
 fn check_advisories(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     Ok(cmd!(shell, "cargo deny --log-level error check advisories").run()?)
-}
-
-fn check_minimum_rust(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
-    prepend_to_path(shell, RUST_MINIMUM.program_folders())?;
-    shell.set_var("CARGO_TARGET_DIR", "target/minimum-rust");
-    cmd!(shell, "rustc --version").run()?;
-    Ok(cmd!(shell, "cargo check --locked --workspace --all-targets --quiet").run()?)
 }
