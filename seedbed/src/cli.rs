@@ -18,7 +18,6 @@ use crate::Registry;
 ///     seedbed::main(seedbed::Registry::new().with_family(seedbed_raft::protocols()))
 /// }
 /// ```
-#[must_use]
 pub fn main(registry: Registry) -> ExitCode {
     let info = ProgramInfo {
         commit: seedbed_version::COMMIT,

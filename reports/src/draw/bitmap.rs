@@ -99,8 +99,8 @@ impl BitmapSurface {
         let mut small = Vec::with_capacity(self.dots.len() / 4);
         for rows in self.dots.chunks_exact(2 * row) {
             let (upper, lower) = rows.split_at(row);
-            let squares = upper.chunks_exact(2 * CHANNELS).zip(lower.chunks_exact(2 * CHANNELS));
-            for (above, below) in squares {
+            let [upper, lower] = [upper, lower].map(|row| row.as_chunks::<{ 2 * CHANNELS }>().0);
+            for (above, below) in upper.iter().zip(lower) {
                 for channel in 0..CHANNELS {
                     let sum = u16::from(above[channel])
                         + u16::from(above[channel + CHANNELS])

@@ -129,7 +129,7 @@ pub(super) fn contexts<'a>(results: &'a Results, wanted: &[String]) -> Vec<PlotC
         for member in &mut context.members {
             // If only the protocol differs, use the protocol's style.
             let is_protocol = member.label == member.group.spread.protocol;
-            let book = Some(&protocols).filter(|_| is_protocol);
+            let book = is_protocol.then_some(&protocols);
             let label = &member.label;
             member.style = book.map_or_else(|| label_styles.style(label), |book| book.style(label));
         }

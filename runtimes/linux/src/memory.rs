@@ -69,9 +69,9 @@ pub(crate) fn read_buffers(
         return Err(CallError::Errno(libc::EINVAL));
     }
     let entries = memory.read_bytes(address, count as usize * size_of::<libc::iovec>())?;
-    let decode = |entry| match word_at(entry, 8)? {
+    let decode = |entry: &[u8; size_of::<libc::iovec>()]| match word_at(entry, 8)? {
         length if length > i64::MAX as u64 => Err(CallError::Errno(libc::EINVAL)),
         length => Ok([word_at(entry, 0)?, length]),
     };
-    entries.chunks_exact(size_of::<libc::iovec>()).map(decode).collect()
+    entries.as_chunks().0.iter().map(decode).collect()
 }

@@ -30,7 +30,7 @@ pub fn poll(
     }
     let mut entries = memory.read_bytes(address, length as usize * size_of::<pollfd>())?;
     let mut count = 0;
-    for entry in entries.chunks_exact_mut(size_of::<pollfd>()) {
+    for entry in entries.as_chunks_mut::<{ size_of::<pollfd>() }>().0 {
         let asked = u16::from_ne_bytes(field_at(entry, offset_of!(pollfd, events))?);
         let wanted = i32::from(asked) | ALWAYS_REPORTED;
         let found = match int_at(entry, offset_of!(pollfd, fd))? {

@@ -65,7 +65,6 @@ pub struct ProgramInfo {
 }
 
 /// Reads the command line, executes the command, and returns the exit code.
-#[must_use]
 pub fn main<C: Execute>(registry: Registry, info: ProgramInfo) -> ExitCode {
     panics::install_hook();
     set_executor(filters::execute);

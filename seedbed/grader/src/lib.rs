@@ -40,7 +40,6 @@ const EDGES: &str = "edges";
 
 /// The program of a lab's package: `seedbed::main` with the commands `grade` and `play`. It takes
 /// a `seedbed::Registry`.
-#[must_use]
 pub fn main(registry: impl Into<seedbed_scenarios::Registry>) -> ExitCode {
     let info = ProgramInfo {
         commit: seedbed_version::COMMIT,

@@ -173,8 +173,8 @@ impl Rng {
             return (u64::MAX / (values - 1) * digit).max(1);
         }
         let mut seed = [0; 32];
-        for (lane, bytes) in (0..).zip(seed.chunks_exact_mut(8)) {
-            bytes.copy_from_slice(&mix(self.key, lane).to_le_bytes());
+        for (lane, bytes) in (0..).zip(seed.as_chunks_mut().0) {
+            *bytes = mix(self.key, lane).to_le_bytes();
         }
         let mut generator = Box::new(ChaCha8Rng::from_seed(seed));
         generator.set_stream(self.stream);

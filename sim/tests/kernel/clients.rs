@@ -550,7 +550,7 @@ fn a_client_leaves_a_circle_of_stale_hints() {
         if op == 1 || ctx.me() == N3 {
             ctx.reply(id, op);
         } else {
-            ctx.try_elsewhere(id, Some(N1).filter(|_| ctx.me() != N1));
+            ctx.try_elsewhere(id, (ctx.me() != N1).then_some(N1));
         }
     });
     world.until(90_000);

@@ -291,8 +291,8 @@ fn with_one_bit_flipped<T>(bytes: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> O
 /// The first `N` little-endian words of `bytes`.
 fn read_words<const N: usize>(bytes: &[u8]) -> Option<[u64; N]> {
     let mut words = [0; N];
-    for (word, chunk) in words.iter_mut().zip(bytes.get(..N * 8)?.chunks_exact(8)) {
-        *word = u64::from_le_bytes(chunk.try_into().ok()?);
+    for (word, chunk) in words.iter_mut().zip(bytes.get(..N * 8)?.as_chunks().0) {
+        *word = u64::from_le_bytes(*chunk);
     }
     Some(words)
 }

@@ -50,8 +50,8 @@ pub(super) fn write(mut disk: DiskHandle<'_>, state: State) -> DiskResult {
     let vote = voted_for.map_or(0, |host| u64::from(host.number()) + 1);
     let words = [sequence, term, vote, checksum_of(sequence, term, vote)];
     let mut bytes = [0; STATE_BYTES];
-    for (chunk, word) in bytes.chunks_exact_mut(8).zip(words) {
-        chunk.copy_from_slice(&word.to_le_bytes());
+    for (chunk, word) in bytes.as_chunks_mut().0.iter_mut().zip(words) {
+        *chunk = word.to_le_bytes();
     }
     disk.write_at(STATE, offset_of(sequence), &bytes)
 }
@@ -75,7 +75,7 @@ pub(super) fn checked_range(bytes: &[u8]) -> Option<FileRange> {
 }
 
 fn slots(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    bytes.chunks_exact(STATE_BYTES)
+    bytes.as_chunks::<STATE_BYTES>().0.iter().map(|slot| slot.as_slice())
 }
 
 /// Whether the newest slot has exactly one flipped bit. Corruption of an older slot is harmless.

@@ -84,7 +84,7 @@ pub(super) fn walk<'a>(graph: &'a EventGraph, named: &[usize], line: &str) -> (W
 fn stuck_operation(graph: &EventGraph, line: &str) -> Option<usize> {
     let mut last = vec![None; graph.lanes.len()];
     for (index, operation) in graph.operations.iter().enumerate() {
-        last[graph.events[operation.invoked].lane] = Some(index).filter(|_| !operation.is_ok());
+        last[graph.events[operation.invoked].lane] = (!operation.is_ok()).then_some(index);
     }
     graph.lanes_named_in(line).into_iter().chain(0..last.len()).find_map(|lane| last[lane])
 }

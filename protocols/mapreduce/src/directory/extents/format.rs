@@ -51,8 +51,8 @@ impl Header {
         let kind_and_len = self.kind as u64 | self.len << 8;
         let fields = [kind_and_len, self.offset, self.serial, self.payload_checksum];
         let mut bytes = [0; HEADER_BYTES];
-        for (word, field) in bytes.chunks_exact_mut(8).zip(fields) {
-            word.copy_from_slice(&field.to_le_bytes());
+        for (word, field) in bytes.as_chunks_mut().0.iter_mut().zip(fields) {
+            *word = field.to_le_bytes();
         }
         let header_checksum = checksum(&bytes[..FIELD_BYTES]);
         bytes[FIELD_BYTES..].copy_from_slice(&header_checksum.to_le_bytes());

@@ -72,9 +72,7 @@ pub(in crate::linux) fn cpuid(leaf: u32, subleaf: u32) -> CpuidResult {
     const RDPID: u32 = 1 << 22;
 
     allow_cpuid(true);
-    #[allow(unused_unsafe, reason = "the function is safe only since Rust 1.94")]
-    // SAFETY: Every x86-64 CPU has this instruction.
-    let mut answer = unsafe { __cpuid_count(leaf, subleaf) };
+    let mut answer = __cpuid_count(leaf, subleaf);
     allow_cpuid(false);
     match (leaf, subleaf) {
         (1, _) => {

@@ -88,6 +88,10 @@ unsafe fn make_call(number: i64, [a, b, c, d, e, f]: [usize; 6]) -> isize {
 /// Defines functions that only make one system call. Missing arguments are zero.
 macro_rules! system_calls {
     ($($name:ident($($argument:ident),*) = $number:ident;)*) => {$(
+        #[allow(
+            suspicious_runtime_symbol_definitions,
+            reason = "each argument of a system call travels in a whole register"
+        )]
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($argument: usize),*) -> isize {
             let [a, b, c, d, e, f, ..] = [$($argument,)* 0, 0, 0, 0];

@@ -239,7 +239,7 @@ impl Run<'_> {
     /// The scenario's own world lasts for all of `settle`, and until its deadlines have passed.
     fn latest_stated_time(&self) -> SimTime {
         let deadlines = self.properties.iter().filter_map(|property| property.open_deadline(self));
-        let settled_at = Some(self.settled_at()).filter(|_| self.injector.has_healed());
+        let settled_at = self.injector.has_healed().then(|| self.settled_at());
         deadlines.chain(settled_at).max().unwrap_or(SimTime::ZERO)
     }
 

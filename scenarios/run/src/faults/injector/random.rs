@@ -74,7 +74,7 @@ impl FaultInjector {
         let state = &mut faults[drawn.fault_id];
         state.attempts += 1;
         let kind = FaultKind::from(drawn.kind);
-        let lasts = Some(drawn.lasts).filter(|_| !kind.traits().is_instant);
+        let lasts = (!kind.traits().is_instant).then_some(drawn.lasts);
         let firing = state.firing(drawn.fault_id, kind, lasts, Some(drawn.number));
 
         let random = as_random(&state.fault);
