@@ -119,6 +119,9 @@ pub(crate) fn has_backtrace() -> bool {
 
 /// Saves the image. No static may own memory outside `startup_heap`, or each copy would free it.
 pub(super) fn save_image(startup_heap: Range<usize>) {
+    // `std` sets a static when it creates its first OS error, and needs it to decode any of them.
+    // One host may pass an error to another that has had none, so all copies must have it set.
+    drop(black_box(std::io::Error::last_os_error()));
     let mut image = Image::default();
     let objects = loaded_objects();
     let mut writable = Vec::from([startup_heap]);
