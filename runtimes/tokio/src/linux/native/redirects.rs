@@ -45,8 +45,11 @@ pub(super) fn redirect_allocator() {
             "mi_calloc" | "_rjem_calloc" => calloc as _,
             "mi_realloc" | "_rjem_realloc" => realloc as _,
             "mi_free" | "_rjem_free" | "_rjem_dallocx" | "_rjem_sdallocx" => free as _,
+            "mi_free_small_nonnull" => free as _,
             "mi_usable_size" | "_rjem_malloc_usable_size" => malloc_usable_size as _,
             "mi_zalloc" => allocate_zeroed as _,
+            "mi_wmalloc_small" => allocate_words as _,
+            "mi_wzalloc_small" => allocate_words_zeroed as _,
             "mi_malloc_aligned" => allocate_aligned as _,
             "mi_zalloc_aligned" => allocate_aligned_zeroed as _,
             "mi_realloc_aligned" => resize_aligned as _,
@@ -68,6 +71,15 @@ const ZERO_FLAG: c_int = 0x40;
 extern "C" fn allocate_zeroed(size: usize) -> *mut c_void {
     // SAFETY: The call has no preconditions.
     unsafe { calloc(1, size) }
+}
+
+extern "C" fn allocate_words(count: usize) -> *mut c_void {
+    // SAFETY: The call has no preconditions.
+    unsafe { malloc(count * size_of::<usize>()) }
+}
+
+extern "C" fn allocate_words_zeroed(count: usize) -> *mut c_void {
+    allocate_zeroed(count * size_of::<usize>())
 }
 
 extern "C" fn allocate_aligned(size: usize, alignment: usize) -> *mut c_void {
