@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::failure::explain::{EventGraph, ExplainedRun, FaultSpan, explain};
 use crate::failure::{FailureReport, TraceFile};
@@ -241,11 +241,24 @@ fn target_option() -> String {
 /// A cargo command that selects this test's package and profile, to avoid a rebuild.
 fn cargo_test() -> String {
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
-    let program = env::current_exe().unwrap_or_default();
-    let deps = program.parent().filter(|folder| folder.ends_with("deps"));
-    match deps.and_then(|deps| deps.parent()?.file_name()?.to_str()) {
+    let folder = profile_folder();
+    match folder.as_deref().and_then(|folder| folder.file_name()?.to_str()) {
         None | Some("debug") => format!("cargo test{package}"),
         Some("release") => format!("cargo test{package} --release"),
         Some(profile) => format!("cargo test{package} --profile {profile}"),
     }
+}
+
+/// The folder of this test's profile, such as `target/debug`. Cargo puts the executable into
+/// `build/PACKAGE/HASH/out` below it. `None` if the executable has been moved.
+pub(super) fn profile_folder() -> Option<PathBuf> {
+    let program = env::current_exe().ok()?;
+    let build = program.ancestors().nth(4).filter(|folder| folder.ends_with("build"))?;
+    Some(build.parent()?.to_owned())
+}
+
+/// Cargo does not promise its layout, and has changed it before.
+#[test]
+fn a_test_finds_the_folder_of_its_profile() {
+    assert!(profile_folder().is_some(), "{:?}", env::current_exe());
 }

@@ -11,7 +11,7 @@ use seedbed_interface::TestDefinition;
 
 use super::campaign::TestCampaign;
 use super::inspect::look_inside;
-use super::message::{FailureText, test_name};
+use super::message::{FailureText, profile_folder, test_name};
 use super::replay::{print_note, print_uncaptured, replay_if_asked};
 use super::switches::shrink_switches;
 use super::watch::run_watched;
@@ -169,10 +169,10 @@ fn print_pass(outcome: &SweepOutcome) {
 
 /// A folder in cargo's `target`, so that a test leaves no files among the sources.
 fn failure_folder() -> OutputFolder {
-    let program = env::current_exe().unwrap_or_default();
-    let folder = program.ancestors().skip(1).find(|folder| !folder.ends_with("deps"));
+    let beside_program = || Some(env::current_exe().ok()?.parent()?.to_owned());
+    let folder = profile_folder().or_else(beside_program).unwrap_or_else(|| ".".into());
     let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
-    OutputFolder::typed(folder.unwrap_or(Path::new("."))).folder("seedbed-failures").folder(package)
+    OutputFolder::typed(&folder).folder("seedbed-failures").folder(package)
 }
 
 fn shrink_and_describe(
