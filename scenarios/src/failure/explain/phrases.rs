@@ -235,6 +235,7 @@ impl EventGraph {
             }
             Trigger::Timer => format!("fires its {text} timer"),
             Trigger::Woken => match event.cause {
+                Some(cause) if self.events[cause].lane == event.lane => "continues".to_owned(),
                 Some(cause) => format!("is woken by {}", self.actor(cause)),
                 None => "is woken".to_owned(),
             },
