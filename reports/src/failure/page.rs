@@ -82,7 +82,9 @@ fn article(PageRun { label, explained, commands }: &PageRun) -> Html {
             }
             figure.still { (Html::from_already_escaped(diagram)) }
             (details(explained))
-            script type="text/plain" { (Html::from_already_escaped(compress(&pack(explained, &scene)))) }
+            script type="text/plain" {
+                (Html::from_already_escaped(compress(&pack(explained, &scene))))
+            }
         }
     }
 }
