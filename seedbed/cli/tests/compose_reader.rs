@@ -66,6 +66,21 @@ services:
 }
 
 #[test]
+fn durations_have_the_syntax_of_go() {
+    let period = |text: &str| {
+        let scenario =
+            read(&format!("services: {{a: {{command: x, stop_grace_period: {text}}}}}"))?;
+        Ok::<_, String>(scenario["params"]["services"]["a"]["stop_grace_period"].clone())
+    };
+    for (text, expected) in [("0", "0s"), ("10us", "10us"), ("1.5s", "1500ms"), ("1m30s", "90s")] {
+        assert_eq!(period(text), Ok(json!(expected)));
+    }
+    for text in ["5", "-1s", "soon", "9999999999h"] {
+        assert_has(&period(text).unwrap_err(), &["expected a duration"]);
+    }
+}
+
+#[test]
 fn a_command_is_split_without_a_shell() {
     let compose = "services:\n  a:\n    entrypoint: env\n    command: a 'b \\c' \"\" d\\ e && f";
     let service = service_of(&[("compose.yaml", compose)]);

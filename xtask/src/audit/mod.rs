@@ -48,7 +48,7 @@ pub struct AuditArgs {
     /// Starts no unit after this much time, such as `30m`. Builds do not count. Failed and new
     /// units come first, then those that changes affect most, and then those that have waited
     /// longest.
-    #[arg(long = "for", value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_time)]
     time: Option<Duration>,
     /// Begins the pass with this number, for a job that does not keep the record.
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["names", "time", "list"])]
@@ -56,6 +56,10 @@ pub struct AuditArgs {
     /// Lists the units with their last results, and runs none.
     #[arg(long)]
     list: bool,
+}
+
+fn parse_time(text: &str) -> Result<Duration, jiff::Error> {
+    jiff::fmt::friendly::SpanParser::new().parse_unsigned_duration(text)
 }
 
 impl AuditArgs {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::slice;
 
+use jiff::fmt::friendly::SpanParser;
 use seedbed_commands::text::shell_path;
 use seedbed_scenarios::format::error::SourceSpan;
 use seedbed_scenarios::format::names::suggest;
@@ -298,9 +299,8 @@ impl Node {
     }
 
     pub fn duration(&self) -> Result<Nanos> {
-        let duration = humantime::parse_duration(&self.text()?).ok();
-        let nanos = duration.and_then(|duration| duration.as_nanos().try_into().ok());
-        nanos.map(Nanos).ok_or_else(|| self.error("expected a duration, such as `1m30s`"))
+        parse_duration(&self.text()?)
+            .ok_or_else(|| self.error("expected a duration, such as `1m30s`"))
     }
 
     pub fn size(&self) -> Result<Size> {
@@ -418,4 +418,13 @@ fn split_words(command: &str) -> Option<SplitCommand> {
     }
     words.extend(word);
     quote.is_none().then_some(SplitCommand { words, has_operator })
+}
+
+/// Compose writes durations as Go does, where only zero needs no unit.
+fn parse_duration(text: &str) -> Option<Nanos> {
+    if text == "0" {
+        return Some(Nanos(0));
+    }
+    let duration = SpanParser::new().parse_unsigned_duration(text).ok()?;
+    duration.as_nanos().try_into().ok().map(Nanos)
 }
