@@ -31,6 +31,8 @@ options! {
         purge_waits: bool = false,
         /// The store syncs each new commit index.
         sync_committed: bool = true,
+        /// The store makes a leader that restarts win a new election.
+        resigns_at_boot: bool = false,
         /// A mistake to plant in the store.
         bug: Option<Bug> = None,
     }
@@ -121,6 +123,7 @@ fn options_of(host: &Host<OpenraftStore>) -> Options {
         snapshot_entries: params.snapshot_entries,
         purge_waits: params.purge_waits,
         sync_committed: params.sync_committed,
+        resigns_at_boot: params.resigns_at_boot,
         sync_entries: params.bug != Some(Bug::UnsyncedLog),
         ..Options::new(id_of(host.me()), members.collect(), "/data".into())
     }

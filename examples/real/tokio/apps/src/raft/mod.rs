@@ -49,6 +49,8 @@ pub struct Options {
     pub purge_waits: bool,
     /// Each new commit index is synced.
     pub sync_committed: bool,
+    /// A leader that restarts must win a new election.
+    pub resigns_at_boot: bool,
     /// Turning this off is a planted bug.
     pub sync_entries: bool,
 }
@@ -64,6 +66,7 @@ impl Options {
             snapshot_entries: 50,
             purge_waits: true,
             sync_committed: true,
+            resigns_at_boot: true,
             sync_entries: true,
         }
     }
