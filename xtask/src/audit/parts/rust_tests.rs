@@ -86,15 +86,13 @@ fn test_payments(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     Ok(())
 }
 
-/// One of the tests fails if a crate has renamed a private static. All other builds of the project
-/// have the compiler's default names for symbols, so this one has the newer scheme.
+/// One of the tests fails if a crate has renamed a private static.
 fn test_newest_crates(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     let scratch = tempfile::tempdir()?;
     shell.change_dir(scratch.path());
     shell.write_file("Cargo.toml", with_root(NEWEST_MANIFEST))?;
     shell.set_var("CARGO_TARGET_DIR", root().join("target/newest"));
-    shell
-        .set_var("RUSTFLAGS", "-C symbol-mangling-version=v0 --cfg has_runtime -A unexpected_cfgs");
+    shell.set_var("RUSTFLAGS", "--cfg has_runtime -A unexpected_cfgs");
     cmd!(shell, "cargo tree --depth 1").run()?;
     Ok(cmd!(shell, "cargo test --quiet").run()?)
 }
