@@ -30,4 +30,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
+      - run: rustup update stable && rustup default stable
       - run: cargo xtask digests

@@ -14,7 +14,11 @@ jobs:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/install mdbook rust-wasm
+      - uses: actions/setup-node@v4
+        with: { node-version: 26 }
+      - run: rustup update stable && rustup default stable
+      - run: rustup target add wasm32-unknown-unknown
+      - run: .ci/install mdbook
       - run: cargo xtask site
       - run: node seedbed/play/wasm/digests.mjs target/site/play scenarios/library.digests quickstart
       - uses: actions/upload-pages-artifact@v3

@@ -26,6 +26,7 @@ jobs:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup update stable && rustup default stable
       # The profile-guided build needs llvm-profdata.
       - run: rustup component add llvm-tools
       - run: cargo --locked xtask dist --tag "$GITHUB_REF_NAME"
