@@ -66,7 +66,7 @@ services:
 }
 
 #[test]
-fn durations_have_the_syntax_of_go() {
+fn the_usual_durations_of_compose_are_read() {
     let period = |text: &str| {
         let scenario =
             read(&format!("services: {{a: {{command: x, stop_grace_period: {text}}}}}"))?;

@@ -70,8 +70,8 @@ pub struct RandomFaults {
     #[serde(rename = "for")]
     pub duration: (Nanos, Nanos),
     /// Gives a third of the seeds half as many faults of half the length, and a third a quarter.
-    /// Some bugs need much work between the faults. However few they are, one is due in the first
-    /// quarter of the window, so that a run which heals early still has a fault.
+    /// Some bugs need much work between the faults. At least one fault is due in the first
+    /// quarter of the window, so that a run that heals early still has one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub vary_density: bool,
     /// The minimum quiet time between the end of one fault and the start of the next. A fault

@@ -20,7 +20,7 @@ options! {
         /// next transaction when the previous one ends.
         #[range("1/1000h..1000000000/s", usual = "1/min..100000/s")]
         rate: Option<Rate> = None,
-        /// The number of keys: `k1`, `k2`, and so on.
+        /// The number of keys: `k1`, `k2`, and so on. The shape `bank` allows at most 10,000.
         #[range("2..1000000", usual = "2..10000")]
         keys: u32 = 4,
         /// The number of steps in a transaction of the shape `mixed`, `separate` or `spread`.
