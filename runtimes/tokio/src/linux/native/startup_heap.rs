@@ -44,7 +44,8 @@ fn allocate_while_open(alignment: usize, size: usize) -> Option<*mut c_void> {
     let alignment = alignment.max(align_of::<libc::max_align_t>());
     let room = size.min(BYTES_MAX).next_multiple_of(size_of::<usize>()) + alignment;
     let grow = |used: usize| Some(used + room).filter(|used| *used <= BYTES_MAX);
-    let Ok(offset) = USED.try_update(Relaxed, Relaxed, grow) else {
+    #[allow(deprecated, reason = "our toolchain for aarch64 lacks the new name, `try_update`")]
+    let Ok(offset) = USED.fetch_update(Relaxed, Relaxed, grow) else {
         return Some(std::ptr::null_mut());
     };
     let block = (START.load(Relaxed) + offset + size_of::<usize>()).next_multiple_of(alignment);
