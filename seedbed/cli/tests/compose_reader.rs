@@ -72,10 +72,25 @@ fn the_usual_durations_of_compose_are_read() {
             read(&format!("services: {{a: {{command: x, stop_grace_period: {text}}}}}"))?;
         Ok::<_, String>(scenario["params"]["services"]["a"]["stop_grace_period"].clone())
     };
-    for (text, expected) in [("0", "0s"), ("10us", "10us"), ("1.5s", "1500ms"), ("1m30s", "90s")] {
-        assert_eq!(period(text), Ok(json!(expected)));
+    // `docker compose config` prints the same durations for these texts.
+    let valid = [
+        ("0", "0s"),
+        ("10us", "10us"),
+        ("1µs", "1us"),
+        ("1.5s", "1500ms"),
+        (".5s", "500ms"),
+        ("5.s", "5s"),
+        ("+1s", "1s"),
+        ("1m30s", "90s"),
+        ("30s1m", "90s"),
+        ("1.5h30m", "2h"),
+        ("1.5d", "36h"),
+        ("1w", "168h"),
+    ];
+    for (text, expected) in valid {
+        assert_eq!(period(text), Ok(json!(expected)), "{text}");
     }
-    for text in ["5", "-1s", "soon", "9999999999h"] {
+    for text in ["''", "5", "1m5", "s", ".s", "1.2.3s", "-1s", "soon", "9999999999h", "99999w"] {
         assert_has(&period(text).unwrap_err(), &["expected a duration"]);
     }
 }

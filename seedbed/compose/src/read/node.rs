@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::slice;
 
-use jiff::fmt::friendly::SpanParser;
 use seedbed_commands::text::shell_path;
 use seedbed_scenarios::format::error::SourceSpan;
 use seedbed_scenarios::format::names::suggest;
@@ -420,11 +419,36 @@ fn split_words(command: &str) -> Option<SplitCommand> {
     quote.is_none().then_some(SplitCommand { words, has_operator })
 }
 
-/// Compose writes durations as Go does, where only zero needs no unit.
+/// Adds up the terms of a duration such as `1m30s`, which Docker accepts in any order.
 fn parse_duration(text: &str) -> Option<Nanos> {
-    if text == "0" {
-        return Some(Nanos(0));
+    let mut rest = text.strip_prefix('+').unwrap_or(text);
+    if rest == "0" {
+        return Some(Nanos::ZERO);
     }
-    let duration = SpanParser::new().parse_unsigned_duration(text).ok()?;
-    duration.as_nanos().try_into().ok().map(Nanos)
+    let is_numeric = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let mut total: u64 = 0;
+    loop {
+        let (number, tail) = rest.split_at(rest.find(|letter| !is_numeric(letter))?);
+        let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
+        total = total.checked_add(parse_term(number, unit)?.0)?;
+        if tail.is_empty() {
+            return Some(Nanos(total));
+        }
+        rest = tail;
+    }
+}
+
+/// Unlike a scenario, Docker knows days and weeks, and allows `.5` and `5.` as numbers.
+fn parse_term(number: &str, unit: &str) -> Option<Nanos> {
+    let (unit, factor) = match unit {
+        "w" => ("h", 7 * 24),
+        "d" => ("h", 24),
+        other => (other, 1),
+    };
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    if whole.is_empty() && fraction.is_empty() {
+        return None;
+    }
+    let term = Nanos::parse(&format!("0{whole}.{fraction}0{unit}")).ok()?;
+    term.0.checked_mul(factor).map(Nanos)
 }
