@@ -143,12 +143,12 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn read_vote(&mut self) -> StorageResult<Option<Vote>> {
+        let Some(mut vote) = self.reader.contents().vote else { return Ok(None) };
         // A member whose vote for itself is committed would go on leading.
-        let resign = |vote: Vote| {
-            let is_own = vote.leader_id.node_id == self.options.id;
-            Vote { committed: vote.committed && !(is_own && self.options.resigns_at_boot), ..vote }
-        };
-        Ok(self.reader.contents().vote.map(resign))
+        if self.options.resigns_at_boot && vote.leader_id.node_id == self.options.id {
+            vote.committed = false;
+        }
+        Ok(Some(vote))
     }
 
     async fn save_committed(&mut self, id: Option<LogId>) -> StorageResult<()> {
