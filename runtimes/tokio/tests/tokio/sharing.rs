@@ -8,7 +8,7 @@ use std::time::Instant;
 use futures_util::future::BoxFuture;
 use seedbed::prelude::*;
 use seedbed::tokio::Result;
-use seedbed_scenarios::run::Verdict;
+use seedbed_scenarios::run::{TraceKind, Verdict};
 use seedbed_tokio::Host;
 use tokio::sync::Notify;
 use tokio::task::{LocalSet, spawn_blocking};
@@ -51,6 +51,23 @@ fn one_host_wakes_another_at_once() {
         let traced = two_hosts(case).traced().output();
         assert_eq!(two_hosts(case).output().record.digest, traced.record.digest, "{case}");
     }
+}
+
+/// `docs/reference/trace.md` promises these fields for a line of the type `woken`.
+#[test]
+fn a_trace_names_the_event_that_woke_a_host() {
+    let lines = two_hosts("notify").traced().output().recording.unwrap().lines;
+    let woken = lines.iter().find(|line| line.what == TraceKind::Woken).unwrap();
+    let cause = lines.iter().find(|line| Some(line.event) == woken.cause).unwrap();
+    assert_eq!(json!(cause)["host"], "n2");
+    let expected = json!({
+        "event": woken.event,
+        "time_ns": cause.time_ns,
+        "host": "n1",
+        "what": "woken",
+        "cause": cause.event,
+    });
+    assert_eq!(json!(woken), expected);
 }
 
 #[test]
