@@ -56,7 +56,8 @@ fn introduction(bugs: &[DistinctBug], results: &BTreeMap<String, BugSearch>) -> 
          Within {SEEDS} seeds and {SECONDS_MAX} seconds, the sweeps find **{count} of {all}** \
          bugs, and the median bug needs {seeds} seeds and {seconds:.2} CPU seconds. Each row is a \
          single sample, and they were not all taken at once: [the results]({RESULTS}) name the \
-         commit of each. The audit tests that each bug that was found still shows.\n\n\
+         commit of each. A row says *unfinished* if we have no complete search for that bug, and \
+         it then counts as missed. The audit tests that each bug that was found still shows.\n\n\
          Each bug also has a scenario in the library, such as `raft/bugs/stale-vote-counted`, \
          which shows it even if the generated ones do not.\n\n"
     )
