@@ -72,7 +72,6 @@ fn entries<'a>(heading: &str, entries: impl IntoIterator<Item = &'a Entry>) -> S
 /// A list that each protocol has, and in which related protocols repeat each other.
 struct Section {
     title: &'static str,
-
     of: fn(&ProtocolEntry) -> &[Entry],
 }
 
@@ -86,19 +85,32 @@ impl Section {
         RUNNER.catalog.protocols.values().flat_map(self.of)
     }
 
-    /// Whether the index describes this entry, in place of three or more pages.
-    fn is_shared(&self, entry: &Entry) -> bool {
+    /// The number of protocols that have this entry.
+    fn uses(&self, entry: &Entry) -> usize {
         self.all().filter(|other| other.name == entry.name && other.about == entry.about).count()
-            >= 3
+    }
+
+    /// Whether the index describes this entry, in place of three or more pages. If it described
+    /// two entries with one name, a reader could not tell which one a page means.
+    fn is_shared(&self, entry: &Entry) -> bool {
+        let namesakes = self.all().filter(|other| other.name == entry.name);
+        let commonest = namesakes.max_by_key(|other| self.uses(other));
+        self.uses(entry) >= 3 && commonest.is_some_and(|other| other.about == entry.about)
+    }
+
+    /// Whether every protocol has this entry, so that no page needs to name it.
+    fn is_universal(&self, entry: &Entry) -> bool {
+        self.uses(entry) == RUNNER.catalog.protocols.len()
     }
 
     fn on_page(&self, protocol: &ProtocolEntry) -> String {
         let Section { title, of } = self;
-        if of(protocol).is_empty() {
+        let listed = Vec::from_iter(of(protocol).iter().filter(|entry| !self.is_universal(entry)));
+        if listed.is_empty() {
             return String::new();
         }
         let (shared, own): (Vec<_>, _) =
-            of(protocol).iter().partition(|entry| self.is_shared(entry));
+            listed.into_iter().partition(|entry| self.is_shared(entry));
         let mut text = format!("\n## {title}\n") + &entries("", own);
         if !shared.is_empty() {
             let anchor = format!("shared-{}", title.to_lowercase());
@@ -112,9 +124,11 @@ impl Section {
 
     fn in_index(&self) -> String {
         let shared = self.all().filter(|entry| self.is_shared(entry));
-        let distinct =
-            BTreeMap::from_iter(shared.map(|entry| ((&entry.name, &entry.about), entry)));
-        entries(&format!("## Shared {}", self.title.to_lowercase()), distinct.into_values())
+        let distinct = BTreeMap::from_iter(shared.map(|entry| (&entry.name, entry)));
+        let (universal, others): (Vec<_>, _) =
+            distinct.into_values().partition(|entry| self.is_universal(entry));
+        entries(&format!("## {} of every protocol", self.title), universal)
+            + &entries(&format!("## Shared {}", self.title.to_lowercase()), others)
     }
 }
 
@@ -165,20 +179,28 @@ fn option_rows(schema: &Value, defaults: Option<&Value>) -> Vec<OptionRow> {
     rows
 }
 
-/// If a group of options is that of another protocol, refers to its page, and lists the defaults
-/// that differ from those that it shows.
+/// If a group of options is that of another protocol, or lacks only one of them, refers to that
+/// protocol's page, and says how the group differs.
 fn link_to_inner_protocol(group: &Value, rows: &[OptionRow]) -> Option<String> {
     let keys = |schema| Vec::from_iter(options_in_order(schema).into_iter().map(|(key, _)| key));
     let schema_of = |name: &str| &RUNNER.catalog.protocols[name].schema;
     if rows.is_empty() {
         return None;
     }
-    let name = protocols_in_order().find(|name| keys(schema_of(name)) == keys(group))?;
+    let own = keys(group);
+    let name = protocols_in_order().find(|name| {
+        let all = keys(schema_of(name));
+        own.iter().all(|key| all.contains(key)) && all.len() <= own.len() + 1
+    })?;
     let mut text = format!(" See [{name}]({name}.md#options).");
-    for (here, there) in rows.iter().zip(option_rows(schema_of(name), None)) {
-        if here.default != there.default {
-            let default = if here.default.is_empty() { "none" } else { &here.default };
-            text += &format!(" Here the default of `{}` is {default}.", here.name);
+    for there in option_rows(schema_of(name), None) {
+        match rows.iter().find(|here| here.name == there.name) {
+            None => text += &format!(" There is no `{}` here.", there.name),
+            Some(here) if here.default != there.default => {
+                let default = if here.default.is_empty() { "none" } else { &here.default };
+                text += &format!(" Here the default of `{}` is {default}.", here.name);
+            }
+            Some(_) => {}
         }
     }
     Some(text)
@@ -217,8 +239,8 @@ fn page(name: &str, protocol: &ProtocolEntry) -> String {
     let (about, example) = (sentence(&protocol.about), example_of(name));
     run_example(&example);
     let mut text = format!(
-        "# {name}\n\n{GENERATED}\n\n`{name}`: {about} [The index](index.md) explains how to use \
-         the names on this page.\n\n```json\n{example}\n```\n"
+        "# {name}\n\n{GENERATED}\n\n`{name}`: {about} See [the index](index.md) for what all \
+         protocols share.\n\n```json\n{example}\n```\n"
     );
     text += &options("## Options", option_rows(&protocol.schema, None));
     text += &entries("## Roles", &protocol.roles);
