@@ -19,9 +19,6 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("Disks", "hosts[..].disk", "DiskSettings"),
 ];
 
-/// The top-level scenario fields that the page lists as base settings.
-const TOP_SETTINGS: &[&str] = &["boot_spread", "buggify", "contract", "spare", "zones"];
-
 /// The heading under which the page explains a definition of the schema.
 pub fn heading_of(definition: &str) -> String {
     let settings = SETTINGS.iter().find(|(.., name)| *name == definition);
@@ -164,16 +161,12 @@ impl Page<'_> {
             self.table(&own);
         }
         if !described.is_empty() {
-            let names = Vec::from_iter(described.iter().map(|field| format!("`{}`", field.name)));
-            self.line(&format!("**[Shared fields](#{}):** {}.", anchor(area), names.join(", ")));
+            self.line(&format!("**[Shared fields](#{}):** {}.", anchor(area), names(&described)));
         }
         let needs = if fault.needs.is_empty() { "" } else { ", " };
         let example = format!("{{ \"faults\": [ {} ]{needs}{} }}", fault.example, fault.needs);
         self.json(&example);
         self.line(&format!("**In the results.** {}", sentence(fault.evidence)));
-        if let Some(random) = &fault.random {
-            self.line(&format!("**In `random`:** {random}"));
-        }
     }
 
     fn json(&mut self, example: &str) {
@@ -203,7 +196,7 @@ impl Page<'_> {
             self.line(&format!("### {}", section.title));
             self.line(section.text);
             for name in section.definitions {
-                self.definition(name);
+                self.members(name);
             }
             self.json(&format!("{{ {} }}", section.example));
         }
@@ -212,16 +205,22 @@ impl Page<'_> {
     fn settings(&mut self) {
         self.line(&format!("## {SETTINGS_TITLE}"));
         self.line(
-            "These settings apply for the whole run, even after the heal. The top-level fields \
-             are:",
+            "Unlike faults, these settings apply for the whole run, even after the heal. A few \
+             more, such as `zones` and `buggify`, are \
+             [top-level fields](scenario.md#top-level-fields) of the scenario.",
         );
-        let top = self.words.fields(self.schema);
-        let top = top.into_iter().filter(|field| TOP_SETTINGS.contains(&field.name.as_str()));
-        self.table(&top.collect::<Vec<Field>>());
+        let mut described: Vec<Field> = Vec::new();
         for (heading, place, name) in SETTINGS {
             self.line(&format!("### {heading}"));
-            self.line(&format!("In a scenario: `{place}`."));
-            self.definition(name);
+            let fields = self.words.fields(&self.schema["$defs"][*name]);
+            let (repeated, own): (Vec<Field>, Vec<Field>) =
+                fields.into_iter().partition(|field| described.contains(field));
+            self.line(&format!("These fields go into `{place}`:"));
+            self.table(&own);
+            if !repeated.is_empty() {
+                self.line(&format!("It also takes {}, as described above.", names(&repeated)));
+            }
+            described.extend(own);
         }
     }
 
@@ -233,9 +232,6 @@ impl Page<'_> {
             ["Fault", "End", "Contract"].iter().chain(SETTINGS.iter().map(|(.., name)| name))
         {
             self.add_needed(&self.schema["$defs"][*name], &mut needed);
-        }
-        for key in TOP_SETTINGS {
-            self.add_needed(&self.schema["properties"][*key], &mut needed);
         }
         let has_section = |name: &String| {
             SETTINGS.iter().any(|(.., definition)| definition == name)
@@ -279,7 +275,7 @@ impl Page<'_> {
         }
     }
 
-    /// Writes the fields or the alternatives of a definition.
+    /// Describes a definition of the schema, and lists its members.
     pub fn definition(&mut self, name: &str) {
         let definition = &self.schema["$defs"][name];
         let description = words::one_line(&definition["description"]);
@@ -289,6 +285,12 @@ impl Page<'_> {
         if name == "Fault" {
             return self.line("The kinds are listed [above](#contents).");
         }
+        self.members(name);
+    }
+
+    /// Writes the fields or the alternatives of a definition.
+    fn members(&mut self, name: &str) {
+        let definition = &self.schema["$defs"][name];
         let fields = self.words.fields(definition);
         if !fields.is_empty() {
             self.table(&fields);
@@ -316,6 +318,10 @@ fn shared_fields(faults: &[FaultEntry]) -> Vec<Field> {
         }
     }
     shared
+}
+
+fn names(fields: &[Field]) -> String {
+    Vec::from_iter(fields.iter().map(|field| format!("`{}`", field.name))).join(", ")
 }
 
 /// Formats fields as a table, followed by an empty line.

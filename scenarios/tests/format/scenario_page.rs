@@ -14,34 +14,30 @@ const INTRODUCTION: &str = "# Scenario files
 
 <!-- Generated: `cargo xtask bless`. -->
 
-A scenario is a JSON file that describes one experiment. `seedbed validate FILE` validates it, and
-`--set PATH=VALUE` overrides a field from the command line. For completion in your editor, point
-`$schema` at the output of `seedbed schema`.
+A scenario is a JSON file that describes one experiment. This page lists the fields that all
+scenarios share, while [faults](faults.md), [scripts](scripts.md) and the options of
+[each protocol](protocols/index.md) have pages of their own.
 
-Scenario files can have comments: `// to the end of the line` and `/* in between */`.
-Comments do not change a run, or the hash of a scenario. Apart from comments, a file must be strict
-JSON: for example, it cannot have a trailing comma. If your editor rejects comments, set the file's
-language to *JSON with Comments*.
+`seedbed validate FILE` finds mistakes in a scenario. It rejects a number outside its *valid* range,
+and warns about one outside its *usual* range. To catch them while you type, point `$schema` at the
+output of `seedbed schema`. You can override any field from the command line with `--set PATH=VALUE`.
 
-This page has what all scenarios share. [Each protocol](protocols/index.md) has a page with its
-options, workloads and measures. [Faults](faults.md) and [scripts](scripts.md) have their own pages.
-
-`validate` rejects a number outside its *valid* range, and warns about one outside its
-*usual* range.";
+A file must be strict JSON, without trailing commas, except that it may contain `//` and `/* */`
+comments, which change neither a run nor the scenario's hash. If your editor rejects them, set the
+file's language to *JSON with Comments*.";
 
 const DEFAULTS: &str = "## Defaults
 
-Only `protocol` is required. `seedbed validate FILE --print` shows the completed scenario.
+seedbed fills in whatever you leave out, and `seedbed validate FILE --print` shows the result.
 
-- A file without `end`, `script` and `search` gets an end. A file without `workloads`,
-  `script` and `search` gets a light workload, whether or not it has an `end`. MapReduce gets roles,
-  and an input that lasts until the last fault has begun. A program gets the workload that its
-  `params` name, and a server without a `client` gets none.
-- The heal follows the last fault after the protocol's time to recover, and at least 10 s.
-  MapReduce heals when its job is done, or after 10 minutes.
-- If `measures` names `time_to_converge`, and each fault has a `for`, the heal is at the
-  end of the last fault.
-- Otherwise all points of a `vary` share the latest default end, and the largest default input.";
+Unless a file contains a `script` or a `search`, it gets a light workload and an end. MapReduce also
+gets roles, and an input that lasts until the last fault has begun. A program gets the workload that
+its `params` name, and a server without a `client` gets none.
+
+The default heal comes after the last fault, once the protocol has had its time to recover, which is
+at least 10 s. MapReduce heals when its job is done, or after 10 minutes. If you measure
+`time_to_converge` and each fault has a `for`, the heal comes as soon as the last fault ends.
+Otherwise all points of a `vary` share the latest default end, and the largest default input.";
 
 /// Links to the page that explains a definition.
 fn link(definition: &str) -> String {
@@ -69,7 +65,7 @@ fn value_types(page: &mut Page<'_>) {
 const EXAMPLES: [(&str, &str); 4] = [
     ("Only the protocol is required:", r#"{ "protocol": "raft" }"#),
     (
-        "`params` has the options of the protocol, and `faults` says what breaks when:",
+        "`params` sets the protocol's options, and `faults` says what breaks when:",
         r#"{
   "protocol": "raft",
   "nodes": 5,

@@ -91,15 +91,15 @@ vote, and expects `n1` to win:
 ]
 ```
 
-- A step that moves a message takes the oldest match in flight, or waits for the next one. It cannot
-  move a message that uses a connection, or waits for bandwidth or in an inbox.
-- `fire_timer` waits until its host has set the timer, and `request` until its host is up.
-- After 5 s of waiting, the run ends as *unknown*. The message names the step and the cause.
-- For the contract, `fire_timer` and `hold_timers` count as clocks that stop. Beyond the contract,
-  a run checks only the invariants that `checks` names.
-- `fire_timer` and `request` take the first running host that matches. `request` awaits no reply.
-- In a `repeat` without `times`, a step waits for its message until the script finishes.
-- After the final heal, these steps have no effect, and the run cannot pass.
+A step that moves a message takes the oldest match in flight, or waits for the next one. It cannot
+move a message that uses a connection, or that waits for bandwidth or in an inbox. Likewise,
+`fire_timer` waits until the timer is set and `request` until a host is up, and both take the first
+running host that matches. If a step has waited for 5 s, the run ends as *unknown* and says why,
+except that in a `repeat` without `times` a step waits for its message until the script finishes.
+
+For the contract, `fire_timer` and `hold_timers` count as clocks that stop, and a run beyond the
+contract checks only the invariants that `checks` names. None of these steps has any effect after
+the final heal, so a run that tries one there cannot pass.
 
 The steps that take no time can also be [actions](written-fields.md#actions), with fixed times.
 [The playground](../guides/playground.md#keep-it) saves its clicks as a script.
@@ -123,16 +123,20 @@ pub fn steps_page() -> String {
          its script.\n\n",
     );
     page.push_str(WALKTHROUGH);
+    let mut described: Vec<(&str, &Value)> = Vec::new();
     for (verb, example) in STEP_EXAMPLES {
         let forms = choices(&schema["$defs"]["Step"]);
         let form = forms.into_iter().find(|form| form["required"][0] == **verb);
         let Some(form) = form else { continue };
         let inner = words.resolve(&form["properties"][*verb]);
         let _ = writeln!(page, "## {verb}\n\n{}\n", sentence(&about(form, inner)));
-        match words.fields(inner).as_slice() {
-            [] => {}
-            fields => page.push_str(&table(fields)),
+        let twin = described.iter().find(|(_, definition)| *definition == inner);
+        match (words.fields(inner).as_slice(), twin) {
+            ([], _) => {}
+            (_, Some((twin, _))) => page += &format!("It takes the fields of `{twin}`.\n\n"),
+            (fields, None) => page += &table(fields),
         }
+        described.push((verb, inner));
         let _ = writeln!(page, "```json\n{}\n```\n", pretty(example));
     }
     page.push_str("## Value types\n\n");
