@@ -62,6 +62,7 @@ pub const OLD_ETCD: Tool = program("etcd-3.4.16");
 pub const PARALLEL: Tool = program("parallel");
 pub const POSTGRES: Tool = file("postgresql", "/usr/bin/pg_ctlcluster");
 pub const POSTGRES_CLIENT: Tool = python("postgresql", "import psycopg2");
+pub const PROFPARSER: Tool = file("llvm_profparser", "bin/cov");
 pub const PYTHON: Tool = program("python3");
 pub const QEMU: Tool = program("qemu-aarch64");
 pub const RABBITMQ: Tool = file("rabbitmq-server", "/usr/lib/rabbitmq/bin/rabbitmq-server");

@@ -7,7 +7,7 @@ use xshell::cmd;
 use super::orders;
 use crate::audit::unit::{Turn, Unit, UnitRun};
 use crate::results::{Exit, expect_exit};
-use crate::tools::{LLVM_PROFDATA, LMDB, SYSTEM_PYTHON};
+use crate::tools::{LMDB, PROFPARSER, SYSTEM_PYTHON};
 use crate::{find_files, root};
 
 const SUBJECTS: &[&str] =
@@ -51,7 +51,7 @@ pub fn units() -> Vec<Unit> {
             .about(SUBJECTS),
         Unit::new("inspection/flags", 4.0, build_with_flags)
             .on(Turn::new(3, 8))
-            .needs(&[LLVM_PROFDATA])
+            .needs(&[PROFPARSER])
             .about(&[
                 "runtimes/tokio/src/linux/native/coverage.rs",
                 "runtimes/tokio/src/linux/hangs.rs",
@@ -103,7 +103,7 @@ fn open_damaged_store(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<(
 }
 
 fn build_with_flags(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()> {
-    let (scratch, tools) = (tempfile::tempdir()?, root().join("target/tools/llvm-profdata/bin"));
+    let scratch = tempfile::tempdir()?;
     shell.change_dir(scratch.path());
     cmd!(shell, "{seedbed} new --tokio my-tests").run()?;
     shell.change_dir("my-tests");
@@ -115,9 +115,11 @@ fn build_with_flags(UnitRun { shell, seedbed, out, .. }: &UnitRun) -> Result<()>
     let test = &Regex::new(r"Executable .*\((.*)\)")?.captures(&build).context("no executable")?[1];
     cmd!(shell, "{test}").run()?;
 
-    cmd!(shell, "{tools}/llvm-profdata merge {out}/counts.profraw -o counts").run()?;
-    let lines =
-        cmd!(shell, "{tools}/llvm-cov show {test} --instr-profile counts tests/flags.rs").read()?;
+    // LLVM's own tools would have to match the compiler's version, and this one reads them all.
+    let cov = PROFPARSER.program_folders()[0].join("cov");
+    let all =
+        cmd!(shell, "{cov} show --instr-profile {out}/counts.profraw --object {test}").read()?;
+    let lines = Vec::from_iter(all.lines().filter(|line| line.contains("the crash\")"))).join("\n");
     for pattern in [r"\| +[1-9]\d*\|.*before the crash", r"\| +0\|.*after the crash"] {
         ensure!(Regex::new(pattern)?.is_match(&lines), "no line matches `{pattern}`:\n{lines}");
     }
