@@ -59,7 +59,9 @@
 //!
 //! # Not implemented
 //!
-//! Master failover, permissions, undeleting files, and extra replicas for popular files.
+//! Master failover, permissions, undeleting files, and extra replicas for popular files. The master
+//! also does not limit the recent creations on a chunkserver (section 4.3), so a burst of new
+//! chunks can overload the emptiest one.
 //!
 //! # Where to read on
 //!
