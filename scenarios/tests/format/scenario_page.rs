@@ -20,7 +20,8 @@ scenarios share, while [faults](faults.md), [scripts](scripts.md) and the option
 
 `seedbed validate FILE` finds mistakes in a scenario. It rejects a number outside its *valid* range,
 and warns about one outside its *usual* range. To catch them while you type, point `$schema` at the
-output of `seedbed schema`. You can override any field from the command line with `--set PATH=VALUE`.
+output of `seedbed schema`. You can override any field from the command line with
+`--set PATH=VALUE`.
 
 A file must be strict JSON, without trailing commas, except that it may contain `//` and `/* */`
 comments, which change neither a run nor the scenario's hash. If your editor rejects them, set the

@@ -26,8 +26,8 @@ const INTRODUCTION: &str = "\
 
 Under seedbed, a system call either behaves as it does on Linux, or makes the run unknown. This page
 shows what happens to each call on x86-64, both in the *process runtime*, which runs
-[external programs](programs.md), and in the [*tokio runtime*](../guides/tokio.md). We generate it by
-making every call under both, and [CPython's tests](cpython.md) serve as an independent check.
+[external programs](programs.md), and in the [*tokio runtime*](../guides/tokio.md). We generate it
+by making every call under both, and [CPython's tests](cpython.md) serve as an independent check.
 
 | treatment | meaning |
 |---|---|
