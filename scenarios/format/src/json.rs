@@ -1,4 +1,4 @@
-//! Converts scenarios and their plots from and to JSON, for other packages.
+//! Converts scenarios, faults and studies from and to JSON, for other packages.
 //!
 //! serde compiles a type's reader again in each package that calls it, and for each deserializer.
 //! These readers are large. Functions without type parameters keep them in this package.
@@ -7,6 +7,7 @@ use seedbed_interface::{DecodeError, decode};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
+use crate::faults::FaultSpec;
 use crate::spec::Scenario;
 use crate::study::Study;
 
@@ -44,6 +45,16 @@ impl Study {
     /// # Errors
     /// Returns the first key or value that does not fit.
     pub fn from_json(json: &Value) -> Result<Study, Box<DecodeError>> {
+        decode(json)
+    }
+}
+
+impl FaultSpec {
+    /// Reads one fault, without validating it.
+    ///
+    /// # Errors
+    /// Returns the first key or value that does not fit.
+    pub fn from_json(json: &Value) -> Result<FaultSpec, Box<DecodeError>> {
         decode(json)
     }
 }

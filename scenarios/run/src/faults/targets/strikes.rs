@@ -78,9 +78,7 @@ impl Resolver<'_> {
                 body["to"] = json!("clients");
             }
         }
-        let target = match &seedbed_interface::decode::<FaultSpec>(
-            &json!({ FaultKind::from(kind).key(): body }),
-        ) {
+        let target = match &FaultSpec::from_json(&json!({ FaultKind::from(kind).key(): body })) {
             Ok(FaultSpec::Clog(clog)) => self.target_clog(clog),
             Ok(FaultSpec::Loss(loss)) => self.target_shaping(loss.into()),
             Ok(FaultSpec::Delay(delay)) => self.target_shaping(delay.into()),
