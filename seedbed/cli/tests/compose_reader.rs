@@ -77,6 +77,7 @@ fn the_usual_durations_of_compose_are_read() {
         ("0", "0s"),
         ("10us", "10us"),
         ("1µs", "1us"),
+        ("1.9ns", "1ns"),
         ("1.5s", "1500ms"),
         (".5s", "500ms"),
         ("5.s", "5s"),
@@ -90,7 +91,9 @@ fn the_usual_durations_of_compose_are_read() {
     for (text, expected) in valid {
         assert_eq!(period(text), Ok(json!(expected)), "{text}");
     }
-    for text in ["''", "5", "1m5", "s", ".s", "1.2.3s", "-1s", "soon", "9999999999h", "99999w"] {
+    let malformed = ["''", "5", "1m5", "s", ".s", "1.2.3s", "-1s", "1min", "1 s", "soon"];
+    let too_long = ["9999999999h", "99999w"];
+    for text in malformed.into_iter().chain(too_long) {
         assert_has(&period(text).unwrap_err(), &["expected a duration"]);
     }
 }

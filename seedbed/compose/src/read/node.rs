@@ -438,17 +438,24 @@ fn parse_duration(text: &str) -> Option<Nanos> {
     }
 }
 
-/// Unlike a scenario, Docker knows days and weeks, and allows `.5` and `5.` as numbers.
+/// Docker's rules differ from those of a scenario: it knows days and weeks but not `min`, allows
+/// `.5` and `5.` as numbers, and drops a fraction of a nanosecond.
 fn parse_term(number: &str, unit: &str) -> Option<Nanos> {
-    let (unit, factor) = match unit {
-        "w" => ("h", 7 * 24),
-        "d" => ("h", 24),
-        other => (other, 1),
+    const SECOND: u128 = 1_000_000_000;
+    let nanos_per_unit = match unit {
+        "ns" => 1,
+        // The micro sign and the Greek letter look alike, and Docker accepts both.
+        "us" | "\u{b5}s" | "\u{3bc}s" => 1_000,
+        "ms" => 1_000_000,
+        "s" => SECOND,
+        "m" => 60 * SECOND,
+        "h" => 60 * 60 * SECOND,
+        "d" => 24 * 60 * 60 * SECOND,
+        "w" => 7 * 24 * 60 * 60 * SECOND,
+        _ => return None,
     };
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    if whole.is_empty() && fraction.is_empty() {
-        return None;
-    }
-    let term = Nanos::parse(&format!("0{whole}.{fraction}0{unit}")).ok()?;
-    term.0.checked_mul(factor).map(Nanos)
+    let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
+    let divisor = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
+    u64::try_from(digits.checked_mul(nanos_per_unit)? / divisor).ok().map(Nanos)
 }
