@@ -278,6 +278,19 @@ fn an_expected_violation_stops_nothing() {
 }
 
 #[test]
+fn a_partial_sweep_says_that_its_failures_are_expected() {
+    let expect = json!({"expect": {"violation": {"property": "safe", "within_seeds": 50}}});
+    let fake = Fake::new(|_, _| (Verdict::Fail, "safe"));
+    let units = plan_units(vec![scenario("bug", expect)]).unwrap();
+    let plan = SweepPlan::new(units, Seeds::Own { from: 0 }, Shard::parse("1/2").unwrap());
+    let outcome = sweep(&plan, &fake, &options(&fake, &Folder::new(), 1)).unwrap();
+    assert_eq!(
+        describe_result(&outcome.verdicts),
+        "25 of 25 seeds failed, in scenarios that expect failures; not judged yet"
+    );
+}
+
+#[test]
 fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
     let units = plan_units(vec![scenario("a", json!({})), scenario("b", json!({}))]).unwrap();
     let plan = SweepPlan::new(units, Seeds::Rounds { from: 5 }, Shard::WHOLE);

@@ -106,7 +106,8 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
     } else if unmet > 0 {
         format!("{counted}, with {}", count_of(unmet, "unmet requirement"))
     } else if verdicts.iter().any(|unit| unit.as_expected.is_none()) {
-        format!("{counted}; not judged yet")
+        let remark = if failed > 0 { ", in scenarios that expect failures" } else { "" };
+        format!("{counted}{remark}; not judged yet")
     } else if verdicts.iter().all(|unit| unit.shown.is_some()) && failed > 0 {
         format!("expected to fail, and {failed} of {seeds} did")
     } else if failed > 0 {
