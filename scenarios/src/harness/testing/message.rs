@@ -241,11 +241,16 @@ fn target_option() -> String {
 /// A cargo command that selects this test's package and profile, to avoid a rebuild.
 fn cargo_test() -> String {
     let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
-    let folder = profile_folder();
-    match folder.as_deref().and_then(|folder| folder.file_name()?.to_str()) {
-        None | Some("debug") => format!("cargo test{package}"),
-        Some("release") => format!("cargo test{package} --release"),
-        Some(profile) => format!("cargo test{package} --profile {profile}"),
+    let profile = profile_folder().map(|folder| profile_option(&folder)).unwrap_or_default();
+    format!("cargo test{package}{profile}")
+}
+
+/// The option, after a space, that makes cargo build in `folder`. The default profile needs none.
+fn profile_option(folder: &Path) -> String {
+    match folder.file_name().and_then(|name| name.to_str()) {
+        None | Some("debug") => String::new(),
+        Some("release") => " --release".to_owned(),
+        Some(profile) => format!(" --profile {profile}"),
     }
 }
 
@@ -261,4 +266,11 @@ pub(super) fn profile_folder() -> Option<PathBuf> {
 #[test]
 fn a_test_finds_the_folder_of_its_profile() {
     assert!(profile_folder().is_some(), "{:?}", env::current_exe());
+}
+
+#[test]
+fn a_replay_keeps_the_profile_of_the_test() {
+    assert_eq!(profile_option(Path::new("target/debug")), "");
+    assert_eq!(profile_option(Path::new("target/release")), " --release");
+    assert_eq!(profile_option(Path::new("target/fast")), " --profile fast");
 }
