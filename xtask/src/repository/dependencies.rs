@@ -47,11 +47,11 @@ fn is_for_protocols(folder: &str) -> bool {
 fn is_allowed(from: &str, to: &str) -> Option<bool> {
     let allowed: &[&str] = match from {
         "checkers/outcome" | "scenarios/library" | "sim/derive" | "xtask" | "xtask/extent" => &[],
-        "seedbed/version" => &[],
+        "checkers/text" | "seedbed/version" => &[],
         "checkers/tests" | "runtimes/conformance" | "runtimes/races" | "sim/tests" => &[],
         "checkers" => &["checkers/outcome"],
         "checkers/extra" => &["checkers"],
-        "checkers/histories" => &["checkers", "checkers/extra"],
+        "checkers/histories" => &["checkers", "checkers/extra", "checkers/text"],
         "sim" => &["checkers/outcome", "sim/derive"],
         "protocols/interface" => &["sim"],
         "protocols/common" => &["checkers", "protocols/interface", "sim"],
@@ -59,7 +59,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "protocols/testing" => {
             &["protocols/interface", "scenarios", "scenarios/search", "xtask/extent"]
         }
-        "scenarios/format" => &["protocols/interface", "sim", "sim/derive"],
+        "scenarios/format" => &["checkers/text", "protocols/interface", "sim", "sim/derive"],
         "scenarios/run" => &["protocols/interface", "scenarios/format", "sim"],
         "scenarios" | "scenarios/search" => {
             &["protocols/interface", "scenarios/format", "scenarios/run", "sim"]
