@@ -17,6 +17,10 @@ jobs:
       - uses: actions/checkout@v4
         # `.ci/run` prints how many commits old each part of the audit is.
         with: { persist-credentials: false, fetch-depth: 0 }
+      # The lints ask git for the files, whose owner is not the container's user.
+      - run: git config --global --add safe.directory '*'
+      # It brings newer versions of Go, Node.js and ShellCheck for the lints.
+      - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
       - run: .ci/run
 

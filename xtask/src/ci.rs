@@ -5,8 +5,9 @@ use xshell::{Shell, cmd};
 
 use crate::clock::Stopwatch;
 use crate::example::Example;
+use crate::lint::{self, Tree};
 use crate::results::check_sweep;
-use crate::tools::{self, CHROMIUM, ETCD, GDB, GO, PYTHON, REDIS, Tool};
+use crate::tools::{self, CHROMIUM, ETCD, GDB, GIT, GO, PYTHON, REDIS, Tool};
 use crate::{api, audit, cargo};
 
 struct Check {
@@ -41,24 +42,42 @@ pub fn run() -> Result<()> {
 
 /// Adds a row to `table` for each check, and stops at the first failure.
 fn run_checks(table: &mut Vec<String>) -> Result<()> {
-    for Check { title, tools, run } in CHECKS {
-        println!("\n== {title}");
-        let stopwatch = Stopwatch::start();
-        let mut report = |outcome: &str| {
-            let row = format_row(title, &stopwatch, outcome);
-            println!("{row}");
-            table.push(row);
-        };
-        let missing = tools::missing(tools)?;
-        if !missing.is_empty() && !tools::is_ci() {
-            report(&format!("SKIPPED: run `.ci/install {}`", missing.join(" ")));
-            continue;
+    // The files decide which linters are needed.
+    let tree = run_check(table, "finding new files", &[GIT], |_| Tree::of_project())?;
+    if let Some(tree) = tree {
+        for language in tree.languages_with_new_files() {
+            let title = format!("new {language:?} files");
+            run_check(table, &title, language.tools(), |_| lint::check(&tree, language))?;
         }
-        let result = tools::require(tools).and_then(|()| run(&crate::shell()?));
-        report(if result.is_ok() { "passed" } else { "FAILED" });
-        result.context(*title)?;
+    }
+    for Check { title, tools, run } in CHECKS {
+        run_check(table, title, tools, run)?;
     }
     Ok(())
+}
+
+/// Returns `None` if the check is skipped for lack of a program.
+fn run_check<T>(
+    table: &mut Vec<String>,
+    title: &str,
+    tools: &[Tool],
+    run: impl FnOnce(&Shell) -> Result<T>,
+) -> Result<Option<T>> {
+    println!("\n== {title}");
+    let stopwatch = Stopwatch::start();
+    let mut report = |outcome: &str| {
+        let row = format_row(title, &stopwatch, outcome);
+        println!("{row}");
+        table.push(row);
+    };
+    let missing = tools::missing(tools)?;
+    if !missing.is_empty() && !tools::is_ci() {
+        report(&format!("SKIPPED: run `.ci/install {}`", missing.join(" ")));
+        return Ok(None);
+    }
+    let result = tools::require(tools).and_then(|()| run(&crate::shell()?));
+    report(if result.is_ok() { "passed" } else { "FAILED" });
+    result.map(Some).context(title.to_owned())
 }
 
 fn format_row(title: &str, stopwatch: &Stopwatch, outcome: &str) -> String {

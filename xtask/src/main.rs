@@ -10,6 +10,7 @@ mod dist;
 mod example;
 mod fidelity;
 mod links;
+mod lint;
 mod mutants;
 mod pgo;
 mod pictures;
@@ -40,6 +41,8 @@ use cargo::LinkedArgs;
 enum Task {
     /// Runs the checks that every commit must pass.
     Ci,
+    /// Lints the new Python, JavaScript, Go and shell files, and checks their types.
+    Lint,
     /// Runs the checks that take too long for every commit, and records their results.
     Audit(audit::AuditArgs),
     #[command(hide = true)]
@@ -94,6 +97,7 @@ impl Task {
         }
         match self {
             Task::Ci => ci::run(),
+            Task::Lint => lint::run(),
             Task::Audit(args) => args.run(),
             Task::AuditUnit(args) => args.run(),
             Task::BeforeRelease(args) => args.run(),

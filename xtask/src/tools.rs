@@ -38,9 +38,12 @@ pub const CHROMIUM: Tool = program("chromium");
 pub const CPYTHON_TESTS: Tool = file("cpython-tests", "/usr/lib/python3.11/test/test_os.py");
 pub const ANTITHESIS: Tool = file("antithesis", "antithesis");
 pub const DUCKDB: Tool = file("duckdb", "duckdb");
+pub const ESLINT: Tool = file("eslint", "node_modules/.bin/eslint");
 pub const ETCD: Tool = program("etcd");
 pub const FLASK: Tool = python("python3-flask", "import flask");
+pub const GIT: Tool = program("git");
 pub const GO: Tool = program("go");
+pub const GO_VET: Tool = file("go-vet", "bin/go");
 pub const GOSU: Tool = file("gosu", "/usr/sbin/gosu");
 pub const GUNICORN: Tool = program("gunicorn");
 pub const SERF: Tool = program("serf");
@@ -54,6 +57,7 @@ pub const MDBOOK: Tool = program("mdbook");
 pub const MKFS_EXT4: Tool = program("mkfs.ext4");
 pub const MOSQUITTO: Tool = program("mosquitto");
 pub const MOSQUITTO_CLIENT: Tool = python("mosquitto", "import paho.mqtt");
+pub const MYPY: Tool = file("mypy", "bin/mypy");
 pub const NEXTEST: Tool = program("cargo-nextest");
 pub const NGINX: Tool = file("nginx", "/usr/sbin/nginx");
 pub const NODE: Tool = program("node");
@@ -71,8 +75,10 @@ pub const REDIS: Tool = program("redis-server");
 pub const REDIS_CLIENT: Tool = python("redis-server", "import redis");
 pub const ROCKSDB: Tool = file("rocksdb", "lib/librocksdb.so.11");
 pub const RUBY: Tool = program("ruby");
+pub const RUFF: Tool = file("ruff", "bin/ruff");
 pub const RUST_AARCH64: Tool = file("rust-aarch64", "bin/cargo");
 pub const RUST_WASM: Tool = file("rust-wasm", "bin/cargo");
+pub const SHELLCHECK: Tool = file("shellcheck", "bin/shellcheck");
 pub const SKOPEO: Tool = program("skopeo");
 pub const SLURM: Tool = program("sbatch");
 pub const SQLITE: Tool = python("python3", "import sqlite3");
@@ -98,7 +104,7 @@ const fn python(name: &'static str, code: &'static str) -> Tool {
 }
 
 impl Tool {
-    fn folder(self) -> PathBuf {
+    pub fn folder(self) -> PathBuf {
         crate::root().join("target/tools").join(self.name)
     }
 

@@ -9,6 +9,7 @@ pub mod crates;
 mod documents;
 mod inspection;
 pub mod labs;
+mod lints;
 mod linux;
 mod maelstrom;
 mod native;
@@ -44,6 +45,7 @@ pub fn units() -> Result<Vec<Unit>> {
         crates::units(),
         rust_tests::units(),
         packages::units(),
+        lints::units(),
         labs::units(),
         browser::units(),
     ];
