@@ -8,9 +8,11 @@ mod failed;
 mod false_passes;
 mod kafka;
 mod meaning;
+mod numbers;
 mod outside;
 mod reference;
 mod sessions;
+mod times;
 mod workloads;
 
 use seedbed_checkers::Verdict;

@@ -139,7 +139,7 @@ fn an_unsupported_file_gets_advice() {
         (b"JEPSEN\0\0\0\x01", "pass the history.edn beside it"),
         (b"PK\x03\x04", "zip archive"),
         (br#"{"Request": {"Key": ""}, "Responses": []}"#, "watches of an etcd client"),
-        (b"\x07\0\0", "unknown binary format"),
+        (b"\x07\0\0", "line 1: column 2: a zero byte, as in a binary file"),
         (b"time,process,op", "known formats are json-lines"),
     ];
     for (bytes, expected) in advice {

@@ -1,5 +1,6 @@
 //! History formats of other tools.
 
 mod edn;
+mod files;
 mod reading;
 mod robustness;

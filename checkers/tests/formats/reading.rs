@@ -104,11 +104,12 @@ fn values_become_plain() {
     let text = r#"{:process 0 :type :invoke :f :txn :value [[:append x 1] [:r "y" #{3 1}]]}
 {:process 0 :type :ok :f :txn :value {:b 1.50, 0 [\a 2N]}}"#;
     let asked = r#"c0 txn [[":append","x",1],[":r","y",[1,3]]] at 0 on 1"#;
-    let answered = r#"ok [[":b","1.5"],[0,["a",2]]] at 1 on 2"#;
+    let answered = r#"ok [[":b","1.5 (number)"],[0,["a",2]]] at 1 on 2"#;
     assert_eq!(lines(&untyped(text)), [format!("{asked}: {answered}")]);
     let json =
         r#"{"process": 0, "type": "invoke", "value": {"a": 1.5, "b": 18446744073709551615}}"#;
-    let expected = [r#"c0 txn [["a","1.5"],["b","18446744073709551615"]] at 0 on 1: open"#];
+    let expected =
+        [r#"c0 txn [["a","1.5 (number)"],["b","18446744073709551615 (number)"]] at 0 on 1: open"#];
     assert_eq!(lines(&untyped(json)), expected);
 }
 
@@ -146,33 +147,6 @@ fn names_become_numbers() {
 }
 
 #[test]
-fn timestamps_are_used_if_monotonic() {
-    let history = |times: [&str; 4]| {
-        let [a, b, c, d] = times;
-        let text = format!(
-            "{{:process 0 :type :invoke :f :w {a}}}\n{{:process 1 :type :invoke :f :w {b}}}\n\
-             {{:process 1 :type :ok :f :w {c}}}\n{{:process 0 :type :ok :f :w {d}}}"
-        );
-        let untyped = untyped(&text);
-        let times: Vec<u64> = untyped
-            .order
-            .iter()
-            .map(|(call, is_end)| match &untyped.calls[*call] {
-                UntypedCall { end: Some(end), .. } if *is_end => end.time_ns,
-                call => call.invoked_ns,
-            })
-            .collect();
-        (times, sources(&text)[0].notes.len())
-    };
-    assert_eq!(history([":time 5", ":time 5", ":time 7", ":time 9"]), (vec![5, 5, 7, 9], 0));
-    assert_eq!(history([":time 5", ":time 5", "", ":time 9"]), (vec![0, 1, 2, 3], 0));
-    assert_eq!(history([":time 0", ":time 0", ":time 0", ":time 0"]), (vec![0, 1, 2, 3], 0));
-    assert_eq!(history([":time -1", ":time 0", ":time 0", ":time 0"]), (vec![0, 1, 2, 3], 0));
-    // If a timestamp decreases, line order takes precedence and the times are adjusted to match.
-    assert_eq!(history([":time 5", ":time 4", ":time 4", ":time 9"]), (vec![5, 6, 7, 9], 1));
-}
-
-#[test]
 fn lines_of_a_log_are_operations() {
     let text = "INFO  jepsen.core - Everything's set up\n\
         INFO  jepsen.util - 0\t:invoke\t:cas\t[4 1]\n\
@@ -197,7 +171,7 @@ fn cases_have_intervals() {
         {"process": 1, "f": "read", "key": "x", "value": 1, "start": 4, "end": 6},
         {"process": 1, "f": "read", "key": "x", "value": null, "start": 6, "end": 6}]},
       {"name": "two", "txns": [
-        {"process": 0, "type": "fail", "start": 0, "end": 100, "ops": [["w", "x", 1]]},
+        {"process": 0, "type": "fail", "start": null, "ops": [["w", "x", 1]]},
         {"process": 0, "ops": [["r", "x", 1]]}]}]"#;
     let sources = sources(text);
     let names: Vec<_> = sources.iter().map(|source| source.name.as_deref()).collect();
@@ -236,7 +210,7 @@ fn an_empty_text_is_an_empty_history() {
 fn errors_say_where_and_what() {
     let invoke = "{:process 0 :type :invoke :f :read}\n";
     let cases = [
-        ("hello\n", "unknown history format: the file begins with `hello`; known formats are"),
+        ("hello\n", "unknown history format: expected records such as {\"type\": \"ok\","),
         (
             &format!("{invoke}{invoke}"),
             "line 2: process 0 invokes `read` while its `read` of line 1 is outstanding",
@@ -259,12 +233,18 @@ fn errors_say_where_and_what() {
             "line 1: `f` must be the name of an operation: found 3",
         ),
         (&format!("{invoke}\n [1 2]"), "line 3: expected an operation, a map such as {:type"),
-        ("{:process 0", "line 1: column 1: `{` is not closed"),
+        ("{:process 0 :type :ok", "line 1: column 1: `{` is not closed"),
         ("[", "line 1: column 2: expected a value, found the end of the text"),
         (&format!("[{invoke}] 3"), "line 2: unexpected data after the list of operations"),
-        ("{\"process\": 0,", "line 1: column 14: EOF while parsing an object"),
-        ("{\"process\": 0}\n3", "line 1: `type` must be invoke, ok, fail or info: found nothing"),
-        ("[{\"type\": 0}]", "line 1: `type` must be invoke, ok, fail or info: found 0"),
+        (r#"{"process": 0, "type": "ok","#, "line 1: column 28: EOF while parsing an object"),
+        (
+            r#"{"process": 0} {"type": "ok"}"#,
+            "line 1: `type` must be invoke, ok, fail or info: found nothing",
+        ),
+        (
+            r#"[{"type": 0}, {"type": "ok", "f": "read"}]"#,
+            "line 1: `type` must be invoke, ok, fail or info: found 0",
+        ),
         (
             "INFO  jepsen.util - 0 :invoke :read nil\nINFO  jepsen.util - x :ok :read 1\n",
             "line 2: expected the number of a process, found `x` in `x :ok :read 1`",
@@ -278,7 +258,7 @@ fn errors_say_where_and_what() {
             "line 1: expected the name of an operation such as :read, found `read`",
         ),
         ("INFO  jepsen.util - 0 :invoke :read [1\n", "line 1: `[` is not closed"),
-        ("{\"txns\": [{\"ops\": []}]}", "line 1: missing field `process`"),
+        (r#"{"txns": [{"process": 0}, {"ops": []}]}"#, "line 1: missing field `process`"),
         (
             r#"{"name": "a", "ops": [{"process": 0, "start": 4, "end": 3}]}"#,
             "line 1: an operation ends at 3, before its start at 4",

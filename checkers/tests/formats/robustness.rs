@@ -107,5 +107,9 @@ fn noise_is_refused_or_read() {
 fn nesting_does_not_exhaust_the_stack() {
     for open in ["[", "{", "{\"a\":", "{:value ", "#{", "#_", "{\"txns\": [", "#a "] {
         survives(&open.repeat(200_000));
+        // A reader only gets a text that looks like a history.
+        for sample in SAMPLES {
+            survives(&format!("{}{sample}", open.repeat(20_000)));
+        }
     }
 }

@@ -38,6 +38,7 @@ mod levels;
 mod models;
 mod multi_register;
 mod objects;
+mod orders;
 mod reference;
 mod scanned;
 mod transactional;
@@ -121,7 +122,8 @@ pub struct CheckResult {
 }
 
 /// Checks a history. An ambiguous file fails only if it fails under every interpretation. The
-/// verdict is unknown if operations succeeded, but none of them observed the state.
+/// verdict is unknown if operations succeeded, but none of them observed the state, or if the lines
+/// and the timestamps give different verdicts.
 ///
 /// # Errors
 /// If an operation or a result does not fit the model.
@@ -129,6 +131,14 @@ pub struct CheckResult {
 /// # Panics
 /// If the model does not support the level.
 pub fn check_history(source: &Source, config: &CheckConfig) -> Result<CheckResult, HistoryError> {
+    let result = check_as_listed(source, config)?;
+    match &source.time_order {
+        Some(order) => orders::compare(result, order, config),
+        None => Ok(result),
+    }
+}
+
+fn check_as_listed(source: &Source, config: &CheckConfig) -> Result<CheckResult, HistoryError> {
     let (model, level) = (config.model, config.level);
     assert!(model.levels().contains(&level), "{} has no level {}", model.name, level.name());
     let mut config = config.clone();

@@ -12,8 +12,9 @@
 //! - For single operations, use `ops` instead of `txns`: `{"process": 0, "f": "write", "key": "x",
 //!   "value": 1, "start": 0, "end": 5}`.
 //! - `type` defaults to `ok`. A null `end` means that the outcome is unknown.
-//! - If any `start` is null or missing, all times are ignored. Only the operations within one
-//!   process are then ordered.
+//! - `start` and `end` are [timestamps](super::timestamps), and the order of the list does not
+//!   count. Either every operation has a `start`, or none has a time. In that case, only the
+//!   operations within one process are ordered.
 //! - An array of cases holds several histories.
 //! - Other keys, such as `initial` and `note`, are ignored.
 
@@ -23,6 +24,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use super::jepsen::{LineCounter, json_error, without_position};
+use super::timestamps::{Times, Timestamp};
 use super::untyped::{Actor, Event, Marks, RecordPosition, Untyped};
 
 /// One case of a file.
@@ -48,7 +50,7 @@ struct RawCase<'a> {
 }
 
 #[derive(Deserialize)]
-struct RawOperation {
+struct RawOperation<'a> {
     process: Json,
     #[serde(rename = "type", default = "ok")]
     kind: Kind,
@@ -57,8 +59,10 @@ struct RawOperation {
     #[serde(default)]
     value: Json,
     ops: Option<Json>,
-    start: Option<u64>,
-    end: Option<u64>,
+    #[serde(borrow)]
+    start: Option<&'a RawValue>,
+    #[serde(borrow)]
+    end: Option<&'a RawValue>,
 }
 
 fn ok() -> Kind {
@@ -82,30 +86,57 @@ pub fn cases_of(text: &str) -> Result<Vec<Case>, HistoryError> {
 fn case(raw: RawCase<'_>, lines: &mut LineCounter<'_>) -> Result<Case, HistoryError> {
     let RawCase { name, workload, txns, ops } = raw;
     let mut operations = Vec::new();
+    let mut stamps = Vec::new();
     for (index, text) in txns.into_iter().chain(ops).enumerate() {
         let place = RecordPosition { line: lines.line_of(text.get()), record: index + 1 };
-        let operation: RawOperation = serde_json::from_str(text.get())
+        let operation: RawOperation<'_> = serde_json::from_str(text.get())
             .map_err(|error| HistoryError::new(without_position(&error)).on_line(place.line))?;
+        for (key, json) in [("start", operation.start), ("end", operation.end)] {
+            let stamp = json.map_or(Ok(None), |json| Timestamp::of_json(key, json));
+            let stamp = stamp.map_err(|error| error.on_line(place.line))?;
+            stamps.extend(stamp.map(|stamp| (stamp, place.line)));
+        }
         operations.push((operation, place));
     }
-    let is_timed = operations.iter().all(|(operation, _)| operation.start.is_some());
+    let Times { nanoseconds, note, .. } = Times::of(&stamps)?;
+    let mut times = nanoseconds.into_iter();
     let mut events = Vec::new();
     for (operation, place) in operations {
-        let ends = ends_of(operation, place, is_timed);
+        let interval = match (operation.start.and_then(|_| times.next()), stamps.first()) {
+            (Some(start_ns), _) => {
+                Some(Interval { start_ns, end_ns: operation.end.and_then(|_| times.next()) })
+            }
+            (None, None) => None,
+            (None, Some((_, line))) => {
+                let problem = format!(
+                    "this operation has no `start`, although line {line} has a time; give every \
+                     operation a `start`, or remove all times"
+                );
+                return Err(HistoryError::new(problem).on_line(place.line));
+            }
+        };
+        let ends = ends_of(operation, place, interval);
         let ends = ends.map_err(|error| error.on_line(place.line))?;
         events.extend(ends.into_iter().enumerate());
     }
     // File order breaks ties between equal times.
-    events.sort_by_key(|(end, event)| (event.time_ns, event.place.record, *end));
-    let events = events.into_iter().map(|(_, event)| event).collect();
-    Ok(Case { name, workload, history: Untyped::pair_as_timed(events)? })
+    events.sort_by_key(|(end, event)| (event.time, event.place.record, *end));
+    let mut history = Untyped::pair_as_timed(events.into_iter().map(|(_, event)| event).collect())?;
+    history.notes.extend(note);
+    Ok(Case { name, workload, history })
+}
+
+#[derive(Clone, Copy)]
+struct Interval {
+    start_ns: u64,
+    end_ns: Option<u64>,
 }
 
 /// Expands an operation into its invocation and its completion.
 fn ends_of(
-    operation: RawOperation,
+    operation: RawOperation<'_>,
     place: RecordPosition,
-    is_timed: bool,
+    interval: Option<Interval>,
 ) -> Result<[Event; 2], HistoryError> {
     let RawOperation { process, kind, f, key, value, ops, start, end } = operation;
     let actor = match &process {
@@ -113,18 +144,19 @@ fn ends_of(
         Json::Null | Json::Bool(_) | Json::String(_) | Json::Array(_) | Json::Object(_) => None,
     };
     let actor = actor.map_or_else(|| Actor::Name(process.to_string()), Actor::Number);
-    let begin = if is_timed { start.unwrap_or(0) } else { 0 };
+    let begin = interval.map_or(0, |interval| interval.start_ns);
     // Checkers ignore the end time of an `info` operation, so any value will do.
-    let (kind, until) = match (kind, end) {
+    let (kind, until) = match (kind, interval.and_then(|interval| interval.end_ns)) {
         (Kind::Invoke, _) => {
             let problem = "`type` must be ok, fail or info: found invoke".to_owned();
             return Err(HistoryError::new(problem));
         }
-        (kind, _) if !is_timed => (kind, begin),
+        (kind, _) if interval.is_none() => (kind, begin),
         (Kind::Info, _) | (_, None) => (Kind::Info, begin),
         (kind, Some(end)) if end >= begin => (kind, end),
-        (_, Some(end)) => {
-            let problem = format!("an operation ends at {end}, before its start at {begin}");
+        (_, Some(_)) => {
+            let [start, end] = [start, end].map(|json| json.map_or("", |json| json.get()));
+            let problem = format!("an operation ends at {end}, before its start at {start}");
             return Err(HistoryError::new(problem));
         }
     };
@@ -137,10 +169,10 @@ fn ends_of(
         f,
         key,
         value,
-        time_ns: Some(begin),
+        time: Some(Timestamp::from_ns(begin)),
         error: None,
         marks: Marks::default(),
     };
-    let completion = Event { kind, time_ns: Some(until), ..invoke.clone() };
+    let completion = Event { kind, time: Some(Timestamp::from_ns(until)), ..invoke.clone() };
     Ok([invoke, completion])
 }

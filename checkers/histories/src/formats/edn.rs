@@ -22,7 +22,7 @@ pub enum Edn {
     Bool(bool),
     /// A 64-bit integer.
     Int(i64),
-    /// Any other number (float, ratio or big integer), as text.
+    /// Any other number (float, ratio or big integer), as written, but without `M` or `N`.
     Number(String),
     /// A string, or a single character.
     Text(String),
@@ -456,7 +456,5 @@ fn number(token: &str) -> Option<Edn> {
         return is_ratio.then(|| Edn::Number(token.to_owned()));
     }
     let decimal = token.strip_suffix('M').unwrap_or(token);
-    let value: f64 = decimal.parse().ok()?;
-    // Normalize the spelling so that equal numbers compare equal.
-    Some(Edn::Number(format!("{value:?}")))
+    decimal.parse::<f64>().is_ok().then(|| Edn::Number(decimal.to_owned()))
 }

@@ -9,6 +9,8 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use super::jepsen::{LineCounter, json_error, without_position};
+use super::numbers::with_plain_integers;
+use super::timestamps::Timestamp;
 use super::untyped::{Actor, Event, Marks, RecordPosition, Untyped};
 use super::{Format, Source};
 use crate::etcd::EtcdRequest;
@@ -27,6 +29,7 @@ struct ReportedOperation {
 
 /// The invocations and completions of one client's file.
 pub(super) fn events(text: &str) -> Result<Vec<Event>, HistoryError> {
+    let text = &*with_plain_integers(text);
     let mut lines = LineCounter { text, offset: 0, line: 1 };
     let mut events = Vec::new();
     for raw in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
@@ -61,16 +64,17 @@ fn both_ends(
         f: input["Type"].as_str().unwrap_or_default().to_owned(),
         key: None,
         value: input,
-        time_ns: Some(call),
+        time: Some(Timestamp::from_ns(call)),
         error: None,
         marks: Marks::default(),
     };
-    let completion = Event { kind, value: output, time_ns: Some(end_ns), ..invocation.clone() };
+    let time = Some(Timestamp::from_ns(end_ns));
+    let completion = Event { kind, value: output, time, ..invocation.clone() };
     Ok([invocation, completion])
 }
 
 /// Merges the events of all clients, which share one clock.
 pub(super) fn source(mut events: Vec<Event>) -> Result<Source, HistoryError> {
-    events.sort_by_key(|event| event.time_ns);
+    events.sort_by_key(|event| event.time);
     Ok(Source::of_calls(Format::Etcd, Untyped::pair_as_timed(events)?))
 }

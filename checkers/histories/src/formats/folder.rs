@@ -1,9 +1,10 @@
 //! Histories that are a folder of files, and the places of operations in them.
 
 use seedbed_checkers::history::HistoryError;
+use seedbed_text::decode;
 
 use super::untyped::Event;
-use super::{Format, Source, etcd, read_bytes, sessions, text_of};
+use super::{Format, Source, etcd, read_bytes, sessions, text_error};
 
 /// Files that hold a whole history, the best one first.
 const WHOLE_HISTORIES: [&str; 3] = ["history.bincode", "history.edn", "history.txt"];
@@ -90,7 +91,7 @@ fn read_etcd_report(clients: &[&FolderFile]) -> Result<Source, HistoryError> {
     let mut files = Vec::new();
     let mut lines_before = 0;
     for file in clients {
-        let text = text_of(&file.bytes).map_err(|error| in_file(file, &error))?;
+        let text = decode(&file.bytes).map_err(|error| in_file(file, &text_error(&error)))?;
         for mut event in etcd::events(&text).map_err(|error| in_file(file, &error))? {
             event.place.line += lines_before;
             events.push(event);

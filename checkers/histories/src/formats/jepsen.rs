@@ -14,20 +14,25 @@
 //! | `:f` | the operation name; defaults to `:txn` |
 //! | `:value` | the argument or the result; defaults to nil |
 //! | `:key` | a separate key, as in porcupine's histories |
-//! | `:time`, `:time_ns` | nanoseconds; if missing or decreasing, record order is used |
+//! | `:time`, `:time_ns` | a [timestamp](super::timestamps) |
+//! | `:timestamp`, `:@timestamp`, `:ts`, `:time_ms`, `:time_us` | the same, if those are missing |
 //! | `:error` | any value but nil marks an error |
 //! | `:final?` | `true` marks a final read of a counter |
 //! | `:seek-to-beginning?`, `:rebalance-log` | as in the `kafka` workload |
 //!
 //! Names may be keywords or strings. In values, a keyword keeps its colon, so `:x` and `"x"`
-//! differ. Sets become sorted lists, maps become lists of `[key value]`, and fractions become
-//! strings.
+//! differ. Sets become sorted lists, maps become lists of `[key value]`, and a fraction becomes a
+//! string such as `"1.5 (number)"`. `1.0` equals `1` in JSON, but not in EDN, just as in Clojure.
+
+use std::collections::BTreeMap;
 
 use seedbed_checkers::history::{HistoryError, Kind};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use super::edn::{Edn, EdnError, EdnReader};
+use super::numbers::opaque_number;
+use super::timestamps::Timestamp;
 use super::untyped::{Actor, Event, Marks, RecordPosition};
 
 /// The records of a file, and the line number of the last record if it is truncated.
@@ -88,13 +93,31 @@ fn event_of_edn(value: Edn, place: RecordPosition) -> Result<Option<Event>, Hist
     };
     let mut fields = Fields::default();
     for (key, value) in pairs {
-        if let Edn::Keyword(name) | Edn::Text(name) | Edn::Symbol(name) = &key
-            && let Some(field) = fields.named(name)
-        {
+        let (Edn::Keyword(name) | Edn::Text(name) | Edn::Symbol(name)) = &key else { continue };
+        if let Some(field) = fields.named(name) {
             *field = Some(plain(value));
+        } else if let Some(rank) = fields.time_rank(name) {
+            fields.time = Some((rank, timestamp_of_edn(name, value)));
+        } else {
+            fields.note_unknown(name);
         }
     }
     fields.event(place)
+}
+
+fn timestamp_of_edn(key: &str, value: Edn) -> Result<Option<Timestamp>, HistoryError> {
+    match value {
+        Edn::Nil => Ok(None),
+        Edn::Int(number) => Timestamp::parse(key, &number.to_string()).map(Some),
+        Edn::Number(text) | Edn::Text(text) => Timestamp::parse(key, &text).map(Some),
+        Edn::Tagged(_, value) => timestamp_of_edn(key, *value),
+        Edn::Bool(_)
+        | Edn::Keyword(_)
+        | Edn::Symbol(_)
+        | Edn::List(_)
+        | Edn::Set(_)
+        | Edn::Map(_) => Err(Timestamp::unreadable(key)),
+    }
 }
 
 /// Reads operation maps in JSON.
@@ -176,23 +199,37 @@ impl LineCounter<'_> {
 }
 
 fn event_of_json(raw: &RawValue, place: RecordPosition) -> Result<Option<Event>, HistoryError> {
-    let value: Json = serde_json::from_str(raw.get())
-        .map_err(|error| HistoryError::new(without_position(&error)))?;
-    let Json::Object(members) = value else {
+    if !raw.get().starts_with('{') {
         let problem = format!("expected an operation, an object such as {JSON_EXAMPLE}");
         return Err(HistoryError::new(problem));
-    };
+    }
+    let invalid = |error| HistoryError::new(without_position(&error));
+    // The members stay raw, because parsing would round a timestamp.
+    let members: BTreeMap<String, &RawValue> = serde_json::from_str(raw.get()).map_err(invalid)?;
     let mut fields = Fields::default();
     for (name, value) in members {
-        if let Some(field) = fields.named(name.trim_start_matches(':')) {
-            *field = Some(flat(value));
+        let name = name.trim_start_matches(':');
+        if let Some(field) = fields.named(name) {
+            *field = Some(flat(serde_json::from_str(value.get()).map_err(invalid)?));
+        } else if let Some(rank) = fields.time_rank(name) {
+            fields.time = Some((rank, Timestamp::of_json(name, value)));
+        } else {
+            fields.note_unknown(name);
         }
     }
     fields.event(place)
 }
 
-const EXAMPLE: &str = "{:type :ok, :process 0, :f :read, :value 3}";
-const JSON_EXAMPLE: &str = r#"{"type": "ok", "process": 0, "f": "read", "value": 3}"#;
+pub(super) const EXAMPLE: &str = "{:type :ok, :process 0, :f :read, :value 3}";
+pub(super) const JSON_EXAMPLE: &str = r#"{"type": "ok", "process": 0, "f": "read", "value": 3}"#;
+
+/// The keys of a timestamp. If a record has several, the first in this list counts.
+const TIME_KEYS: [&str; 7] =
+    ["time_ns", "time", "time_us", "time_ms", "timestamp", "@timestamp", "ts"];
+
+/// Keys that people write in place of `value`.
+const MISTAKEN_FOR_VALUE: [&str; 10] =
+    ["value", "values", "val", "arg", "args", "input", "output", "result", "ret", "return"];
 
 /// The recognized keys of an operation map.
 #[derive(Default)]
@@ -202,7 +239,10 @@ struct Fields {
     f: Option<Json>,
     value: Option<Json>,
     key: Option<Json>,
-    time: Option<Json>,
+    /// The index of the key in [`TIME_KEYS`], and its value. An error waits until the record is
+    /// known to be a client's.
+    time: Option<(usize, Result<Option<Timestamp>, HistoryError>)>,
+    mistaken_for_value: Option<String>,
     error: Option<Json>,
     is_final: Option<Json>,
     seeks_to_beginning: Option<Json>,
@@ -218,12 +258,23 @@ impl Fields {
             "f" => Some(&mut self.f),
             "value" => Some(&mut self.value),
             "key" => Some(&mut self.key),
-            "time" | "time_ns" => Some(&mut self.time),
             "error" => Some(&mut self.error),
             "final?" => Some(&mut self.is_final),
             "seek-to-beginning?" => Some(&mut self.seeks_to_beginning),
             "rebalance-log" => Some(&mut self.rebalance_log),
             _ => None,
+        }
+    }
+
+    /// The index of `name` in [`TIME_KEYS`], unless the record has a better key.
+    fn time_rank(&self, name: &str) -> Option<usize> {
+        let rank = TIME_KEYS.iter().position(|key| key.eq_ignore_ascii_case(name))?;
+        self.time.as_ref().is_none_or(|(best, _)| rank < *best).then_some(rank)
+    }
+
+    fn note_unknown(&mut self, name: &str) {
+        if MISTAKEN_FOR_VALUE.iter().any(|key| key.eq_ignore_ascii_case(name)) {
+            self.mistaken_for_value = Some(name.to_owned());
         }
     }
 
@@ -250,14 +301,30 @@ impl Fields {
             }
         };
         let error = self.error.filter(|error| !error.is_null());
+        // A missing value counts as nil, so a wrong key would give a wrong verdict.
+        if let (None, Some(key)) = (&self.value, &self.mistaken_for_value)
+            && needs_value(kind, &f)
+        {
+            let problem = format!("this record has no `value`; rename its key `{key}` to `value`");
+            return Err(HistoryError::new(problem));
+        }
         let value = self.value.unwrap_or(Json::Null);
-        let time_ns = self.time.as_ref().and_then(Json::as_u64);
+        let time = self.time.map_or(Ok(None), |(_, time)| time)?;
         let marks = Marks {
             is_final: self.is_final == Some(Json::Bool(true)),
             seeks_to_beginning: self.seeks_to_beginning == Some(Json::Bool(true)),
             rebalanced_keys: self.rebalance_log.map(rebalanced_keys).unwrap_or_default(),
         };
-        Ok(Some(Event { place, actor, kind, f, key: self.key, value, time_ns, error, marks }))
+        Ok(Some(Event { place, actor, kind, f, key: self.key, value, time, error, marks }))
+    }
+}
+
+/// Whether a record has the argument of a write, or the result of a read.
+fn needs_value(kind: Kind, f: &str) -> bool {
+    match kind {
+        Kind::Invoke => ["write", "put", "append", "add", "enqueue", "push", "txn"].contains(&f),
+        Kind::Ok => ["read", "get", "dequeue", "pop", "generate", "txn"].contains(&f),
+        Kind::Fail | Kind::Info => false,
     }
 }
 
@@ -304,7 +371,8 @@ pub(super) fn plain(value: Edn) -> Json {
         Edn::Nil => Json::Null,
         Edn::Bool(truth) => Json::Bool(truth),
         Edn::Int(number) => Json::from(number),
-        Edn::Number(text) | Edn::Text(text) | Edn::Symbol(text) => Json::String(text),
+        Edn::Number(text) => opaque_number(&text),
+        Edn::Text(text) | Edn::Symbol(text) => Json::String(text),
         Edn::Keyword(name) => Json::String(format!(":{name}")),
         Edn::List(values) => values.into_iter().map(plain).collect(),
         Edn::Set(values) => sorted(values.into_iter().map(plain).collect()),
@@ -317,9 +385,9 @@ pub(super) fn plain(value: Edn) -> Json {
 }
 
 /// Like [`plain`], for JSON.
-fn flat(value: Json) -> Json {
+pub(super) fn flat(value: Json) -> Json {
     match value {
-        Json::Number(number) if number.as_i64().is_none() => Json::String(number.to_string()),
+        Json::Number(number) if number.as_i64().is_none() => opaque_number(&number.to_string()),
         Json::Array(values) => values.into_iter().map(flat).collect(),
         Json::Object(members) => {
             let pairs = members.into_iter();

@@ -8,7 +8,8 @@
 //!
 //! The fields are process, type, operation and value, separated by whitespace. A fifth field or the
 //! value `:timed-out` gives the operation's error. Nemesis records and other log lines, such as
-//! `INFO  jepsen.core - ...`, are skipped.
+//! `INFO  jepsen.core - ...`, are skipped. The order of the lines counts, because the time in a
+//! prefix belongs to the logger, and not to the operation.
 
 use seedbed_checkers::history::{HistoryError, Kind};
 use serde_json::Value as Json;
@@ -95,7 +96,7 @@ fn event_of(record: &str, place: RecordPosition) -> Result<Option<Event>, Histor
         f,
         key: None,
         value,
-        time_ns: None,
+        time: None,
         error,
         marks: Marks::default(),
     }))

@@ -18,23 +18,25 @@
 //!
 //! Reading has three stages:
 //! 1. A reader parses the text into records with line numbers.
-//! 2. [`untyped::Untyped::pair`] matches invocations with completions.
+//! 2. Invocations are matched with completions, which gives an [`untyped::Untyped`] history.
 //! 3. [`typed`] converts the calls to the operations of a model.
 //!
 //! `json-lines` is already typed and skips the first two stages.
 //!
-//! Errors give the line, the value found and the expected form. No input causes a panic.
+//! Errors give the line, the value found and the expected form. They quote nothing from a file that
+//! is not clearly a history, because it may contain secrets. No input causes a panic.
 //!
-//! **Ordering.** Records are assumed to be in chronological order. Their timestamps are used if
-//! they never decrease, and equal times count as concurrent. If timestamps are missing, all equal
-//! or decreasing, record order is used instead, as in Jepsen's checkers.
+//! **Ordering.** [Timestamps](timestamps) order the records, and equal times count as concurrent.
+//! In Jepsen's formats the lines give an order too. If the two differ, a [`Source`] has the order
+//! of the lines, and that of the timestamps in [`Source::time_order`].
 
-use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use seedbed_checkers::history::HistoryError;
 use seedbed_checkers::value::Value;
+use seedbed_text::{Cause, TextError, decode};
 use serde_json::Value as Json;
 
 pub mod cases;
@@ -45,11 +47,17 @@ mod etcd;
 mod folder;
 pub mod jepsen;
 pub mod log_lines;
+mod numbers;
+mod order;
 mod sessions;
+pub mod timestamps;
 pub mod typed;
 pub mod untyped;
 
 pub use folder::{FolderFile, Locations, is_part_of_history, read_folder};
+use numbers::with_plain_integers;
+pub use order::Discrepancy;
+use order::Readings;
 use untyped::Untyped;
 
 /// The file format of a history.
@@ -177,6 +185,17 @@ pub struct Source {
     pub notes: Vec<String>,
     /// The operations.
     pub content: Content,
+    /// The history by its timestamps, if they do not confirm the order of the lines.
+    pub time_order: Option<Arc<TimeOrder>>,
+}
+
+/// A second reading of a history, in the order of its timestamps.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TimeOrder {
+    /// The first place where the timestamps do not confirm the order of the lines.
+    pub discrepancy: Discrepancy,
+    /// The history in this order.
+    pub source: Source,
 }
 
 /// The operations of a history before they are converted to a model's types.
@@ -191,7 +210,8 @@ pub enum Content {
 impl Source {
     fn new(format: Format, content: Content) -> Source {
         let (initial, locations, notes) = (None, Locations::Lines, Vec::new());
-        Source { name: None, format, workload: None, initial, locations, notes, content }
+        let (name, workload, time_order) = (None, None, None);
+        Source { name, format, workload, initial, locations, notes, content, time_order }
     }
 
     fn of_calls(format: Format, mut untyped: Untyped) -> Source {
@@ -244,19 +264,32 @@ pub fn read_bytes(bytes: &[u8], format: Option<Format>) -> Result<Vec<Source>, H
             let log = FolderFile { name: "the log".to_owned(), bytes: bytes.to_vec() };
             Ok(vec![sessions::read_cobra(&[&log])?])
         }
-        _ => read(&text_of(bytes)?, format),
+        _ => match decode(bytes) {
+            Ok(text) => read_text(&text, detect::text_format(&text, format)?),
+            Err(error) => read_cut_off(&error, format),
+        },
     }
 }
 
-fn text_of(bytes: &[u8]) -> Result<Cow<'_, str>, HistoryError> {
-    let Err(error) = std::str::from_utf8(bytes) else { return Ok(String::from_utf8_lossy(bytes)) };
-    // The file ends in the middle of a UTF-8 character. This is harmless, because the readers skip
-    // a truncated last record.
-    if error.error_len().is_none() {
-        return Ok(String::from_utf8_lossy(bytes));
+/// Reads a text that ends in the middle of a character, if its reader skips a last record that is
+/// cut off. Any other invalid text is an error.
+fn read_cut_off(error: &TextError, format: Option<Format>) -> Result<Vec<Source>, HistoryError> {
+    let (valid, rest) = error.text.split_at(error.offset);
+    if error.cause == Cause::ZeroByte || rest.chars().nth(1).is_some() {
+        return Err(text_error(error));
     }
-    let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-    Err(HistoryError::new("invalid UTF-8".to_owned()).on_line(line))
+    match detect::text_format(valid, format) {
+        // Nothing else shows that the last value of a log is incomplete.
+        Ok(Format::JepsenLog) => read_text(&error.text, Format::JepsenLog),
+        Ok(format @ (Format::JsonLines | Format::JepsenEdn | Format::JepsenJson)) => {
+            read_text(valid, format)
+        }
+        Ok(_) | Err(_) => Err(text_error(error)),
+    }
+}
+
+fn text_error(error: &TextError) -> HistoryError {
+    HistoryError::new(format!("column {}: {}", error.column(), error.cause)).on_line(error.line())
 }
 
 /// Reads all histories in a text. Detects the format unless `format` is given.
@@ -264,20 +297,26 @@ fn text_of(bytes: &[u8]) -> Result<Cow<'_, str>, HistoryError> {
 /// # Errors
 /// If the format is unknown or unsupported, or the text is malformed.
 pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryError> {
-    let text = text.trim_start_matches('\u{feff}');
-    let format = match format {
-        Some(format) => format,
-        None => detect::text_format(text)?,
-    };
+    read_bytes(text.as_bytes(), format)
+}
+
+/// Reads one value in JSON, as the readers of histories do. Returns `None` if it is not JSON.
+pub fn read_value(json: &str) -> Option<Value> {
+    let json = serde_json::from_str(&with_plain_integers(json)).ok()?;
+    serde_json::from_value(jepsen::flat(json)).ok()
+}
+
+fn read_text(text: &str, format: Format) -> Result<Vec<Source>, HistoryError> {
+    let json = || with_plain_integers(text);
     let source = match format {
-        Format::JsonLines => read_json_lines(text),
+        Format::JsonLines => read_json_lines(&json())?,
         Format::JepsenEdn => read_jepsen(format, jepsen::events_of_edn(text)?)?,
-        Format::JepsenJson => read_jepsen(format, jepsen::events_of_json(text)?)?,
+        Format::JepsenJson => read_jepsen(format, jepsen::events_of_json(&json())?)?,
         Format::JepsenLog => read_jepsen_log(text)?,
-        Format::Cases => return read_cases(text),
+        Format::Cases => return read_cases(&json()),
         Format::Plume => sessions::read_plume(text)?,
         Format::AwditTest => sessions::read_awdit_test(text)?,
-        Format::DbcopJson => sessions::read_dbcop_json(text)?,
+        Format::DbcopJson => sessions::read_dbcop_json(&json())?,
         Format::DbcopText => sessions::read_dbcop_text(text)?,
         Format::DbcopBincode | Format::Cobra => return read_bytes(text.as_bytes(), Some(format)),
         Format::Etcd => etcd::source(etcd::events(text)?)?,
@@ -285,7 +324,12 @@ pub fn read(text: &str, format: Option<Format>) -> Result<Vec<Source>, HistoryEr
     Ok(vec![source])
 }
 
-fn read_json_lines(text: &str) -> Source {
+fn read_json_lines(text: &str) -> Result<Source, HistoryError> {
+    let first = text.trim_start().lines().next().unwrap_or_default();
+    if first.starts_with('[') || first.trim_end() == "{" {
+        let problem = "`json-lines` needs each record on one line, without an array around them";
+        return Err(HistoryError::new(problem.to_owned()));
+    }
     let is_cut_off = |last: &str| {
         last.starts_with('{')
             && serde_json::from_str::<Json>(last).is_err_and(|error| error.is_eof())
@@ -294,13 +338,20 @@ fn read_json_lines(text: &str) -> Source {
         Some((rest, last)) if is_cut_off(last) => (rest, vec![cut_off_note(text.lines().count())]),
         Some(_) | None => (text, Vec::new()),
     };
-    Source { notes, ..Source::new(Format::JsonLines, Content::JsonLines(text.to_owned())) }
+    Ok(Source { notes, ..Source::new(Format::JsonLines, Content::JsonLines(text.to_owned())) })
 }
 
 fn read_jepsen(format: Format, (events, cut_off): jepsen::Records) -> Result<Source, HistoryError> {
-    let mut untyped = Untyped::pair(events)?.without_versions().split_drains()?;
-    untyped.notes.extend(cut_off.map(cut_off_note));
-    Ok(Source::of_calls(format, untyped))
+    let source_of = |untyped: Untyped| -> Result<Source, HistoryError> {
+        Ok(Source::of_calls(format, untyped.without_versions().split_drains()?))
+    };
+    let Readings { by_lines, by_times } = Readings::of(events)?;
+    let mut source = source_of(by_lines)?;
+    source.notes.extend(cut_off.map(cut_off_note));
+    if let Some((by_times, discrepancy)) = by_times {
+        source.time_order = Some(Arc::new(TimeOrder { discrepancy, source: source_of(by_times)? }));
+    }
+    Ok(source)
 }
 
 fn read_jepsen_log(text: &str) -> Result<Source, HistoryError> {

@@ -1,7 +1,7 @@
 //! Model-independent histories: processes, operation names, values, times and line numbers.
 //!
-//! A format reader produces records, and [`Untyped::pair`] matches each invocation with its
-//! completion. [`crate::formats::typed`] then converts the calls to a model's operations.
+//! A format reader produces records, and each invocation is matched with its completion.
+//! [`crate::formats::typed`] then converts the calls to a model's operations.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,6 +10,8 @@ use seedbed_checkers::history::{HistoryError, Kind};
 use seedbed_checkers::interner::Interner;
 use seedbed_checkers::process::Process;
 use serde_json::Value as Json;
+
+use super::timestamps::{Times, Timestamp};
 
 /// The position of a record in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +78,7 @@ pub struct Event {
     /// The argument or the result.
     pub value: Json,
     /// The timestamp, if present.
-    pub time_ns: Option<u64>,
+    pub time: Option<Timestamp>,
     /// The error, if present.
     pub error: Option<Json>,
     /// The further keys.
@@ -127,7 +129,7 @@ pub struct UntypedCall {
 pub struct Untyped {
     /// The calls, in invocation order.
     pub calls: Vec<UntypedCall>,
-    /// For each record in file order: the index of its call, and whether it is the completion.
+    /// For each record, in order: the index of its call, and whether it is the completion.
     pub order: Vec<(usize, bool)>,
     /// Whether the times are real timestamps rather than record numbers.
     pub is_timed: bool,
@@ -150,43 +152,40 @@ struct Activity {
 }
 
 impl Untyped {
-    /// Matches invocations with completions. If a file has only completions, operations of
-    /// different processes count as concurrent.
+    /// Matches invocations with completions. The time of each record is its index in `events`.
     ///
     /// After an `info`, an actor continues as a new process, even if its name in the file is the
     /// same.
     ///
     /// # Errors
     /// If an actor has two outstanding calls, or completes a call that it never invoked.
-    pub fn pair(mut events: Vec<Event>) -> Result<Untyped, HistoryError> {
-        if !events.is_empty() && events.iter().all(|event| event.kind != Kind::Invoke) {
-            return Untyped::pair_ends(events);
-        }
+    pub(super) fn pair(mut events: Vec<Event>) -> Result<Untyped, HistoryError> {
         name_actors(&mut events)?;
-        let mut untyped = Untyped::default();
-        let times = untyped.times_of(&events);
-        untyped.pair_at(events, times)
+        let times = (0_u64..).take(events.len()).collect();
+        Untyped::default().pair_at(events, times)
     }
 
-    /// Synthesizes an invocation for each completion.
-    fn pair_ends(events: Vec<Event>) -> Result<Untyped, HistoryError> {
+    /// Synthesizes an invocation for each completion. Operations of different processes count as
+    /// concurrent.
+    pub(super) fn pair_ends(events: Vec<Event>) -> Result<Untyped, HistoryError> {
+        let has_times = events.iter().any(|event| event.time.is_some());
         let mut both = Vec::with_capacity(2 * events.len());
         for (number, event) in events.into_iter().enumerate() {
             let actor = match event.actor {
                 Actor::Unnamed => Actor::Name(format!("of record {}", number + 1)),
                 actor => actor,
             };
-            let end = Event { actor, time_ns: None, ..event };
+            let end = Event { actor, time: None, ..event };
             both.push(Event { kind: Kind::Invoke, error: None, ..end.clone() });
             both.push(end);
         }
         let mut untyped = Untyped::pair_as_timed(both)?;
         untyped.has_only_ends = true;
-        untyped.notes.push(
+        let despite = if has_times { ", whatever their times" } else { "" };
+        untyped.notes.push(format!(
             "the file has no invocations, so operations of different processes count as \
-             concurrent"
-                .to_owned(),
-        );
+             concurrent{despite}"
+        ));
         Ok(untyped)
     }
 
@@ -241,12 +240,13 @@ impl Untyped {
         None
     }
 
-    /// Like [`Untyped::pair`], but always trusts the timestamps, even if all are equal.
-    ///
-    /// # Errors
-    /// As [`Untyped::pair`].
-    pub fn pair_as_timed(events: Vec<Event>) -> Result<Untyped, HistoryError> {
-        let times: Vec<u64> = events.iter().map(|event| event.time_ns.unwrap_or(0)).collect();
+    /// Like [`Untyped::pair`], for formats in which only the timestamps give the order. If the
+    /// records have none, they all get the time 0.
+    pub(super) fn pair_as_timed(events: Vec<Event>) -> Result<Untyped, HistoryError> {
+        let stamp_of =
+            |event: &Event| (event.time.unwrap_or(Timestamp::from_ns(0)), event.place.line);
+        let stamps: Vec<(Timestamp, usize)> = events.iter().map(stamp_of).collect();
+        let times = Times::of(&stamps)?.nanoseconds;
         let is_timed = times.iter().any(|time_ns| *time_ns > 0);
         Untyped { is_timed, ..Untyped::default() }.pair_at(events, times)
     }
@@ -268,7 +268,7 @@ impl Untyped {
         time_ns: u64,
         activity: &mut Activity,
     ) -> Result<(), HistoryError> {
-        let Event { place, actor, kind, f, key, value, error, marks, time_ns: _ } = event;
+        let Event { place, actor, kind, f, key, value, error, marks, time: _ } = event;
         let (open, is_end) = match (kind, activity.open) {
             (Kind::Invoke, None) => (self.calls.len(), false),
             (Kind::Invoke, Some(open)) => {
@@ -321,32 +321,6 @@ impl Untyped {
             activity.process = activity.process.next_generation();
         }
         Ok(())
-    }
-
-    /// Assigns a time to each event. Uses the record order if timestamps are missing or out of
-    /// order.
-    fn times_of(&mut self, events: &[Event]) -> Vec<u64> {
-        let given: Option<Vec<u64>> = events.iter().map(|event| event.time_ns).collect();
-        let by_line = || (0_u64..).take(events.len()).collect();
-        let Some(given) = given else { return by_line() };
-        if given.windows(2).all(|pair| pair[0] == pair[1]) {
-            return by_line();
-        }
-        self.is_timed = true;
-        let Some(back) = given.windows(2).position(|pair| pair[0] > pair[1]) else {
-            return given;
-        };
-        let line = events[back + 1].place.line;
-        self.notes.push(format!(
-            "the timestamps decrease on line {line}, so the order of the records is used instead"
-        ));
-        let mut last = None;
-        let next = |time_ns: u64| {
-            let time_ns = last.map_or(time_ns, |last: u64| time_ns.max(last.saturating_add(1)));
-            last = Some(time_ns);
-            time_ns
-        };
-        given.into_iter().map(next).collect()
     }
 }
 

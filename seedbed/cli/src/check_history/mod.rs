@@ -254,7 +254,7 @@ fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> 
 
 fn initial_value(model: &ModelKind, text: &str) -> Result<Value, CommandError> {
     // Shells strip quotes, so treat a bare word as a string.
-    let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
+    let value = formats::read_value(text).unwrap_or_else(|| Value::from(text));
     let expected = match model.initial {
         Initial::Value => return Ok(value),
         Initial::Number if value.as_int().is_some() => return Ok(value),

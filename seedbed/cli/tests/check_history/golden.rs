@@ -59,6 +59,13 @@ fn answers() {
         "{:process 0 :type :invoke :f :read :time 9}\n\
         {:process 0 :type :ok :f :read :time 7}\n",
     );
+    lab.write(
+        "joined.edn",
+        "{:process 0 :type :invoke :f :read :time 3.5}\n\
+        {:process 0 :type :ok :f :read :time 4}\n\
+        {:process 1 :type :invoke :f :write :value 1 :time 1.5}\n\
+        {:process 1 :type :ok :f :write :value 1 :time 2}\n",
+    );
     let lines = [
         "check-history good.edn --model register",
         "check-history stale.edn --model register",
@@ -70,6 +77,8 @@ fn answers() {
         "check-history hard.edn --model cas-register --budget-steps 100",
         "check-history hard.edn --model cas-register --budget-states 10 --format json",
         "check-history back.edn --model register",
+        "check-history joined.edn --model register --out joined.html",
+        "check-history joined.edn --model register --format json",
         "check-history good.edn --model register --initial 1",
         "check-history good.edn --model kv",
         "check-history stale.edn --model register --out page.html",

@@ -68,3 +68,25 @@ fn a_scenario_names_its_command() {
         assert!(said.code == 3 && said.stderr.contains("a scenario: use `run`"), "{said:?}");
     }
 }
+
+#[test]
+fn a_password_is_never_printed() {
+    let lab = TestDir::new();
+    lab.write(".env", "PASSWORD=hunter2\n");
+    lab.write("key.json", r#"{"type": "hunter2"}"#);
+    for file in [".env", "key.json"] {
+        for options in ["", "--model kv --format json", "--model kv --from plume"] {
+            let said = lab.run(format!("check-history {file} {options}").trim_end());
+            assert!(said.code == 3 && !format!("{said:?}").contains("hunter2"), "{said:?}");
+        }
+    }
+}
+
+#[test]
+fn the_initial_value_is_read_like_those_in_the_file() {
+    for (initial, value, code) in [("1.0", "1", 0), ("1.5", "1.50", 0), ("1.5", "\"1.5\"", 100)] {
+        let text = format!(r#"{{"process": 0, "type": "ok", "f": "read", "value": {value}}}"#);
+        let line = format!("check-history - --model register --initial {initial}");
+        assert_eq!(TestDir::new().run_with(&line, &text).code, code, "{initial} and {value}");
+    }
+}

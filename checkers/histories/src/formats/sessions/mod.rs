@@ -87,7 +87,7 @@ fn source(format: Format, transactions: Vec<SessionTransaction>) -> Result<Sourc
             f: "txn".to_owned(),
             key: None,
             value: transaction.steps.iter().map(RegisterStep::micro_op).collect(),
-            time_ns: None,
+            time: None,
             error: None,
             marks: Marks::default(),
         };

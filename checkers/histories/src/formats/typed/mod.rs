@@ -272,5 +272,6 @@ fn unknown<T>(call: &UntypedCall, names: &[(&str, &str)]) -> Result<T, Translate
 
 fn unknown_name(name: &str, names: &[(&str, &str)]) -> TranslateError {
     let names: Vec<&str> = names.iter().map(|(names, _)| *names).collect();
-    format!("unknown operation `{name}`: this model has {}", names.join(", ")).into()
+    let hint = if name == "txn" { "; a record without the key `f` counts as `txn`" } else { "" };
+    format!("unknown operation `{name}`: this model has {}{hint}", names.join(", ")).into()
 }
