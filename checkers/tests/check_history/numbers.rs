@@ -47,7 +47,7 @@ fn every_json_format_takes_a_decimal_point() {
         r#"{"time_ns":1@,"process":"c1","kind":"invoke","op":{"key":2@,"op":{"write":3@}}}"#,
         r#"{"ops": [{"process": 0@, "f": "write", "key": 2@, "value": 3@, "start": 1@}]}"#,
         r#"[[{"events": [{"Write": {"variable": 0@, "version": 1@}}], "committed": true}]]"#,
-        r#"{"ClientId": 1@, "Input": {"Type": "defragment"}, "Call": 5@, "Output": {}, "Return": 9@}"#,
+        r#"{"ClientId":1@,"Input":{"Type":"defragment"},"Call":5@,"Output":{},"Return":9@}"#,
     ];
     for text in texts {
         let [decimal, whole] = [".0", "  "].map(|end| read(&text.replace('@', end), None).unwrap());

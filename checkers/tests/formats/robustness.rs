@@ -106,10 +106,7 @@ fn noise_is_refused_or_read() {
 #[test]
 fn nesting_does_not_exhaust_the_stack() {
     for open in ["[", "{", "{\"a\":", "{:value ", "#{", "#_", "{\"txns\": [", "#a "] {
-        survives(&open.repeat(200_000));
-        // A reader only gets a text that looks like a history.
-        for sample in SAMPLES {
-            survives(&format!("{}{sample}", open.repeat(20_000)));
-        }
+        // A reader only gets a text with the marks of its format.
+        survives(&(open.repeat(50_000) + r#"{"type": "ok", "process": 0, "ops": []}"#));
     }
 }

@@ -31,7 +31,6 @@ pub(super) fn compare(
         return Ok(by_times);
     }
     // A larger budget may still show that the two orders agree.
-    let is_out_of_budget = |result: &CheckResult| matches!(&result.verdict, Verdict::Unknown(reason) if reason.is_out_of_budget);
     if is_out_of_budget(&by_times) {
         return Ok(by_times);
     }
@@ -54,6 +53,10 @@ pub(super) fn compare(
         notes: Vec::new(),
         suspects: Vec::new(),
     })
+}
+
+fn is_out_of_budget(result: &CheckResult) -> bool {
+    matches!(&result.verdict, Verdict::Unknown(reason) if reason.is_out_of_budget)
 }
 
 fn describe(verdict: &Verdict) -> String {

@@ -3,7 +3,7 @@
 //! | the timestamps of a history | their unit |
 //! |---|---|
 //! | only whole numbers | nanoseconds, as in Jepsen |
-//! | some with a fraction | seconds, or the largest of ms, µs and ns that is before the year 2262 |
+//! | some with a fraction | seconds; ms, µs or ns if seconds would be after the year 2262 |
 //! | ISO 8601, with or without a zone | the time since the earliest one |
 //!
 //! The unit only matters for the times that are printed, and for `--quiet-from`. Timestamps keep
