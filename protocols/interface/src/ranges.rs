@@ -62,18 +62,28 @@ fn outside(value: &Value, which: &str, range: &str) -> Option<String> {
     };
     let ends = range.split_once("..").and_then(|(low, high)| magnitude(low).zip(magnitude(high)));
     let (low, high) = ends.unwrap_or_else(|| panic!("invalid range `{range}`: write `1ms..10s`"));
-    if (low..=high).contains(&magnitude(&text)?) {
+    let number = magnitude(&text)?;
+    // The reader of the option then asks for the unit, which is the real mistake.
+    let lacks_unit = number != 0.0 && text.parse::<f64>().is_ok() && needs_unit(range);
+    if lacks_unit || (low..=high).contains(&number) {
         return None;
     }
     Some(format!("{text} is outside the {which} range, {}", range.replace("..", " to ")))
 }
 
+/// Whether a range is one of durations, rates or bandwidths, which a bare number cannot be.
+fn needs_unit(range: &str) -> bool {
+    let (_, high) = range.split_once("..").unwrap_or_default();
+    high.ends_with(char::is_alphabetic) && Size::parse(high).is_err()
+}
+
 /// Parses a number with any unit, and converts it to the base unit.
 fn magnitude(text: &str) -> Option<f64> {
+    let text = text.trim();
     if let Ok(number) = text.parse() {
         Some(number)
     } else if let Some(percent) = text.strip_suffix('%') {
-        Some(percent.parse::<f64>().ok()? / 100.0)
+        Some(percent.trim_end().parse::<f64>().ok()? / 100.0)
     } else if let Ok(Nanos(number)) = Nanos::parse(text) {
         Some(number as f64)
     } else if let Ok(Size(number)) = Size::parse(text) {

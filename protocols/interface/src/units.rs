@@ -6,6 +6,8 @@
 //! value. See [`Nanos`] for an example.
 
 mod bandwidth;
+mod duration;
+mod notation;
 #[cfg(feature = "schema")]
 mod schemas;
 mod throughput;
@@ -20,6 +22,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub use seedbed_sim::Probability;
 
 pub use self::bandwidth::Bandwidth;
+use self::notation::{Decimal, Notation, is_digits};
 #[cfg(feature = "schema")]
 pub use self::schemas::ProbabilitySchema;
 pub use self::throughput::Throughput;
@@ -77,82 +80,20 @@ pub struct Amount(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 pub struct Quantity(pub f64);
 
-/// The units of a quantity, and the words that error messages use for the quantity.
-struct Notation {
-    name: &'static str,
-    /// The word that fills the gap in the error message "unknown ... unit".
-    quantity: &'static str,
-    example: &'static str,
-    /// The units to suggest for a bare number.
-    suggested: [&'static str; 2],
-    /// The main units, largest first, each as a multiple of `smallest`.
-    units: &'static [(&'static str, u64)],
-    /// Other spellings, which are read but never written.
-    spellings: &'static [(&'static str, u64)],
-    smallest: &'static str,
-}
-
-const TIME: Notation = Notation {
-    name: "duration",
-    quantity: "time",
-    example: "10ms",
-    suggested: ["ms", "s"],
-    units: &[
-        ("h", 3_600_000_000_000),
-        ("min", 60_000_000_000),
-        ("s", 1_000_000_000),
-        ("ms", 1_000_000),
-        ("us", 1_000),
-        ("ns", 1),
-    ],
-    spellings: &[("m", 60_000_000_000), ("µs", 1_000), ("μs", 1_000)],
-    smallest: "nanoseconds",
-};
-
 const SIZE: Notation = Notation {
     name: "size",
-    quantity: "size",
     example: "64KiB",
     suggested: ["B", "KiB"],
     units: &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)],
-    spellings: &[("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000), ("KB", 1_000)],
     smallest: "bytes",
+    scale_of: |unit| match unit {
+        "GB" => Some(1_000_000_000),
+        "MB" => Some(1_000_000),
+        "kB" | "KB" => Some(1_000),
+        "byte" | "bytes" => Some(1),
+        _ => None,
+    },
 };
-
-impl Notation {
-    /// Reads `"1.5ms"`.
-    fn parse(&self, text: &str) -> Result<u64, String> {
-        let Notation { name, quantity, example, suggested: [one, other], .. } = self;
-        let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-        let (number, unit) = text.split_at(end);
-        let unit = unit.trim();
-        if number.is_empty() {
-            return Err(format!(
-                "invalid {name} `{text}`: write a number and a unit, such as `{example}`"
-            ));
-        }
-        if unit.is_empty() {
-            return Err(format!("`{text}` has no unit: write `{text}{one}` or `{text}{other}`"));
-        }
-        let mut known = self.units.iter().chain(self.spellings);
-        let Some((_, scale)) = known.find(|(name, _)| *name == unit) else {
-            let units: Vec<String> =
-                self.units.iter().rev().map(|(name, _)| format!("`{name}`")).collect();
-            let (last, others) = units.split_last().expect("every quantity has units");
-            let others = others.join(", ");
-            return Err(format!("unknown {quantity} unit `{unit}`: use {others} or {last}"));
-        };
-        scale_decimal(number, *scale, self.smallest)
-            .map_err(|why| format!("invalid {name} `{text}`: {why}"))
-    }
-
-    /// Writes an amount in the largest unit that gives a whole number: `90s`, not `1.5min`.
-    fn write(&self, amount: u64, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let divides = |(_, scale): &&(&str, u64)| amount != 0 && amount.is_multiple_of(*scale);
-        let (unit, scale) = self.units.iter().find(divides).unwrap_or(&("", 1));
-        write!(formatter, "{}{unit}", amount / scale)
-    }
-}
 
 impl Nanos {
     /// Converts it to a `Duration`.
@@ -176,18 +117,12 @@ impl Nanos {
         Nanos(seconds.saturating_mul(1_000_000_000))
     }
 
-    /// Reads `"10ms"`.
+    /// Reads `"10ms"`, `"1.5 seconds"` or `"1m30s"`.
     ///
     /// # Errors
     /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Nanos, String> {
-        if text == "0" {
-            return Ok(Nanos::ZERO);
-        }
-        if text.starts_with('-') {
-            return Err(format!("invalid duration `{text}`: must not be negative"));
-        }
-        TIME.parse(text).map(Nanos)
+        duration::parse(text).map(Nanos)
     }
 }
 
@@ -238,24 +173,27 @@ impl Size {
 }
 
 impl Rate {
-    /// Reads `"50/s"`.
+    /// Reads `"50/s"`, `"0.5/s"` or `"3/10ms"`.
     ///
     /// # Errors
     /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Rate, String> {
         let wrong = || format!("invalid rate `{text}`: write `50/s` or `3/10ms`");
-        let (count, per) = text.split_once('/').ok_or_else(wrong)?;
-        let count = count.trim();
-        if !is_digits(count) {
-            return Err(wrong());
-        }
-        let count = count.parse::<u64>().map_err(|_| wrong())?;
-        let per = per.trim();
-        let per = if per.starts_with(|c: char| c.is_ascii_digit()) {
-            Nanos::parse(per)?
-        } else {
-            Nanos::parse(&format!("1{per}"))?
+        let Some((count, per)) = text.split_once('/') else {
+            let is_number = Decimal::parse(text).is_ok();
+            return Err(if is_number {
+                format!("`{text}` has no unit: write `{text}/s`")
+            } else {
+                wrong()
+            });
         };
+        let per = per.trim();
+        let has_number = per.starts_with(|letter: char| letter.is_ascii_digit() || letter == '.');
+        let per = if has_number { Nanos::parse(per)? } else { Nanos::parse(&format!("1{per}"))? };
+        // Half an event in a second is one event in two seconds.
+        let (count, periods) =
+            Decimal::parse(count.trim()).ok().and_then(Decimal::to_ratio).ok_or_else(wrong)?;
+        let per = Nanos(per.0.checked_mul(periods).ok_or_else(wrong)?);
         if count == 0 || per == Nanos::ZERO {
             return Err(format!(
                 "invalid rate `{text}`: count and duration must be greater than 0"
@@ -271,40 +209,12 @@ impl Rate {
     }
 }
 
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
 fn split_sign(text: &str) -> (bool, &str) {
+    let text = text.trim();
     match text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, text.strip_prefix('+').unwrap_or(text)),
     }
-}
-
-/// Computes `number * scale` exactly. Fails unless the result is an integer.
-fn scale_decimal(number: &str, scale: u64, unit_name: &str) -> Result<u64, String> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
-    if !is_digits(whole) || !is_digits(fraction) {
-        return Err(format!("`{number}` is not a number"));
-    }
-    let too_large = || format!("`{number}` is too large");
-    let whole = whole.parse::<u64>().map_err(|_| too_large())?;
-    let whole = whole.checked_mul(scale).ok_or_else(too_large)?;
-    let fraction = fraction.trim_end_matches('0');
-    if fraction.is_empty() {
-        return Ok(whole);
-    }
-    let too_fine = || format!("`{number}` does not give a whole number of {unit_name}");
-    let power = u32::try_from(fraction.len()).ok().and_then(|digits| 10_u64.checked_pow(digits));
-    let power = power.ok_or_else(too_fine)?;
-    let digits = fraction.parse::<u64>().map_err(|_| too_fine())?;
-    let scaled = u128::from(digits) * u128::from(scale);
-    if scaled % u128::from(power) != 0 {
-        return Err(too_fine());
-    }
-    let part = u64::try_from(scaled / u128::from(power)).map_err(|_| too_large())?;
-    whole.checked_add(part).ok_or_else(too_large)
 }
 
 impl Nanos {
@@ -331,7 +241,11 @@ impl Nanos {
 
 impl fmt::Display for Nanos {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0 == 0 { formatter.write_str("0s") } else { TIME.write(self.0, formatter) }
+        if self.0 == 0 {
+            formatter.write_str("0s")
+        } else {
+            duration::TIME.write(self.0, formatter)
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Display units, and parsing of grid values as numbers.
 
+use seedbed_scenarios::format::{Bandwidth, Nanos, Rate, Size};
 use seedbed_scenarios::util::text::is_time_measure;
 use serde_json::Value;
 
@@ -63,28 +64,26 @@ pub(super) fn numbers(values: &[&Value]) -> Option<(Vec<f64>, &'static str)> {
 fn number(value: &Value) -> Option<(f64, &'static str)> {
     match value {
         Value::Number(number) => Some((number.as_f64()?, "")),
-        Value::String(text) => {
-            let split = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.');
-            let (digits, ending) = text.split_at(split.unwrap_or(text.len()));
-            let number: f64 = digits.parse().ok()?;
-            match ending.trim() {
-                "" => Some((number, "")),
-                "%" => Some((number, "%")),
-                "/s" => Some((number, "per second")),
-                "ns" => Some((number / 1e6, "ms")),
-                "us" | "\u{3bc}s" | "\u{b5}s" => Some((number / 1e3, "ms")),
-                "ms" => Some((number, "ms")),
-                "s" => Some((number * 1e3, "ms")),
-                "kbit" => Some((number / 1e3, "Mbit/s")),
-                "mbit" => Some((number, "Mbit/s")),
-                "gbit" => Some((number * 1e3, "Mbit/s")),
-                "B" => Some((number / 1024.0, "KiB")),
-                "KiB" => Some((number, "KiB")),
-                "MiB" => Some((number * 1024.0, "KiB")),
-                _ => None,
-            }
-        }
+        Value::String(text) => number_with_unit(text.trim()),
         Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
+    }
+}
+
+fn number_with_unit(text: &str) -> Option<(f64, &'static str)> {
+    let plain = |text: &str| text.trim_end().parse().ok().filter(|number: &f64| number.is_finite());
+    if let Some(number) = plain(text) {
+        Some((number, ""))
+    } else if let Some(percent) = text.strip_suffix('%') {
+        Some((plain(percent)?, "%"))
+    } else if let Ok(Nanos(time)) = Nanos::parse(text) {
+        Some((time as f64 / 1e6, "ms"))
+    } else if let Ok(Bandwidth(bits)) = Bandwidth::parse(text) {
+        Some((bits as f64 / 1e6, "Mbit/s"))
+    } else if let Ok(Size(bytes)) = Size::parse(text) {
+        Some((bytes as f64 / 1024.0, "KiB"))
+    } else {
+        let Rate { count, per } = Rate::parse(text).ok()?;
+        Some((count as f64 * 1e9 / per.0 as f64, "per second"))
     }
 }
 
@@ -105,6 +104,10 @@ mod tests {
         assert_eq!(parse(json!(["1ms", "2s"])), Some((vec![1.0, 2000.0], "ms")));
         assert_eq!(parse(json!(["100kbit", "1gbit"])), Some((vec![0.1, 1000.0], "Mbit/s")));
         assert_eq!(parse(json!(["512B", "1MiB"])), Some((vec![0.5, 1024.0], "KiB")));
+        assert_eq!(parse(json!([".5s", "1m30s"])), Some((vec![500.0, 90_000.0], "ms")));
+        assert_eq!(parse(json!(["1 %", "2 %"])), Some((vec![1.0, 2.0], "%")));
+        assert_eq!(parse(json!(["0.5/s", "120/min"])), Some((vec![0.5, 2.0], "per second")));
+        assert_eq!(parse(json!(["10Mbit", "1Gbps"])), Some((vec![10.0, 1000.0], "Mbit/s")));
         assert_eq!(parse(json!(["1ms", "2%"])), None);
         assert_eq!(parse(json!([["150ms", "300ms"]])), None);
         assert_eq!(parse(json!(["ring", "full"])), None);

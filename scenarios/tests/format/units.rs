@@ -16,10 +16,51 @@ fn durations_are_exact() {
     assert_eq!(read("0"), Ok(0));
     assert_eq!(read("0.000000001s"), Ok(1));
     for wrong in
-        ["10", "", "ms", "1.5ns", "-1s", "1e3s", "1..5s", ".5s", "5parsecs", "99999999999h"]
+        ["10", "", "ms", "1.5ns", "-1s", "1e3s", "1..5s", "5.s", "5parsecs", "99999999999h"]
     {
         assert!(read(wrong).is_err(), "{wrong} was accepted");
     }
+}
+
+#[test]
+fn values_may_be_spelt_as_people_type_them() {
+    for (text, milliseconds) in [
+        ("1m30s", 90_000),
+        ("1h 30min", 5_400_000),
+        ("1 minute, 0.5 seconds", 60_500),
+        ("2 seconds", 2_000),
+        ("2sec", 2_000),
+        (".5s", 500),
+        (" 1.5 hours ", 5_400_000),
+        ("2\u{a0}ms", 2),
+        ("1000\u{3bc}s", 1),
+        ("1000000.0ns", 1),
+        ("0.00000250000000000000000h", 9),
+    ] {
+        assert_eq!(Nanos::parse(text), Ok(Nanos::from_millis(milliseconds)), "{text}");
+    }
+    assert_eq!(Nanos::parse("0.0000000001h"), Ok(Nanos(360)));
+    assert_eq!(SignedNanos::parse("-1m30s"), Ok(SignedNanos(-90_000_000_000)));
+    for text in ["10Mbit", "10 Mbit/s", "10Mbps", "10000Kbit", ".01Gbit"] {
+        assert_eq!(Bandwidth::parse(text), Ok(Bandwidth(10_000_000)), "{text}");
+    }
+    for (text, same) in [("0.5/s", "1/2s"), ("2.5 / second", "5/2s"), ("3.0/.5s", "3/500ms")] {
+        assert_eq!(Rate::parse(text).unwrap(), Rate::parse(same).unwrap(), "{text}");
+    }
+    assert_eq!(Probability::parse("1 %").unwrap(), Probability::parse("1%").unwrap());
+    assert_eq!(Size::parse(".5 KiB"), Ok(Size(512)));
+}
+
+#[test]
+fn an_ambiguous_value_is_refused_with_its_cause() {
+    for text in ["1,500ms", "1 500ms", "1m1,5s"] {
+        assert!(Nanos::parse(text).unwrap_err().contains("with a point"), "{text}");
+    }
+    for text in ["1h30", "30s1m", "1m30s ago"] {
+        assert!(Nanos::parse(text).unwrap_err().contains("`1h30m`"), "{text}");
+    }
+    assert!(Size::parse("1,5kB").unwrap_err().contains("with a point"));
+    assert!(Rate::parse("10").unwrap_err().contains("`10/s`"));
 }
 
 #[test]
@@ -48,7 +89,7 @@ fn other_units_are_exact() {
     assert_eq!(Bandwidth::parse("1.5mbit"), Ok(Bandwidth(1_500_000)));
     assert_eq!(Bandwidth::parse("64 kbit"), Ok(Bandwidth(64_000)));
     assert_eq!(Bandwidth(1_500_000).to_string(), "1500kbit");
-    for wrong in ["64", "0bit", "1.5bit", "mbit", "1Mbit", "1mbps", "-1bit", "99999999999gbit"] {
+    for wrong in ["64", "0bit", "1.5bit", "mbit", "1MB", "1mbps", "-1bit", "99999999999gbit"] {
         assert!(Bandwidth::parse(wrong).is_err(), "{wrong} was accepted");
     }
     for wrong in ["20", "1.5ppm", "ppm", "--2ppm", "9999999ppm"] {

@@ -92,7 +92,7 @@ impl Probability {
     /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Probability, String> {
         let invalid = || format!("invalid probability `{text}`: write 0.05 or \"5%\"");
-        let Some(percent) = text.strip_suffix('%') else {
+        let Some(percent) = text.trim_end().strip_suffix('%') else {
             return Probability::from_float(parse_plain_number(text).ok_or_else(invalid)?);
         };
         let percent = parse_plain_number(percent).ok_or_else(invalid)?;
@@ -120,6 +120,7 @@ impl Probability {
 
 /// Parses digits with at most one decimal point. Rejects exponents, signs, `inf` and `NaN`.
 fn parse_plain_number(text: &str) -> Option<f64> {
+    let text = text.trim();
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     text.parse::<f64>().ok().filter(|number| is_plain && number.is_finite())
 }

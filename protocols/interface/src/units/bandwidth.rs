@@ -8,18 +8,28 @@ use super::Notation;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bandwidth(pub u64);
 
-const BANDWIDTH: Notation = Notation {
+static BANDWIDTH: Notation = Notation {
     name: "bandwidth",
-    quantity: "bandwidth",
     example: "1mbit",
     suggested: ["kbit", "mbit"],
     units: &[("gbit", 1_000_000_000), ("mbit", 1_000_000), ("kbit", 1_000), ("bit", 1)],
-    spellings: &[],
     smallest: "bits per second",
+    scale_of: |unit| {
+        // `mbps` is missing, because `tc` takes it for megabytes.
+        let unit = match unit {
+            "Gbps" => "gbit",
+            "Mbps" => "mbit",
+            "kbps" | "Kbps" => "kbit",
+            "bps" => "bit",
+            _ => unit.strip_suffix("/s").unwrap_or(unit),
+        };
+        let known = BANDWIDTH.units.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit));
+        known.map(|(_, scale)| *scale)
+    },
 };
 
 impl Bandwidth {
-    /// Reads `"1mbit"`.
+    /// Reads `"1mbit"`, `"10Mbit/s"` or `"10Mbps"`.
     ///
     /// # Errors
     /// Returns a message if the text is invalid.

@@ -7,6 +7,12 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use super::{Amount, Bandwidth, Drift, Nanos, Quantity, SignedNanos, Size, Throughput};
 use crate::ranges::Ranges;
 
+/// A decimal number in a pattern, with any spaces around it.
+const NUMBER: &str = r"\s*([0-9]+(\.[0-9]+)?|\.[0-9]+)\s*";
+const TIME_UNIT: &str =
+    "(h(ours?|rs?)?|m(in(ute)?s?)?|seconds?|[mnuµμ]?s(ecs?)?|(milli|micro|nano)(s|seconds?)?)";
+const SIZE_UNIT: &str = "(B|bytes?|kB|KB|KiB|MB|MiB|GB|GiB)";
+
 /// The schema of a [`Probability`](super::Probability), which cannot have one itself because the
 /// kernel does not depend on JSON.
 ///
@@ -24,7 +30,7 @@ impl JsonSchema for ProbabilitySchema {
             "description": "A probability: a number from 0 to 1, or a percentage such as \"5%\".",
             "anyOf": [
                 { "type": "number", "minimum": 0, "maximum": 1 },
-                { "type": "string", "pattern": r"^[0-9]+(\.[0-9]+)?%$" },
+                { "type": "string", "pattern": format!(r"^{NUMBER}(%\s*)?$") },
             ],
             "range": Ranges { valid: "0%..100%", usual: "0%..100%" },
         })
@@ -38,9 +44,9 @@ impl JsonSchema for Nanos {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "A duration with its unit: \"10ms\", \"1.5s\", \"2min\".",
+            "description": "A duration with its unit: \"10ms\", \"1.5s\", \"2min\", \"1m30s\".",
             "type": "string",
-            "pattern": r"^(0|[0-9]+(\.[0-9]+)?\s*(ns|us|µs|μs|ms|s|m|min|h))$",
+            "pattern": format!(r"^(0|({NUMBER}{TIME_UNIT},?)+)\s*$"),
             // Ten years, so that dozens of durations can be added without overflow.
             "range": Ranges { valid: "0s..87600h", usual: "0s..24h" },
         })
@@ -56,7 +62,7 @@ impl JsonSchema for SignedNanos {
         json_schema!({
             "description": "A duration with its unit, which may be negative: \"-5ms\".",
             "type": "string",
-            "pattern": r"^[+-]?(0|[0-9]+(\.[0-9]+)?\s*(ns|us|µs|μs|ms|s|m|min|h))$",
+            "pattern": format!(r"^[+-]?(0|({NUMBER}{TIME_UNIT},?)+)\s*$"),
             "range": Ranges { valid: "-876000h..876000h", usual: "-24h..24h" },
         })
     }
@@ -86,7 +92,7 @@ impl JsonSchema for Size {
         json_schema!({
             "description": "A number of bytes with its unit: \"64KiB\".",
             "type": "string",
-            "pattern": r"^[0-9]+(\.[0-9]+)?\s*(B|kB|KB|KiB|MB|MiB|GB|GiB)$",
+            "pattern": format!(r"^{NUMBER}{SIZE_UNIT}\s*$"),
             "range": Ranges { valid: "0B..1048576GiB", usual: "0B..1024GiB" },
         })
     }
@@ -99,9 +105,9 @@ impl JsonSchema for Bandwidth {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "Bits per second, such as \"1mbit\" or \"64kbit\".",
+            "description": "Bits per second, such as \"64kbit\", \"10Mbit\" or \"1Gbps\".",
             "type": "string",
-            "pattern": r"^[0-9]+(\.[0-9]+)?\s*(bit|kbit|mbit|gbit)$",
+            "pattern": format!(r"^{NUMBER}([kKmMgG]?[bB][iI][tT](/s)?|[kKMG]?bps)\s*$"),
             "range": Ranges { valid: "1bit..1000000gbit", usual: "1kbit..1000gbit" },
         })
     }
@@ -116,7 +122,7 @@ impl JsonSchema for Throughput {
         json_schema!({
             "description": "Bytes per second, such as \"100MB/s\" or \"64KiB/s\".",
             "type": "string",
-            "pattern": r"^[0-9]+(\.[0-9]+)?\s*(B|kB|KB|KiB|MB|MiB|GB|GiB)\s*/s$",
+            "pattern": format!(r"^{NUMBER}{SIZE_UNIT}\s*/s\s*$"),
             "range": Ranges { valid: "1B/s..1000000GB/s", usual: "1kB/s..100GB/s" },
         })
     }

@@ -14,7 +14,7 @@ impl Throughput {
     /// # Errors
     /// Returns a message if the text is invalid.
     pub fn parse(text: &str) -> Result<Throughput, String> {
-        let Some(size) = text.strip_suffix("/s") else {
+        let Some(size) = text.trim_end().strip_suffix("/s") else {
             return Err(format!(
                 "invalid throughput `{text}`: write a size and `/s`, such as `100MB/s`"
             ));

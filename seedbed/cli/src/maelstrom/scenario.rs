@@ -6,7 +6,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 use clap::{Args, ValueEnum};
 use seedbed_checkers_extra::transactions::IsolationLevel;
 use seedbed_commands::CommandError;
-use seedbed_scenarios::format::{FaultKind, Nanos, RandomKind};
+use seedbed_scenarios::format::{FaultKind, Nanos, RandomKind, Rate};
 use serde_json::{Value, json};
 
 const WORKLOADS: [&str; 10] = [
@@ -79,8 +79,8 @@ pub(super) struct TestOptions {
     #[arg(long, default_value = "1n", value_parser = read_concurrency, value_name = "N")]
     concurrency: Concurrency,
     /// The mean latency between nodes. Messages to and from clients are not delayed.
-    #[arg(long, default_value_t = 0, value_name = "MILLIS")]
-    latency: u32,
+    #[arg(long, default_value = "0", value_parser = read_latency, value_name = "MILLIS")]
+    latency: Nanos,
     /// The distribution of that latency.
     #[arg(long, value_enum, default_value = "constant", value_name = "NAME")]
     latency_dist: LatencyDistribution,
@@ -117,18 +117,35 @@ pub(super) struct TestOptions {
     max_writes_per_key: Option<NonZeroU64>,
 }
 
+// Maelstrom's flags take bare numbers. Ours also take a unit, as everywhere else.
+
 fn read_seconds(text: &str) -> Result<Nanos, String> {
-    match text.parse::<f64>() {
-        Ok(seconds) if (0.001..=1e6).contains(&seconds) => Ok(Nanos((seconds * 1e9) as u64)),
-        _ => Err("expected a number of seconds, from 0.001 to 1000000".to_owned()),
+    let time = match text.parse::<f64>() {
+        Ok(seconds) => Nanos((seconds * 1e9) as u64),
+        Err(_) => Nanos::parse(text)?,
+    };
+    if (MILLISECOND..=1_000_000 * SECOND).contains(&time.0) {
+        return Ok(time);
+    }
+    Err("expected a number of seconds, from 0.001 to 1000000".to_owned())
+}
+
+fn read_latency(text: &str) -> Result<Nanos, String> {
+    match text.parse::<u32>() {
+        Ok(milliseconds) => Ok(Nanos::from_millis(milliseconds.into())),
+        Err(_) => Nanos::parse(text),
     }
 }
 
 fn read_rate(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(rate) if rate == 0.0 || (0.001..=1e6).contains(&rate) => Ok(rate),
-        _ => Err("expected 0, or a number from 0.001 to 1000000".to_owned()),
+    let rate = match text.parse::<f64>() {
+        Ok(rate) => rate,
+        Err(_) => Rate::parse(text).map(|rate| rate.count as f64 * 1e9 / rate.per.0 as f64)?,
+    };
+    if rate == 0.0 || (0.001..=1e6).contains(&rate) {
+        return Ok(rate);
     }
+    Err("expected 0, or a number from 0.001 to 1000000".to_owned())
 }
 
 fn read_concurrency(text: &str) -> Result<Concurrency, String> {
@@ -138,7 +155,11 @@ fn read_concurrency(text: &str) -> Result<Concurrency, String> {
 }
 
 fn read_availability(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
+    let share = match text.strip_suffix('%') {
+        Some(percent) => percent.trim().parse::<f64>().map(|percent| percent / 100.0),
+        None => text.parse(),
+    };
+    match share {
         _ if text == "total" => Ok(1.0),
         Ok(share) if (0.0..=1.0).contains(&share) => Ok(share),
         _ => Err("expected `total`, or a number from 0 to 1".to_owned()),
@@ -160,7 +181,8 @@ impl TestOptions {
     pub(super) fn scenario(&self, name: &str, command: &[String]) -> Result<Value, CommandError> {
         let nodes = self.count_nodes();
         let mut scenario = json!({
-            "format_version": 1,
+            "kind": "scenario",
+            "format_version": 2,
             "name": name,
             "protocol": "maelstrom",
             "params": self.params(command)?,
@@ -231,11 +253,13 @@ impl TestOptions {
     }
 
     fn network(&self) -> Value {
-        let mean = u64::from(self.latency) * MILLISECOND;
+        let mean = self.latency.0;
         let latency = match self.latency_dist {
             _ if mean == 0 => json!(LEAST_LATENCY),
             LatencyDistribution::Constant => json!(Nanos(mean)),
-            LatencyDistribution::Uniform => json!({ "uniform": ["0s", Nanos(2 * mean)] }),
+            LatencyDistribution::Uniform => {
+                json!({ "uniform": ["0s", Nanos(mean.saturating_mul(2))] })
+            }
             LatencyDistribution::Exponential => json!({ "exponential": { "mean": Nanos(mean) } }),
         };
         // Maelstrom's queues have no limit.
@@ -252,7 +276,7 @@ impl TestOptions {
     /// The time after which a client gives up, as in Maelstrom.
     fn client_timeout(&self) -> Nanos {
         match self.workload.as_str() {
-            "lin-kv" => Nanos(SECOND.max(10 * u64::from(self.latency) * MILLISECOND)),
+            "lin-kv" => Nanos(SECOND.max(self.latency.0.saturating_mul(10))),
             _ => Nanos(5 * SECOND),
         }
     }
