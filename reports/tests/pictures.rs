@@ -298,7 +298,7 @@ fn unfinished_results_are_said_to_be_unfinished() {
         "checked": [], "faults": [],
     });
     let header = json!({
-        "format_version": 1, "grid": { "set": [], "vary": [] },
+        "format_version": 2, "grid": { "set": [], "vary": [] },
         "seeds": { "range": { "from": "0", "count": "300" } },
         "scenarios": [planned(criteria)],
     });

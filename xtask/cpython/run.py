@@ -52,7 +52,7 @@ def run_natively(module):
 
 def scenario_of(module, methods):
     return {
-        "format_version": 1,
+        "format_version": 2,
         "name": "cpython",
         "protocol": "server",
         "params": {

@@ -47,7 +47,7 @@ struct Remark {
 impl Conversation {
     /// `scenario` is the text of a scenario file, without `format_version` and `name`.
     pub fn new(protocols: Vec<&'static dyn AnyProtocol>, scenario: &str) -> Conversation {
-        let header = r#"{ "format_version": 1, "name": "conversation","#;
+        let header = r#"{ "format_version": 2, "name": "conversation","#;
         Conversation {
             registry: protocols.into_iter().collect(),
             scenario: scenario.replacen('{', header, 1),

@@ -9,8 +9,8 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use seedbed_extent::{extent, is_full};
 use seedbed_interface::AnyProtocol;
 use seedbed_scenarios::format::{
-    Catalog, DiskFiles, Document, Expect, ExpectedViolation, FaultSpec, FileKind, RandomKind,
-    Scenario, load,
+    Catalog, DiskFiles, Expect, ExpectedViolation, FaultSpec, FileKind, RandomKind, Scenario, load,
+    read_document,
 };
 use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
@@ -176,7 +176,7 @@ fn scenario_files() -> Vec<ScenarioFile> {
         let is_slow = SLOW_FOLDERS.iter().any(|folder| name.starts_with(folder));
         let is_json = path.extension().is_some_and(|extension| extension == "json");
         if !is_slow && is_json && FileKind::of_file(&path) == Some(FileKind::Scenario) {
-            let document = Document::read(&DiskFiles::default(), &path, &[]);
+            let document = read_document(&DiskFiles::default(), &path, &[], &Catalog::default());
             let document = document.unwrap_or_else(|errors| panic!("{errors}"));
             if document.plots.is_none() {
                 let name = name.to_string_lossy().replace('\\', "/");

@@ -5,12 +5,15 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::VecMap;
-use seedbed_scenarios::format::{Measure, Study, open_regular, read_regular};
+use seedbed_scenarios::format::{
+    Measure, Study, decode_text, migrate, open_regular, read_regular, stated_version,
+};
 use seedbed_scenarios::load::{Convergence, Criteria, Point};
 use seedbed_scenarios::run::{
     MainMeasure, Messages, RunDigest, RunRecord, Series, Verdict, Warning,
 };
 use seedbed_scenarios::sweep::{Description, Header, Spread, Summary};
+use seedbed_scenarios::util::canonical;
 use seedbed_scenarios::util::sample::Precision;
 use serde::Deserialize;
 use serde_json::Value;
@@ -319,12 +322,24 @@ fn read_summary(
     source: &mut Source,
     groups: &mut Vec<Group>,
 ) -> Result<(), ReadError> {
-    let text = read_regular(path).map_err(io_error(path))?;
+    let bytes = read_regular(path).map_err(io_error(path))?;
+    let damaged = |line: usize, problem: String| ReadError::Damaged {
+        path: path.display().to_string(),
+        line,
+        problem,
+    };
+    let invalid = |error: serde_json::Error| {
+        damaged(error.line().max(1), format!("invalid summary: {error}"))
+    };
+    let text =
+        decode_text(&bytes).map_err(|error| damaged(error.line(), error.cause.to_string()))?;
+    let mut json = canonical::parse_line(text.as_bytes()).map_err(invalid)?;
+    if stated_version(&json).map_err(|error| damaged(1, error.to_string()))?.is_none() {
+        migrate::summary(&mut json);
+    }
     // Parse from bytes, like `read_lines`. A second input type would compile each parser twice.
-    let summary: SummaryFile = serde_json::from_slice(&text).map_err(|error| {
-        let (path, line) = (path.display().to_string(), error.line());
-        ReadError::Damaged { path, line, problem: format!("invalid summary: {error}") }
-    })?;
+    let summary: SummaryFile =
+        serde_json::from_slice(canonical::line(&json).as_bytes()).map_err(invalid)?;
     source.study = summary.study;
     source.convergence = summary.convergence;
     groups.extend(summary.histograms.into_iter().map(|spread| Group::new(index, spread)));
@@ -344,7 +359,7 @@ fn read_lines(
     };
     let mut reader = BufReader::with_capacity(1 << 18, open_regular(path).map_err(io_error(path))?);
     let first_group = groups.len();
-    let mut text = Vec::new();
+    let (mut text, mut header) = (Vec::new(), Header::default());
     for number in 1.. {
         text.clear();
         let length = reader.read_until(b'\n', &mut text).map_err(io_error(path))?;
@@ -357,11 +372,12 @@ fn read_lines(
             break;
         }
         if number == 1 {
-            source.add_header(Header::parse(&text).map_err(|problem| damaged(1, problem))?);
+            header = Header::parse(&text).map_err(|problem| damaged(1, problem))?;
+            source.add_header(header.clone());
             continue;
         }
-        let line: Line =
-            serde_json::from_slice(&text).map_err(|error| damaged(number, error.to_string()))?;
+        let line: Line = serde_json::from_slice(&header.current_row(&text))
+            .map_err(|error| damaged(number, error.to_string()))?;
         add_run(group_of(&line, index, first_group, groups), &line.into_record(), source);
     }
     Ok(())

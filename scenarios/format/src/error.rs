@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use annotate_snippets::{AnnotationKind, Element, Group, Level, Origin, Renderer, Snippet};
+use seedbed_text::TextError;
 use serde::Serialize;
 
 use super::decode::UnknownKey;
@@ -111,6 +112,21 @@ impl Error {
             help: None,
             unknown_key: None,
         }
+    }
+
+    /// The error for a file whose bytes are not text. `name` is the name of that file.
+    #[must_use]
+    pub fn of_text(name: String, error: TextError, may_be_quoted: bool) -> Error {
+        let TextError { cause, text, offset } = error;
+        let span = offset..text.ceil_char_boundary(offset + 1);
+        let source = Arc::new(SourceText { name, text, may_be_quoted });
+        Error::new(ErrorKind::Syntax, Path::root(), cause.to_string())
+            .at(SourceSpan { source, span })
+    }
+
+    /// Whether the error is in a file from which nothing may be shown.
+    pub(super) fn is_in_private_file(&self) -> bool {
+        self.place.as_ref().is_some_and(|place| !place.source.may_be_quoted)
     }
 
     /// Marks the error as one about an unknown key.

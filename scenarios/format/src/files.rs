@@ -1,15 +1,12 @@
-//! Reads untrusted files safely, and detects their kind.
+//! Reads untrusted files safely.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Take};
 use std::path::{Path, PathBuf};
 
 use seedbed_sim::VecMap;
-use serde_json::{Map, Value};
 
-use crate::comments::without_comments;
 use crate::names::nearest;
-use crate::schema::{self, SCENARIO};
 
 /// The longest file that is read into memory, in bytes.
 const FILE_MAX: u64 = 1 << 30;
@@ -178,102 +175,4 @@ fn list_disk(path: &Path) -> io::Result<Vec<PathBuf>> {
     }
     found.sort();
     Ok(found)
-}
-
-/// A kind of file that seedbed reads or writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileKind {
-    /// A scenario, or a part of one.
-    Scenario,
-    /// A failure file.
-    Failure,
-    /// The trace of a failed test.
-    Trace,
-    /// `results.jsonl` or `summary.json` of a sweep.
-    Results,
-    /// A history of client operations.
-    History,
-    /// Any other JSON.
-    Other,
-}
-
-impl FileKind {
-    /// Detects the kind of a file from its first JSON value. Returns `None` if that value is
-    /// unreadable.
-    #[must_use]
-    pub fn of_file(path: &Path) -> Option<FileKind> {
-        let mut start = Vec::new();
-        open_regular(path).ok()?.take(1 << 24).read_to_end(&mut start).ok()?;
-        let text = String::from_utf8_lossy(&start);
-        if text.trim_start_matches(['[', '(', ' ', '\n']).starts_with("{:") {
-            return Some(FileKind::History);
-        }
-        let first_line = |_| serde_json::from_str(text.lines().next().unwrap_or_default());
-        let commented = |_| serde_json::from_str(&without_comments(&text));
-        let value: Value =
-            serde_json::from_str(&text).or_else(first_line).or_else(commented).ok()?;
-        let kind = value.get(0).unwrap_or(&value).as_object().map_or(FileKind::Other, FileKind::of);
-        // Only a history can be a list.
-        Some(if value.is_array() && kind != FileKind::History { FileKind::Other } else { kind })
-    }
-
-    fn of(fields: &Map<String, Value>) -> FileKind {
-        let has = |keys: &[&str]| keys.iter().all(|key| fields.contains_key(*key));
-        let is_telling = |key: &str| {
-            !["name", "about", "$schema", "format_version"].contains(&key) && has(&[key])
-        };
-        if has(&["scenario", "digest", "checkpoints"]) {
-            FileKind::Failure
-        } else if has(&["seedbed_trace"]) {
-            FileKind::Trace
-        } else if has(&["scenarios", "grid"]) || has(&["signatures", "as_expected"]) {
-            FileKind::Results
-        } else if has(&["verdict", "digest"]) || has(&["compilerOptions"]) {
-            FileKind::Other
-        } else if has(&["type", "f"]) || has(&["process"]) {
-            FileKind::History
-        } else if schema::keys(&SCENARIO).any(is_telling)
-            || (has(&["name"]) && (has(&["format_version"]) || has(&["about"])))
-        {
-            FileKind::Scenario
-        } else {
-            FileKind::Other
-        }
-    }
-}
-
-/// Whether a text is clearly a scenario, even an invalid one. Errors quote only such
-/// texts, because other files may contain secrets.
-pub(super) fn may_be_quoted(text: &str) -> bool {
-    let text = without_comments(text);
-    let Ok(Value::Object(fields)) = serde_json::from_str(&text) else {
-        let compact: String = text.split_whitespace().collect();
-        let marks = [r#""format_version":1"#, "scenario.schema.json"];
-        let is_marked = marks.iter().any(|mark| compact.contains(mark));
-        let has = |key: &str| compact.contains(&format!("\"{key}\":"));
-        return compact.starts_with('{') && (is_marked || has_main_keys(&has));
-    };
-    let keys: Vec<&str> = schema::keys(&SCENARIO).chain(["$comment"]).collect();
-    let is_foreign = |key: &&String| {
-        !keys.contains(&key.as_str()) && nearest(key, keys.iter().copied()).is_none()
-    };
-    let foreign = fields.keys().filter(is_foreign).count();
-    let has = |key: &str| fields.contains_key(key);
-    let base = fields.get("extends").and_then(Value::as_str);
-    let extends_library = base.is_some_and(|base| base.starts_with("builtin:"));
-    match fields.get("format_version") {
-        Some(Value::Number(_)) => foreign * 2 < fields.len(),
-        _ if has_main_keys(&has) || extends_library => foreign * 2 < fields.len(),
-        _ => {
-            foreign == 0
-                && ["extends", "protocol", "faults", "vary", "variants"].into_iter().any(has)
-        }
-    }
-}
-
-/// Whether a file has the keys of the shortest scenarios.
-fn has_main_keys(has: &dyn Fn(&str) -> bool) -> bool {
-    let is_varied = has("vary") || has("variants");
-    (has("protocol") && (has("workloads") || has("faults") || is_varied))
-        || (has("extends") && is_varied)
 }

@@ -3,9 +3,9 @@
 //! Loading has four stages. Each reports all errors that it finds, and errors stop the later
 //! stages.
 //!
-//! 1. `document`, `extends`, `set`: parse the text into one JSON object. This rejects duplicate
-//!    keys, merges base files, removes comments and applies `--set`. [`Document`] records the
-//!    origin of each value.
+//! 1. `source`, [`migrate`], `document`: parse the text into one JSON object. This rejects
+//!    duplicate keys, removes comments, translates older formats, merges base files and applies
+//!    `--set`. [`Document`] records the origin of each value.
 //! 2. `decode`: convert the JSON to a [`Scenario`]. This finds unknown keys, missing keys and wrong
 //!    types. `loader` adds the fields that the file may leave out.
 //! 3. [`validate()`]: check names against a [`Catalog`], and times against the end of the run.
@@ -15,7 +15,7 @@
 //! [`generate`].
 //!
 //! **The modules have no import cycle.** From the bottom up: the types of single fields, [`spec`],
-//! `document`, [`catalog`], [`mod@validate`], and `loader`, which runs the stages.
+//! `document`, [`catalog`], [`migrate`], [`mod@validate`], and `loader`, which runs the stages.
 //!
 //! **Every error has a location.** The types derive serde's traits and `JsonSchema`, but do not
 //! read through `tag`, `flatten` or `untagged`, which lose the location. A variant is an object
@@ -35,10 +35,11 @@ mod document;
 pub mod end;
 pub mod error;
 pub mod expect;
-mod extends;
 pub mod faults;
+mod file_kind;
 mod files;
 pub mod generate;
+mod heading;
 mod host_names;
 pub mod hosts;
 pub mod imports;
@@ -49,6 +50,8 @@ pub mod latency;
 mod loaded;
 mod loader;
 mod measure_names;
+pub mod migrate;
+mod migration_log;
 mod named;
 pub mod names;
 pub mod network;
@@ -84,16 +87,18 @@ pub use end::*;
 pub use error::{Error, ErrorKind, ErrorReport, Errors};
 pub use expect::*;
 pub use faults::*;
-pub use files::{
-    DiskFiles, FileKind, Files, MemoryFiles, nearest_path, open_regular, read_regular,
-};
+pub use file_kind::FileKind;
+pub use files::{DiskFiles, Files, MemoryFiles, nearest_path, open_regular, read_regular};
+pub use heading::{FORMAT_VERSION, StoredKind, VersionError, stated_version};
 pub use host_names::NamedHost;
 pub use hosts::*;
 pub use inputs::{Blank, Input, InputPaths, LoadedInputs, Numbers, RandomText};
 pub use known::KnownBug;
 pub use latency::*;
 pub use loaded::LoadedScenario;
-pub use loader::{load, load_document, load_from, load_text, share_defaults};
+pub use loader::{
+    load, load_document, load_from, load_text, parse_document, read_document, share_defaults,
+};
 pub use measure_names::measure_name;
 pub use named::Named;
 pub use network::*;
@@ -102,6 +107,7 @@ pub use schema::{schema, schema_text};
 pub use script::*;
 pub use search::*;
 pub use seedbed_interface::{Path, Segment};
+pub use seedbed_text::{TextError, decode as decode_text};
 pub use selector::*;
 pub use set::Setting;
 pub use spec::*;

@@ -1,4 +1,25 @@
-//! Suggestions for misspelt names.
+//! The names that users may choose, and suggestions for misspelt names.
+
+/// Whether a character is a letter or a digit in any script. Many scripts need marks and joiners
+/// that Unicode does not count as letters, so all beyond ASCII is allowed unless it hides text.
+#[must_use]
+pub fn is_name_letter(letter: char) -> bool {
+    let changes_direction = matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let hides_text = letter.is_control() || letter.is_whitespace() || changes_direction;
+    letter.is_ascii_alphanumeric() || !(letter.is_ascii() || hides_text)
+}
+
+/// Whether the name of a scenario can be part of a file name.
+pub(crate) fn is_valid_name(name: &str) -> bool {
+    let is_allowed = |letter: char| is_name_letter(letter) || "-_./+ ".contains(letter);
+    name.chars().all(is_allowed) && !name.starts_with('/') && !name.contains("..")
+}
+
+/// Makes a name from any text, such as the name of a file.
+#[must_use]
+pub fn name_from(text: &str) -> String {
+    text.replace(|letter: char| !is_name_letter(letter) && letter != '_', "-")
+}
 
 /// A suggestion lists at most this many names that differ only in their prefix.
 const NAMESAKES_MAX: usize = 3;

@@ -67,9 +67,9 @@ pub enum SampleSize {
 impl SampleSize {
     fn parse(text: &str) -> Option<SampleSize> {
         match text.strip_suffix('%') {
-            Some(digits) => {
-                parse_plain(digits).filter(|percent| *percent <= 100).map(SampleSize::Percent)
-            }
+            Some(digits) => parse_plain(digits.trim_end())
+                .filter(|percent| *percent <= 100)
+                .map(SampleSize::Percent),
             None => parse_plain(text).map(SampleSize::Count),
         }
     }

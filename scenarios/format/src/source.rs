@@ -3,11 +3,13 @@
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
-use serde_json::{Map, Value};
+use seedbed_sim::VecMap;
+use serde_json::Value;
 
 use crate::comments::without_comments;
-use crate::error::{Error, ErrorKind, Errors, SourceSpan, SourceText};
-use crate::files::may_be_quoted;
+use crate::error::{Error, ErrorKind, ErrorReport, Errors, SourceSpan, SourceText};
+use crate::file_kind::may_be_quoted;
+use crate::migration_log::MigrationLog;
 use crate::path::Path;
 use crate::position::{Spans, line_and_column, offset_of};
 
@@ -18,13 +20,24 @@ pub(super) struct Source {
     pub(super) path: PathBuf,
     text: Arc<SourceText>,
     spans: Spans,
+    /// How the file's JSON differs from its text, if that has an older format.
+    pub(super) migration: MigrationLog,
 }
 
 /// A file's JSON object and its source, before `extends` is merged.
 #[derive(Debug)]
 pub(super) struct ParsedFile {
     pub(super) source: Source,
-    pub(super) fields: Map<String, Value>,
+    pub(super) value: Value,
+}
+
+/// A file with the fields of its bases.
+pub(super) struct MergedFiles {
+    /// The file itself first, then the bases.
+    pub(super) sources: Vec<Source>,
+    pub(super) value: Value,
+    /// Which source each top-level field is from.
+    pub(super) origins: VecMap<String, usize>,
 }
 
 impl Source {
@@ -32,18 +45,46 @@ impl Source {
         self.text.may_be_quoted
     }
 
+    /// Lets errors quote a file that has turned out to be a scenario.
+    pub(super) fn allow_quoting(&mut self) {
+        let SourceText { name, text, .. } = &*self.text;
+        self.text =
+            Arc::new(SourceText { name: name.clone(), text: text.clone(), may_be_quoted: true });
+    }
+
     /// The location of a path, or of its nearest existing ancestor.
     pub(super) fn place(&self, path: &Path, in_key: bool) -> SourceSpan {
+        self.written_place(&self.migration.written_place(path), in_key)
+    }
+
+    fn written_place(&self, path: &Path, in_key: bool) -> SourceSpan {
         SourceSpan { source: Arc::clone(&self.text), span: self.spans.find(path, in_key) }
+    }
+
+    /// An error at the value of a path.
+    pub(super) fn error(&self, kind: ErrorKind, path: &Path, message: impl ToString) -> Errors {
+        Error::new(kind, path.clone(), message.to_string()).at(self.place(path, false)).into()
+    }
+
+    /// The places whose meaning the migration could not keep.
+    pub(super) fn migration_notes(&self) -> impl Iterator<Item = ErrorReport> {
+        self.migration.notes.iter().map(|(path, note)| {
+            let place = self.written_place(path, false);
+            Error::new(ErrorKind::Meaning, Path::root(), note).at(place).report()
+        })
     }
 }
 
 /// Parses a JSON object, rejects duplicate keys, and removes comments.
 pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors> {
     let name = path.display().to_string();
-    // Some editors add an invisible byte order mark, which JSON forbids.
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-    let text = String::from_utf8_lossy(bytes).into_owned();
+    let text = match seedbed_text::decode(bytes) {
+        Ok(text) => text.into_owned(),
+        Err(error) => {
+            let may_be_quoted = may_be_quoted(&error.text);
+            return Err(Error::of_text(name, error, may_be_quoted).into());
+        }
+    };
     let source = Arc::new(SourceText { name, may_be_quoted: may_be_quoted(&text), text });
     let text = source.text.as_str();
     let syntax_error = |offset: usize, message: &str, help: Option<&str>| -> Errors {
@@ -53,9 +94,6 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
         let error = Error::new(ErrorKind::Syntax, Path::root(), message);
         error.at(place).help(help.map(str::to_owned)).into()
     };
-    if let Err(error) = std::str::from_utf8(bytes) {
-        return Err(syntax_error(error.valid_up_to(), "invalid UTF-8", None));
-    }
     let plain = without_comments(text);
     let value: Value = serde_json::from_str(&plain).map_err(|error| {
         let offset = offset_of(text, error.line(), error.column());
@@ -73,7 +111,8 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     })?;
     let spans = Spans::scan(&plain)
         .ok_or_else(|| syntax_error(0, "cannot determine source positions in this file", None))?;
-    let source = Source { path: path.to_owned(), text: Arc::clone(&source), spans };
+    let (text_of_file, migration) = (Arc::clone(&source), MigrationLog::default());
+    let source = Source { path: path.to_owned(), text: text_of_file, spans, migration };
     let duplicates = source.spans.duplicate_keys(&Path::root()).into_iter().map(|duplicate| {
         let (line, column) = line_and_column(text, duplicate.first.start);
         let place = SourceSpan { source: Arc::clone(&source.text), span: duplicate.second };
@@ -84,7 +123,7 @@ pub(super) fn parse(path: &FilePath, bytes: &[u8]) -> Result<ParsedFile, Errors>
     });
     Errors::check(duplicates.collect())?;
     match strip_comment_keys(value) {
-        Value::Object(fields) => Ok(ParsedFile { source, fields }),
+        value @ Value::Object(_) => Ok(ParsedFile { source, value }),
         _ => {
             let place = source.place(&Path::root(), false);
             let message = "a scenario must be a JSON object";

@@ -54,7 +54,7 @@ impl Notations for Speed {
     }
 
     fn from_text<E: de::Error>(text: &str) -> Result<Self, E> {
-        let (number, scale) = match text.strip_suffix('%') {
+        let (number, scale) = match text.trim_end().strip_suffix('%') {
             Some(number) => (number, 100.0),
             None => (text, 1.0),
         };

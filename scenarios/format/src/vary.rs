@@ -141,3 +141,9 @@ pub struct WrittenField {
     /// The parsed path of the field.
     pub(crate) target: Path,
 }
+
+/// Whether this value of a field is, or contains, the path of some input files.
+pub(crate) fn names_files(target: &Path, value: &Value) -> bool {
+    let is_path = target.last_key() == Some("files") && value.is_string();
+    target.is_in_any(&["inputs"]) && (is_path || value.to_string().contains(r#""files":""#))
+}

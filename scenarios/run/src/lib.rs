@@ -75,7 +75,7 @@ pub use properties::OPTIONAL_CHECKS;
 pub use properties::bounds::describe_miss;
 pub use record::digest::RunDigest;
 pub use record::output::{HostSummary, Inspected, RunOutput, ViolationPoint};
-pub use record::run_record::{RECORD_VERSION, RunRecord};
+pub use record::run_record::RunRecord;
 pub use record::window::TraceWindow;
 pub use request::{InspectOptions, InspectTask, Interrupt, RunOptions, RunRequest, TraceLevel};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};

@@ -11,14 +11,15 @@ use seedbed_sim::rng::{STREAM_LAYOUT, hash_name};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::format::{LoadedInputs, read_regular};
+use crate::format::{
+    Catalog, FORMAT_VERSION, LoadedInputs, StoredKind, decode_text, migrate, read_regular,
+    stated_version,
+};
 use crate::load::Unit;
 use crate::run::programs::ExternalInputs;
 use crate::run::{Recording, RunDigest, RunOutput, RunRecord, TOO_SLOW, TraceWindow};
 use crate::util::canonical::{self, hex};
 
-/// The version of the file's layout that this build writes and reads.
-pub const FAILURE_VERSION: u32 = 1;
 /// The maximum number of checkpoints in a file.
 pub const CHECKPOINTS_MAX: usize = 256;
 /// A file stores a digest for each of the run's last events, up to this many.
@@ -66,7 +67,9 @@ impl Build {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Failure {
-    /// [`FAILURE_VERSION`].
+    /// [`StoredKind::Failure`].
+    pub kind: StoredKind,
+    /// [`FORMAT_VERSION`].
     pub format_version: u32,
     /// The scenario, with `extends` and command-line overrides applied.
     pub scenario: Value,
@@ -104,6 +107,9 @@ pub struct Failure {
     /// Present in an entry of a campaign's record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub campaign: Option<Sightings>,
+    /// What the file no longer means, if it had an older format.
+    #[serde(skip)]
+    pub migration_notes: Vec<String>,
 }
 
 /// Where and when a campaign has seen the failures of one signature.
@@ -191,7 +197,8 @@ impl FailureReport {
                 (path.display().to_string(), hex(canonical::hash_content(bytes)))
             });
         let failure = Failure {
-            format_version: FAILURE_VERSION,
+            kind: StoredKind::Failure,
+            format_version: FORMAT_VERSION,
             scenario,
             protocol: unit.protocol.clone(),
             seed,
@@ -208,6 +215,7 @@ impl FailureReport {
             external: ExternalInputs::of(&output.programs, &output.footprint),
             build: build.clone(),
             campaign: None,
+            migration_notes: Vec::new(),
         };
         FailureReport {
             failure,
@@ -321,16 +329,18 @@ impl Failure {
     ///
     /// # Errors
     /// Fails if the file is unreadable or invalid.
-    pub fn read(path: &Path) -> Result<Failure, String> {
+    pub fn read(path: &Path, catalog: &Catalog) -> Result<Failure, String> {
         let bytes = read_regular(path).map_err(|error| format!("cannot read it: {error}"))?;
-        Failure::parse(&String::from_utf8_lossy(&bytes))
+        Failure::parse(&decode_text(&bytes).map_err(|error| error.to_string())?, catalog)
     }
 
-    /// Parses a failure file. Checks the version first, then the checksum, then every field.
+    /// Parses a failure file. Checks the version first, then the checksum, then every field. Only
+    /// the protocols of `catalog` get their old names translated, so a caller that will run the
+    /// failure must pass its own.
     ///
     /// # Errors
     /// Describes the first check that fails.
-    pub fn parse(text: &str) -> Result<Failure, String> {
+    pub fn parse(text: &str, catalog: &Catalog) -> Result<Failure, String> {
         let value: Value = serde_json::from_str(text).map_err(|error| {
             let problem = if error.is_eof() {
                 "the failure file is truncated".to_owned()
@@ -340,28 +350,19 @@ impl Failure {
             let (line, column) = (error.line(), error.column());
             format!("line {line}, column {column}: {problem}")
         })?;
+        let version = stated_version(&value).map_err(|error| error.to_string())?;
         let Value::Object(mut fields) = value else {
             return Err("a failure file must be one JSON object".to_owned());
         };
-        match fields.get("format_version") {
-            Some(version) if version.as_u64() == Some(u64::from(FAILURE_VERSION)) => {}
-            Some(version) => {
-                return Err(format!(
-                    "this failure file has format_version {version}; this seedbed reads \
-                     {FAILURE_VERSION}: replay it with the seedbed that wrote it"
-                ));
-            }
-            None => {
-                let problem = "this field is missing: is this a failure file?";
-                return Err(format!("format_version: {problem}"));
-            }
+        if version.is_none() {
+            return Err("format_version: this field is missing: is this a failure file?".to_owned());
         }
         let stated = match fields.remove("checksum") {
             Some(Value::String(stated)) => stated,
             Some(_) => return Err("checksum: expected 16 hex digits".to_owned()),
             None => return Err("checksum: this field is missing".to_owned()),
         };
-        let value = Value::Object(fields);
+        let mut value = Value::Object(fields);
         let actual = hex(canonical::hash_value(&value));
         if stated != actual {
             return Err(format!(
@@ -369,12 +370,15 @@ impl Failure {
                  it was edited or damaged"
             ));
         }
-        let failure: Failure = seedbed_interface::decode(&value).map_err(|error| {
+        let is_old = version != Some(FORMAT_VERSION);
+        let notes = if is_old { migrate::failure(&mut value, catalog) } else { Vec::new() };
+        let mut failure: Failure = seedbed_interface::decode(&value).map_err(|error| {
             let path = error.path.to_string();
             let path = if path.is_empty() { "the file" } else { &path };
             format!("{path}: {}", error.kind)
         })?;
         failure.known_digests()?;
+        failure.migration_notes = notes;
         Ok(failure)
     }
 

@@ -4,10 +4,16 @@ use serde_json::json;
 
 use super::*;
 
+fn parse(text: &str) -> Result<Failure, String> {
+    Failure::parse(text, &Catalog::default())
+}
+
 fn failure() -> Failure {
     Failure {
         campaign: None,
-        format_version: FAILURE_VERSION,
+        kind: StoredKind::Failure,
+        format_version: FORMAT_VERSION,
+        migration_notes: Vec::new(),
         scenario: json!({"name": "flood/two", "nodes": 2, "network": {"loss": 0.01}}),
         protocol: "flood".to_owned(),
         seed: 42,
@@ -34,21 +40,21 @@ fn failure() -> Failure {
 #[test]
 fn what_is_written_is_read() {
     let failure = failure();
-    assert_eq!(Failure::parse(&failure.to_text()), Ok(failure));
+    assert_eq!(parse(&failure.to_text()), Ok(failure));
 }
 
 #[test]
 fn a_large_seed_survives() {
     let failure = Failure { seed: u64::MAX, ..failure() };
     assert!(failure.to_text().contains("\"seed\": \"18446744073709551615\""));
-    assert_eq!(Failure::parse(&failure.to_text()), Ok(failure));
+    assert_eq!(parse(&failure.to_text()), Ok(failure));
 }
 
 #[test]
 fn every_cut_is_noticed() {
     let text = failure().to_text();
     for length in 1..text.trim_end().len() {
-        let error = Failure::parse(&text[..length]).unwrap_err().to_string();
+        let error = parse(&text[..length]).unwrap_err().to_string();
         assert!(error.ends_with("the failure file is truncated"), "{error}");
     }
 }
@@ -59,21 +65,21 @@ fn every_changed_digit_is_noticed() {
     for (at, digit) in text.char_indices().filter(|(_, letter)| letter.is_ascii_digit()) {
         let other = if digit == '7' { '8' } else { '7' };
         let changed = format!("{}{other}{}", &text[..at], &text[at + 1..]);
-        assert!(Failure::parse(&changed).is_err(), "{changed}");
+        assert!(parse(&changed).is_err(), "{changed}");
     }
 }
 
 #[test]
 fn the_order_of_fields_and_white_space_do_not_matter() {
     let value: Value = serde_json::from_str(&failure().to_text()).unwrap();
-    assert_eq!(Failure::parse(&value.to_string()), Ok(failure()));
+    assert_eq!(parse(&value.to_string()), Ok(failure()));
 }
 
 #[test]
 fn another_version_is_named_before_anything_else() {
-    let text = failure().to_text().replace("\"format_version\": 1", "\"format_version\": 2");
-    let error = Failure::parse(&text).unwrap_err().to_string();
-    assert!(error.starts_with("this failure file has format_version 2;"), "{error}");
+    let text = failure().to_text().replace("\"format_version\": 2", "\"format_version\": 3");
+    let error = parse(&text).unwrap_err().to_string();
+    assert!(error.starts_with("this file has format version 3,"), "{error}");
 }
 
 #[test]
@@ -81,13 +87,13 @@ fn an_unknown_field_is_refused_even_with_a_right_checksum() {
     let mut value = serde_json::to_value(failure()).unwrap();
     value["surprise"] = json!(1);
     value["checksum"] = json!(hex(canonical::hash_value(&value)));
-    let error = Failure::parse(&value.to_string()).unwrap_err().to_string();
+    let error = parse(&value.to_string()).unwrap_err().to_string();
     assert!(error.contains("surprise"), "{error}");
 }
 
 #[test]
 fn a_text_that_is_no_json_has_a_place() {
-    let error = Failure::parse("{\n  nonsense }").unwrap_err().to_string();
+    let error = parse("{\n  nonsense }").unwrap_err().to_string();
     assert!(error.starts_with("line 2, ") && error.contains(": invalid JSON: "), "{error}");
 }
 

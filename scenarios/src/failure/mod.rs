@@ -9,8 +9,8 @@ pub mod shrink;
 mod trace_file;
 
 pub use file::{
-    Build, CHECKPOINTS_MAX, Excerpt, FAILURE_VERSION, Failure, FailureReport, Sightings, SweptRun,
-    TAIL_MAX, signature,
+    Build, CHECKPOINTS_MAX, Excerpt, Failure, FailureReport, Sightings, SweptRun, TAIL_MAX,
+    signature,
 };
 
 pub(crate) use self::file::signature_of;

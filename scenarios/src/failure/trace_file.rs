@@ -6,9 +6,10 @@ use std::path::Path;
 
 use seedbed_sim::digest::Digest;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::explain::ExplainedRun;
-use crate::format::read_regular;
+use crate::format::{FORMAT_VERSION, StoredKind, decode_text, read_regular, stated_version};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -25,6 +26,10 @@ pub struct TraceFile {
 
 #[derive(Serialize, Deserialize)]
 struct TraceHeader {
+    #[serde(skip_deserializing)]
+    kind: StoredKind,
+    #[serde(skip_deserializing)]
+    format_version: u32,
     /// The version of seedbed. The format is not stable.
     seedbed_trace: String,
     /// Events refer to each other by index, so an edited run could not be drawn.
@@ -38,7 +43,12 @@ impl TraceFile {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let body = serde_json::to_string(self).expect("a trace is plain data");
-        let header = TraceHeader { seedbed_trace: VERSION.to_owned(), checksum: checksum(&body) };
+        let header = TraceHeader {
+            kind: StoredKind::Trace,
+            format_version: FORMAT_VERSION,
+            seedbed_trace: VERSION.to_owned(),
+            checksum: checksum(&body),
+        };
         let header = serde_json::to_string(&header).expect("a header is plain data");
         format!("{header}\n{body}\n").into_bytes()
     }
@@ -50,9 +60,11 @@ impl TraceFile {
     #[inline]
     pub fn read(path: &Path) -> Result<TraceFile, String> {
         let bytes = read_regular(path).map_err(|error| error.to_string())?;
-        let text = String::from_utf8_lossy(&bytes);
+        let text = decode_text(&bytes).map_err(|error| error.to_string())?;
         let (header, body) = text.trim_end().split_once('\n').unwrap_or_default();
-        let header = serde_json::from_str::<TraceHeader>(header).ok();
+        let header: Value = serde_json::from_str(header).unwrap_or_default();
+        stated_version(&header).map_err(|error| error.to_string())?;
+        let header = TraceHeader::deserialize(header).ok();
         let Some(header) = header.filter(|header| header.checksum == checksum(body)) else {
             return Err("the trace is damaged: run the test again".to_owned());
         };

@@ -16,8 +16,8 @@ use crate::format::decode::explain;
 use crate::format::generate::{check_choices, sample_choices};
 use crate::format::names::{nearest, suggest};
 use crate::format::{
-    Catalog, Document, Error, FORMAT_VERSION, MemoryFiles, Named, PROMISED, Path, Problem, Segment,
-    validate,
+    Catalog, Error, FORMAT_VERSION, MemoryFiles, Named, PROMISED, Path, Problem, Segment,
+    parse_document, validate,
 };
 
 /// The generator remembers at most this many valid alternatives.
@@ -158,8 +158,14 @@ impl Validator<'_> {
             }
         }
         let (files, text) = (MemoryFiles::default(), sample.to_string());
-        let document = Document::from_bytes(&files, FilePath::new("sample"), text.as_bytes(), &[])
-            .expect("a JSON object");
+        let document = parse_document(
+            &files,
+            FilePath::new("sample"),
+            text.as_bytes(),
+            &[],
+            &Catalog::default(),
+        )
+        .expect("a JSON object");
         let mut scenario =
             document.decode().map_err(|errors| self.problem_of(&errors.list()[0], &sample))?;
         for (index, workload) in scenario.workloads.iter().enumerate() {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::failure::Failure;
-use crate::format::FileKind;
+use crate::format::{Catalog, FileKind};
 use crate::output::{OutputFile, OutputFolder};
 use crate::sweep::{holds_results, unclaimed_path, write_failure};
 
@@ -24,6 +24,15 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
         }
         Some(FileKind::Trace) => "this is the trace of a test: use `report FILE --html PAGE`",
         Some(FileKind::History) => "this is a history: use `check-history`",
+        Some(FileKind::Compose) => {
+            "this is a Compose file: use `seedbed test`, which only validates it with `--dry-run`"
+        }
+        Some(FileKind::Yaml) => {
+            "this is YAML: scenarios are JSON, and `seedbed test` takes a Compose file"
+        }
+        Some(FileKind::Variables) => {
+            "these are variables for a Compose file: give them to `seedbed test` with `--env-file`"
+        }
         None if path.extension().is_some_and(|extension| extension == "html") => {
             "this is a page: open it in a browser, or use the .json file beside it"
         }
@@ -36,8 +45,8 @@ pub fn expect_kind(path: &Path, wanted: FileKind) -> Result<(), CommandError> {
 }
 
 /// Reads a failure file.
-pub fn read_failure(path: &Path) -> Result<Failure, CommandError> {
-    Failure::read(path).or_else(|error| {
+pub fn read_failure(path: &Path, catalog: &Catalog) -> Result<Failure, CommandError> {
+    Failure::read(path, catalog).or_else(|error| {
         expect_kind(path, FileKind::Failure)?;
         Err(CommandError::bad_file(path, error))
     })

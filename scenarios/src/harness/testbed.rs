@@ -13,7 +13,8 @@ use crate::failure::{Build, Failure};
 use crate::format::{
     Document, Error, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots,
     Setting, VARIANT, VariedField, WrittenField, convergence_warning, input_warnings,
-    load_document, load_from, nearest_path, share_defaults, validate_plots,
+    load_document, load_from, nearest_path, parse_document, read_document, share_defaults,
+    validate_plots,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
@@ -114,13 +115,18 @@ impl Testbed {
             .map_err(CommandError::disk(Path::new("the executable of this program")))
     }
 
+    /// Reads a scenario file as JSON, without validating it.
+    pub fn read(&self, path: &Path, settings: &[String]) -> Result<Document, Errors> {
+        read_document(&self.files, path, settings, &self.runner.catalog)
+    }
+
     /// Reads a scenario file with settings `path=value`.
     pub fn load(&self, path: &Path, settings: &[String]) -> Result<LoadedScenario, Errors> {
         let load = || self.accept(load_from(&self.files, path, settings, &self.runner.catalog)?);
         // Validation calls protocol code, such as `contract`, which may panic.
         catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
             let message = format!("checking this scenario panicked: {}", panic_message(&*payload));
-            let document = Document::read(&self.files, path, settings)?;
+            let document = self.read(path, settings)?;
             Err(document.error(&ScenarioPath::root(), message, None).into())
         })
     }
@@ -226,7 +232,7 @@ impl Testbed {
 
     /// Checks that the file's own grid is not too large.
     pub fn check_grid(&self, file: &Path) -> Result<(), Errors> {
-        let document = Document::read(&self.files, file, &[])?;
+        let document = self.read(file, &[])?;
         let fields = Vec::from_iter(document.varied.iter().map(|written| written.field.clone()));
         match (grid_points(&[], &fields), document.varied.last()) {
             (Err(problem), Some(last)) => Err(document.error(&last.place, problem, None).into()),
@@ -244,7 +250,7 @@ impl Testbed {
             result => return result,
         };
         let (mut settings, mut places) = (Vec::new(), Vec::new());
-        for WrittenField { field, place, .. } in Document::read(&self.files, file, &[])?.varied {
+        for WrittenField { field, place, .. } in self.read(file, &[])?.varied {
             let chosen = point.get(&field.path);
             if let Some(index) = field.values.iter().position(|value| Some(value) == chosen) {
                 settings.push(setting(&field.path));
@@ -273,13 +279,13 @@ impl Testbed {
             return Ok(errors.list().to_vec());
         }
         let ErrorReport { message, help, .. } = errors.list()[0].report();
-        let written = Document::read(&self.files, file, &[])?;
+        let written = self.read(file, &[])?;
         Ok(vec![written.error(place, message, help)])
     }
 
     /// The validated `plots` of a scenario file. Empty if it has none.
     pub fn load_plots(&self, file: &Path, settings: &[String]) -> Result<Plots, Errors> {
-        let written = Document::read(&self.files, file, &[])?;
+        let written = self.read(file, &[])?;
         if written.plots.is_none() {
             return Ok(Plots::default());
         }
@@ -304,9 +310,9 @@ impl Testbed {
         json: &Value,
         settings: &[String],
     ) -> Result<LoadedScenario, Errors> {
-        let document =
-            Document::from_bytes(&self.files, name, format!("{json:#}").as_bytes(), settings)?;
-        load_document(&self.files, document, &self.runner.catalog)
+        let (text, catalog) = (format!("{json:#}"), &self.runner.catalog);
+        let document = parse_document(&self.files, name, text.as_bytes(), settings, catalog)?;
+        load_document(&self.files, document, catalog)
     }
 
     /// Runs the protocol-specific validation that the catalog does not cover.
@@ -359,6 +365,9 @@ fn needs_sandbox(plan: &RunPlan) -> bool {
 /// The warnings that every command prints about a scenario file. Empty if there are none.
 pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     let mut text = String::new();
+    for note in loaded.document.migration_notes() {
+        text += &format!("note: {note}\n");
+    }
     for warning in input_warnings(loaded).into_iter().chain(convergence_warning(loaded)) {
         text += &format!("warning: {warning}\n");
     }

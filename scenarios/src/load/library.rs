@@ -11,7 +11,7 @@ use std::sync::Arc;
 use path_clean::PathClean;
 
 use crate::format::names::nearest;
-use crate::format::{DiskFiles, Document, Files};
+use crate::format::{Catalog, DiskFiles, Files, read_document};
 
 /// The folder of all built-in files, as in `builtin:/raft/quickstart.json`.
 pub const ROOT: &str = "builtin:";
@@ -22,13 +22,13 @@ pub fn is_built_in(path: &Path) -> bool {
     path.starts_with(ROOT)
 }
 
-/// Whether a search of a folder includes this file. It skips hidden files, schemas
-/// (`*.schema.json`) and files that others extend (`*.base.json`).
+/// Whether a search of a folder includes this file. It takes `.json` and `.jsonc` in any case, but
+/// skips hidden files, schemas (`*.schema.json`) and files that others extend (`*.base.json`).
 #[must_use]
 pub fn is_listed(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_auxiliary = name.ends_with(".schema.json") || name.ends_with(".base.json");
-    name.ends_with(".json") && !name.starts_with('.') && !is_auxiliary
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let Some((stem, "json" | "jsonc")) = name.rsplit_once('.') else { return false };
+    !name.starts_with('.') && !stem.ends_with(".schema") && !stem.ends_with(".base")
 }
 
 /// The built-in files, by their path in [`ROOT`]. Cloning is cheap.
@@ -132,7 +132,7 @@ impl Library {
     }
 
     fn name_inside(&self, file: &Path) -> Option<String> {
-        let document = Document::read(self, file, &[]).ok()?;
+        let document = read_document(self, file, &[], &Catalog::default()).ok()?;
         document.value()["name"].as_str().map(str::to_owned)
     }
 }

@@ -6,7 +6,7 @@ use seedbed_interface::ShrinkPolicy;
 use serde_json::Value;
 
 use super::Registry;
-use crate::format::{Catalog, Document, load_document};
+use crate::format::{Catalog, load_document, parse_document};
 use crate::load::{Point, Reachable, Runner, Unit, plan_units};
 use crate::run::{RunOptions, RunOutput};
 
@@ -72,7 +72,8 @@ impl ScenarioLoader for RegistryRunner {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         let text = scenario.to_string();
         let files = self.registry.files(vec!["/".into()]);
-        let document = Document::from_bytes(&files, Path::new("shrunk"), text.as_bytes(), &[]);
+        let document =
+            parse_document(&files, Path::new("shrunk"), text.as_bytes(), &[], &self.catalog);
         let loaded = load_document(&files, document.ok()?, &self.catalog).ok()?;
         self.registry.plans(&loaded.scenario).ok()?;
         let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use super::plan::{Job, SweepPlan};
 use crate::failure::{Build, Failure, FailureReport};
+use crate::format::Catalog;
 use crate::load::{Runner, Unit};
 use crate::output::{OutputFile, OutputFolder};
 use crate::run::{RunOptions, RunOutput, RunRecord, TraceLevel};
@@ -132,7 +133,7 @@ pub fn write_failure(file: &OutputFile, failure: &Failure) -> io::Result<()> {
 #[must_use]
 pub fn unclaimed_path(folder: &OutputFolder, file_stem: &str, failure: &Failure) -> OutputFile {
     let is_claimed = |path: &Path| {
-        Failure::read(path).is_ok_and(|other| {
+        Failure::read(path, &Catalog::default()).is_ok_and(|other| {
             other.scenario_name() != failure.scenario_name() || other.point != failure.point
         })
     };

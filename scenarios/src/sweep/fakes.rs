@@ -14,8 +14,8 @@ use crate::failure::Build;
 use crate::format::Scenario;
 use crate::load::{Point, Runner, ScenarioGrid, Unit};
 use crate::run::{
-    RECORD_VERSION, Recording, RunDigest, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict,
-    ViolationPoint, Warning,
+    Recording, RunDigest, RunOptions, RunOutput, RunRecord, TraceLevel, Verdict, ViolationPoint,
+    Warning,
 };
 
 /// The property of a fake run that has tested nothing.
@@ -107,7 +107,7 @@ pub(super) fn output_of(
     property: Option<&str>,
 ) -> RunOutput {
     let record = RunRecord {
-        format_version: RECORD_VERSION,
+        format_version: crate::format::FORMAT_VERSION,
         scenario: unit.scenario.name.clone(),
         protocol: unit.protocol.clone(),
         seed,
@@ -135,7 +135,7 @@ pub(super) fn scenario(name: &str, fields: Value) -> ScenarioGrid {
 
 pub(super) fn at_points(name: &str, fields: Value, points: &[Point]) -> ScenarioGrid {
     let mut json = json!({
-        "format_version": 1, "name": name, "protocol": "flood", "nodes": 3,
+        "format_version": 2, "name": name, "protocol": "flood", "nodes": 3,
         "end": {"heal_at": "1s", "settle": "1s"},
     });
     for (key, value) in fields.as_object().unwrap() {

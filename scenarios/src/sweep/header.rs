@@ -1,5 +1,6 @@
 //! The first line of a results file.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -12,13 +13,12 @@ use super::grid::grid_points;
 use super::plan::{SweepPlan, UnitInfo};
 use super::seeds::Seeds;
 use crate::failure::Build;
-use crate::format::{Study, VariedField};
+use crate::format::{
+    FORMAT_VERSION, StoredKind, Study, VariedField, decode_text, migrate, stated_version,
+};
 use crate::load::{Criteria, Point, Reachable, Unit};
 use crate::run::SeriesOptions;
 use crate::util::canonical::{self, to_json};
-
-/// The version of the layout of the header and of rows.
-const RESULTS_VERSION: u32 = 1;
 
 /// The settings that determine the rows of a results file. Plots need only `format_version`, so
 /// results from elsewhere may omit the other fields.
@@ -26,7 +26,11 @@ const RESULTS_VERSION: u32 = 1;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Header {
+    kind: Option<StoredKind>,
     format_version: u32,
+    /// Whether the file that it was read from has an older format.
+    #[serde(skip)]
+    has_old_rows: bool,
     build: Option<Build>,
     /// The scenarios, in the order of the rows.
     pub scenarios: Vec<PlannedScenario>,
@@ -98,7 +102,8 @@ pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) 
     }
     let vary = varied.iter().map(|vary| (vary.path.clone(), vary.values.clone()));
     Header {
-        format_version: RESULTS_VERSION,
+        kind: Some(StoredKind::Results),
+        format_version: FORMAT_VERSION,
         build: Some(build.clone()),
         scenarios: scenarios
             .values()
@@ -151,15 +156,32 @@ impl Header {
     /// Reads the first line of a results file.
     ///
     /// # Errors
-    /// Fails if the line is not a header, has another version, or has an invalid field.
+    /// Fails if the line is not a header, has a newer version, or has an invalid field.
     pub fn parse(line: &[u8]) -> Result<Header, String> {
-        let json = serde_json::from_slice(line).ok().filter(Value::is_object);
-        let json = json.ok_or("expected the header of a results.jsonl")?;
-        // The version comes first, because another version may have other fields.
-        if json["format_version"] != RESULTS_VERSION {
-            return Err(format!("expected results of format_version {RESULTS_VERSION}"));
+        const EXPECTED: &str = "expected the header of a results.jsonl";
+        // The rows are found by their offsets in the file, so they must not need any decoding.
+        str::from_utf8(line).map_err(|_| "invalid UTF-8; save the file as UTF-8")?;
+        let line = decode_text(line).map_err(|error| error.cause.to_string())?;
+        let mut json = canonical::parse_line(line.as_bytes()).map_err(|_| EXPECTED)?;
+        let version = stated_version(&json).map_err(|error| error.to_string())?.ok_or(EXPECTED)?;
+        let has_old_rows = version != FORMAT_VERSION;
+        if has_old_rows {
+            migrate::results_header(&mut json);
         }
-        seedbed_interface::decode(&json).map_err(|error| format!("invalid header: {error}"))
+        let header: Header =
+            seedbed_interface::decode(&json).map_err(|error| format!("invalid header: {error}"))?;
+        Ok(Header { has_old_rows, ..header })
+    }
+
+    /// A later line of the header's file, in the current format.
+    #[must_use]
+    pub fn current_row<'a>(&self, line: &'a [u8]) -> Cow<'a, [u8]> {
+        // The caller reports a line that is not JSON.
+        let Some(Ok(mut row)) = self.has_old_rows.then(|| canonical::parse_line(line)) else {
+            return line.into();
+        };
+        migrate::results_row(&mut row);
+        canonical::line(&row).into_bytes().into()
     }
 
     /// The header's line.
@@ -253,7 +275,7 @@ mod tests {
                 "description": Description::default(),
             });
             let header = json!({
-                "format_version": 1, "seeds": seeds, "scenarios": [scenario],
+                "format_version": 2, "seeds": seeds, "scenarios": [scenario],
                 "grid": { "set": [], "vary": [["k", [1, 2, 3]]] },
             });
             Header::parse(header.to_string().as_bytes()).unwrap()
@@ -274,7 +296,7 @@ mod tests {
         by_protocol.scenarios[0].points =
             BTreeMap::from([("p".to_owned(), vec![0, 1]), ("q".to_owned(), vec![2])]);
         assert_eq!(by_protocol.planned_runs(), Some(30));
-        let bare: Header = Header::parse(br#"{"format_version":1}"#).unwrap();
+        let bare: Header = Header::parse(br#"{"format_version":2}"#).unwrap();
         assert_eq!(bare.planned_runs(), None);
     }
 }

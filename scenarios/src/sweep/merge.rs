@@ -15,6 +15,7 @@ use super::tally::UnitTally;
 use super::verdict::UnitVerdict;
 use super::workers::SweepState;
 use crate::failure::Failure;
+use crate::format::Catalog;
 use crate::output::{OutputFile, OutputFolder};
 
 /// The result of a merge.
@@ -42,7 +43,11 @@ pub struct MergeOutcome {
 ///
 /// # Errors
 /// Fails if the shards belong to different sweeps, or on an I/O error.
-pub fn merge(shards: &[PathBuf], out: &OutputFolder) -> Result<MergeOutcome, StoreError> {
+pub fn merge(
+    shards: &[PathBuf],
+    out: &OutputFolder,
+    catalog: &Catalog,
+) -> Result<MergeOutcome, StoreError> {
     let own = out.canonicalize().ok();
     if own.is_some() && shards.iter().any(|shard| shard.canonicalize().ok() == own) {
         let folder = out.display();
@@ -66,7 +71,8 @@ pub fn merge(shards: &[PathBuf], out: &OutputFolder) -> Result<MergeOutcome, Sto
     let store = PartStore::gather(out, &header, &locator, files, |job, row| {
         collected.resume(&units[job.unit].criteria, job, row)
     })?;
-    let (failures, without_file) = copy_failures(&shards, out, &units, collected.failures)?;
+    let (failures, without_file) =
+        copy_failures(&shards, out, &units, collected.failures, catalog)?;
     store.publish_part()?;
     store.finish(&header)?;
     let verdicts = evaluate_all(&units, &collected.tally, true, false);
@@ -123,6 +129,7 @@ fn copy_failures(
     out: &OutputFolder,
     units: &[UnitInfo],
     failures: ShortestFailures,
+    catalog: &Catalog,
 ) -> Result<CopiedFailures, StoreError> {
     let own = out.folder("failures");
     own.check()?;
@@ -137,7 +144,7 @@ fn copy_failures(
             fs::read_dir(&folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
         paths.retain(|path| path.extension().is_some_and(|ending| ending == "json"));
         for path in paths {
-            let failure = Failure::read(&path)
+            let failure = Failure::read(&path, catalog)
                 .map_err(|error| StoreError::Damaged(format!("{}: {error}", path.display())))?;
             let is_wanted = |(unit, seed): &(&UnitInfo, u64)| {
                 *seed == failure.seed
@@ -150,7 +157,7 @@ fn copy_failures(
                 Some((place, name)) if found[place].is_none() => {
                     let copy = own.file(name);
                     if folder != *own {
-                        copy.write(fs::read(&path)?)?;
+                        copy.write(failure.to_text())?;
                         if with_page.contains(&place) {
                             copy_page(&path, &copy);
                         }

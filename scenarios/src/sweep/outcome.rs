@@ -24,6 +24,7 @@ use super::verdict::{UnitVerdict, evaluate, require_some_progress};
 use super::workers::{SweepObserver, SweepOptions, SweepState, Work};
 use crate::failure::Build;
 use crate::failure::difference::EventDifference;
+use crate::format::{FORMAT_VERSION, StoredKind};
 use crate::load::{Convergence, Point, Runner};
 use crate::output::OutputFolder;
 use crate::run::{RunDigest, RunRecord, Warning};
@@ -275,6 +276,10 @@ pub(super) fn write_summary(folder: &OutputFolder, summary: &Summary) -> Result<
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Summary {
+    /// [`StoredKind::Summary`].
+    pub kind: StoredKind,
+    /// [`FORMAT_VERSION`].
+    pub format_version: u32,
     /// The number of runs.
     pub seeds: u64,
     /// Runs that passed.
@@ -417,6 +422,8 @@ impl Summary {
         }
         let sum = |count: fn(&UnitTally) -> u64| tally.units.iter().map(count).sum();
         Summary {
+            kind: StoredKind::Summary,
+            format_version: FORMAT_VERSION,
             seeds: tally.runs(),
             pass: sum(|unit| unit.pass),
             fail: sum(|unit| unit.fail),

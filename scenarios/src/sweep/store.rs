@@ -15,7 +15,7 @@ use super::header::Header;
 use super::plan::{Job, UnitInfo};
 use super::seeds::{RANDOM_MAX, Seeds};
 use crate::failure::Failure;
-use crate::format::open_regular;
+use crate::format::{Catalog, open_regular};
 use crate::load::Point;
 use crate::output::{OutputFile, OutputFolder};
 use crate::run::RunRecord;
@@ -120,7 +120,7 @@ pub fn read_rows(
         if !line.ends_with(b"\n") {
             break;
         }
-        let row = match canonical::parse_line(&line) {
+        let row = match canonical::parse_line(&header.current_row(&line)) {
             Ok(value) => Row::parse(value),
             // A full disk or a power failure can tear any row. Those runs are repeated too.
             Err(_) if path.ends_with(PART) => continue,
@@ -158,7 +158,7 @@ pub fn discard_results(folder: &OutputFolder) -> Result<(), StoreError> {
     }
     let mut stale: Vec<OutputFile> = Vec::new();
     for path in failures.files() {
-        let Ok(failure) = Failure::read(&path) else { continue };
+        let Ok(failure) = Failure::read(&path, &Catalog::default()) else { continue };
         let scenario = failure.scenario_name().to_owned();
         if failing.contains(&(scenario, failure.seed)) {
             stale.extend([path.with_extension("html"), path]);

@@ -8,13 +8,13 @@ use seedbed_scenarios::format::{ErrorKind, Errors, FileKind, LoadedScenario, loa
 use crate::format::catalog::catalog;
 
 const PLAIN: &str = r#"{
-  "format_version": 1, "name": "a//b", "about": "/* kept */", "protocol": "raft", "nodes": 3,
+  "format_version": 2, "name": "a//b", "about": "/* kept */", "protocol": "raft", "nodes": 3,
   "end": { "heal_at": "20s", "settle": "10s" }
 }"#;
 
 const COMMENTED: &str = r#"// Before the object, with a "quote.
 {
-  "format_version": 1, "name": "a//b", "about": "/* kept */", // After a field: größe
+  "format_version": 2, "name": "a//b", "about": "/* kept */", // After a field: größe
   "protocol" /* between */ : "raft",
   /* "nodes": 5,
      over two lines */ "nodes": 3,

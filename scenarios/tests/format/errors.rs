@@ -11,7 +11,7 @@ use crate::format::{assert_golden, effectless, scripts};
 
 /// A valid scenario. Each case replaces one part of it.
 const GOOD: &str = r#"{
-  "format_version": 1,
+  "format_version": 2,
   "name": "raft/good",
   "protocol": "raft",
   "params": { "heartbeat": "50ms" },
@@ -62,7 +62,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("wrong type in params", "\"50ms\"", "{}"),
     ("missing unit", "\"latency\": \"10ms\"", "\"latency\": 10"),
     ("missing unit in text", "\"at\": \"2s\"", "\"at\": \"2\""),
-    ("unknown unit", "\"at\": \"2s\"", "\"at\": \"2sec\""),
+    ("unknown unit", "\"at\": \"2s\"", "\"at\": \"2ticks\""),
     ("chance above 1", "\"1%\"", "5"),
     (
         "silence after the heal",
@@ -288,7 +288,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("an unknown network setting", "\"loss\": \"1%\"", "\"preset\": \"lan\""),
     ("misspelled transport key", "\"loss\": \"1%\"", "\"transpot\": \"stream\""),
     ("a bandwidth without a unit", "\"loss\": \"1%\"", "\"bandwidth\": 5"),
-    ("unknown bandwidth unit", "\"loss\": \"1%\"", "\"bandwidth\": \"1Mbps\""),
+    ("unknown bandwidth unit", "\"loss\": \"1%\"", "\"bandwidth\": \"1mbps\""),
     ("zero bandwidth", "\"loss\": \"1%\"", "\"bandwidth\": \"0kbit\""),
     ("queue without bandwidth", "\"loss\": \"1%\"", "\"queue\": \"4KiB\""),
     ("a wrong transport", "\"loss\": \"1%\"", "\"transport\": \"steam\""),
@@ -316,7 +316,7 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"faults\": [",
         "\"faults\": [ { \"bandwidth\": { \"at\": \"1s\", \"queue\": \"4KiB\" } },",
     ),
-    ("a port without a unit", "\"loss\": \"1%\"", "\"port\": 5, \"uplink\": \"1Gbps\""),
+    ("a port without a unit", "\"loss\": \"1%\"", "\"port\": 5, \"uplink\": \"1gbps\""),
     ("uplink without zones", "\"loss\": \"1%\"", "\"uplink\": \"1gbit\""),
     ("missing input files", "\"nodes\"", "\"inputs\": [{ \"files\": \"txets\" }], \"nodes\""),
     (
@@ -424,7 +424,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("a misspelt varied field", "\"nodes\": 5,", "\"vary\": { \"network.los\": [\"1%\"] },"),
     ("both settle and at_most", "\"settle\": \"10s\"", "\"settle\": \"10s\", \"at_most\": \"60s\""),
     ("no seeds", "\"nodes\"", "\"seeds\": 0, \"nodes\""),
-    ("unsupported version", "\"format_version\": 1", "\"format_version\": 2"),
+    ("unsupported version", "\"format_version\": 2", "\"format_version\": 3"),
     (
         "duplicate fault name",
         "\"for\": \"3s\" } },",
@@ -622,7 +622,7 @@ fn error_messages_match_the_golden_file() {
             "a mistake in the base",
             &[
                 ("scenario.json", b"{\"extends\": \"base.json\", \"name\": \"x\", \"nodes\": 3}"),
-                ("base.json", b"{\"format_version\": 1,\n \"protocol\": \"raft\",\n \"ends\": 1}"),
+                ("base.json", b"{\"format_version\": 2,\n \"protocol\": \"raft\",\n \"ends\": 1}"),
             ],
         ),
     ];

@@ -130,7 +130,7 @@ fn a_field_of_the_file_replaces_that_of_its_base() {
         ),
         (
             PathBuf::from("b/base.json"),
-            br#"{"format_version": 1, "name": "base", "protocol": "raft", "nodes": 3,
+            br#"{"format_version": 2, "name": "base", "protocol": "raft", "nodes": 3,
                 "network": {"jitter": "1ms"}, "end": {"heal_at": "1s", "settle": "5s"}}"#
                 .to_vec(),
         ),
@@ -145,7 +145,7 @@ fn a_field_of_the_file_replaces_that_of_its_base() {
 #[test]
 fn comments_are_allowed_anywhere() {
     let text = r#"{
-        "$comment": "one", "$comment": "two", "format_version": 1, "name": "x", "protocol": "raft",
+        "$comment": "one", "$comment": "two", "format_version": 2, "name": "x", "protocol": "raft",
         "params": {"$comment": "in params", "heartbeat": "50ms"}, "nodes": 3,
         "faults": [{"$comment": "beside the kind", "crash": {"$comment": [1], "at": "1s",
           "select": "n1", "for": "1s"}}],
@@ -159,7 +159,7 @@ fn comments_are_allowed_anywhere() {
 fn a_byte_order_mark_is_ignored() {
     let text = concat!(
         "\u{feff}",
-        r#"{"format_version": 1, "name": "x", "protocol": "raft", "nodes": 3,"#,
+        r#"{"format_version": 2, "name": "x", "protocol": "raft", "nodes": 3,"#,
         r#""end": {"heal_at": "10s", "settle": "5s"}}"#
     );
     expect_loaded(load_text(Path::new("x.json"), text, &[], &catalog()));
@@ -167,7 +167,7 @@ fn a_byte_order_mark_is_ignored() {
 
 #[test]
 fn each_protocol_has_its_own_params() {
-    let text = r#"{"format_version": 1, "name": "x", "protocol": ["raft", "raft2"], "nodes": 3,
+    let text = r#"{"format_version": 2, "name": "x", "protocol": ["raft", "raft2"], "nodes": 3,
         "params": {"raft": {"heartbeat": "50ms"}, "raft2": {"heartbeat": "60ms"}},
         "faults": [{"pause": {"at": "1s", "select": "leader", "for": "1s"}}],
         "end": {"heal_at": "10s", "settle": "5s"}}"#;
@@ -180,7 +180,7 @@ fn each_protocol_has_its_own_params() {
 
 #[test]
 fn hosts_are_numbered_role_by_role() {
-    let text = r#"{"format_version": 1, "name": "x", "protocol": "map-reduce",
+    let text = r#"{"format_version": 2, "name": "x", "protocol": "map-reduce",
         "nodes": {"worker": 2, "coordinator": 1}, "spare": 1,
         "faults": [{"crash": {"at": "1s", "select": ["worker", "n4"], "for": "1s"}}],
         "end": {"heal_at": "10s", "settle": "5s"}}"#;
@@ -204,7 +204,7 @@ fn hosts_are_numbered_role_by_role() {
 fn params_of_hosted_protocols_and_single_hosts_are_validated() {
     let load_with = |params: &str, host_params: &str| {
         let text = format!(
-            r#"{{"format_version": 1, "name": "x", "protocol": "kv", "nodes": 3,
+            r#"{{"format_version": 2, "name": "x", "protocol": "kv", "nodes": 3,
                 "params": {params}, "hosts": [{{"select": "n1", "params": {host_params}}}],
                 "end": {{"heal_at": "10s", "settle": "5s"}}}}"#
         );

@@ -20,7 +20,7 @@ fn run_fields(fields: &str, seed: u64) -> RunRecord {
     let end = r#", "end": { "heal_at": "5s", "settle": "5s" }"#;
     let end = if fields.contains(r#""end""#) { "" } else { end };
     let text = format!(
-        r#"{{ "format_version": 1, "name": "example", "protocol": "raft", "nodes": 5,
+        r#"{{ "format_version": 2, "name": "example", "protocol": "raft", "nodes": 5,
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ], {fields}{end} }}"#
     );
     let registry: Registry = seedbed_course::all_protocols().into_iter().collect();

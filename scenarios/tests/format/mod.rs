@@ -8,6 +8,7 @@ mod faults_page;
 pub(crate) mod fits;
 mod loading;
 mod manuals;
+mod migration;
 mod placement;
 mod protocol_pages;
 mod reference;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use seedbed_scenarios::format::{Document, Entry, ProtocolEntry, load_document, measure_name};
+use seedbed_scenarios::format::{
+    Entry, ProtocolEntry, load_document, measure_name, parse_document,
+};
 use seedbed_scenarios::load::reference::words::{one_line, options_in_order};
 use seedbed_scenarios::load::{Point, Runner, plan_units};
 use seedbed_scenarios::run::{RunOptions, Verdict};
@@ -30,7 +32,13 @@ const CRASH: &str = r#""faults": [{ "crash": { "at": "1s", "for": "2s", "select"
 /// Runs an example of the documents, which must pass.
 pub fn run_example(text: &str) {
     let files = RUNNER.registry.files(Vec::new());
-    let document = Document::from_bytes(&files, Path::new("example.json"), text.as_bytes(), &[]);
+    let document = parse_document(
+        &files,
+        Path::new("example.json"),
+        text.as_bytes(),
+        &[],
+        &Default::default(),
+    );
     let loaded = load_document(&files, document.expect(text), &RUNNER.catalog).expect(text);
     let grid = vec![(Point::new(), loaded.scenario, loaded.document.value().clone())];
     let unit = plan_units(vec![grid]).expect(text).remove(0);

@@ -296,7 +296,7 @@ fn deep_nesting_does_not_overflow_the_stack() {
     render(load_text(std::path::Path::new("deep.json"), &deep, &[], standard()));
     let steps = format!("{}{}", r#"{"repeat":{"times":1,"steps":["#.repeat(40), "]}}".repeat(40));
     let text = format!(
-        r#"{{"format_version":1,"name":"x","protocol":"raft","nodes":3,"script":[{steps}]}}"#
+        r#"{{"format_version":2,"name":"x","protocol":"raft","nodes":3,"script":[{steps}]}}"#
     );
     render(load_text(std::path::Path::new("deep.json"), &text, &[], standard()));
 }

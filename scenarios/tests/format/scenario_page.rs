@@ -25,7 +25,14 @@ output of `seedbed schema`. You can override any field from the command line wit
 
 A file must be strict JSON, without trailing commas, except that it may contain `//` and `/* */`
 comments, which change neither a run nor the scenario's hash. If your editor rejects them, set the
-file's language to *JSON with Comments*.";
+file's language to *JSON with Comments*. The sweep of a folder takes its `.json` and `.jsonc` files,
+in upper or lower case.
+
+A scenario must be UTF-8, or UTF-16 with a byte order mark.
+
+Values need their unit, in files and in flags, and you can write them in the usual ways: `1m30s`,
+`2 seconds`, `.5s`, `10Mbit`, `0.5/s` or `1 %`. A comma in a number is refused, because `1,500`
+means different things in different countries.";
 
 const DEFAULTS: &str = "## Defaults
 

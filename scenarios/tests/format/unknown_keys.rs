@@ -17,7 +17,11 @@ fn help(protocol: &str, fields: &str) -> String {
 fn the_first_suggestion_is_the_setting_that_was_meant() {
     for (protocol, fields, meant) in [
         // The name exists elsewhere.
-        ("kv", r#""params": { "raft": { "reads": "index" } }"#, "params.reads"),
+        (
+            "kv",
+            r#""format_version": 2, "params": { "raft": { "reads": "index" } }"#,
+            "params.reads",
+        ),
         ("kv", r#""params": { "heartbeat": "1s" }"#, "params.raft.heartbeat"),
         ("kv", r#""vary": { "params.heartbeat": ["1s"] }"#, "params.raft.heartbeat"),
         ("raft", r#""params": { "latency": "1s" }"#, "network.latency"),
@@ -34,6 +38,8 @@ fn the_first_suggestion_is_the_setting_that_was_meant() {
         ("paxos", r#""params": { "proposers": 2 }"#, "workloads[0].proposals.clients"),
         ("kv", r#""params": { "lease": true }"#, "params.reads"),
         ("raft", r#""params": { "replicas": 3 }"#, "nodes"),
+        // Such a short file might not be a scenario at all.
+        ("kv", r#""replicas": 3"#, "nodes"),
         // It is a typo.
         ("raft", r#""params": { "heartbeet": "1s" }"#, "heartbeat"),
     ] {

@@ -30,8 +30,9 @@ const ORDER: [&str; 17] = [
 ];
 
 /// Top-level keys that are not random: the generator sets them directly or omits them.
-const FIXED: [&str; 22] = [
+const FIXED: [&str; 23] = [
     "$schema",
+    "kind",
     "$comment",
     "actions",
     "extends",
@@ -88,7 +89,7 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
         draw,
     };
     let mut scenario = json!({
-        "$comment": "written by a test", "format_version": 1, "name": format!("generated/{number}"),
+        "$comment": "written by a test", "format_version": 2, "name": format!("generated/{number}"),
         "about": "Whatever the schema allows.", "protocol": names.protocol,
     });
     // A search excludes workloads and faults, so it gets scenarios of its own.

@@ -77,7 +77,7 @@ fn scenario(catalog: &Catalog, protocol: &str, params: &Value, workload: &Value)
     let events = extent(1_000, 50_000);
     let input = entry.takes_inputs.then(|| json!({ "random_text": { "size": "1KiB" } }));
     json!({
-        "format_version": 1, "name": "boundary", "protocol": protocol, "params": params,
+        "format_version": 2, "name": "boundary", "protocol": protocol, "params": params,
         "nodes": if entry.roles.is_empty() { json!(3) } else { roles },
         "inputs": Vec::from_iter(input), "workloads": Vec::from_iter(workload.as_object()),
         "contract": "beyond",

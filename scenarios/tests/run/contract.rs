@@ -111,7 +111,7 @@ fn raft_plan(text: &str) -> RunPlan {
 #[test]
 fn raft_makes_progress_with_any_core() {
     let plan = raft_plan(
-        r#"{ "format_version": 1, "name": "core", "protocol": "raft", "nodes": 5,
+        r#"{ "format_version": 2, "name": "core", "protocol": "raft", "nodes": 5,
             "workloads": [{ "log": { "clients": 2, "rate": "40/s" } }],
             "faults": [ { "crash": { "at": "2s", "select": ["n1", "n2"], "lose": "reorder" } },
                 { "partition": { "at": "2s", "isolate": ["n3"] } },
@@ -188,7 +188,7 @@ fn beyond_the_contract_liveness_is_checked_if_promised() {
 #[test]
 fn raft_survives_the_crash_of_a_majority() {
     let plan = raft_plan(
-        r#"{ "format_version": 1, "name": "beyond", "protocol": "raft", "nodes": 5,
+        r#"{ "format_version": 2, "name": "beyond", "protocol": "raft", "nodes": 5,
             "contract": "beyond",
             "workloads": [{ "log": { "clients": 2, "rate": "40/s" } }],
             "faults": [ { "crash": { "at": "2s", "select": "majority" } },
@@ -207,7 +207,7 @@ fn raft_survives_the_crash_of_a_majority() {
 fn the_contract_limits_permanent_crashes() {
     let scenario = |over: &str| {
         format!(
-            r#"{{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 5, {over}
+            r#"{{ "format_version": 2, "name": "x", "protocol": "raft", "nodes": 5, {over}
                 "end": {{ "heal_at": "9s", "settle": "9s" }} }}"#
         )
     };
@@ -228,7 +228,7 @@ fn the_contract_limits_permanent_crashes() {
 
 /// Three hosts of a standard protocol, healed at 5 s. `fields` add to that scenario.
 fn standard(protocol: &str, fields: Value) -> Result<RunPlan, String> {
-    let mut scenario = json!({ "format_version": 1, "name": "x", "protocol": protocol, "nodes": 3,
+    let mut scenario = json!({ "format_version": 2, "name": "x", "protocol": protocol, "nodes": 3,
         "workloads": [], "end": { "heal_at": "5s", "settle": "30s" } });
     for (key, value) in fields.as_object().expect("an object") {
         scenario[key] = value.clone();

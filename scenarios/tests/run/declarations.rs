@@ -55,7 +55,7 @@ impl Protocol for Stub {
 }
 
 fn template(protocol: &str) -> String {
-    json!({ "format_version": 1, "name": "test", "protocol": protocol, "generate": true })
+    json!({ "format_version": 2, "name": "test", "protocol": protocol, "generate": true })
         .to_string()
 }
 

@@ -8,7 +8,7 @@ use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 /// Runs Raft under load with extra scenario fields. Returns the record and the fault lines.
 fn raft(fields: &str, seed: u64) -> (RunRecord, Vec<String>) {
     let text = format!(
-        r#"{{ "format_version": 1, "name": "disks", "protocol": "raft", "nodes": 5,
+        r#"{{ "format_version": 2, "name": "disks", "protocol": "raft", "nodes": 5,
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ],
             "end": {{ "heal_at": "6s", "settle": "5s" }}, {fields} }}"#
     );

@@ -68,7 +68,7 @@ fn about_six_steps_include_the_faulty_one() {
 #[test]
 fn the_middle_of_a_long_idle_stretch_is_omitted() {
     let runner = &*crate::RUNNER;
-    let scenario = serde_json::json!({ "format_version": 1, "name": "stuck", "protocol": "raft",
+    let scenario = serde_json::json!({ "format_version": 2, "name": "stuck", "protocol": "raft",
         "nodes": 5, "contract": "beyond",
         "network": { "latency": { "uniform": ["1ms", "90ms"] }, "loss": "5%", "duplicate": "5%" },
         "script": [{ "wait": "2s" },

@@ -115,7 +115,7 @@ fn invariants() -> Vec<Box<dyn Invariant<Counter>>> {
 
 fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {
     let scenario = json!({
-        "format_version": 1, "name": "test", "protocol": "counter", "nodes": 1,
+        "format_version": 2, "name": "test", "protocol": "counter", "nodes": 1,
         "boot_spread": "0",
         "params": { "skips": skips }, "faults": faults,
         "hosts": [{ "select": "all", "disk": { "latency": "20ms", "file_system": file_system } }],

@@ -52,7 +52,7 @@ impl Protocol for Candidate {
 fn search(mut stage: Value) -> RunOutput {
     stage["timeouts"] = json!(0);
     let scenario = json!({
-        "format_version": 1, "name": "test", "protocol": "candidate", "nodes": 3, "search": [stage],
+        "format_version": 2, "name": "test", "protocol": "candidate", "nodes": 3, "search": [stage],
     });
     let candidate = seedbed_common::entry::<Candidate>();
     let registry = Registry::new().with(candidate).with_search(seedbed_search::plan);

@@ -170,7 +170,7 @@ fn a_rolling_restart_changes_params_host_by_host() {
 #[test]
 fn invalid_restart_params_are_refused() {
     use seedbed_scenarios::format::load_text;
-    let text = r#"{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 3,
+    let text = r#"{ "format_version": 2, "name": "x", "protocol": "raft", "nodes": 3,
         "hosts": [ { "select": "n2", "params": { "election_timeout": ["1s", "2s"] } } ],
         "faults": [ { "sequence": { "at": "1s", "steps": [ { "rolling_restart": { "select": "all",
             "params": { "election_timeout": ["3s", "2s"] } } } ] } } ],
@@ -313,7 +313,7 @@ fn a_heal_ends_clock_and_cpu_faults() {
 fn buggify_is_off_by_default_and_recorded_when_it_fires() {
     let raft = |buggify: &str| {
         let text = format!(
-            r#"{{ "format_version": 1, "name": "x", "protocol": "raft", "nodes": 3, {buggify}
+            r#"{{ "format_version": 2, "name": "x", "protocol": "raft", "nodes": 3, {buggify}
             "workloads": [ {{ "log": {{ "clients": 2, "rate": "40/s" }} }} ],
             "end": {{ "heal_at": "3s", "settle": "5s" }} }}"#
         );

@@ -14,7 +14,7 @@ const HOSTS: u32 = 50_000;
 /// Runs `gossip` for 100 ms with these fields, or returns the errors of the scenario.
 fn run(mut scenario: Value) -> Result<RunOutput, String> {
     let defaults = json!({
-        "format_version": 1, "name": "large", "protocol": "gossip", "nodes": HOSTS,
+        "format_version": 2, "name": "large", "protocol": "gossip", "nodes": HOSTS,
         "contract": "beyond",
         "script": [{ "wait": "11ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "89ms" }],
     });

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use seedbed_extent::{extent, is_full, sample};
-use seedbed_scenarios::format::{DiskFiles, Document, Expect, Measure, Scenario, load, load_text};
+use seedbed_scenarios::format::{
+    DiskFiles, Expect, Measure, Scenario, load, load_text, read_document,
+};
 use seedbed_scenarios::harness::Testbed;
 use seedbed_scenarios::load::library::is_listed;
 use seedbed_scenarios::run::{RunOptions, Verdict};
@@ -21,7 +23,10 @@ fn json_files(folder: &str) -> Vec<PathBuf> {
 
 /// As in the sweep of a folder, these tests run no study.
 fn is_study(path: &Path) -> bool {
-    Document::read(&DiskFiles::default(), path, &[]).expect("a valid file").plots.is_some()
+    read_document(&DiskFiles::default(), path, &[], &Default::default())
+        .expect("a valid file")
+        .plots
+        .is_some()
 }
 
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
@@ -73,7 +78,7 @@ fn every_scenario_survives_encoding() {
         scenarios.push(load(&path, &[], catalog).expect("a valid scenario").scenario);
     }
     let generated =
-        r#"{ "format_version": 1, "name": "generated", "protocol": "kv", "generate": true }"#;
+        r#"{ "format_version": 2, "name": "generated", "protocol": "kv", "generate": true }"#;
     let template =
         load_text(Path::new("generated.json"), generated, &[], catalog).expect("a template");
     let template = template.scenario.template.expect("a template");
@@ -185,7 +190,7 @@ fn two_logs_are_too_short_to_win() {
 #[test]
 fn many_readers_do_not_flood_the_network() {
     let registry = &crate::RUNNER.registry;
-    let text = r#"{ "format_version": 1, "name": "readers", "protocol": "raft", "nodes": 5,
+    let text = r#"{ "format_version": 2, "name": "readers", "protocol": "raft", "nodes": 5,
         "workloads": [ { "log": { "clients": 14, "rate": "300/s" } } ],
         "limits": { "events": 100000 },
         "end": { "heal_at": "2889ms", "settle": "3s" } }"#;
@@ -205,7 +210,7 @@ fn operations_with_unknown_hosts_are_refused() {
     for (op, wrong) in [("{ \"lead\": \"n4\" }", "n4"), ("{ \"members\": [\"n1\", \"n7\"] }", "n7")]
     {
         let text = format!(
-            r#"{{ "format_version": 1, "name": "named", "protocol": "raft", "nodes": 3,
+            r#"{{ "format_version": 2, "name": "named", "protocol": "raft", "nodes": 3,
             "script": [ {{ "submit": {{ "to": "leader", "op": {op} }} }} ] }}"#
         );
         let errors = load_text(Path::new("named.json"), &text, &[], &crate::RUNNER.catalog);

@@ -160,7 +160,7 @@ fn a_stream_loses_nothing_and_a_crash_breaks_it() {
 #[test]
 fn the_stream_broken_milestone_requires_streams() {
     let text = |transport: &str| {
-        json!({ "format_version": 1, "name": "x", "protocol": "tick", "nodes": 2,
+        json!({ "format_version": 2, "name": "x", "protocol": "tick", "nodes": 2,
             "network": { "transport": transport }, "contract": "beyond",
             "sometimes": { "stream-broken": "1%" },
             "end": { "heal_at": "1s", "settle": "2s" } })

@@ -65,7 +65,7 @@ use tick::Tick;
 /// Plans a `tick` scenario on three hosts. `overrides` replaces top-level fields.
 fn plan(overrides: Value) -> RunPlan {
     let mut scenario = json!({
-        "format_version": 1, "name": "test", "protocol": "tick", "nodes": 3,
+        "format_version": 2, "name": "test", "protocol": "tick", "nodes": 3,
         "network": { "latency": "1ms" }, "boot_spread": "0", "contract": "beyond",
         "workloads": [], "checks": [],
         "end": { "heal_at": "2s", "settle": "2s" },

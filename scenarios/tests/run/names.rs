@@ -38,7 +38,7 @@ fn a_misspelt_name_gets_the_nearest_one() {
     let catalog = Registry::new().with(seedbed_common::entry::<Tick>()).catalog();
     for selector in ["web1", "host:web1"] {
         let scenario = json!({
-            "format_version": 1, "name": "test", "protocol": "tick", "nodes": 1, "names": ["web-1"],
+            "format_version": 2, "name": "test", "protocol": "tick", "nodes": 1, "names": ["web-1"],
             "script": [{ "crash": { "select": selector } }],
         });
         let errors = load_text("test.json".as_ref(), &scenario.to_string(), &[], &catalog).err();

@@ -74,7 +74,7 @@ impl Protocol for Sleeper {
 
 fn sleeper(params: Value, checks: Value) -> RunRecord {
     let scenario = json!({
-        "format_version": 1, "name": "test", "protocol": "sleeper", "nodes": 1, "params": params,
+        "format_version": 2, "name": "test", "protocol": "sleeper", "nodes": 1, "params": params,
         "workloads": [{ "adds": { "clients": 1 } }], "end": { "heal_at": "2s" }, "checks": checks,
     });
     let registry = Registry::new().with(seedbed_common::entry::<Sleeper>());

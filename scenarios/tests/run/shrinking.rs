@@ -102,7 +102,7 @@ fn a_shrunk_scenario_passes_without_its_bug() {
 fn an_option_that_decides_a_guarantee_stays() {
     let runner = &*crate::RUNNER;
     let scenario = json!({
-        "format_version": 1, "name": "cart", "protocol": "kv", "nodes": 3,
+        "format_version": 2, "name": "cart", "protocol": "kv", "nodes": 3,
         "params": { "bug": "reads-own-state" },
         "workloads": [{ "cart": { "clients": 3, "rate": "30/s", "by": "compare-and-set" } }],
         "network": { "checksum": true, "duplicate": "1%" },
@@ -123,7 +123,7 @@ fn an_option_that_an_expectation_relies_on_stays() {
     let mut last = ask(json!({ "get": "x" }));
     last["ask"]["ret"] = json!({ "value": "2" });
     let scenario = json!({
-        "format_version": 1, "name": "gutter", "protocol": "memcache",
+        "format_version": 2, "name": "gutter", "protocol": "memcache",
         "params": { "gutter_ttl": "1s", "bug": "gutter-never-expires" },
         "nodes": { "database": ["n1"], "web": ["n2"], "memcached": ["n3"], "gutter": ["n4"] },
         "script": [
@@ -140,7 +140,7 @@ fn settings_that_the_failure_does_not_need_disappear() {
     let runner = &*crate::RUNNER;
     let disk = |latency| json!({ "select": "all", "disk": { "latency": latency } });
     let scenario = json!({
-        "format_version": 1, "name": "cluttered", "protocol": "raft", "nodes": 3,
+        "format_version": 2, "name": "cluttered", "protocol": "raft", "nodes": 3,
         "params": { "bug": "ack-before-sync", "heartbeat": "20ms", "pre_vote": false },
         "zones": { "east": ["n1"], "west": ["n2", "n3"] },
         "hosts": [disk("1ms"), disk("2ms")],
@@ -197,7 +197,7 @@ fn a_failure_that_does_not_reproduce_is_not_shrunk() {
 fn an_explanation_says_if_no_fault_is_needed() {
     let crash = |host, at| json!({ "crash": { "select": host, "at": at, "for": "100ms" } });
     let scenario = json!({
-        "format_version": 1, "name": "stale", "protocol": "kv", "nodes": 5,
+        "format_version": 2, "name": "stale", "protocol": "kv", "nodes": 5,
         "params": { "bug": "reads-own-state" },
         "workloads": [{ "kv": { "clients": 4, "keys": 1, "rate": "500/s" } }],
         "faults": [crash("n1", "10ms"), crash("n2", "20ms")],
@@ -213,7 +213,7 @@ fn an_explanation_says_if_no_fault_is_needed() {
 fn faults_that_replace_each_other_are_still_needed() {
     let outage = |at| json!({ "crash": { "select": "all", "at": at, "for": "4s" } });
     let scenario = json!({
-        "format_version": 1, "name": "either", "protocol": "raft", "nodes": 3,
+        "format_version": 2, "name": "either", "protocol": "raft", "nodes": 3,
         "workloads": [{ "log": { "clients": 2, "rate": "20/s" } }],
         "faults": [outage("3s"), outage("12s")],
         "end": { "heal_at": "20s", "settle": "5s" },

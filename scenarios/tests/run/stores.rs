@@ -11,7 +11,7 @@ pub(super) fn run(over: Value) -> RunRecord {
 }
 
 pub(super) fn run_with(over: Value, options: &RunOptions) -> RunRecord {
-    let mut scenario = json!({ "format_version": 1, "name": "test", "nodes": 2 });
+    let mut scenario = json!({ "format_version": 2, "name": "test", "nodes": 2 });
     let fields = scenario.as_object_mut().expect("an object");
     fields.extend(over.as_object().expect("an object").clone());
     let registry = &crate::RUNNER.registry;

@@ -91,7 +91,7 @@ static RAFT_RUNS: LazyLock<[RunOutput; 2]> = LazyLock::new(|| {
         "duplicate": "5%", "corrupt": "1%", "misdirect": "1%", "addressee": true,
         "checksum": true });
     [datagrams, json!({ "latency": "3ms", "transport": "stream" })].map(|network| {
-        let scenario = json!({ "format_version": 1, "name": "test", "protocol": "raft",
+        let scenario = json!({ "format_version": 2, "name": "test", "protocol": "raft",
             "nodes": 3, "network": network, "contract": "beyond",
             "workloads": [{ "log": { "clients": 2, "rate": "40/s" } }],
             "end": { "heal_at": "5s", "settle": "3s" }, "faults": [

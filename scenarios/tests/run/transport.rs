@@ -55,7 +55,7 @@ impl Protocol for Greeter {
 /// Runs a scenario with these top-level fields, or returns its errors.
 fn run(fields: &Value) -> Result<RunOutput, String> {
     let mut scenario = json!({
-        "format_version": 1, "name": "test", "protocol": "greeter", "nodes": 2, "boot_spread": "0",
+        "format_version": 2, "name": "test", "protocol": "greeter", "nodes": 2, "boot_spread": "0",
         "contract": "beyond", "end": { "heal_at": "2s", "settle": "5s" },
     });
     for (key, value) in fields.as_object().expect("an object") {

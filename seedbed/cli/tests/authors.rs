@@ -117,7 +117,10 @@ fn a_program_without_the_protocol_draws_the_same_page_from_the_trace() {
 #[test]
 fn the_failure_file_of_a_simulation_test_says_how_to_replay_it() {
     let path = Path::new(&page_field(None)[2]).with_extension("json");
-    let failure = Failure { protocol: TEST_PROTOCOL.to_owned(), ..Failure::read(&path).unwrap() };
+    let failure = Failure {
+        protocol: TEST_PROTOCOL.to_owned(),
+        ..Failure::read(&path, &Default::default()).unwrap()
+    };
     fs::write(&path, failure.to_text()).unwrap();
 
     let output = Command::new(env!("CARGO_BIN_EXE_seedbed")).arg("replay").arg(&path).output();

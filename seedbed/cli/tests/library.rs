@@ -172,7 +172,7 @@ fn a_client_host_in_a_zone_gets_a_warning_only_if_a_server_is_left_out() {
     let folder = folder();
     let check = |zone: &str| {
         let scenario = format!(
-            r#"{{ "format_version": 1, "name": "a", "protocol": "kafka",
+            r#"{{ "format_version": 2, "name": "a", "protocol": "kafka",
                 "nodes": {{ "broker": 3, "controller": 3, "client": 1 }},
                 "zones": {{ "east": "{zone}" }}, "end": {{ "heal_at": "1s", "settle": "1h" }} }}"#
         );
@@ -209,7 +209,7 @@ fn elections_are_counted() {
     for protocol in ["raft", "kv", "multi-paxos"] {
         let elections = |faults: &str| {
             let scenario = format!(
-                r#"{{ "format_version": 1, "name": "a", "protocol": "{protocol}", "nodes": 3,
+                r#"{{ "format_version": 2, "name": "a", "protocol": "{protocol}", "nodes": 3,
                     "network": {{ "latency": "1ms" }}, "faults": [{faults}],
                     "measures": [{{ "name": "elections" }}],
                     "end": {{ "heal_at": "5s", "settle": "20s" }} }}"#
@@ -268,7 +268,7 @@ fn a_plot_says_whose_bytes_it_shows() {
 #[test]
 fn an_unknown_key_is_named_in_a_short_file_that_extends_the_library() {
     let folder = folder();
-    let scenario = r#"{ "extends": "builtin:/raft/calm.json", "name": "a", "swarm": true }"#;
+    let scenario = r#"{ "extends": "builtin:/raft/calm.json", "name": "a", "storm": true }"#;
     fs::write(folder.path().join("a.json"), scenario).unwrap();
-    assert!(seedbed(&folder, "validate a.json", 3).contains("unknown key `swarm`"));
+    assert!(seedbed(&folder, "validate a.json", 3).contains("unknown key `storm`"));
 }

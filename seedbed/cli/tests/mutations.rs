@@ -10,7 +10,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use seedbed_extent::extent;
-use seedbed_scenarios::format::{DiskFiles, Document};
+use seedbed_scenarios::format::{DiskFiles, read_document};
 use seedbed_scenarios::util::canonical::{hash_value, hex};
 use seedbed_sim::rng::{Purpose, Rng, Streams};
 use serde_json::{Value, json};
@@ -106,7 +106,7 @@ fn damage(text: &str, rng: &mut Rng) -> Vec<u8> {
 
 /// Reads a JSON file, merges its base files, and returns the result as one line.
 fn read(path: &Path) -> String {
-    let document = Document::read(&DiskFiles::default(), path, &[]);
+    let document = read_document(&DiskFiles::default(), path, &[], &Default::default());
     let plain = |_| serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
     document.map_or_else(plain, |document| document.value().clone()).to_string()
 }
@@ -172,7 +172,7 @@ fn damaged_files_do_no_harm() {
     // The folder outlives a failed test, because it has the inputs that failed.
     let root = tempfile::tempdir().unwrap().keep();
     let base = json!({
-        "format_version": 1, "name": "base", "protocol": "raft", "nodes": 3,
+        "format_version": 2, "name": "base", "protocol": "raft", "nodes": 3,
         "workloads": [{ "log": { "rate": "9/s" } }],
         "faults": [{ "crash": { "at": "400ms", "select": "n1", "for": "100ms" } }],
         "checks": [{ "operations_ok": { "at_least": 10 } }],

@@ -58,7 +58,7 @@ impl Drop for Server {
 
 fn hosted_scenario(program: &str) -> Value {
     json!({
-        "format_version": 1, "name": "hosted", "protocol": "maelstrom",
+        "format_version": 2, "name": "hosted", "protocol": "maelstrom",
         "nodes": { "node": 1, "services": 1 },
         "params": { "command": [program] }, "end": { "heal_at": "1s", "settle": "60s" },
     })
@@ -99,7 +99,7 @@ fn only_the_own_page_gets_answers() {
 fn the_page_gets_only_the_named_inputs_and_no_program() {
     let folder = TestDir::new();
     let scenario = json!({
-        "format_version": 1, "name": "words", "protocol": "mapreduce",
+        "format_version": 2, "name": "words", "protocol": "mapreduce",
         "nodes": { "coordinator": 1, "worker": 2 }, "inputs": [{ "files": "words.txt" }],
         "workloads": [{ "job": { "run": "wc" } }], "end": { "heal_at": "5s", "settle": "200s" },
     });

@@ -20,7 +20,7 @@ pub fn check(bench: &dyn ScenarioLoader) -> Result<(), CommandError> {
 
 fn scenario() -> Value {
     json!({
-        "format_version": 1, "name": "canary", "protocol": "raft", "nodes": 3,
+        "format_version": 2, "name": "canary", "protocol": "raft", "nodes": 3,
         "params": { "bug": "vote-not-persisted" },
         "workloads": [],
         "end": { "heal_at": "2s", "settle": "3s" },

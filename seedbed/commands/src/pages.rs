@@ -10,14 +10,17 @@ use seedbed_reports::failure::{PageRun, page};
 use seedbed_reports::{PlotFiles, plot_timeline};
 use seedbed_scenarios::failure::explain::{Effort, explain, explain_with, explain_within, outline};
 use seedbed_scenarios::failure::{Failure, FailureReport};
-use seedbed_scenarios::format::read_regular;
+use seedbed_scenarios::format::{
+    Catalog, StoredKind, decode_text, migrate, read_regular, stated_version,
+};
 use seedbed_scenarios::load::{Runner, ScenarioLoader, Unit};
 use seedbed_scenarios::run::RunDigest;
 use seedbed_scenarios::run::{RUN_PANICKED, RunOptions, RunOutput, TraceLevel, TraceWindow};
+use seedbed_scenarios::util::canonical;
 use seedbed_scenarios::util::threads::parallel_for;
 use seedbed_scenarios::{OutputFile, OutputFolder};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::excerpt::excerpt;
 use crate::reruns::Reruns;
@@ -50,13 +53,23 @@ impl ShrunkRun {
 
     /// Reads a saved result of any failure. Its scenario must not be run.
     pub fn read_any(path: &Path) -> Option<ShrunkRun> {
-        serde_json::from_slice(&read_regular(path).ok()?).ok()
+        let json = serde_json::from_str(&decode_text(&read_regular(path).ok()?).ok()?).ok()?;
+        stated_version(&json).ok()?;
+        serde_json::from_value(json).ok()
+    }
+
+    /// The content of its file.
+    pub fn to_text(&self) -> String {
+        let mut json = json!(self);
+        StoredKind::ShrunkRun.stamp(&mut json);
+        canonical::line(&json) + "\n"
     }
 
     /// Reads a saved result. Returns `None` if it belongs to another failure, or if its scenario
     /// could read files that the original does not.
-    pub fn read(path: &Path, failure: &Failure) -> Option<ShrunkRun> {
-        let run = ShrunkRun::read_any(path)?;
+    pub fn read(path: &Path, failure: &Failure, catalog: &Catalog) -> Option<ShrunkRun> {
+        let mut run = ShrunkRun::read_any(path)?;
+        migrate::recorded_scenario(&mut run.scenario, &failure.build.commit, catalog);
         let is_safe = run.scenario.get("extends").is_none()
             && allow_inputs(&run.scenario) == allow_inputs(&failure.scenario);
         (run.of == failure.digest && is_safe).then_some(run)
@@ -73,12 +86,21 @@ pub(crate) fn explain_runs(
     path: &Path,
     failure: &Failure,
 ) -> Result<Vec<PageRun>, CommandError> {
-    explain_runs_within(testbed, program, path, failure, Effort::Thorough, None)
+    explain_runs_within(
+        testbed,
+        &testbed.runner.catalog,
+        program,
+        path,
+        failure,
+        Effort::Thorough,
+        None,
+    )
 }
 
 /// Passing the `window` of the original run saves one run.
 fn explain_runs_within(
     loader: &dyn ScenarioLoader,
+    catalog: &Catalog,
     program: &str,
     path: &Path,
     failure: &Failure,
@@ -128,7 +150,7 @@ fn explain_runs_within(
         ("Inspect", format!("{program} inspect {file}{inputs}")),
         ("Shrink", format!("{program} shrink {file}{inputs}")),
     ];
-    let shrunk = ShrunkRun::read(&ShrunkRun::beside(path), failure).and_then(|run| {
+    let shrunk = ShrunkRun::read(&ShrunkRun::beside(path), failure, catalog).and_then(|run| {
         let file = match &run.file {
             Some(file) => shell_path(Path::new(file)),
             None => portable(&path.with_extension("shrunk.json")),
@@ -153,7 +175,15 @@ pub fn write_page(
 ) -> Result<(), CommandError> {
     let reruns = Reruns::new(testbed, console, "writing the page");
     let program = &console.portable_program;
-    let runs = explain_runs_within(&reruns, program, path, failure, Effort::Quick, None)?;
+    let runs = explain_runs_within(
+        &reruns,
+        &testbed.runner.catalog,
+        program,
+        path,
+        failure,
+        Effort::Quick,
+        None,
+    )?;
     Ok(OutputFile::in_typed_folder(path).with_extension("html").write(page(&runs))?)
 }
 
@@ -204,6 +234,7 @@ pub(crate) fn draw_pages(
             let window = report.window.as_ref();
             let runs = explain_runs_within(
                 &reruns,
+                &testbed.runner.catalog,
                 program,
                 path,
                 &report.failure,

@@ -10,6 +10,7 @@ use seedbed_reports::sweep::{FailureLinks, RunLink, ShownRun, page};
 use seedbed_reports::{plot_panels_as_svg, plots};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::format::Catalog;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RUN_PANICKED;
 use seedbed_scenarios::sweep::Overview;
@@ -109,7 +110,7 @@ pub fn draw(
 }
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {
-    let failure = Failure::read(path).ok()?;
+    let failure = Failure::read(path, &Catalog::default()).ok()?;
     let arguments = shell_path(path) + &permissions(&failure);
     let mut commands = vec![("Replay", format!("{program} replay {arguments}"))];
     let html = path.with_extension("html");

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::{Failure, FailureReport};
+use seedbed_scenarios::format::Catalog;
 use seedbed_scenarios::format::imports::name_of;
 use seedbed_scenarios::harness::testbed::GENERATED;
 pub use seedbed_scenarios::harness::text::{panic_help, push_field, shell_path, shell_word};
@@ -234,7 +235,7 @@ pub(crate) fn seed_arguments(
 
 /// A command on a failure file, with the permissions that it needs.
 pub fn failure_command(console: &Console, command: &str, path: &Path) -> String {
-    let inputs = Failure::read(path).map(|failure| permissions(&failure));
+    let inputs = Failure::read(path, &Catalog::default()).map(|failure| permissions(&failure));
     format!("{} {command} {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
 }
 

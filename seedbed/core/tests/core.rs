@@ -3,6 +3,8 @@
 mod measures;
 mod pages;
 mod questions;
+mod saved_text;
+mod stored;
 #[cfg(unix)]
 mod streaming;
 mod timeline;

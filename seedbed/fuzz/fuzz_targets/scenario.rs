@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
 use seedbed_scenarios::Registry;
-use seedbed_scenarios::format::{Catalog, Document, MemoryFiles, load_document};
+use seedbed_scenarios::format::{Catalog, MemoryFiles, load_document, parse_document};
 
 static CATALOG: LazyLock<Catalog> =
     LazyLock::new(|| Registry::from_iter(seedbed_raft::protocols()).catalog());
@@ -14,7 +14,7 @@ static CATALOG: LazyLock<Catalog> =
 fuzz_target!(|bytes: &[u8]| {
     // The file system is empty, so that `extends` and `inputs` cannot read this machine's files.
     let files = MemoryFiles::default();
-    let loaded = Document::from_bytes(&files, Path::new("fuzz.json"), bytes, &[])
+    let loaded = parse_document(&files, Path::new("fuzz.json"), bytes, &[], &CATALOG)
         .and_then(|document| load_document(&files, document, &CATALOG));
     if let Err(errors) = loaded {
         for error in errors.list() {

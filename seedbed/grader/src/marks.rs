@@ -9,6 +9,7 @@ use seedbed_commands::files::write_file;
 use seedbed_commands::{CommandError, Console, Exit};
 use seedbed_labs::raft::StateField;
 use seedbed_scenarios::OutputFolder;
+use seedbed_scenarios::format::{FORMAT_VERSION, StoredKind};
 use seedbed_scenarios::util::text::count_of;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -314,6 +315,7 @@ impl Marks {
         let Score { points, points_max } = Score::of(self.tests());
         let parts = Vec::from_iter(parts);
         json!({
+            "kind": StoredKind::Marks, "format_version": FORMAT_VERSION,
             "lab": self.lab, "points": points, "points_max": points_max, "parts": parts,
             "is_complete": self.why_incomplete().is_none(), "findings": self.findings(),
         })

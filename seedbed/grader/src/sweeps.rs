@@ -98,7 +98,7 @@ impl Grader<'_> {
         let mut fields = if is_generated { Default::default() } else { lab.common.clone() };
         fields.extend(test.scenario.clone());
         let mut scenario = Value::Object(fields);
-        scenario["format_version"] = json!(1);
+        scenario["format_version"] = json!(2);
         scenario["name"] = json!(format!("{}/{}", self.solution.lab.protocol(), test.name));
         scenario["protocol"] = json!(self.solution.protocol);
         if is_generated {

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use seedbed_interface::AnyProtocol;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::{
-    Document, Errors, Files, Limits, MemoryFiles, Scenario, Size, load_document,
+    Errors, Files, Limits, MemoryFiles, Scenario, Size, load_document, parse_document,
+    read_document,
 };
 use seedbed_scenarios::load::library::{Library, is_built_in};
 use seedbed_scenarios::load::{Point, RegistryRunner, Runner, ScenarioLoader, Unit, plan_units};
@@ -72,7 +73,9 @@ impl Sandbox {
 
     /// Whether a built-in file is a scenario for protocols of this program, without a search.
     pub(crate) fn has_protocol_of(&self, file: &Path) -> bool {
-        let Ok(document) = Document::read(self, file, &[]) else { return false };
+        let Ok(document) = read_document(self, file, &[], &self.runner.catalog) else {
+            return false;
+        };
         let json = document.value();
         let first = json["protocol"].as_str().or(json["protocol"][0].as_str());
         let is_known = first.is_some_and(|name| self.runner.catalog.protocols.contains_key(name));
@@ -117,7 +120,9 @@ impl Sandbox {
 
     /// Loads a file with the budgets as its limits. They also bound its generated inputs.
     fn first_unit(&self, path: &Path, bytes: &[u8]) -> Result<Unit, String> {
-        let read = |settings| Document::from_bytes(self, path, bytes, settings).map_err(describe);
+        let read = |settings| {
+            parse_document(self, path, bytes, settings, &self.runner.catalog).map_err(describe)
+        };
         let own = Limits::deserialize(&read(&[])?.value()["limits"]).unwrap_or_default();
         let budgets = [
             format!("limits.events={}", own.events.min(EVENTS_MAX)),
@@ -132,8 +137,13 @@ impl Sandbox {
     /// A scenario after `--set`.
     pub(crate) fn with_setting(&self, scenario: &Value, setting: String) -> Result<Value, String> {
         let text = scenario.to_string();
-        let document =
-            Document::from_bytes(self, Path::new("scenario"), text.as_bytes(), &[setting]);
+        let document = parse_document(
+            self,
+            Path::new("scenario"),
+            text.as_bytes(),
+            &[setting],
+            &self.runner.catalog,
+        );
         Ok(document.map_err(describe)?.value().clone())
     }
 

@@ -55,7 +55,7 @@ pub(crate) fn first(sandbox: &Sandbox) -> Result<Session, String> {
 
 pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, String> {
     let mut scenario = json!({
-        "format_version": 1,
+        "format_version": 2,
         "name": format!("{name}/play"),
         "protocol": name,
         "nodes": 5,
@@ -77,7 +77,7 @@ pub(crate) fn of_protocol(sandbox: &Sandbox, name: &str) -> Result<Session, Stri
 
 fn generated_fields(sandbox: &Sandbox, protocol: &str) -> Result<Map<String, Value>, String> {
     let file =
-        json!({ "format_version": 1, "name": "play", "protocol": protocol, "generate": true });
+        json!({ "format_version": 2, "name": "play", "protocol": protocol, "generate": true });
     let generated = sandbox.open_text(&file.to_string())?.scenario;
     let field = |key: &&str| Some(((*key).to_owned(), generated.get(key)?.clone()));
     Ok(GENERATED_FIELDS.iter().filter_map(field).collect())

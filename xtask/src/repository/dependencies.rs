@@ -70,7 +70,7 @@ fn is_allowed(from: &str, to: &str) -> Option<bool> {
         "seedbed/core" => {
             &["scenarios", "scenarios/library", "seedbed/commands", "seedbed/version"]
         }
-        "seedbed/compose" => &["runtimes/server", "scenarios", "seedbed/commands"],
+        "seedbed/compose" => &["runtimes/server", "scenarios", "seedbed/commands", "sim"],
         "seedbed/serve" => {
             &["protocols/common", "runtimes/native", "scenarios", "seedbed/commands", "sim"]
         }
@@ -227,7 +227,7 @@ fn name_in(line: &str) -> &str {
 }
 
 /// The packages that every user needs, without `seedbed-`.
-const ENGINE: [&str; 10] = [
+const ENGINE: [&str; 11] = [
     "checkers",
     "common",
     "derive",
@@ -237,6 +237,7 @@ const ENGINE: [&str; 10] = [
     "run",
     "scenarios",
     "sim",
+    "text",
     "version",
 ];
 

@@ -71,7 +71,7 @@ impl LargeClustersArgs {
 
 fn run_case(shell: &Shell, case: &str, hosts: u32) -> Result<Usage> {
     let mut scenario = json!({
-        "format_version": 1, "name": case, "protocol": "gossip", "nodes": hosts,
+        "format_version": 2, "name": case, "protocol": "gossip", "nodes": hosts,
         "contract": "beyond",
         "script": [{ "wait": "11ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "89ms" }],
         "limits": { "events_per_instant": 10 * hosts },

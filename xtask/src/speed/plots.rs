@@ -47,7 +47,7 @@ pub fn measure_and_draw() -> Result<()> {
 /// The CPU microseconds per event. Each sweep has a few million events.
 fn cost_by_hosts(tree: &SourceTree, program: &Path) -> Result<Curves> {
     let rumor = json!({
-        "format_version": 1, "name": "rumor", "protocol": "gossip", "nodes": 2,
+        "format_version": 2, "name": "rumor", "protocol": "gossip", "nodes": 2,
         "script": [{ "wait": "11ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "5s" }],
     });
     let rumor_file = tempfile::Builder::new().suffix(".json").tempfile()?;

@@ -59,7 +59,9 @@ impl Readings {
             .collect();
         // No check needs the time at which a client stopped waiting.
         let is_needed = |record: &&RecordFacts| record.kind != Kind::Info;
-        if let Some(missing) = records.iter().filter(is_needed).find(|it| stamp_of(it).is_none()) {
+        if let Some(missing) =
+            records.iter().filter(is_needed).find(|record| stamp_of(record).is_none())
+        {
             if let Some(line) = decrease {
                 return Err(no_order(line).on_line(missing.line));
             }

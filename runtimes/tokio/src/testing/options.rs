@@ -32,7 +32,8 @@ pub struct TestOptions {
 impl TestOptions {
     #[doc(hidden)]
     pub fn new(path: &str) -> TestOptions {
-        // The name of a scenario becomes that of a file, so it must be short and ASCII.
+        // The name of a scenario becomes that of a file, so it must be short. Stored entries find
+        // their test by this name, so it must not change.
         let name = path.replace("::", "/").replace("r#", "").escape_default().to_string();
         let name = name.replace(['\\', '{', '}'], "");
         let name = name[name.len().saturating_sub(NAME_BYTES_MAX)..].trim_start_matches('/');

@@ -16,6 +16,8 @@ mod processes;
 #[cfg(all(has_runtime, target_arch = "x86_64"))]
 mod programs;
 mod socket_faults;
+#[cfg(has_runtime)]
+mod stored;
 mod support;
 mod turmoil;
 mod verdicts;

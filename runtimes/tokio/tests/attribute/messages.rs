@@ -91,7 +91,7 @@ fn a_failure_is_shrunk_described_and_replayed() {
     assert_in_order(field(&message, "shrunk"), &["from 12 random faults to 1,"]);
     // The command line recognises the file of a test by this name.
     let file = field(&message, "page").trim_matches('\'').replace(".html", ".json");
-    assert_eq!(Failure::read(file.as_ref()).unwrap().protocol, TEST_PROTOCOL);
+    assert_eq!(Failure::read(file.as_ref(), &Default::default()).unwrap().protocol, TEST_PROTOCOL);
     let page = std::fs::read_to_string(field(&message, "page").trim_matches('\'')).unwrap();
     assert!(page.contains(">server<") && !page.contains(">n2<") && !page.contains("cargo run"));
     let replayed = output_of(&format!("RUST_BACKTRACE=1 {}", field(&message, "replay")));

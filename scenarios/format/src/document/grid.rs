@@ -9,7 +9,7 @@ use crate::error::{Error, ErrorKind, Errors};
 use crate::names::suggest;
 use crate::path::Path;
 use crate::set::Setting;
-use crate::vary::{VARIANT, Variant, VariedField, VariedFields, WrittenField};
+use crate::vary::{VARIANT, Variant, VariedField, VariedFields, WrittenField, names_files};
 
 impl Document {
     /// The label of the variant that is applied, if the file has variants.
@@ -193,10 +193,4 @@ struct WrittenSetting {
     field: &'static str,
     key: Path,
     value: Path,
-}
-
-/// Whether this value of a field is, or contains, the path of some input files.
-fn names_files(target: &Path, value: &Value) -> bool {
-    let is_path = target.last_key() == Some("files") && value.is_string();
-    target.is_in_any(&["inputs"]) && (is_path || value.to_string().contains(r#""files":""#))
 }

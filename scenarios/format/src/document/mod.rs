@@ -10,14 +10,14 @@ use seedbed_sim::VecMap;
 use serde_json::{Map, Value};
 
 use crate::decode::{Problem, decode, explain, find_problems, unlisted_keys};
-use crate::error::{Error, ErrorKind, Errors};
-use crate::extends::{MergedFiles, read_with_bases};
-use crate::files::Files;
+use crate::error::{Error, ErrorKind, ErrorReport, Errors};
+use crate::heading::{FORMAT_VERSION, StoredKind};
+use crate::names::name_from;
 use crate::path::{Path, Segment};
 use crate::schema::SCENARIO;
 use crate::set::Setting;
-use crate::source::Source;
-use crate::spec::{FORMAT_VERSION, Scenario};
+use crate::source::{MergedFiles, Source};
+use crate::spec::Scenario;
 use crate::study::Plots;
 use crate::vary::{Variant, WrittenField};
 
@@ -41,33 +41,9 @@ pub struct Document {
 }
 
 impl Document {
-    /// Reads a file and its base files, and applies `path=value` settings.
-    ///
-    /// # Errors
-    /// Fails if a file is unreadable or not a JSON object, or if a setting is invalid.
-    pub fn read(
-        files: &dyn Files,
-        path: &FilePath,
-        settings: &[String],
-    ) -> Result<Document, Errors> {
-        let bytes = files.read(path).map_err(|error| {
-            let message = format!("cannot read `{}`: {error}", path.display());
-            Errors::from(Error::new(ErrorKind::Io, Path::root(), message))
-        })?;
-        Document::from_bytes(files, path, &bytes, settings)
-    }
-
-    /// Like [`Document::read`], for bytes in memory. `extends` is relative to `path`.
-    ///
-    /// # Errors
-    /// See [`Document::read`].
-    pub fn from_bytes(
-        files: &dyn Files,
-        path: &FilePath,
-        bytes: &[u8],
-        settings: &[String],
-    ) -> Result<Document, Errors> {
-        let MergedFiles { sources, value, origins } = read_with_bases(files, path, bytes)?;
+    /// Applies `path=value` settings to a file.
+    pub(super) fn new(merged: MergedFiles, settings: &[String]) -> Result<Document, Errors> {
+        let MergedFiles { sources, value, origins } = merged;
         let mut document = Document {
             sources,
             value,
@@ -119,6 +95,12 @@ impl Document {
     #[must_use]
     pub fn value(&self) -> &Value {
         &self.value
+    }
+
+    /// The places in files of an older format that do not mean quite what they used to.
+    #[must_use]
+    pub fn migration_notes(&self) -> Vec<ErrorReport> {
+        self.sources.iter().flat_map(Source::migration_notes).collect()
     }
 
     /// The file that a top-level field is from.
@@ -212,11 +194,11 @@ impl Document {
     }
 }
 
-/// Adds `format_version` and `name`, unless the file has them.
+/// Adds `kind`, `format_version` and `name`, unless the file has them.
 fn add_heading(document: &mut Document) {
     let stem = document.sources[0].path.file_stem().unwrap_or_default().to_string_lossy();
-    let name = stem.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
     let fields = document.value.as_object_mut().expect("a document is an object");
+    fields.entry("kind").or_insert(StoredKind::Scenario.to_string().into());
     fields.entry("format_version").or_insert(FORMAT_VERSION.into());
-    fields.entry("name").or_insert(name.into());
+    fields.entry("name").or_insert(name_from(&stem).into());
 }

@@ -41,8 +41,8 @@ impl Magnitude {
         let Some(text) = value.as_str() else { return of(value.as_u64()?, MagnitudeUnit::Count) };
         if let Ok(count) = text.parse() {
             of(count, MagnitudeUnit::Count)
-        } else if let Some(percent) = text.strip_suffix('%') {
-            of(percent.parse().ok()?, MagnitudeUnit::Percent)
+        } else if let Some(percent) = text.trim_end().strip_suffix('%') {
+            of(percent.trim().parse().ok()?, MagnitudeUnit::Percent)
         } else if let Ok(Nanos(time)) = Nanos::parse(text) {
             of(time, MagnitudeUnit::Time)
         } else if let Ok(Size(bytes)) = Size::parse(text) {

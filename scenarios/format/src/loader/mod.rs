@@ -1,9 +1,12 @@
 //! Loads a scenario file. The documentation of the crate describes the stages.
 
 mod defaults;
+mod extends;
+mod foreign;
 mod inputs;
 mod pins;
 mod preset;
+mod read;
 mod stages;
 mod swap;
 mod template;
@@ -12,9 +15,9 @@ mod valid;
 
 use std::path::Path as FilePath;
 
+pub use self::read::{parse_document, read_document};
 pub use self::stages::load_document;
 use crate::catalog::Catalog;
-use crate::document::Document;
 use crate::error::Errors;
 use crate::files::{DiskFiles, Files};
 use crate::loaded::LoadedScenario;
@@ -44,7 +47,7 @@ pub fn load_from(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    let loaded = Document::read(files, path, settings).and_then(|read| {
+    let loaded = read_document(files, path, settings, catalog).and_then(|read| {
         if read.replaced_protocol.is_none() {
             return load_document(files, read, catalog);
         }
@@ -81,7 +84,8 @@ pub fn load_text(
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
     let files = DiskFiles::default();
-    load_document(&files, Document::from_bytes(&files, path, text.as_bytes(), settings)?, catalog)
+    let document = parse_document(&files, path, text.as_bytes(), settings, catalog)?;
+    load_document(&files, document, catalog)
 }
 
 /// Gives all points of a grid the latest default `end`, and the largest default `inputs`.

@@ -34,6 +34,34 @@ pub(super) fn advise(
     scenario: &Value,
     catalog: &Catalog,
 ) -> Option<String> {
+    Some(match find_advice(path, key.similar.as_deref(), scenario, catalog)? {
+        Advice::Named(names) => format!("did you mean {names}?"),
+        Advice::Guessed(names) => format!("did you mean {names}? If not: {help}"),
+    })
+}
+
+/// The help for an unknown key that resembles none of the keys beside it.
+pub(super) fn guess_setting(path: &Path, scenario: &Value, catalog: &Catalog) -> Option<String> {
+    let (Advice::Named(names) | Advice::Guessed(names)) =
+        find_advice(path, None, scenario, catalog)?;
+    Some(format!("did you mean {names}?"))
+}
+
+/// Settings that an unknown key may stand for, joined by `or`.
+enum Advice {
+    /// Their names resemble it.
+    Named(String),
+    /// The clue is weaker, so the valid keys should stay in the help.
+    Guessed(String),
+}
+
+/// `similar` is the key of the same object that is spelt almost alike, if there is one.
+fn find_advice(
+    path: &Path,
+    similar: Option<&str>,
+    scenario: &Value,
+    catalog: &Catalog,
+) -> Option<Advice> {
     let written = path.last_key().filter(|_| is_setting(path))?;
     let mut candidates = candidates(scenario, catalog);
     // The nearer a setting is to the place of the key, and to the top, the likelier it was meant.
@@ -44,7 +72,6 @@ pub(super) fn advise(
     };
 
     // A similar key of the same object wins, unless the name of another setting is closer.
-    let similar = key.similar.as_deref();
     let spelling =
         nearest(written, similar.into_iter().chain(candidates.iter().map(Candidate::name)));
     let is_beside = |name: &str| candidates.iter().any(|one| one.path == path.parent().key(name));
@@ -55,15 +82,14 @@ pub(super) fn advise(
     let mut named = matching(&|one| Some(one.name()) == spelling || one.is_called(&wanted));
     if !named.is_empty() {
         named.truncate(SUGGESTIONS_MAX);
-        return Some(format!("did you mean {}?", named.join(" or ")));
+        return Some(Advice::Named(named.join(" or ")));
     }
 
-    // The other clues are weaker, so the valid keys stay in the help.
     let by_description = matching(&|one| one.is_described_by(written));
     let by_last_word = matching(&|one| wanted.ends_with(&singulars_of(one.name())));
     let mut guesses = [by_description, by_last_word].into_iter();
     let guess = guesses.find(|found| (1..=SUGGESTIONS_MAX).contains(&found.len()))?;
-    Some(format!("did you mean {}? If not: {help}", guess.join(" or ")))
+    Some(Advice::Guessed(guess.join(" or ")))
 }
 
 fn is_setting(path: &Path) -> bool {

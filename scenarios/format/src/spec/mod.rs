@@ -43,6 +43,7 @@ use crate::end::{End, Limits};
 use crate::expect::{Check, ContractMode, Expect, Measure, read_measures};
 use crate::faults::{FaultSpec, RandomKind};
 use crate::generate::GeneratedFields;
+use crate::heading::{FORMAT_VERSION, StoredKind};
 use crate::host_names::NamedHost;
 use crate::hosts::{HostSet, HostSettings, Nodes};
 use crate::imports::Import;
@@ -50,7 +51,7 @@ use crate::inputs::{Input, LoadedInputs};
 use crate::known::KnownBug;
 use crate::named::Named;
 use crate::network::NetworkSettings;
-use crate::notation::{is_default, one};
+use crate::notation::is_default;
 use crate::schema::derive::*;
 use crate::script::{Step, TimedAction};
 use crate::search::SearchStage;
@@ -58,9 +59,6 @@ use crate::selector::Targets;
 use crate::study::Plots;
 use crate::units::{Nanos, Probability};
 use crate::vary::{Variant, VariedFields};
-
-/// The version of the format that this build reads.
-pub const FORMAT_VERSION: u32 = 1;
 
 /// A scenario: the system to simulate, its workload, its faults, and the checks.
 #[skip_serializing_none]
@@ -70,14 +68,20 @@ pub struct Scenario {
     /// The location of the JSON schema, for editors.
     #[serde(rename = "$schema")]
     pub schema: Option<String>,
-    /// The version of the format: 1.
-    #[schemars(range(min = 1, max = 1))]
-    #[serde(default = "one::<u32>")]
+    /// Always `scenario`. seedbed writes it, and you may leave it out.
+    #[schemars(with = "String", extend("const" = "scenario"))]
+    #[serde(default)]
+    pub kind: StoredKind,
+    /// The format in which the file is written. A file that states it keeps its meaning in every
+    /// later seedbed, whereas one without it follows the defaults as they change.
+    #[schemars(range(min = 1, max = 2))]
+    #[serde(default = "current_version")]
     pub format_version: u32,
     /// A base file that supplies the top-level fields missing here. The path is absolute or
     /// relative to this file. Loading merges the base and removes this field.
     pub extends: Option<String>,
-    /// The scenario's name, such as `kv/cut-leader`. Defaults to the name of its file.
+    /// The scenario's name, such as `kv/cut-leader`, in any script. Defaults to the name of its
+    /// file.
     #[serde(default, skip_serializing_if = "is_default")]
     pub name: String,
     /// A description in one or two sentences.
@@ -245,6 +249,10 @@ pub struct Scenario {
     /// Set if the file leaves fields to the seed. The other fields are then those of seed 0.
     #[serde(skip)]
     pub template: Option<Template>,
+}
+
+fn current_version() -> u32 {
+    FORMAT_VERSION
 }
 
 fn default_nodes() -> Nodes {

@@ -7,7 +7,7 @@ use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::{Error, Errors};
 use crate::measure_names::measure_name;
-use crate::names::suggest;
+use crate::names::{is_name_letter, suggest};
 use crate::path::Path;
 use crate::spec::Scenario;
 use crate::study::{PlotSpec, Plots, PublishedCurve};
@@ -69,7 +69,7 @@ impl Checker<'_> {
 
     fn check_picture(&mut self) {
         let Some(name) = &self.plots.picture else { return };
-        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || letter == '-';
+        let is_allowed = |letter: char| is_name_letter(letter) || letter == '-';
         if name.is_empty() || !name.chars().all(is_allowed) {
             self.add(&place_of("picture"), "use letters, digits and `-`", None);
         }

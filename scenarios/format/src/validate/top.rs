@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use crate::catalog::ProtocolEntry;
 use crate::end::End;
-use crate::names::suggest;
+use crate::heading::{FORMAT_VERSION, StoredKind};
+use crate::names::{is_valid_name, suggest};
 use crate::path::Path;
-use crate::spec::FORMAT_VERSION;
 use crate::units::Nanos;
 
 use super::Cursor;
@@ -14,12 +14,12 @@ use super::vocabulary::NameKind;
 
 pub(super) fn check(root: &Cursor<'_>) {
     let scenario = root.scenario;
-    if scenario.format_version != FORMAT_VERSION {
-        root.key("format_version").error_with_help(
-            format!("unsupported format version {}", scenario.format_version),
-            format!("this build reads version {FORMAT_VERSION}"),
-        );
-    }
+    root.key("kind").error_if(scenario.kind != StoredKind::Scenario, "`kind` must be `scenario`");
+    // Files are migrated before this, so only a setting can have another version.
+    root.key("format_version").error_if(
+        scenario.format_version != FORMAT_VERSION,
+        "only the file itself can state an older format version",
+    );
     check_name(&scenario.name, &root.key("name"));
     check_protocols(&root.key("protocol"));
     check_params(&root.key("params"));
@@ -86,17 +86,17 @@ fn check_inputs(at: &Cursor<'_>) {
     }
 }
 
-/// Leaves room for the protocol, point and seed within the usual 255-byte limit on file names.
+/// The most characters in a name.
 const NAME_MAX: usize = 120;
 
 /// The name becomes part of file names.
 fn check_name(name: &str, at: &Cursor<'_>) {
-    let fine = |c: char| c.is_ascii_alphanumeric() || "-_./+ ".contains(c);
+    let length = name.chars().count();
     if name.trim().is_empty() {
         at.error("the name is empty");
-    } else if name.len() > NAME_MAX {
-        at.error(format!("the name has {} characters; the maximum is {NAME_MAX}", name.len()));
-    } else if !name.chars().all(fine) || name.starts_with('/') || name.contains("..") {
+    } else if length > NAME_MAX {
+        at.error(format!("the name has {length} characters; the maximum is {NAME_MAX}"));
+    } else if !is_valid_name(name) {
         let help = "use letters, digits, `-`, `_`, `.` and `/`, as in `raft/cut-leader`";
         at.error_with_help(format!("`{name}` cannot be part of a file name"), help);
     }

@@ -26,7 +26,7 @@ use seedbed_sim::{VecMap, VecSet};
 
 pub(super) use self::details::output_of;
 use self::digest::RunDigest;
-use self::run_record::{RECORD_VERSION, RunRecord};
+use self::run_record::RunRecord;
 use crate::drive::Run;
 use crate::measure::Measurements;
 use crate::measure::received::{received_in, succeeded_in};
@@ -74,7 +74,7 @@ fn record_of(run: &Run<'_>, measured: Measurements, conclusion: Conclusion) -> R
     let services = activities.map(|(host, counts)| (world.host_names().of(host), counts.clone()));
 
     RunRecord {
-        format_version: RECORD_VERSION,
+        format_version: seedbed_format::FORMAT_VERSION,
         scenario: request.scenario.name.clone(),
         protocol: request.protocol.name().to_owned(),
         seed: request.seed,

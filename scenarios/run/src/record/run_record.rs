@@ -1,6 +1,6 @@
 //! The record of a run, as written by `run --format json` and to `results.jsonl`.
 
-use seedbed_format::ExpectedViolation;
+use seedbed_format::{ExpectedViolation, FORMAT_VERSION};
 use seedbed_sim::VecMap;
 use seedbed_sim::runtime::{Activity, Assertion};
 use serde::{Deserialize, Serialize, Serializer};
@@ -15,14 +15,11 @@ use crate::measure::workloads::WorkloadSuccesses;
 use crate::outcome::{Verdict, Warning};
 use crate::series::Series;
 
-/// The version of the object's layout.
-pub const RECORD_VERSION: u32 = 1;
-
 /// The outcome of one run. Times are integer nanoseconds of virtual time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunRecord {
-    /// [`RECORD_VERSION`].
+    /// [`FORMAT_VERSION`].
     pub format_version: u32,
     /// The scenario's name.
     pub scenario: String,
@@ -134,7 +131,7 @@ impl RunRecord {
         message: String,
     ) -> RunRecord {
         RunRecord {
-            format_version: RECORD_VERSION,
+            format_version: FORMAT_VERSION,
             scenario: scenario.to_owned(),
             protocol: protocol.to_owned(),
             seed,

@@ -81,10 +81,10 @@ const SWEEP_FIELDS: [&str; 8] = [
 ];
 
 /// The order of fields in a written scenario.
-const ORDER: &str = "$schema format_version extends name about protocol params nodes names spare \
-                     zones hosts network boot_spread contract inputs workloads silences script \
-                     faults quiet_periods end checks sometimes unreachable measures limits \
-                     vary plots default_seed seeds expect";
+const ORDER: &str = "$schema kind format_version extends name about protocol params nodes names \
+                     spare zones hosts network boot_spread contract inputs workloads silences \
+                     script faults quiet_periods end checks sometimes unreachable measures \
+                     limits vary plots default_seed seeds expect";
 
 /// The budget for shrinking.
 #[derive(Clone, Copy, Debug)]

@@ -5,6 +5,9 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
+use crate::format::names::name_from;
+use crate::load::file_stem;
+use crate::load::library::is_listed;
 use crate::output::OutputFolder;
 
 use crate::harness::CommandError;
@@ -25,13 +28,12 @@ pub(super) fn entry_paths() -> Result<Vec<PathBuf>, CommandError> {
 fn add_paths(folder: &Path, paths: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if name.starts_with('.') || name.ends_with(".base.json") {
+        if entry.file_name().to_string_lossy().starts_with('.') {
             continue;
         }
         if entry.file_type()?.is_dir() {
             add_paths(&entry.path(), paths)?;
-        } else if name.ends_with(".json") {
+        } else if is_listed(&entry.path()) {
             paths.push(entry.path());
         }
     }
@@ -70,8 +72,7 @@ impl LockedFolder {
 
     /// A path for a new entry. Any character of `name` may come from an untrusted file.
     pub(super) fn free_path(&self, name: &str) -> PathBuf {
-        let stem =
-            name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
+        let stem = file_stem(&name_from(name), None, None);
         let mut path = Path::new(FOLDER).join(format!("{stem}.json"));
         for number in 2.. {
             if path.symlink_metadata().is_err() {

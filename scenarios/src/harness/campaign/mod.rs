@@ -16,6 +16,7 @@ mod update;
 use std::time::Duration;
 
 use crate::failure::Failure;
+use crate::format::Catalog;
 use crate::load::Unit;
 
 pub use self::retry::{EntryStatus, RetriedEntry};
@@ -36,6 +37,10 @@ pub struct CampaignRecord<'a> {
 }
 
 impl CampaignRecord<'_> {
+    fn catalog(&self) -> &Catalog {
+        &self.testbed.runner.catalog
+    }
+
     fn includes(&self, failure: &Failure) -> bool {
         let swept = failure.campaign.as_ref().map(|seen| seen.shortest.scenario.as_str());
         let name = swept.unwrap_or(failure.scenario_name());

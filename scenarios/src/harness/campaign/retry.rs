@@ -76,12 +76,22 @@ impl RetriedEntry {
 
 impl fmt::Display for RetriedEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let path = self.path.display();
         let seen = self.failure.as_ref().and_then(|failure| failure.campaign.as_ref());
         let commits =
             seen.map_or_else(String::new, |Sightings { first_commit, last_commit, .. }| {
                 format!(" (first commit {first_commit}, last {last_commit})")
             });
+        self.write_status(f, &commits)?;
+        for note in self.failure.iter().flat_map(|failure| &failure.migration_notes) {
+            write!(f, "\n  note: {note}")?;
+        }
+        Ok(())
+    }
+}
+
+impl RetriedEntry {
+    fn write_status(&self, f: &mut fmt::Formatter<'_>, commits: &str) -> fmt::Result {
+        let path = self.path.display();
         match &self.status {
             EntryStatus::Ongoing(record) | EntryStatus::FailsDifferently(record) => {
                 let is_same = matches!(self.status, EntryStatus::Ongoing(_));
@@ -199,7 +209,8 @@ impl Retry<'_> {
     /// Returns `None` for an entry that belongs to another test.
     fn retry(&self, path: PathBuf) -> Result<Option<RetriedEntry>, CommandError> {
         let is_scenario = FileKind::of_file(&path) == Some(FileKind::Scenario);
-        let failure = if is_scenario { None } else { Some(read_failure(&path)?) };
+        let failure =
+            if is_scenario { None } else { Some(read_failure(&path, self.record.catalog())?) };
         let status = match &failure {
             Some(failure) if self.record.includes(failure) => self.retry_failure(&path, failure),
             None if self.record.test.is_none() => self.retry_scenario(&path),
@@ -215,7 +226,7 @@ impl Retry<'_> {
 
     fn retry_failure(&self, path: &Path, failure: &Failure) -> Result<EntryStatus, CommandError> {
         let Failure { protocol, external, .. } = failure;
-        if !self.record.testbed.runner.catalog.protocols.contains_key(protocol) {
+        if !self.record.catalog().protocols.contains_key(protocol) {
             return Ok(EntryStatus::NotTried(format!(
                 "this program lacks the protocol `{protocol}`"
             )));

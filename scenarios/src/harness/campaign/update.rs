@@ -118,7 +118,9 @@ impl<'a> CampaignWriter<'a> {
     fn find_entry(&self, new: &Failure) -> Result<Option<(PathBuf, Failure)>, CommandError> {
         let programs = |run: &Failure| run.external.as_ref().map(|inputs| inputs.programs.clone());
         Ok(entry_paths()?.into_iter().find_map(|path| {
-            let old = Failure::read(&path).ok().filter(|old| self.record.includes(old))?;
+            let old = Failure::read(&path, self.record.catalog())
+                .ok()
+                .filter(|old| self.record.includes(old))?;
             let is_alike = old.protocol == new.protocol
                 && old.signature == new.signature
                 && programs(&old) == programs(new)
@@ -141,7 +143,7 @@ impl<'a> CampaignWriter<'a> {
 
     fn shrink_entry(&self, path: &Path, limit: TimeLimit<'_>) -> Result<(), CommandError> {
         let testbed = self.record.testbed;
-        let Ok(old) = Failure::read(path) else { return Ok(()) };
+        let Ok(old) = Failure::read(path, self.record.catalog()) else { return Ok(()) };
         let is_shrunk = old.campaign.as_ref().is_some_and(|seen| seen.is_shrunk);
         // Loading checks that the command line allows the entry's programs and input files.
         if is_shrunk || testbed.unit_of_failure(path, &old).is_err() {
@@ -176,7 +178,7 @@ impl<'a> CampaignWriter<'a> {
         edit: impl FnOnce(&mut Failure, &mut Sightings),
     ) -> Result<(), CommandError> {
         let folder = LockedFolder::open()?;
-        let Ok(mut stored) = Failure::read(path) else { return Ok(()) };
+        let Ok(mut stored) = Failure::read(path, self.record.catalog()) else { return Ok(()) };
         let mut seen = stored.campaign.take().unwrap_or_else(|| self.first_sighting(&stored));
         edit(&mut stored, &mut seen);
         folder.write(path, Failure { campaign: Some(seen), ..stored })

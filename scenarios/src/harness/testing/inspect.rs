@@ -36,7 +36,7 @@ pub(super) fn look_inside(
     }
     let (mut unit, mut failure) = (plan.units[0].for_seed(seed), None);
     if let Some(path) = env::var_os(REPLAY).map(PathBuf::from) {
-        let stored = failure.insert(read_failure(&path)?);
+        let stored = failure.insert(read_failure(&path, &testbed.runner.catalog)?);
         if !is_own(stored) {
             return Ok(None);
         }

@@ -208,7 +208,6 @@ impl TestSweep {
         };
         let load_value = |mut value: Value| {
             if let Some(fields) = value.as_object_mut() {
-                fields.entry("format_version").or_insert(json!(1));
                 fields.entry("name").or_insert(json!(self.protocol));
                 fields.entry("protocol").or_insert(json!(self.protocol));
             }

@@ -23,7 +23,7 @@ pub(super) fn replay_if_asked(
     describe: &dyn Fn(&Path, &FailureReport) -> String,
 ) -> Result<Option<String>, CommandError> {
     let Some(path) = env::var_os(REPLAY).map(PathBuf::from) else { return Ok(None) };
-    let failure = read_failure(&path)?;
+    let failure = read_failure(&path, &testbed.runner.catalog)?;
     if !is_own(&failure) {
         print_note(&format!("{REPLAY} names a failure of another scenario, so all seeds run"));
         return Ok(None);

@@ -18,6 +18,9 @@ pub use criteria::Criteria;
 pub(crate) use criteria::point_plants_bug;
 pub use reachable::{Convergence, Reachable};
 
+/// Leaves room for a hash, the seed and an extension within the usual limit of 255 bytes.
+const STEM_BYTES_MAX: usize = 170;
+
 /// The values of `--set` and `--vary`, by path.
 pub type Point = VecMap<String, Value>;
 
@@ -132,6 +135,12 @@ pub(crate) fn file_stem(scenario: &str, protocol: Option<&str>, point: Option<&P
     if let Some(point) = point {
         let hash = canonical::hash_value(&Value::from_iter(point.clone())) >> 32;
         stem = format!("{stem}-{hash:08x}");
+    }
+    // A letter of another script takes up to four bytes. The hash keeps long names apart.
+    if stem.len() > STEM_BYTES_MAX {
+        let hash = canonical::hash_bytes(stem.as_bytes());
+        stem.truncate(stem.floor_char_boundary(STEM_BYTES_MAX));
+        stem = format!("{stem}-{}", canonical::hex(hash));
     }
     stem.replace('/', "-")
 }

@@ -81,7 +81,7 @@ impl TestDir {
     /// Writes a scenario file. `fields` override the defaults.
     pub(crate) fn scenario(&self, file: &str, protocol: &str, fields: Value) {
         let mut scenario = json!({
-            "format_version": 1,
+            "format_version": 2,
             "name": file.trim_end_matches(".json"),
             "protocol": protocol,
             "nodes": 3,

@@ -33,6 +33,7 @@ fn a_failure_file_has_every_documented_field() {
         "event",
         "format_version",
         "inputs",
+        "kind",
         "message",
         "property",
         "protocol",
@@ -76,10 +77,10 @@ fn damaged_files_are_refused_with_clear_words() {
     refused("", "truncated");
     refused("nonsense", "invalid JSON");
     refused("[]", "one JSON object");
-    let other_version = whole.replace("\"format_version\": 1,\n", "\"format_version\": 9,\n");
-    refused(&other_version, "format_version 9; this seedbed reads 1");
+    let other_version = whole.replace("\"format_version\": 2,\n", "\"format_version\": 9,\n");
+    refused(&other_version, "format version 9, but this seedbed reads only up to version 2");
     refused(&whole.replace("no-99", "no-98"), "checksum does not match");
-    refused("{\"format_version\": 1}", "checksum: this field is missing");
+    refused("{\"format_version\": 2}", "checksum: this field is missing");
     refused("{}", "format_version: this field is missing");
 }
 
@@ -164,7 +165,7 @@ fn printed_commands_work_when_pasted() {
 fn bisect_exits_with_good_bad_or_skip() {
     let (lab, file) = with_failure();
     lab.expect(100, &format!("replay {file} --bisect"));
-    lab.write("damaged.json", "{ \"format_version\": 1, ");
+    lab.write("damaged.json", "{ \"format_version\": 2, ");
     lab.expect(125, "replay damaged.json --bisect");
     let other_build = json!("0123456789abcdef");
     forge(&lab, &file, |failure| {

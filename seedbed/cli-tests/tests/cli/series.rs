@@ -84,7 +84,7 @@ fn rows_match_the_golden_file() {
 
 fn study(lab: &TestDir, file: &str, change: impl Fn(&mut Value)) {
     let mut study = json!({
-        "format_version": 1, "name": "hosts", "about": "Messages sent, by the number of hosts.",
+        "format_version": 2, "name": "hosts", "about": "Messages sent, by the number of hosts.",
         "extends": "fine.json",
         "vary": [{ "path": "nodes", "values": [2, 3, 5] }],
         "seeds": 4,

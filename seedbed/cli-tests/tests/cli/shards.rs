@@ -101,7 +101,7 @@ fn a_study_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let study = json!({
-        "format_version": 1, "name": "both", "about": "Two protocols.", "extends": "fine.json",
+        "format_version": 2, "name": "both", "about": "Two protocols.", "extends": "fine.json",
         "variants": [
             { "label": "a", "set": { "protocol": "tiny" } },
             { "label": "b", "set": {

@@ -8,7 +8,7 @@ fn lab(change: impl Fn(&mut Value)) -> TestDir {
     let lab = TestDir::new();
     lab.scenario("fine.json", "tiny", json!({}));
     let mut study = json!({
-        "format_version": 1, "name": "hosts", "about": "How many messages?", "seeds": 4,
+        "format_version": 2, "name": "hosts", "about": "How many messages?", "seeds": 4,
         "extends": "fine.json",
         "vary": [{ "path": "nodes", "values": [2, 13] }],
         "plots": {

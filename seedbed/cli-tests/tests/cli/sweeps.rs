@@ -183,7 +183,7 @@ fn results_are_refused_or_resumed() {
     assert_eq!(contents(&lab, "out"), before);
     lab.scenario("fine.json", "tiny", json!({ "about": "something else" }));
     lab.expect(2, "sweep fine.json --seeds 5 --out out --resume");
-    lab.write("out/results.jsonl", "{\"format_version\":1}\nnonsense\n");
+    lab.write("out/results.jsonl", "{\"format_version\":2}\nnonsense\n");
     lab.expect(2, "sweep fine.json --seeds 5 --out out --resume");
 }
 

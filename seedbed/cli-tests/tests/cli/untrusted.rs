@@ -116,7 +116,7 @@ fn a_forged_failure_is_escaped_or_refused() {
 #[test]
 fn a_long_line_is_quoted_near_its_error() {
     let lab = TestDir::new();
-    let scenario = json!({ "about": "a".repeat(70_000), "format_version": 1, "nodez": 3 });
+    let scenario = json!({ "about": "a".repeat(70_000), "format_version": 2, "nodez": 3 });
     lab.write("a.json", &scenario.to_string());
     assert!(lab.expect_words(3, "validate a.json", r#""nodez":3"#).len() < 5_000);
 }

@@ -42,7 +42,7 @@ fn crash_of_web() -> Value {
 fn scenario(services: Value, faults: Value) -> Value {
     let names = Vec::from_iter(services.as_object().unwrap().keys());
     json!({
-        "format_version": 1, "name": "app", "protocol": "server",
+        "format_version": 2, "name": "app", "protocol": "server",
         "nodes": names.len(), "names": names,
         "params": { "services": services, "startup": "20s", "recovery": "5s" },
         "faults_after": "setup-complete", "faults": faults,

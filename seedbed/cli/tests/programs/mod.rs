@@ -84,7 +84,7 @@ fn write_program(folder: &TestDir, name: &str, source: &str) {
 /// A scenario with one host and no clients. It fails if the command prints `BAD`.
 fn script_scenario(command: Value) -> Value {
     json!({
-        "format_version": 1, "name": "script", "protocol": "server", "nodes": 1,
+        "format_version": 2, "name": "script", "protocol": "server", "nodes": 1,
         "params": { "command": command, "log": { "violation": "^BAD" } },
         "faults": [],
         "end": { "heal_at": "2s", "settle": "10s" },

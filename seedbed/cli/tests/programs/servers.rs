@@ -42,7 +42,7 @@ while True:
 fn scenario() -> Value {
     let outcomes = |fields| json!([{ "if": "status == 200", "ok": fields }]);
     json!({
-        "format_version": 1, "name": "tiny", "protocol": "server", "nodes": 1,
+        "format_version": 2, "name": "tiny", "protocol": "server", "nodes": 1,
         "params": {
             "command": [PYTHON, "-S", "server.py", "{{ vars.bug }}"],
             "vars": { "bug": "none" },

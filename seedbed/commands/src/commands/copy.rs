@@ -3,6 +3,7 @@
 //! The copy is self-contained. It has the fields that the original inherits through `extends`, and
 //! keeps their comments and layout.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -10,7 +11,8 @@ use clap::builder::Resettable;
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use seedbed_scenarios::OutputFile;
-use seedbed_scenarios::format::Files;
+use seedbed_scenarios::format::names::name_from;
+use seedbed_scenarios::format::{Files, decode_text};
 use seedbed_scenarios::load::library::Library;
 use serde_json::{Value, json};
 
@@ -73,19 +75,24 @@ impl CopyArgs {
             Some(folder) if folder.is_dir() || folder.to_string_lossy().ends_with('/') => {
                 folder.join(default)
             }
-            Some(file) if file.extension().is_some_and(|extension| extension == "json") => {
-                file.clone()
-            }
+            Some(file) if file.extension().is_some_and(is_scenario_extension) => file.clone(),
             // A sweep of the folder would skip a file with another extension.
             Some(file) => PathBuf::from(format!("{}.json", file.display())),
         }
     }
 }
 
+fn is_scenario_extension(extension: &OsStr) -> bool {
+    extension.eq_ignore_ascii_case("json") || extension.eq_ignore_ascii_case("jsonc")
+}
+
 /// The text of the copy at `target`.
 fn copy_of(testbed: &Testbed, original: &Path, target: &Path) -> Result<String, CommandError> {
     let loaded = testbed.load(original, &[])?;
     let mut fields = read_fields(&testbed.files.library, original)?;
+    let kind =
+        SourceField { key: "kind".to_owned(), text: "\n  \"kind\": \"scenario\"".to_owned() };
+    fields.insert(0, kind);
     set_field(&mut fields, "name", &name_for(target));
     if !loaded.scenario.loaded_inputs.found.is_empty() {
         // The input files stay in the library.
@@ -98,7 +105,7 @@ fn copy_of(testbed: &Testbed, original: &Path, target: &Path) -> Result<String, 
 /// The `name` of a copy. Results then tell the copy from its original.
 fn name_for(target: &Path) -> Value {
     let stem = target.file_stem().unwrap_or_default().to_string_lossy();
-    json!(stem.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-"))
+    json!(name_from(&stem))
 }
 
 /// A top-level field of a file.
@@ -111,7 +118,7 @@ struct SourceField {
 /// The fields of a built-in file, followed by those that it inherits.
 fn read_fields(library: &Library, path: &Path) -> Result<Vec<SourceField>, CommandError> {
     let bytes = library.read(path).map_err(CommandError::disk(path))?;
-    let text = String::from_utf8_lossy(&bytes);
+    let text = decode_text(&bytes).map_err(|error| CommandError::bad_file(path, error))?;
     let parsed = parse_to_ast(&text, &CollectOptions::default(), &ParseOptions::default())
         .map_err(|error| CommandError::bad_file(path, error))?;
     let object = parsed.value.as_ref().and_then(|value| value.as_object());

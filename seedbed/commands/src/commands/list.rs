@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Document, Entry, LoadedScenario, MeasureNeed, measure_name};
+use seedbed_scenarios::format::{Entry, LoadedScenario, MeasureNeed, measure_name};
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
@@ -180,7 +180,7 @@ fn studies_of(testbed: &Testbed, protocol: &str) -> Vec<String> {
     let mut lines = Vec::new();
     for path in testbed.files.library.files_named("") {
         // Loading a scenario takes far longer than reading it.
-        if !Document::read(&testbed.files, &path, &[]).is_ok_and(|read| read.plots.is_some()) {
+        if !testbed.read(&path, &[]).is_ok_and(|read| read.plots.is_some()) {
             continue;
         }
         let Ok(points) = testbed.load_each_value(&path, &[]) else { continue };

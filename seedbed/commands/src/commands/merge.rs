@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::OutputFolder;
+use seedbed_scenarios::format::Catalog;
 use seedbed_scenarios::harness::machine::cores;
 use seedbed_scenarios::sweep::{
     MergeOutcome, Overview, TimeLimit, UnitInfo, discard_results, holds_other_sweep, holds_results,
@@ -48,7 +49,7 @@ pub struct MergeArgs {
 impl MergeArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let out = &self.claim_outputs()?;
-        let merged = merge(&self.shards, out)?;
+        let merged = merge(&self.shards, out, &testbed.runner.catalog)?;
         let results = Results::of_sweep(&peek_header(&out.join("results.jsonl"))?, &merged.summary);
         if merged.missing.is_none() && results.sources[0].study.is_some() {
             // The summary has only rounded values.
@@ -92,7 +93,7 @@ impl MergeArgs {
             let limited = testbed.with_permissions_of(&[]);
             let campaign =
                 Campaign::new(Some(name), &limited, console, cores(), DEFAULT_STUCK_AFTER);
-            tests = update_record(&campaign, &merged, &mut problems)?;
+            tests = update_record(&campaign, &merged, &testbed.runner.catalog, &mut problems)?;
         }
         let reports = UnitReport::of_merge(console, &merged);
         tests.extend(problems.for_junit());
@@ -140,13 +141,14 @@ impl MergeArgs {
 fn update_record(
     campaign: &Campaign<'_>,
     merged: &MergeOutcome,
+    catalog: &Catalog,
     problems: &mut SweepProblems,
 ) -> Result<Vec<TestResult>, CommandError> {
     let units = Vec::from_iter(merged.verdicts.iter().map(|verdict| verdict.unit.clone()));
     let tests = campaign.retry_entries(&units, TimeLimit::none(), problems)?;
     let mut failures = Vec::new();
     for (_, path) in &merged.failures {
-        let failure = read_failure(path)?;
+        let failure = read_failure(path, catalog)?;
         let unit = units.iter().find(|unit| unit.scenario == failure.scenario_name());
         if unit.is_some_and(|unit| unit.criteria.is_bug_to_fix(&failure.point, &failure.signature))
         {

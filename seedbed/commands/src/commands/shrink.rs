@@ -16,7 +16,6 @@ use seedbed_scenarios::failure::shrink::{
 use seedbed_scenarios::format::read_regular;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::RunOptions;
-use seedbed_scenarios::util::canonical;
 use seedbed_scenarios::util::text::count_of;
 use serde_json::json;
 
@@ -85,12 +84,13 @@ impl ShrinkArgs {
         let options = self.options(&failure);
         // Save the progress after every step, so that `shrink` can resume if it is killed.
         let progress = output.with_extension("progress");
-        let from = ShrunkRun::read(&progress, &failure).map(|run| (run.scenario, run.seed));
+        let from = ShrunkRun::read(&progress, &failure, &testbed.runner.catalog)
+            .map(|run| (run.scenario, run.seed));
         let save = |path: &Path, case: &Case| {
             let file = self.output.out.as_ref().map(|file| file.display().to_string());
             let of = failure.digest;
             let run = ShrunkRun { of, scenario: case.scenario.clone(), seed: case.seed, file };
-            write(path, &format!("{}\n", canonical::line(&json!(run))))
+            write(path, &run.to_text())
         };
         if from.is_some() {
             console.print_stderr(&format!("resuming from {}\n", output.display()));

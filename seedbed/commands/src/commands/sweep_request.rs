@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::format::{
-    Document, Errors, LoadedScenario, Study, VariedField, share_defaults,
-};
+use seedbed_scenarios::format::{Errors, LoadedScenario, Study, VariedField, share_defaults};
 use seedbed_scenarios::harness::testbed::{
     describe_skip, describe_warnings, read_settings, require_unique_name,
 };
@@ -136,7 +134,7 @@ fn out_of_time(file: &Path, limit: TimeLimit<'_>) -> CommandError {
 }
 
 fn varied_fields(testbed: &Testbed, file: &Path) -> Result<Vec<VariedField>, Errors> {
-    let document = Document::read(&testbed.files, file, &[])?;
+    let document = testbed.read(file, &[])?;
     Ok(document.varied.into_iter().map(|written| written.field).collect())
 }
 
@@ -147,9 +145,8 @@ fn without_unnamed_studies(
     console: &Console,
     Files { scenarios, named }: Files,
 ) -> Result<Vec<PathBuf>, CommandError> {
-    let is_study = |file: &PathBuf| {
-        Document::read(&testbed.files, file, &[]).is_ok_and(|written| written.plots.is_some())
-    };
+    let is_study =
+        |file: &PathBuf| testbed.read(file, &[]).is_ok_and(|written| written.plots.is_some());
     let (skipped, files): (Vec<PathBuf>, Vec<PathBuf>) =
         scenarios.into_iter().partition(|file| !named.contains(file) && is_study(file));
     report_skipped(console, "because a study runs only if you name it", &skipped);

@@ -123,7 +123,7 @@ impl RunFlags {
             kind => kind.unwrap_or(FileKind::Scenario),
         };
         if kind == FileKind::Failure {
-            return Ok(vec![self.load_failure(testbed, path)?]);
+            return Ok(vec![self.load_failure(testbed, console, path)?]);
         }
         let run_of = |unit: &Unit| {
             let seed = self.seed.or(unit.scenario.default_seed).unwrap_or(0);
@@ -137,14 +137,22 @@ impl RunFlags {
             .collect())
     }
 
-    fn load_failure(&self, testbed: &Testbed, path: &Path) -> Result<NamedRun, CommandError> {
+    fn load_failure(
+        &self,
+        testbed: &Testbed,
+        console: &Console,
+        path: &Path,
+    ) -> Result<NamedRun, CommandError> {
         if self.is_used() {
             return Err(CommandError::usage(
                 "a failure file has its own seed and settings: omit --seed, --protocol, --program \
                  and --set",
             ));
         }
-        let failure = read_failure(path)?;
+        let failure = read_failure(path, &testbed.runner.catalog)?;
+        for note in &failure.migration_notes {
+            console.print_stderr(&format!("note: {}: {note}\n", path.display()));
+        }
         let is_known = testbed.runner.registry.protocol(&failure.protocol).is_some();
         if failure.protocol == TEST_PROTOCOL && !is_known {
             let problem = format!(

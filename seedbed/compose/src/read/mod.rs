@@ -13,7 +13,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use seedbed_scenarios::format::error::SourceText;
-use seedbed_scenarios::format::{Error, ErrorKind, Errors, Path as KeyPath, read_regular};
+use seedbed_scenarios::format::{
+    Error, ErrorKind, Errors, FileKind, Path as KeyPath, decode_text, read_regular,
+};
 use serde_json::json;
 
 pub(crate) use budget::Resource;
@@ -174,14 +176,17 @@ pub(crate) fn read_source(
     scope.admit(file).map_err(|message| error_at(named_by, message))?;
     let bytes =
         read_regular(file).map_err(|error| file_error(file, &error.to_string(), named_by))?;
-    let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
-    Ok(Arc::new(SourceText { name: file.display().to_string(), text, may_be_quoted }))
+    let name = file.display().to_string();
+    match decode_text(&bytes) {
+        Ok(text) => Ok(Arc::new(SourceText { name, text: text.into_owned(), may_be_quoted })),
+        Err(error) => Err(Error::of_text(name, error, false).into()),
+    }
 }
 
 /// The documents of a file, with one notation for each key of their services.
 fn parse_file(file: &Path, scope: &Rc<Scope>, named_by: Option<&Node>) -> Result<Vec<Node>> {
-    let mut documents =
-        yaml::parse(&read_source(file, scope, named_by, named_by.is_none())?, scope)?;
+    let may_be_quoted = named_by.is_none() && FileKind::of_file(file) == Some(FileKind::Compose);
+    let mut documents = yaml::parse(&read_source(file, scope, named_by, may_be_quoted)?, scope)?;
     for document in &mut documents {
         if let Some(services) = document.entries_mut()?.get_mut("services") {
             for service in services.entries_mut()?.values_mut().filter(|service| service.is_map()) {

@@ -242,7 +242,8 @@ impl Application {
         let hosts = Vec::from_iter(self.hosts.iter().chain(old_hosts.iter().filter(is_removed)));
         let heal_at = plan.heal_after(Nanos(factor * short_window.0));
         let mut scenario = without_empty_fields(json!({
-            "format_version": 1,
+            "kind": "scenario",
+            "format_version": 2,
             "name": self.project.name,
             "protocol": "server",
             "params": params,

@@ -10,7 +10,7 @@ use super::{folder_with, number, opening, read, run};
 /// Writes `raft.json`: five hosts without clients, which heal at 8 s.
 fn write_raft(folder: &Path, fault: &str) {
     let scenario = format!(
-        r#"{{ "format_version": 1, "name": "a", "protocol": "raft", "nodes": 5,
+        r#"{{ "format_version": 2, "name": "a", "protocol": "raft", "nodes": 5,
             "faults": [{fault}], "end": {{ "heal_at": "8s", "settle": "10s" }} }}"#
     );
     fs::write(folder.join("raft.json"), scenario).unwrap();
@@ -200,7 +200,7 @@ fn an_isolated_leader_is_one_change_however_many_elections_it_tries() {
 fn a_bound_does_not_ignore_the_runs_that_never_converge() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = r#"{
-        "format_version": 1, "name": "a", "protocol": "gossip", "nodes": 5, "seeds": 40,
+        "format_version": 2, "name": "a", "protocol": "gossip", "nodes": 5, "seeds": 40,
         "params": { "anti_entropy": null }, "network": { "loss": "20%" },
         "workloads": [{ "broadcast": { "clients": 1, "rate": "1/s" } }],
         "end": { "heal_at": "10s", "settle": "35s" },

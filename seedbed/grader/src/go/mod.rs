@@ -53,7 +53,7 @@ fn command_scenario(folder: &Path, working_dir: &str, command: &[&str], limit: &
         "mounts": [{ "bind": folder, "target": MOUNT_POINT }, { "tmpfs": true, "target": "/tmp" }],
     });
     json!({
-        "format_version": 1, "name": "go", "protocol": PROTOCOL, "nodes": 1, "names": ["go"],
+        "format_version": 2, "name": "go", "protocol": PROTOCOL, "nodes": 1, "names": ["go"],
         "params": {
             "services": { "go": service },
             "driver_timeout": limit,

@@ -155,7 +155,7 @@ impl Protocol for Excessive {
 fn a_faulty_view_is_cut_and_changes_no_verdict() {
     let runner = RegistryRunner::new(Registry::new().with(seedbed_common::entry::<Excessive>()));
     let file: Value = json!({
-        "format_version": 1, "name": "test", "protocol": "excessive", "nodes": 1,
+        "format_version": 2, "name": "test", "protocol": "excessive", "nodes": 1,
         "end": { "heal_at": "1s", "settle": "5s" },
     });
     let request = PlayRequest { open: Source::File(file.to_string()), edit: None };

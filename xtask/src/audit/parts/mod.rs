@@ -18,6 +18,7 @@ pub mod packages;
 mod protocols;
 mod rust_tests;
 mod servers;
+mod stored;
 mod tests_in_full;
 
 use anyhow::Result;
@@ -32,6 +33,7 @@ const STACKS_TURN: Turn = Turn::new(4, 4);
 pub fn units() -> Result<Vec<Unit>> {
     let parts = [
         protocols::units(),
+        stored::units(),
         tests_in_full::units(),
         documents::units(),
         checkers::units(),

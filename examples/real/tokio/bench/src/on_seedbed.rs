@@ -69,7 +69,7 @@ pub fn simulate(workload: Workload, time: Duration, seeds: u64) -> u64 {
     };
     let latency_max = format!("{}ms", workload.latency_max().as_millis());
     let scenario = json!({
-        "format_version": 1,
+        "format_version": 2,
         "name": "bench",
         "protocol": "Bench",
         "nodes": { role: workload.hosts() },

@@ -42,7 +42,7 @@ pub struct TrialRun {
 impl Trial {
     pub fn new(runtime: Runtime, subject: Subject) -> Trial {
         let end = json!({ "when": FINISHED, "at_most": "3h" });
-        let scenario = json!({ "format_version": 1, "name": "subject", "nodes": 1, "end": end });
+        let scenario = json!({ "format_version": 2, "name": "subject", "nodes": 1, "end": end });
         Trial { runtime, job: Job::new(subject), scenario, traces_calls: false }
             .with("checks", json!(["keeps-running"]))
     }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::format::StoredKind;
 use seedbed_scenarios::run::RunOutput;
 use seedbed_scenarios::sweep::unclaimed_path;
 use seedbed_scenarios::util::canonical;
 use seedbed_scenarios::{OutputFile, OutputFolder};
-use serde_json::json;
 
 use super::RunArgs;
 use crate::CommandError;
@@ -59,7 +59,9 @@ impl RunFiles {
         }
         if let Some(folder) = &self.folder {
             let file = folder.file("run.json");
-            file.write(format!("{}\n", canonical::line(&json!(output.record))))?;
+            let mut record = output.record.to_json();
+            StoredKind::Run.stamp(&mut record);
+            file.write(canonical::line(&record) + "\n")?;
             written.insert(file.to_path_buf());
             for (name, bytes) in &output.files {
                 folder.file(name).write(bytes)?;

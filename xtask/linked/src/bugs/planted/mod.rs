@@ -169,7 +169,7 @@ fn distinct_bugs(registry: &Registry) -> Vec<DistinctBug> {
 fn generated_unit(runner: &RegistryRunner, protocol: &str, bug: Option<&str>) -> Unit {
     let params = bug.map_or_else(|| json!({}), |bug| json!({ "bug": bug }));
     let scenario = json!({
-        "format_version": 1, "name": "generated", "protocol": protocol, "generate": true,
+        "format_version": 2, "name": "generated", "protocol": protocol, "generate": true,
         "params": params,
     });
     runner.prepare(&scenario, protocol).expect("a valid scenario")
