@@ -4,6 +4,7 @@
 //! or could have read. A version has only metadata, so it tells nothing about a secret.
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
@@ -60,7 +61,7 @@ impl CachedBoot {
         }
         let bytes = codec::encode(&(self.checksum(boot), boot));
         self.entry
-            .fill(|folder| fs::write(folder.join(FILE), &bytes).and(Ok(bytes.len() as u64)))?;
+            .fill(|folder| write_private(&folder.join(FILE), &bytes).and(Ok(bytes.len() as u64)))?;
         self.cache.shrink_to(self.cache.limit)
     }
 
@@ -104,6 +105,14 @@ fn version_of_known_inputs(plan: &BootPlan) -> Option<u64> {
         }
     }
     Some(codec::digest_of(&versions))
+}
+
+/// Programs can write anything to their disks, so even a copy of the file must stay private.
+fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut options = fs::File::options();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.write(true).create_new(true).open(path)?.write_all(bytes)
 }
 
 /// Whether only its owner may read a file, as is usual for keys.

@@ -10,6 +10,8 @@
 //! ```
 
 use std::fs::{self, DirBuilder, File};
+#[cfg(unix)]
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{self, Path, PathBuf};
 use std::{env, io};
 
@@ -28,6 +30,8 @@ const LIMIT_VARIABLE: &str = "SEEDBED_CACHE_LIMIT";
 const DEFAULT_LIMIT: Size = Size(10 << 30);
 /// A smaller entry counts as this much, which bounds the number of entries.
 const ENTRY_BYTES_MIN: u64 = 1 << 20;
+#[cfg(unix)]
+const OWNER_ONLY: u32 = 0o700;
 
 /// A cache that several processes may use at once.
 #[derive(Clone, Debug)]
@@ -65,13 +69,11 @@ impl Cache {
 
     /// Opens or creates an entry, and counts that as a use.
     pub fn entry(&self, name: &str) -> io::Result<CacheEntry> {
-        let folder = path::absolute(&self.folder)?.join(ENTRIES_FOLDER).join(name);
-        let mut builder = DirBuilder::new();
-        // An image has folders such as `/tmp`, which other users must not reach.
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+        let entries = path::absolute(&self.folder)?.join(ENTRIES_FOLDER);
+        let folder = entries.join(name);
+        create_private_folder(&entries)?;
         loop {
-            builder.recursive(true).create(&folder)?;
+            create_private_folder(&folder)?;
             let lock = File::create(folder.join(USERS_FILE))?;
             lock.lock_shared()?;
             // The wait for the lock may have been for the removal of this entry.
@@ -114,6 +116,18 @@ impl Cache {
             .sort_by_cached_key(|folder| folder.join(USERS_FILE).metadata().ok()?.modified().ok());
         folders
     }
+}
+
+/// Other users must reach neither the disks of a first boot, which may have secrets, nor an image's
+/// folders such as `/tmp`. A folder that exists may be open to them, as after a CI cache's restore.
+fn create_private_folder(folder: &Path) -> io::Result<()> {
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    builder.mode(OWNER_ONLY);
+    builder.recursive(true).create(folder)?;
+    #[cfg(unix)]
+    fs::set_permissions(folder, fs::Permissions::from_mode(OWNER_ONLY))?;
+    Ok(())
 }
 
 fn size_of_entry(folder: &Path) -> u64 {
@@ -177,4 +191,22 @@ impl CacheEntry {
         let _ = fs::remove_dir_all(&draft);
         Ok((lock, draft))
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn only_the_owner_can_reach_an_entry_even_in_a_cache_that_was_open() {
+    let folder = tempfile::tempdir().unwrap();
+    let cache = Cache { folder: folder.path().to_owned(), limit: DEFAULT_LIMIT };
+    let entries = folder.path().join(ENTRIES_FOLDER);
+    let old = entries.join("old");
+    fs::create_dir_all(&old).unwrap();
+    for open in [folder.path(), &entries, &old] {
+        fs::set_permissions(open, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    cache.entry("new").unwrap();
+    cache.entry("old").unwrap();
+    let mode_of = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
+    assert_eq!([&entries, &old, &entries.join("new")].map(|path| mode_of(path)), [0o700; 3]);
+    assert_eq!(mode_of(folder.path()), 0o755, "the user may keep other files there");
 }
