@@ -20,7 +20,7 @@ jobs:
           mkdir -p .seedbed/images
           docker compose build web && docker save -o .seedbed/images/shop-web_latest.tar shop-web:latest
           docker pull postgres:15 && docker save -o .seedbed/images/postgres_15.tar postgres:15
-      # The results and the record contain the variables of the services. Give this step no real secrets.
+      # seedbed masks the values of the variables in the results and the record.
       - run: seedbed test --trust --seeds 100 --campaign ${{ github.run_id }} --out "$RUNNER_TEMP/results"
       # Download this artifact and open index.html.
       - uses: actions/upload-artifact@v4

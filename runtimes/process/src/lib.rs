@@ -45,11 +45,13 @@
 //! }
 //! ```
 
+mod call_trace;
 mod container;
 mod layers;
 #[cfg(has_runtime)]
 mod linux;
 mod log_tail;
+mod masker;
 mod name_server;
 mod process;
 mod sdk;
@@ -68,7 +70,8 @@ use unsupported as platform;
 
 pub use container::{Container, FolderEntry, Mount, MountSource, Root, SavedVolume, SharedSource};
 pub use layers::host_paths_behind;
-pub use log_tail::{LogTail, quote_line};
+pub use log_tail::{LogTail, quote_line, trace_line};
+pub use masker::{Masker, Secret, StreamMasker};
 pub use platform::{SharedVolumes, describe_machine, probe_machine};
 pub use process::{CommandProgress, Process, ProcessOptions, ProcessSpec, Progress};
 pub use seedbed_linux::exits::{self, ExitReason};

@@ -4,6 +4,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_linux::exits::ExitReason;
+use seedbed_sim::{Context, LogLevel, Node};
+
+use crate::masker::Masker;
 
 /// The number of lines that [`LogTail::describe`] shows.
 const LOG_LINES_KEPT: usize = 12;
@@ -15,7 +18,7 @@ const BURST_GAP: Duration = Duration::from_millis(50);
 const ERROR_WORDS: [&str; 7] =
     ["error", "exception", "panic", "fatal", "assert", "corrupt", "fail"];
 
-/// The last lines that a program has printed.
+/// The last lines that a program has printed. Its descriptions mask the secrets of the run.
 #[derive(Debug, Default)]
 pub struct LogTail {
     lines: VecDeque<String>,
@@ -48,16 +51,28 @@ impl LogTail {
     /// Describes the end of the program in one line, with the log line that most likely explains
     /// it. Failures are grouped by their first line, so each error gets its own group.
     pub fn describe_exit(&self, exit: &ExitReason) -> String {
-        with_cause(exit, last_error(&self.lines))
+        with_cause(exit, last_error(&self.masked_lines(self.lines.len())))
     }
 
     /// Like [`LogTail::describe_exit`], for a test. A test survives many errors and prints its
     /// result last, so only the last burst of lines counts.
     pub fn describe_test_exit(&self, exit: &ExitReason) -> String {
-        let burst = self.lines.range(self.lines.len().saturating_sub(self.burst_len)..);
-        let mut burst: VecDeque<String> =
-            burst.filter(|line| !line.trim().is_empty()).cloned().collect();
+        let mut burst = self.masked_lines(self.burst_len);
+        burst.retain(|line| !line.trim().is_empty());
         with_cause(exit, last_error(&burst).or_else(|| burst.pop_back()))
+    }
+
+    /// The last `count` lines. Without the masks, a word in a secret could choose the cause.
+    fn masked_lines(&self, count: usize) -> VecDeque<String> {
+        let masker = Masker::of_run();
+        let lines = self.lines.range(self.lines.len().saturating_sub(count)..);
+        lines.map(|line| masker.mask(line).into_owned()).collect()
+    }
+
+    /// Whether a line says that a file is missing. A verdict depends on it, so it ignores masks.
+    pub(crate) fn says_not_found(&self) -> bool {
+        let mut lines = self.lines.iter().map(|line| shorten(line));
+        lines.any(|line| line.contains("not found") || line.contains("No such file"))
     }
 
     /// The lines as further lines of a message, under a subject such as `its log`. Empty if there
@@ -91,8 +106,17 @@ fn last_error(log: &VecDeque<String>) -> Option<String> {
     }
 }
 
-/// Shortens a line of a program for a message.
+/// Masks the secrets in a line of a program, and shortens it for a message.
 pub fn quote_line(line: &str) -> String {
+    shorten(&Masker::of_run().mask(line))
+}
+
+/// Adds a line of a program to the trace, without its secrets.
+pub fn trace_line<N: Node>(ctx: &mut Context<'_, N>, line: &str) {
+    ctx.log(LogLevel::Info, || Masker::of_run().mask(line).into_owned());
+}
+
+fn shorten(line: &str) -> String {
     match line.char_indices().nth(QUOTE_CHARS_MAX) {
         Some((end, _)) => format!("{}...", &line[..end]),
         None => line.to_owned(),

@@ -18,8 +18,10 @@ use seedbed_sim::{Context, DiskResult, LogLevel, Node, SyncToken};
 
 pub use self::commands::CommandProgress;
 use self::commands::Commands;
+use crate::call_trace::CallTrace;
 use crate::container::Container;
-use crate::log_tail::LogTail;
+use crate::log_tail::{LogTail, trace_line};
+use crate::masker::Masker;
 use crate::platform::{SharedVolumes, SupervisorLink, describe_machine};
 use crate::sdk::{self, SdkReader};
 use crate::wire::{ChildCrash, Ending, Launch, StepInput, StepOutput, SubstituteError};
@@ -125,6 +127,7 @@ pub struct Process {
     stdout: LineBuffer,
     stderr: LineBuffer,
     log_tail: LogTail,
+    call_trace: CallTrace,
     sdk: Option<SdkReader>,
     excuses: Excuses,
     reboots_after_failed_sync: bool,
@@ -137,7 +140,7 @@ pub struct Process {
 pub struct Progress {
     /// The lines that the program has completed on its standard output.
     pub lines: Vec<String>,
-    /// Its new log lines. The trace already has them.
+    /// Its new log lines. The trace already has them. They may have secrets, as may `lines`.
     pub log: Vec<String>,
     /// Whether the program has told its SDK in this step that setup is complete.
     pub is_setup_complete: bool,
@@ -217,6 +220,7 @@ impl Process {
             stdout: LineBuffer::default(),
             stderr: LineBuffer::default(),
             log_tail: LogTail::default(),
+            call_trace: CallTrace::new(),
             sdk,
             excuses: Excuses::default(),
             reboots_after_failed_sync: spec.options.reboots_after_failed_sync,
@@ -291,12 +295,12 @@ impl Process {
         if let Some(trouble) = self.link.take_disk_trouble() {
             self.excuses.note_disk_trouble(trouble, now);
         }
-        record(ctx, &mut output);
+        record(ctx, &mut output, &mut self.call_trace);
         let is_setup_complete = self.sdk.as_mut().is_some_and(|sdk| sdk.read(ctx, &mut output));
         self.has_exited = output.ending.is_some();
         let log = self.read_log(&output, now);
         for line in &log {
-            ctx.log(LogLevel::Info, || line.clone());
+            trace_line(ctx, line);
         }
         if self.has_disk && output.awaits_input {
             Runtime::of(ctx).set_recovering(false);
@@ -333,7 +337,7 @@ impl Process {
         };
         match self.excuses.excuse(ctx, &reason, &log) {
             // The program may work in the user's shell, which has another `PATH`.
-            None if reason == COMMAND_NOT_FOUND && says_not_found(&log) => {
+            None if reason == COMMAND_NOT_FOUND && self.log_tail.says_not_found() => {
                 let help = match &self.install_hint {
                     Some(hint) => format!("To install it: {hint}"),
                     None => "It gets no variable of your shell: set `PATH` in \
@@ -358,7 +362,8 @@ impl Process {
     fn on_child_crash<N: Node>(&self, ctx: &mut Context<'_, N>, crash: &ChildCrash) {
         let log = self.describe_log();
         if self.excuses.excuse(ctx, &crash.reason, &log).is_none() {
-            let (name, exit) = (&crash.name, self.describe_exit(&crash.reason));
+            let name = Masker::of_run().mask_process_name(&crash.name);
+            let exit = self.describe_exit(&crash.reason);
             let message = format!("the child process `{name}` on {} {exit}{log}", ctx.me());
             Runtime::of(ctx).violate(NO_CHILD_CRASHES, message);
         }
@@ -400,16 +405,12 @@ impl Process {
     }
 }
 
-fn says_not_found(log: &str) -> bool {
-    log.contains("not found") || log.contains("No such file")
-}
-
 /// Passes the time, the digest and the footprint of a step to the kernel.
-fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput) {
+fn record<N: Node>(ctx: &mut Context<'_, N>, output: &mut StepOutput, trace: &mut CallTrace) {
     ctx.busy(Duration::from_nanos(output.busy_ns));
     Runtime::of(ctx).add_to_digest(output.digest);
     for call in output.calls.drain(..) {
-        ctx.log(LogLevel::Debug, || call);
+        ctx.log(LogLevel::Debug, || trace.describe(&call));
     }
     Runtime::of(ctx).footprint().settings.extend(output.settings.drain(..));
     for file in output.files_read.drain(..) {

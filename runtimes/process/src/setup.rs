@@ -21,6 +21,7 @@ use seedbed_sim::{Context, DiskResult, Message, Node, NodeId, SimTime, SyncToken
 use serde::{Deserialize, Serialize};
 
 use crate::container::{Container, MountSource};
+use crate::masker::Masker;
 use crate::platform::SharedVolumes;
 use crate::process::{Process, ProcessOptions, ProcessSpec};
 use crate::{quote_line, setup_store};
@@ -65,7 +66,9 @@ pub(crate) fn prepare_disk<N: Node>(
         .clone();
     let run_in_thread = || {
         // The thread of the current run has its log capture, which must not see the setup.
-        let result = thread::scope(|scope| scope.spawn(|| run(&name, &spec)).join());
+        let masker = Masker::of_run();
+        let masked_run = || masker.during(|| run(&name, &spec));
+        let result = thread::scope(|scope| scope.spawn(masked_run).join());
         result.unwrap_or_else(|payload| panic::resume_unwind(payload))
     };
     let result = setup.get_or_init(|| setup_store::get_or_compute(&key, run_in_thread));

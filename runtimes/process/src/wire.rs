@@ -148,8 +148,8 @@ pub(crate) struct StepOutput {
     pub(crate) idle_ns: Option<u64>,
     /// The digest of all system calls so far.
     pub(crate) digest: u64,
-    /// One line for each system call, if [`Launch::traces_calls`] is set.
-    pub(crate) calls: Vec<String>,
+    /// The system calls, if [`Launch::traces_calls`] is set.
+    pub(crate) calls: Vec<TracedCall>,
     /// Whether the program can do nothing until it gets input, or a timeout ends.
     pub(crate) awaits_input: bool,
     /// The facts about the caller on which the run depends, by name.
@@ -164,6 +164,23 @@ pub(crate) struct StepOutput {
     pub(crate) commands: BTreeMap<CommandId, CommandOutput>,
     pub(crate) ending: Option<Ending>,
 }
+
+/// A finished system call. The node describes it, because only the node knows the secrets.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TracedCall {
+    pub(crate) thread: i32,
+    pub(crate) name: String,
+    /// The descriptor, if the call writes.
+    pub(crate) first_argument: u64,
+    /// Its paths, and the bytes that it has written.
+    pub(crate) data: Vec<CallData>,
+    pub(crate) result: Option<i64>,
+    pub(crate) file: Option<String>,
+    pub(crate) time_ns: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct CallData(#[serde(with = "codec::bytes")] pub(crate) Vec<u8>);
 
 /// A file or folder of the real machine that a program has used.
 #[derive(Debug, Serialize, Deserialize)]

@@ -39,7 +39,7 @@ mod templates;
 pub use params::{BootMode, find_test_commands, standalone_command};
 pub use protocol::{FAULTS_DONE, UPGRADE_TESTED, UPGRADED, WARM_BOOT};
 pub use seedbed_linux::exits::NOT_SIMULATED;
-pub use seedbed_process::Command;
+pub use seedbed_process::{Command, Masker, Secret};
 pub use summary::{describe_application, describe_sharing, spared_volumes};
 
 /// The `server` protocol, for the registry.

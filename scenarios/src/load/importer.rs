@@ -13,8 +13,8 @@ pub trait ImportedValues {
     /// Replaces each reference in the strings of `value`.
     fn reveal(&self, value: &mut serde_json::Value);
 
-    /// Removes from an output all that seedbed has derived from the values.
-    fn conceal(&self, output: &mut RunOutput);
+    /// Calls `run` on this thread, and keeps the values out of all that it records and returns.
+    fn conceal(&self, run: &dyn Fn() -> RunOutput) -> RunOutput;
 }
 
 /// The names under which the command line allows the imports of a scenario.

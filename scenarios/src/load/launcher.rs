@@ -70,10 +70,11 @@ impl Launcher {
         let names = programs_of(request.protocol, &scenario)
             .map_err(|error| format!("an imported value makes `{}` invalid", error.path))?;
         let allowed = AllowedPrograms { names, is_unlimited: false };
-        let mut output =
-            simulate(RunRequest { scenario: &scenario, ..request }, &allowed, self.search);
-        output.programs = programs;
-        values.conceal(&mut output);
-        Ok(output)
+        let revealed = RunRequest { scenario: &scenario, ..request };
+        Ok(values.conceal(&|| {
+            // The message of a panic could quote a value too.
+            let output = fail_on_panic(request, || simulate(revealed, &allowed, self.search));
+            RunOutput { programs: programs.clone(), ..output }
+        }))
     }
 }

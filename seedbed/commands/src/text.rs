@@ -136,8 +136,7 @@ fn describe_imports(failure: &Failure) -> String {
     let imported = imported_names(&failure.scenario);
     if !imported.is_empty() {
         let note = format!(
-            "seedbed has not stored {}, so a replay needs the same values. A program's own \
-             output may still show them in the results.",
+            "seedbed has not stored {}, so a replay needs the same values.",
             imported.join(", ")
         );
         push_wrapped(&mut text, "variables", &note);

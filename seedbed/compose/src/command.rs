@@ -314,7 +314,7 @@ impl TestArgs {
             self.output.claim_files([&folder.join(SCENARIO_FILE)])?;
             return Ok(folder);
         }
-        // Logs may have secrets, and images are large.
+        // Results and images are large, and do not belong in a repository.
         let ignore_file = store.file(".gitignore");
         if ignore_file.symlink_metadata().is_err() {
             ignore_file.write("*\n")?;

@@ -13,8 +13,8 @@ use serde::de::IgnoredAny;
 
 use self::records::SdkRecord;
 use crate::process::LINE_BYTES_MAX;
-use crate::quote_line;
 use crate::wire::{SDK_FILE, SDK_FILE_VARIABLE, SDK_FOLDER, SDK_NOTICE, SdkWrite, StepOutput};
+use crate::{quote_line, trace_line};
 
 /// Programs without an SDK append to `sdk.jsonl` in the folder that this variable names.
 const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
@@ -131,7 +131,7 @@ fn report_line<N: Node>(ctx: &mut Context<'_, N>, line: &str) -> bool {
     } else if record.is_setup_complete {
         ctx.log(LogLevel::Info, || "setup is complete".to_owned());
     } else if !record.is_internal {
-        ctx.log(LogLevel::Info, || line.to_owned());
+        trace_line(ctx, line);
     }
     record.is_setup_complete
 }

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
+use crate::masker::Masker;
 use crate::wire::PROJECT_FOLDER;
 
 /// A failure keeps this many characters of an assertion's details.
@@ -113,22 +114,26 @@ impl LocationFields {
         let file = self.file.filter(|file| !file.is_empty())?;
         let in_project = file.strip_prefix(&format!("{PROJECT_FOLDER}/"));
         Some(SourceLocation {
-            file: in_project.unwrap_or(&file).to_owned(),
+            file: mask(in_project.unwrap_or(&file)),
             line: self.begin_line.filter(|line| *line > 0).and_then(|line| line.try_into().ok()),
-            function: self.function.filter(|function| !function.is_empty()),
+            function: self.function.filter(|function| !function.is_empty()).as_deref().map(mask),
         })
     }
 }
 
+fn mask(text: &str) -> String {
+    Masker::of_run().mask(text).into_owned()
+}
+
 fn on_one_line(text: &str) -> String {
-    text.replace('\n', "\\n").replace('\r', "\\r")
+    mask(text).replace('\n', "\\n").replace('\r', "\\r")
 }
 
 fn describe_details(details: &Value) -> Option<String> {
     if details.as_object().is_some_and(|fields| fields.is_empty()) {
         return None;
     }
-    let mut text = details.to_string();
+    let mut text = mask(&details.to_string());
     if let Some((end, _)) = text.char_indices().nth(DETAILS_CHARS_MAX) {
         text.replace_range(end.., "...");
     }

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{panic, thread};
 
-use seedbed_process::SavedVolume;
+use seedbed_process::{Masker, SavedVolume};
 use seedbed_sim::NodeId;
 use seedbed_sim::control::{Config, Simulation, Stop};
 use seedbed_sim::disk::DiskSnapshot;
@@ -81,7 +81,8 @@ impl<T: Clone + Send> SharedResults<T> {
         drop(results);
         // The thread of the current run has its log capture, which must not see the other one.
         let compute_apart = || {
-            let result = thread::scope(|scope| scope.spawn(compute).join());
+            let masker = Masker::of_run();
+            let result = thread::scope(|scope| scope.spawn(|| masker.during(compute)).join());
             result.unwrap_or_else(|payload| panic::resume_unwind(payload))
         };
         shared.get_or_init(compute_apart).clone()

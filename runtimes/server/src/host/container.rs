@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use seedbed_process::{CommandEnd, CommandId, CommandProgress, ExitReason, LogTail, Process};
+use seedbed_process::{
+    CommandEnd, CommandId, CommandProgress, ExitReason, LogTail, Process, trace_line,
+};
 use seedbed_sim::runtime::{RunView, Runtime};
-use seedbed_sim::{DiskResult, LogLevel, SyncToken};
+use seedbed_sim::{DiskResult, SyncToken};
 
 use super::health::HealthMonitor;
 use crate::host::{HostContext, HostTimer, give_up};
@@ -159,7 +161,7 @@ impl RunningContainer {
         };
         output.extend(&progress.lines, RunView::of(ctx).simulated_time());
         for line in &progress.lines {
-            ctx.log(LogLevel::Info, || line.clone());
+            trace_line(ctx, line);
         }
         let host = ctx.me();
         match &progress.end {

@@ -20,7 +20,6 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use seedbed_linux::describe::Decoders;
 use seedbed_linux::netstack::Sockets;
 use seedbed_process::{Process, ProcessSpec, quote_line};
 use seedbed_sim::runtime::net::{ConnectionEvent, ConnectionId, SocketKind};
@@ -37,7 +36,7 @@ use crate::clients::{Client, MappedClient, ProgramClient};
 use crate::log::{LogEvent, LogWatcher};
 use crate::maelstrom::service::Maelstrom;
 use crate::orchestrator::Orchestrator;
-use crate::packet::Packet;
+use crate::packet::{Packet, TrafficDescriber};
 use crate::params::{ApplicationParams, ServiceParams};
 use crate::protocol::{CLEAN_LOG, INVARIANTS};
 
@@ -74,7 +73,7 @@ pub(crate) struct ServiceHost {
     #[serde(skip)]
     sockets: Sockets,
     #[serde(skip)]
-    decoders: Decoders,
+    describer: TrafficDescriber,
     #[serde(skip)]
     requests: RequestCounter,
     /// The time for which [`HostTimer::Deadline`] is set.
@@ -261,13 +260,13 @@ impl ServiceHost {
     }
 
     fn send_output(&mut self, ctx: &mut HostContext<'_>) {
-        let mut decoders = ctx.is_traced().then_some(&mut self.decoders);
+        let mut describer = ctx.is_traced().then_some(&mut self.describer);
         self.sockets.flush(ctx, |kind, payload| {
             self.requests.on_write(kind, &payload);
             if let (SocketKind::Tcp, Some(Client::Mapped(client))) = (kind, &mut self.client) {
                 client.overhear(&payload);
             }
-            Packet::new(kind, payload, decoders.as_deref_mut())
+            Packet::new(kind, payload, describer.as_deref_mut())
         });
         if let Some(Client::Mapped(client)) = &mut self.client {
             client.answer_overheard(ctx);
@@ -313,7 +312,7 @@ impl Node for ServiceHost {
             watcher: watcher_of(&service),
             service,
             sockets: Sockets::new(ctx),
-            decoders: Decoders::default(),
+            describer: TrafficDescriber::new(),
             requests: RequestCounter::default(),
             deadline: None,
             writeback: None,

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use seedbed_process::Masker;
 
 const VALUES_MAX: usize = 16;
 /// A UUID has 36 characters.
@@ -27,6 +28,7 @@ pub(super) fn find(bytes: &[u8], description: &str) -> Vec<String> {
     let is_cut = description.contains("...") && !description.to_uppercase().contains("AUTH");
     let text = if is_cut { body } else { description };
     let decoded = Vec::from_iter(words(text, "+/-_").filter_map(decode)).join(" ");
+    let decoded = Masker::of_run().mask(&decoded);
 
     let mut values = Vec::new();
     // In Redis' protocol, a `$` begins a length.

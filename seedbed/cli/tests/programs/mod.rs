@@ -12,6 +12,7 @@ mod first_boots;
 mod go_labs;
 mod inspection;
 mod labs;
+mod masking;
 mod misbehaviour;
 mod races;
 mod replay;

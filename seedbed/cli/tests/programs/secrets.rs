@@ -35,7 +35,7 @@ fn failed_test(options: &str) -> (TestDir, CommandOutput) {
 #[ignore = "needs python3"]
 fn no_result_has_a_value_or_the_hash_of_a_secret() {
     let (folder, output) = failed_test("--junit out/junit.xml");
-    assert_says(&output, 100, &["--allow-env A,PLACE,WORD,key", "own output may still show"]);
+    assert_says(&output, 100, &["--allow-env A,PLACE,WORD,key", "a replay needs the same values"]);
     folder.run("shrink out/failures/app-0.json --trust");
     folder.run(&format!("{REPLAY} --trust --trace out/trace.jsonl"));
     for name in ["out", "out/failures"] {

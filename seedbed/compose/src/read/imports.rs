@@ -1,9 +1,10 @@
 //! The values that come from outside the Compose files. Texts have references in their place.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_scenarios::format::imports::{ImportOrigin, REFERENCE_START, name_of, reference_to};
+use seedbed_server::{Masker, Secret};
 use serde_json::Value;
 
 /// This many words suffice to recognise a value.
@@ -22,7 +23,7 @@ pub(crate) struct ImportedValue {
     pub origin: ImportOrigin,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ImportTable {
     pub by_key: BTreeMap<String, ImportedValue>,
     /// The names of `--store-env`. Their values count as text of the files.
@@ -32,6 +33,8 @@ pub(crate) struct ImportTable {
     /// For a variable of a file: the references to the variables of the shell that it is made of.
     pub ingredients: BTreeMap<String, BTreeSet<String>>,
     revealed_bytes: Cell<usize>,
+    /// For all values so far. Only an error needs it.
+    masker: OnceCell<Masker>,
 }
 
 impl ImportTable {
@@ -54,6 +57,9 @@ impl ImportTable {
             key = format!("{name}#{number}");
         }
         let new = || ImportedValue { value: value.to_owned(), origin: origin.clone() };
+        if !self.by_key.contains_key(&key) {
+            self.masker.take();
+        }
         self.by_key.entry(key.clone()).or_insert_with(new);
         reference_to(&key)
     }
@@ -125,6 +131,17 @@ impl ImportTable {
         }
     }
 
+    /// Masks all values in a message.
+    pub fn mask(&self, message: &str) -> String {
+        let all = self.by_key.iter().map(|(key, known)| (key.as_str(), known.value.as_str()));
+        self.masker.get_or_init(|| masker_of(all)).mask(message).into_owned()
+    }
+
+    /// Masks only the values of `template` in a text that was made from it.
+    pub fn mask_derived(&self, template: &str, derived: &str) -> String {
+        masker_of(self.references(template)).mask(derived).into_owned()
+    }
+
     /// Notes that the values in a text may reach the scenario.
     pub fn expose(&mut self, text: &str) {
         let keys = Vec::from_iter(self.references(text).map(|(key, _)| key.to_owned()));
@@ -164,4 +181,8 @@ impl ImportTable {
         let exposed = self.with_ingredients(self.exposed.iter().map(String::as_str));
         exposed.iter().filter(is_stored).map(|key| name_of(key).to_owned()).collect()
     }
+}
+
+fn masker_of<'a>(values: impl Iterator<Item = (&'a str, &'a str)>) -> Masker {
+    Masker::new(&Vec::from_iter(values.map(|(key, value)| Secret::of_variable(key, value))))
 }

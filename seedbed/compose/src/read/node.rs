@@ -94,8 +94,9 @@ impl Node {
         message: impl Into<String>,
         help: impl Into<Option<String>>,
     ) -> Errors {
-        let error = Error::new(ErrorKind::Meaning, self.path.clone(), message);
-        error.at(self.place.clone()).help(help.into()).into()
+        let mask = |text: String| self.imports().mask(&text);
+        let error = Error::new(ErrorKind::Meaning, self.path.clone(), mask(message.into()));
+        error.at(self.place.clone()).help(help.into().map(mask)).into()
     }
 
     /// An error that suggests the nearest valid name.
@@ -114,6 +115,7 @@ impl Node {
         Node { content, merge_rule: MergeRule::Merge, path, place, scope }
     }
 
+    /// Drop the result before you make an error, which needs the table too.
     pub fn imports(&self) -> RefMut<'_, ImportTable> {
         self.scope.variables.ledger.imports.borrow_mut()
     }
@@ -263,8 +265,10 @@ impl Node {
 
     /// The string with its imported values. They need `--store-env` if they reach the scenario.
     pub fn text(&self) -> Result<String> {
-        let (template, mut imports) = (self.template()?, self.imports());
-        self.spend(Resource::Bytes, imports.revealed_len(&template))?;
+        let template = self.template()?;
+        let bytes = self.imports().revealed_len(&template);
+        self.spend(Resource::Bytes, bytes)?;
+        let mut imports = self.imports();
         imports.expose(&template);
         Ok(imports.reveal(&template))
     }

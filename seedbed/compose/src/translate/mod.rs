@@ -150,7 +150,8 @@ impl Application {
     /// Fails if the scenario would contain an imported value.
     fn list_imports(&self) -> Result<BTreeMap<String, Import>> {
         let (mut text, tree) = (self.scenario().to_string(), &self.project.tree);
-        let table = tree.imports();
+        // An error needs the table too.
+        let table = tree.imports().clone();
         let referenced = table.with_ingredients(table.references(&text).map(|(key, _)| key));
         let used = Vec::from_iter(table.by_key.iter().filter(|(key, imported)| {
             referenced.contains(key.as_str())

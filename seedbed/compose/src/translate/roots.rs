@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use seedbed_commands::text::{shell_path, shell_word};
 use seedbed_commands::{CommandError, Exit};
+use seedbed_scenarios::format::imports::REFERENCE_START;
 use seedbed_server::images::{Image, ImageConfig, ImageSource};
 
 use super::ProjectFlags;
@@ -57,6 +58,7 @@ impl Root {
 /// An image that the user exports with Docker.
 struct Export {
     service: String,
+    /// Its name for messages, in which imported values are masked.
     image: String,
     is_built: bool,
     file: PathBuf,
@@ -99,7 +101,10 @@ impl<'a> RootFinder<'a> {
         if !image.rsplit('/').next().is_some_and(|last| last.contains(':')) {
             image += ":latest";
         }
-        let file = self.folder().join(image.replace(['/', ':', '@'], "_") + ".tar");
+        let file = self.file_of(&image);
+        if let Some(template) = service.read("image", Node::template)? {
+            image = service.imports().mask_derived(&template, &image);
+        }
         self.exports.push(Export { service: name.to_owned(), image, is_built, file: file.clone() });
         if !file.exists() {
             let program = vec!["unknown".to_owned()];
@@ -116,6 +121,10 @@ impl<'a> RootFinder<'a> {
 
     fn folder(&self) -> PathBuf {
         resolve(&self.project.tree.scope.folder, Path::new(IMAGES))
+    }
+
+    fn file_of(&self, image: &str) -> PathBuf {
+        self.folder().join(image.replace(['/', ':', '@'], "_") + ".tar")
     }
 
     /// Fails with the commands that export all missing images. `host_option` avoids them.
@@ -155,13 +164,17 @@ impl<'a> RootFinder<'a> {
         // One service may use the image that another one builds.
         let (built, pulled): (Vec<&Export>, _) = exports.iter().partition(|export| export.is_built);
         for export in built.into_iter().chain(pulled).filter(|export| seen.insert(&export.image)) {
-            let (image, file) = (shell_word(&export.image), shell_path(&export.file));
+            let (image, file) =
+                (shell_word(&export.image), shell_path(&self.file_of(&export.image)));
             let get = if export.is_built {
                 format!("{compose} build {}", shell_word(&export.service))
             } else {
                 format!("docker pull {image}")
             };
             text += &format!("\n    {get} && docker save -o {file} {image}");
+        }
+        if text.contains(REFERENCE_START) {
+            text += "\n  help: add `--store-env NAME` to see the value of each `${env.NAME}`";
         }
         text
     }

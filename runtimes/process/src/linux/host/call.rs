@@ -195,7 +195,7 @@ impl<'a> Call<'a> {
 
     /// Passes the result to the thread, and records the call. A trace names `file` as its subject.
     pub fn finish(self, outcome: Outcome, file: Option<PathBuf>) {
-        let Call { name, thread, registers, host, .. } = self;
+        let Call { name, thread, arguments, registers, host, .. } = self;
         let result = match outcome {
             Outcome::Return(value) => {
                 skip_call(thread, registers, value);
@@ -205,7 +205,7 @@ impl<'a> Call<'a> {
             Outcome::Pass | Outcome::Block(_) => None,
         };
         let now_ns = host.clock.now();
-        host.log.record_call(thread, name, result, file, now_ns);
+        host.log.record_call(thread, name, arguments[0], result, file, now_ns);
 
         let caller = &mut host.threads[thread];
         caller.progress.has_result = outcome != Outcome::Pass;

@@ -1,6 +1,5 @@
 //! Collects what a step reports to the node: output, the digest of the calls, and the end.
 
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use seedbed_linux::errno::CallError;
@@ -9,10 +8,7 @@ use syscalls::Sysno;
 
 use super::CallResult;
 use crate::linux::tracee::Tracee;
-use crate::wire::{Ending, StepOutput};
-
-/// A trace cuts long lines. With this much of a call's data, the result and the file still fit.
-const DETAIL_CHARS_MAX: usize = 1_000;
+use crate::wire::{CallData, Ending, StepOutput, TracedCall};
 
 #[derive(Debug)]
 pub struct StepLog {
@@ -24,7 +20,7 @@ pub struct StepLog {
     digest: Digest,
     traces_calls: bool,
     /// The arguments of the current call, if calls are traced.
-    call_details: String,
+    call_data: Vec<CallData>,
 }
 
 impl StepLog {
@@ -34,7 +30,7 @@ impl StepLog {
             has_sent: false,
             digest: Digest::new(),
             traces_calls,
-            call_details: String::new(),
+            call_data: Vec::new(),
         }
     }
 
@@ -75,14 +71,14 @@ impl StepLog {
 
     /// Forgets the arguments of the previous call.
     pub fn begin_call(&mut self) {
-        self.call_details.clear();
+        self.call_data.clear();
     }
 
     /// Adds a path or written data to the digest, and to the trace of the current call.
     pub fn record_argument(&mut self, bytes: &[u8]) {
         self.digest.fold_bytes(bytes);
         if self.traces_calls {
-            let _ = write!(self.call_details, "{:?}", String::from_utf8_lossy(bytes));
+            self.call_data.push(CallData(bytes.to_vec()));
         }
     }
 
@@ -92,6 +88,7 @@ impl StepLog {
         &mut self,
         thread: Tracee,
         name: Sysno,
+        first_argument: u64,
         result: Option<i64>,
         file: Option<PathBuf>,
         now_ns: u64,
@@ -101,17 +98,14 @@ impl StepLog {
         if !self.traces_calls {
             return;
         }
-        let mut details: String = self.call_details.chars().take(DETAIL_CHARS_MAX).collect();
-        if details.len() < self.call_details.len() {
-            details += "...";
-        }
-        let mut line = format!("thread {} calls {name}({details})", thread.0);
-        if let Some(result) = result {
-            let _ = write!(line, " = {result}");
-        }
-        if let Some(file) = file {
-            let _ = write!(line, " on {}", file.display());
-        }
-        self.output.calls.push(format!("{line} at {now_ns}ns"));
+        self.output.calls.push(TracedCall {
+            thread: thread.0.as_raw(),
+            name: name.to_string(),
+            first_argument,
+            data: std::mem::take(&mut self.call_data),
+            result,
+            file: file.map(|file| file.display().to_string()),
+            time_ns: now_ns,
+        });
     }
 }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::env;
 use std::io::{self, IsTerminal, Write};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::path::PathBuf;
 use std::rc::Rc;
 
@@ -14,6 +14,7 @@ use seedbed_sim::{Context, Node, NodeId};
 
 use super::{InspectionTask, TerminalInfo, TerminalSize, UserInput, UserQuery};
 use crate::linux::native::kernel;
+use crate::masker::StreamMasker;
 
 const READ_BYTES: usize = 64 << 10;
 
@@ -26,6 +27,8 @@ pub(in crate::linux) struct UserLink {
     has_open_task: bool,
     /// The settings to restore, while the user's terminal is in raw mode.
     cooked: Option<Termios>,
+    /// By the descriptor of the user's stream.
+    output: StreamMasker<RawFd>,
 }
 
 impl UserLink {
@@ -38,6 +41,7 @@ impl UserLink {
             host_name: run.host_name().into(),
             has_open_task: false,
             cooked: None,
+            output: StreamMasker::of_run(),
         })
     }
 
@@ -77,8 +81,9 @@ impl UserLink {
         UserInput::default()
     }
 
-    fn print(&mut self, mut stream: impl Write, bytes: &[u8]) {
-        match stream.write_all(bytes).and_then(|()| stream.flush()) {
+    fn print(&mut self, mut stream: impl Write + AsRawFd, bytes: &[u8]) {
+        let masked = self.output.mask(stream.as_raw_fd(), bytes);
+        match stream.write_all(&masked).and_then(|()| stream.flush()) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.finish(Ok(())),
             Err(error) => self.finish(Err(format!("cannot write the command's output: {error}"))),
