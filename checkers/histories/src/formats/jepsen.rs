@@ -224,8 +224,8 @@ pub(super) const EXAMPLE: &str = "{:type :ok, :process 0, :f :read, :value 3}";
 pub(super) const JSON_EXAMPLE: &str = r#"{"type": "ok", "process": 0, "f": "read", "value": 3}"#;
 
 /// The keys of a timestamp. If a record has several, the first in this list counts.
-const TIME_KEYS: [&str; 7] =
-    ["time_ns", "time", "time_us", "time_ms", "timestamp", "@timestamp", "ts"];
+const TIME_KEYS: [&str; 9] =
+    ["time_ns", "time", "time_us", "time_ms", "timestamp", "@timestamp", "ts", "t", "at"];
 
 /// Keys that people write in place of `value`.
 const MISTAKEN_FOR_VALUE: [&str; 10] =
