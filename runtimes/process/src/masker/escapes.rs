@@ -104,7 +104,7 @@ impl Reading<'_> {
             at += len;
         }
         sources.push(self.source_of(at..at));
-        (bytes.len() < self.bytes.len()).then(|| Reading { bytes: Cow::Owned(bytes), sources })
+        (bytes.len() < self.bytes.len()).then_some(Reading { bytes: Cow::Owned(bytes), sources })
     }
 }
 

@@ -1,9 +1,11 @@
 //! Decides which values are masked, and lists the byte strings that reveal each.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use seedbed_format::imports::name_of;
 
 /// A shorter value occurs in any text by chance.
@@ -15,8 +17,10 @@ const SECRET_WORDS: [&str; 8] =
     ["PASS", "PASSWD", "PASSWORD", "PWD", "PIN", "SECRET", "TOKEN", "KEY"];
 /// A longer form is matched in overlapping pieces, so it is still masked if a program cuts it.
 pub(super) const PIECE_BYTES: usize = 32;
-/// Base64 is often wrapped into lines, and the last of them is short.
+/// Base64 is often wrapped into lines, which cuts it anywhere.
 const BASE64_PIECE_BYTES: usize = 12;
+/// Fewer letters of base64 would begin or end a line by chance.
+const BASE64_STUB_BYTES_MIN: usize = 4;
 
 /// A value that no record of a run may show.
 #[derive(Clone, PartialEq, Eq)]
@@ -32,13 +36,30 @@ pub struct Secret {
 /// A byte string that reveals a secret, or a part of it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Form {
+    pub(super) anchor: Anchor,
     pub(super) bytes: Vec<u8>,
     pub(super) is_base64: bool,
     /// The index of the secret.
     pub(super) secret: usize,
 }
 
+/// Where in a line a form counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Anchor {
+    Anywhere,
+    LineStart,
+    LineEnd,
+}
+
 impl Form {
+    pub(super) fn counts_at(&self, text: &[u8], found: Range<usize>) -> bool {
+        match self.anchor {
+            Anchor::Anywhere => true,
+            Anchor::LineStart => matches!(text[..found.start].last(), None | Some(b'\n')),
+            Anchor::LineEnd => matches!(text.get(found.end), None | Some(b'\r' | b'\n')),
+        }
+    }
+
     /// The place to mask for a match. In base64, the letters beside a match have some bits of the
     /// secret, and the padding tells its length, so the whole word goes.
     pub(super) fn widen(&self, text: &[u8], found: Range<usize>) -> Range<usize> {
@@ -81,7 +102,7 @@ impl Secret {
         parts.extend(whole.split(|byte| *byte == b'\n').map(|line| line.trim_ascii().to_vec()));
         parts.retain(|part| !self.is_harmless(part));
         if let Some(password) = str::from_utf8(whole).ok().and_then(password_of_url) {
-            let decoded = percent_encoding::percent_decode_str(password).collect();
+            let decoded = percent_decode_str(password).collect();
             let spellings = [password.into(), decoded].into_iter();
             parts.extend(spellings.filter(|bytes: &Vec<u8>| bytes.len() >= SECRET_BYTES_MIN));
         }
@@ -100,33 +121,52 @@ fn password_of_url(value: &str) -> Option<&str> {
 /// Escapes need no forms, because the search also reads the text behind them.
 pub(super) fn forms_of(secret: &Secret, index: usize) -> Vec<Form> {
     let mut forms = Vec::new();
-    let mut add = |bytes: &[u8], is_base64: bool| {
-        let pieces = pieces_of(bytes, if is_base64 { BASE64_PIECE_BYTES } else { PIECE_BYTES });
-        forms.extend(pieces.map(|piece| Form { bytes: piece.to_vec(), is_base64, secret: index }));
+    let mut add = |anchor: Anchor, bytes: &[u8], is_base64: bool| {
+        forms.push(Form { anchor, bytes: bytes.to_vec(), is_base64, secret: index });
     };
     for part in secret.parts() {
-        add(&part, false);
-        for encoded in in_base64(&part) {
-            add(encoded.as_bytes(), true);
-        }
-        // A log shows a binary value in this way.
-        let text = String::from_utf8_lossy(&part);
-        let (in_form_data, in_sql) = (text.replace(' ', "+"), text.replace('\'', "''"));
-        for spelling in [&*text, &in_form_data, &in_sql] {
-            if spelling.as_bytes() != part {
-                add(spelling.as_bytes(), false);
+        for spelling in plain_spellings(&part) {
+            for piece in pieces_of(&spelling, PIECE_BYTES) {
+                add(Anchor::Anywhere, piece, false);
             }
         }
-        // Tokens and jobs are often JSON within base64.
-        let quoted = serde_json::Value::from(&*text).to_string();
-        let in_json = &quoted[1..quoted.len() - 1];
-        if in_json != text {
-            for encoded in in_base64(in_json.as_bytes()) {
-                add(encoded.as_bytes(), true);
+        for encoded in spellings_within_base64(&part).iter().flat_map(|bytes| in_base64(bytes)) {
+            let letters = encoded.as_bytes();
+            for piece in pieces_of(letters, BASE64_PIECE_BYTES) {
+                add(Anchor::Anywhere, piece, true);
+            }
+            // The break of a line may leave less than a piece on either side.
+            for len in BASE64_STUB_BYTES_MIN..letters.len().min(BASE64_PIECE_BYTES) {
+                add(Anchor::LineEnd, &letters[..len], true);
+                add(Anchor::LineStart, &letters[letters.len() - len..], true);
             }
         }
     }
     forms
+}
+
+fn plain_spellings(part: &[u8]) -> BTreeSet<Vec<u8>> {
+    // A log shows a binary value in this way.
+    let text = String::from_utf8_lossy(part);
+    let (in_form_data, in_sql) = (text.replace(' ', "+"), text.replace('\'', "''"));
+    // HTTP headers have one byte for `é`, and so has Python's escape `\xe9`.
+    let mut in_latin_1 = Vec::new();
+    for letter in text.chars() {
+        match u8::try_from(letter) {
+            Ok(byte) => in_latin_1.push(byte),
+            Err(_) => in_latin_1.extend(letter.to_string().bytes()),
+        }
+    }
+    [part.into(), text.as_bytes().into(), in_form_data.into(), in_sql.into(), in_latin_1].into()
+}
+
+/// Tokens and jobs are often JSON within base64, and the logins of OAuth are escaped as in a URL.
+fn spellings_within_base64(part: &[u8]) -> BTreeSet<Vec<u8>> {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    let quoted = serde_json::Value::from(String::from_utf8_lossy(part)).to_string();
+    let in_json = &quoted[1..quoted.len() - 1];
+    [part.into(), in_json.into(), percent_encode(part, RESERVED).to_string().into()].into()
 }
 
 /// Pieces that cover all bytes, and overlap by half.

@@ -27,7 +27,7 @@ use seedbed_format::imports::reference_to;
 
 use self::escapes::for_each_reading;
 pub use self::forms::Secret;
-use self::forms::{Form, PIECE_BYTES, forms_of};
+use self::forms::{Anchor, Form, PIECE_BYTES, forms_of};
 pub use self::streams::StreamMasker;
 
 /// Where a text breaks off, this many bytes of a secret's beginning are masked. Fewer would match
@@ -47,7 +47,7 @@ pub struct Masker(Option<Arc<Patterns>>);
 struct Patterns {
     /// The text that stands for each secret.
     references: Vec<String>,
-    /// Sorted by their bytes. The index of a form is its id in `matcher`.
+    /// Sorted by their anchors and bytes. The index of a form is its id in `matcher`.
     forms: Vec<Form>,
     matcher: AhoCorasick,
 }
@@ -86,7 +86,9 @@ impl Masker {
             return Masker::default();
         }
         forms.sort();
-        forms.dedup_by(|later, earlier| later.bytes == earlier.bytes);
+        forms.dedup_by(|later, earlier| {
+            later.anchor == earlier.anchor && later.bytes == earlier.bytes
+        });
         let matcher = AhoCorasick::new(forms.iter().map(|form| &form.bytes))
             .expect("the memory ends before the matcher's ids do");
         let references = secrets.iter().map(|secret| reference_to(&secret.key)).collect();
@@ -176,6 +178,9 @@ impl Patterns {
             let mut latest_word = 0..0;
             for found in self.matcher.find_overlapping_iter(&*reading.bytes) {
                 let form = &self.forms[found.pattern().as_usize()];
+                if !form.counts_at(&reading.bytes, found.range()) {
+                    continue;
+                }
                 // The next letters may still belong to its word.
                 if form.is_base64 && found.end() == reading.bytes.len() {
                     findings.keep_open(reading.source_of(found.range()).start);
@@ -205,9 +210,11 @@ impl Patterns {
 
     /// The start of the longest end of `bytes` with which a form begins, and that form.
     fn open_end_of(&self, bytes: &[u8]) -> (usize, Option<&Form>) {
+        let count = self.forms.partition_point(|form| form.anchor == Anchor::Anywhere);
+        let forms = &self.forms[..count];
         for start in bytes.len().saturating_sub(PIECE_BYTES)..bytes.len() {
             let end = &bytes[start..];
-            let next = self.forms.get(self.forms.partition_point(|form| *form.bytes <= *end));
+            let next = forms.get(forms.partition_point(|form| *form.bytes <= *end));
             if next.is_some_and(|form| form.bytes.starts_with(end)) {
                 return (start, next);
             }

@@ -40,6 +40,7 @@ fn escaped_spellings() -> Vec<String> {
         url.replace('%', "%25"),
         url,
         AWKWARD.replace('\'', "''"),
+        r#"tu/l"ip 7+Q\\x%41\xe9\U0001f511\'>?~"#.to_owned(),
     ]
 }
 
@@ -98,6 +99,26 @@ fn a_key_is_masked_whole_line_by_line_and_in_wrapped_base64() {
     for line in key.lines().chain(wrapped) {
         assert_eq!(masker.mask(line), "${env.A}", "{line}");
     }
+}
+
+#[test]
+fn base64_that_is_wrapped_anywhere_leaves_at_most_three_letters_in_a_line() {
+    let masker = masker_of(&[("A", "tulip-7Qx93z")]);
+    let encoded = STANDARD.encode("tulip-7Qx93z");
+    for at in 1..encoded.len() {
+        let (first, second) = encoded.split_at(at);
+        for (line, own) in [(format!("AAAA{first}"), first), (format!("{second}AAAA"), second)] {
+            assert_eq!(masker.mask(&line) == "${env.A}", own.len() > 3, "{line}");
+        }
+    }
+    let by_chance = format!("{} and so on", &encoded[..4]);
+    assert_eq!(masker.mask(&by_chance), by_chance);
+}
+
+#[test]
+fn an_escaped_login_is_masked_within_base64() {
+    let login = STANDARD.encode("client:p%40ss%2Fword-9");
+    assert_eq!(masker_of(&[("A", "p@ss/word-9")]).mask(&login), "${env.A}");
 }
 
 #[test]
