@@ -193,6 +193,36 @@ fn an_error_does_not_quote_a_file_of_variables() {
 }
 
 #[test]
+fn no_message_shows_a_part_of_a_password() {
+    let compose =
+        ("compose.yaml", "services: {a: {command: a, environment: [PW], restart: $LOGIN}}");
+    let read = |variables: &str| read_with(&[compose, (".env", variables)], on_host());
+    let error = read("PW=tulip${7Qx93-").unwrap_err();
+    assert!(error.contains(".env:1:1") && !error.contains("Qx93"), "{error}");
+    let notes = read("PW=tulip$Qx93\nLOGIN=").unwrap()["notes"].to_string();
+    assert!(notes.contains("`PW`") && !notes.contains("Qx93"), "{notes}");
+    let error = read("PW=1\nLOGIN=alice-7:tulip-Qx93").unwrap_err();
+    assert!(!error.contains("alice-7") && !error.contains("Qx93"), "{error}");
+}
+
+#[test]
+fn a_file_of_another_kind_is_not_quoted() {
+    for (name, text, help) in [
+        (".env", "PASSWORD=hunter2", "`--env-file`"),
+        ("a.json", r#"{"protocol": "kv", "about": "hunter2"}"#, "this is a scenario"),
+        ("keys.json", r#"{"password": "hunter2"}"#, "keys.json:1"),
+        ("values.yaml", "password: hunter2", "values.yaml:1"),
+        ("password", "hunter2", "expected keys"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join(name), text).unwrap();
+        let flags = ProjectFlags { files: vec![folder.path().join(name)], ..on_host() };
+        let error = Application::read(&flags, [].into(), &[]).err().unwrap().to_text();
+        assert!(error.contains(help) && !error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
 fn keys_without_effect_and_unset_variables_get_a_note() {
     let scenario = read("services: {a: {command: a $NO, ports: [80], privileged: false}}").unwrap();
     assert_has(scenario["notes"].as_str().unwrap(), &["ignoring `ports`", "empty: `NO`"]);
@@ -273,4 +303,27 @@ fn one_budget_covers_all_files() {
     let include = |file: &str| format!("include: [{}]", [file; 50].join(","));
     let files = [("compose.yaml", &*include("a")), ("a", &include("b")), ("b", "services: {}")];
     assert_has(&read_with(&files, on_host()).unwrap_err(), &["a:1:", "reads of files"]);
+}
+
+#[test]
+fn files_are_decoded_by_their_byte_order_mark_or_refused_with_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let title_in = |encode: &dyn Fn(&str) -> Vec<u8>| {
+        let compose = "services:\r\n  a: {command: a, environment: {T: '${T}'}}\r\n";
+        fs::write(folder.path().join("compose.yaml"), encode(compose)).unwrap();
+        fs::write(folder.path().join(".env"), encode("T=Café\r\n")).unwrap();
+        let flags = ProjectFlags { files: vec![folder.path().to_owned()], ..storing("T") };
+        let application = Application::read(&flags, [].into(), &[]);
+        application.map(|read| read.scenario().to_string()).map_err(|error| error.to_text())
+    };
+    let plain = title_in(&|text| text.into()).unwrap();
+    assert_has(&plain, &["\"Café\""]);
+    let marked = |text: &str| format!("\u{feff}{text}");
+    assert_eq!(title_in(&|text| marked(text).into()).unwrap(), plain);
+    let utf_16 = |text: &str| marked(text).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(title_in(&utf_16).unwrap(), plain);
+
+    let error = title_in(&|text| text.chars().map(|letter| letter as u8).collect()).unwrap_err();
+    assert_has(&error, &[".env:1:6", "invalid UTF-8"]);
+    assert!(!error.contains("Caf"), "{error}");
 }

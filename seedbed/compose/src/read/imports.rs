@@ -131,10 +131,13 @@ impl ImportTable {
         }
     }
 
-    /// Masks all values in a message.
+    /// Masks all values in a message, and the fields of those that the translation may have split.
     pub fn mask(&self, message: &str) -> String {
         let all = self.by_key.iter().map(|(key, known)| (key.as_str(), known.value.as_str()));
-        self.masker.get_or_init(|| masker_of(all)).mask(message).into_owned()
+        let exposed = all.clone().filter(|(key, _)| self.exposed.contains(*key));
+        let fields =
+            exposed.flat_map(|(key, value)| value.split(':').map(move |field| (key, field)));
+        self.masker.get_or_init(|| masker_of(all.chain(fields))).mask(message).into_owned()
     }
 
     /// Masks only the values of `template` in a text that was made from it.
@@ -145,6 +148,9 @@ impl ImportTable {
     /// Notes that the values in a text may reach the scenario.
     pub fn expose(&mut self, text: &str) {
         let keys = Vec::from_iter(self.references(text).map(|(key, _)| key.to_owned()));
+        if keys.iter().any(|key| !self.exposed.contains(key)) {
+            self.masker.take();
+        }
         self.exposed.extend(keys);
     }
 

@@ -27,6 +27,9 @@ pub(crate) struct Ledger {
     pub imports: RefCell<ImportTable>,
     /// The variables that had neither a value nor a default.
     pub unset: RefCell<BTreeSet<String>>,
+    /// The variables of files whose values use such a variable. Its name stays private, because it
+    /// may be the end of a password with a `$`.
+    pub incomplete: RefCell<BTreeSet<String>>,
 }
 
 #[derive(Clone, Debug)]
@@ -87,12 +90,14 @@ impl Variables {
 
     /// Replaces `$A`, `${A:-b}` and the other forms of Compose with references.
     pub fn interpolate(&self, text: &str) -> std::result::Result<String, String> {
-        self.substitute(text, &|name| self.import(name))
+        self.substitute(text, None, &|name| self.import(name))
     }
 
+    /// `owner` is the variable whose value the text is, if any.
     fn substitute(
         &self,
         text: &str,
+        owner: Option<&str>,
         lookup: &dyn Fn(&str) -> Option<String>,
     ) -> std::result::Result<String, String> {
         if !text.contains('$') {
@@ -112,14 +117,17 @@ impl Variables {
                 self.ledger.budget.spend(Resource::Bytes, length)?;
                 values.insert(name.to_owned(), value);
             } else if is_name && !has_default {
-                self.ledger.unset.borrow_mut().insert(name.to_owned());
+                match owner {
+                    Some(owner) => self.ledger.incomplete.borrow_mut().insert(owner.to_owned()),
+                    None => self.ledger.unset.borrow_mut().insert(name.to_owned()),
+                };
             }
         }
         // The library interpolates only while it parses. A JSON string is a YAML document.
         let options = serde_saphyr::options! { property_syntax: PropertySyntax::DockerCompose };
         let options = options.with_properties(values.into_iter().collect());
         serde_saphyr::from_str_with_options(&Value::from(text).to_string(), options)
-            .map_err(|error| message_of(&error).replace("property", "variable"))
+            .map_err(|error| describe_substitution_error(&error))
     }
 
     /// Adds the variables of a file such as `.env` to `defined`.
@@ -192,9 +200,22 @@ impl Variables {
             }
             self.get(used).or(defined.get(used)).cloned()
         };
-        let value = self.substitute(&template, &lookup)?;
+        let value = self.substitute(&template, Some(&name), &lookup)?;
         defined.insert(name, value);
         Ok(rest)
+    }
+}
+
+/// Quotes only a valid `${A:?message}`, because any other text after a `$` may be a password.
+fn describe_substitution_error(error: &serde_saphyr::Error) -> String {
+    use serde_saphyr::Error::{Budget, PropertyRequiredButEmpty, PropertyRequiredButUnset};
+    match error.original_error() {
+        PropertyRequiredButUnset { .. } | PropertyRequiredButEmpty { .. } | Budget { .. } => {
+            message_of(error).replace("property", "variable")
+        }
+        _ => {
+            "expected a variable such as `${NAME}` after `$`; write `$$` for a plain one".to_owned()
+        }
     }
 }
 

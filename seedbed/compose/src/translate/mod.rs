@@ -23,6 +23,8 @@ use roots::RootFinder;
 pub(crate) use scenario::TestPlan;
 use scenario::UpgradePlan;
 use seedbed_commands::CommandError;
+use seedbed_commands::files::expect_kind;
+use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::imports::{Import, ImportOrigin};
 use seedbed_scenarios::format::names::list_names;
 use seedbed_scenarios::format::{Errors, Size};
@@ -111,6 +113,12 @@ impl Application {
         shell: BTreeMap<String, String>,
         allowed: &[PathBuf],
     ) -> std::result::Result<Application, CommandError> {
+        for file in flags.files.iter().chain(&flags.upgrade_from) {
+            // A file that only changes another one has no key that shows its kind.
+            if FileKind::of_file(file) != Some(FileKind::Yaml) {
+                expect_kind(file, FileKind::Compose)?;
+            }
+        }
         let ledger = Rc::new(Ledger::default());
         ledger.imports.borrow_mut().storable.clone_from(&flags.store_env);
         let shell = Variables::of_shell(shell, ledger.clone());
@@ -138,6 +146,13 @@ impl Application {
         let unset = ledger.unset.take();
         if !unset.is_empty() {
             notes.push(format!("these variables are not set, and are empty: {}", list(&unset)));
+        }
+        let incomplete = ledger.incomplete.take();
+        if !incomplete.is_empty() {
+            notes.push(format!(
+                "the values of {} use a variable that is not set; a plain `$` needs single quotes",
+                list(&incomplete)
+            ));
         }
         let imports = BTreeMap::new();
         let mut application =
