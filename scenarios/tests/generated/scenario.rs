@@ -89,7 +89,8 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
         draw,
     };
     let mut scenario = json!({
-        "$comment": "written by a test", "format_version": 2, "name": format!("generated/{number}"),
+        "$comment": "written by a test", "kind": "scenario", "format_version": 2,
+        "name": format!("generated/{number}"),
         "about": "Whatever the schema allows.", "protocol": names.protocol,
     });
     // A search excludes workloads and faults, so it gets scenarios of its own.
