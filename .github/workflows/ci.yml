@@ -4,9 +4,9 @@ permissions: { contents: read }
 jobs:
   run:
     runs-on: ubuntu-latest
-    # A fresh Debian 12 with stable Rust. The script installs the rest.
+    # A fresh Debian 12 with Rust. The script installs the rest.
     container:
-      image: rust:1-bookworm
+      image: rust:1.100-bookworm
       # The tests of external programs need user namespaces: see `seedbed doctor`.
       options: >-
         --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined
@@ -14,13 +14,13 @@ jobs:
     # `.ci/run` must end within 30 minutes on two cores. audit.yml runs the longer checks.
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         # `.ci/run` prints how many commits old each part of the audit is.
         with: { persist-credentials: false, fetch-depth: 0 }
       # The lints ask git for the files, whose owner is not the container's user.
       - run: git config --global --add safe.directory '*'
       # It brings newer versions of Go, Node.js and ShellCheck for the lints.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: rustup component add clippy rustfmt
       - run: .ci/run
 
@@ -32,7 +32,7 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - run: rustup update stable && rustup default stable
+      - run: rustup default 1.100
       - run: cargo xtask digests

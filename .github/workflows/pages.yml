@@ -11,17 +11,17 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/setup-node@v4
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/setup-node@v7
         with: { node-version: 26 }
-      - run: rustup update stable && rustup default stable
+      - run: rustup default 1.100
       - run: rustup target add wasm32-unknown-unknown
       - run: .ci/install mdbook
       - run: cargo xtask site
       - run: node seedbed/play/wasm/digests.mjs target/site/play scenarios/library.digests quickstart
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with: { path: target/site }
 
   deploy:
@@ -34,4 +34,4 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

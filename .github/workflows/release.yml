@@ -11,11 +11,11 @@ jobs:
     strategy:
       matrix:
         include:
-          # A program from Debian 11 runs with glibc 2.31 or later.
-          - { os: ubuntu-latest, container: "rust:1-bullseye" }
-          - { os: ubuntu-24.04-arm, container: "rust:1-bullseye" }
+          # A program from Debian 12 runs with glibc 2.36 or later.
+          - { os: ubuntu-latest, container: "rust:1.100-bookworm" }
+          - { os: ubuntu-26.04-arm, container: "rust:1.100-bookworm" }
           - { os: macos-latest }
-          - { os: macos-15-intel }
+          - { os: macos-26-intel }
           - { os: windows-latest }
     runs-on: ${{ matrix.os }}
     container: ${{ matrix.container }}
@@ -23,15 +23,15 @@ jobs:
     steps:
       # The program embeds scenarios and templates, so their line ends must not change.
       - run: git config --global core.autocrlf false
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup update stable && rustup default stable
+      - run: rustup default 1.100
       # The profile-guided build needs llvm-profdata.
       - run: rustup component add llvm-tools
       - run: cargo --locked xtask dist --tag "$GITHUB_REF_NAME"
       - run: target/pgo/*/release/seedbed sweep raft/storm
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.os }}
           path: target/dist/*.tgz
@@ -43,7 +43,7 @@ jobs:
     timeout-minutes: 15
     permissions: { contents: write }
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { merge-multiple: true }
       - run: sha256sum -- *.tgz >SHA256SUMS
       - run: >-

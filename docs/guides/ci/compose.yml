@@ -4,11 +4,11 @@ on: push
 permissions: { contents: read }
 jobs:
   test:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # Set the variables SEEDBED_REPOSITORY and SEEDBED_COMMIT in the settings of your repository.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         id: program
         with: { path: ~/.cargo/bin/seedbed, key: "seedbed-${{ vars.SEEDBED_COMMIT }}" }
       - if: steps.program.outputs.cache-hit != 'true'
@@ -23,10 +23,10 @@ jobs:
       # seedbed masks the values of the variables in the results and the record.
       - run: seedbed test --trust --seeds 100 --campaign ${{ github.run_id }} --out "$RUNNER_TEMP/results"
       # Download this artifact and open index.html.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with: { name: results, path: "${{ runner.temp }}/results" }
       # Commit the files of this artifact to seedbed-regressions. Every later run then tries them first.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with: { name: seedbed-regressions, path: seedbed-regressions, if-no-files-found: ignore }

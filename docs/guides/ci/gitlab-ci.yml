@@ -1,6 +1,6 @@
 # .gitlab-ci.yml: a sweep on four runners, merged at the end. All runners use the same binary, because
 # `merge` refuses shards from different builds.
-image: rust:latest
+image: rust:1.100
 
 build:
   stage: build

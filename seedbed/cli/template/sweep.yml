@@ -9,7 +9,7 @@ jobs:
   sweep:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - name: Check that seedbed does not come from a local clone
         run: |
@@ -21,7 +21,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo test
       - run: cargo run -- sweep scenarios --campaign ${{ github.run_id }} --for 5m --out sweep
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: sweep
@@ -29,6 +29,6 @@ jobs:
             sweep
             failures
       # Commit the files of this artifact to seedbed-regressions. Every later run then tries them first.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with: { name: seedbed-regressions, path: seedbed-regressions, if-no-files-found: ignore }

@@ -9,7 +9,7 @@ jobs:
   sweep:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - name: Check that seedbed does not come from a local clone
         run: |
@@ -21,12 +21,12 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo test
         env: { SEEDBED_REQUIRE_PLATFORM: 1, SEEDBED_SEEDS: 2000, SEEDBED_CAMPAIGN: "${{ github.run_id }}" }
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: failures
           path: target/debug/seedbed-failures
       # Commit the files of this artifact to seedbed-regressions. Every later run then tries them first.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with: { name: seedbed-regressions, path: seedbed-regressions, if-no-files-found: ignore }
