@@ -30,7 +30,7 @@ jobs:
       # The profile-guided build needs llvm-profdata.
       - run: rustup component add llvm-tools
       - run: cargo --locked xtask dist --tag "$GITHUB_REF_NAME"
-      - run: target/pgo/*/release/seedbed sweep raft/storm
+      - run: target/pgo/*/dist/seedbed sweep raft/storm
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.os }}

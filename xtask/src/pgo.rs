@@ -12,6 +12,7 @@ use xshell::{Shell, cmd};
 
 use crate::results::{list_protocols, read_digests};
 
+const CARGO_PROFILE: &str = "dist";
 /// The storms of the main job, which get more seeds than the other protocols.
 const STORMS: [&str; 4] = ["raft", "kv", "gossip", "mapreduce"];
 /// No measurement uses these seeds, so the profile cannot flatter one.
@@ -58,12 +59,12 @@ fn build_with(
 ) -> Result<PathBuf> {
     // With a named target, build scripts and macros are not instrumented.
     let target = cmd!(shell, "rustc --print host-tuple").read()?;
-    cmd!(shell, "cargo build --locked --profile dist --quiet --bin {name}")
+    cmd!(shell, "cargo build --locked --profile {CARGO_PROFILE} --quiet --bin {name}")
         .args(["--target", &target, "--target-dir"])
         .arg(folder)
         .env("CARGO_ENCODED_RUSTFLAGS", format!("-Cprofile-{stage}={}", profile.display()))
         .run()?;
-    Ok(folder.join(format!("{target}/dist/{name}{EXE_SUFFIX}")))
+    Ok(folder.join(format!("{target}/{CARGO_PROFILE}/{name}{EXE_SUFFIX}")))
 }
 
 /// Sweeps the storms and every protocol. Returns the digests.
@@ -95,4 +96,10 @@ fn find_merge_tool(shell: &Shell) -> Result<PathBuf> {
         "llvm-profdata is missing: run `rustup component add llvm-tools`, or `.ci/install \
          llvm-profdata`",
     )
+}
+
+#[test]
+fn the_release_workflow_tries_the_program_where_it_is_built() {
+    let workflow = std::fs::read_to_string(crate::root().join(".github/workflows/release.yml"));
+    assert!(workflow.unwrap().contains(&format!("run: target/pgo/*/{CARGO_PROFILE}/seedbed ")));
 }
