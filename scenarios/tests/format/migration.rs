@@ -212,3 +212,10 @@ fn a_newer_version_is_refused_before_its_keys_are_judged() {
         assert!(errors.to_string().ends_with("upgrade seedbed"), "{errors}");
     }
 }
+
+#[test]
+fn an_empty_wait_of_the_playground_takes_no_time() {
+    let actions = json!([{ "at": "1s", "do": { "wait": {} } }]);
+    let new = load(json!({ "format_version": 1, "protocol": "raft", "actions": actions }));
+    assert_eq!(new["actions"][0]["do"]["wait"], "0");
+}

@@ -57,7 +57,7 @@ impl Rewriter<'_> {
             ) => {
                 self.rewrite_settings(place, fields);
             }
-            (["actions", "wait"], wait @ Value::Object(_)) if *wait == json!({}) => {
+            (["actions", "do", "wait"], wait @ Value::Object(_)) if *wait == json!({}) => {
                 self.replace(wait, "0");
             }
             (_, Value::Object(fields)) => self.rewrite_object(keys, place, fields),
