@@ -275,6 +275,9 @@ impl JsonSchema for Selector {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        // A word may be in any script, but in JavaScript `\w` matches only ASCII.
+        let word = r"([A-Za-z_]|[^\x00-\x7f])([A-Za-z0-9_./-]|[^\x00-\x7f])*";
+        let sample = r"random:[1-9][0-9]*(\s*%)?";
         json_schema!({
             "description": "Selects hosts when the fault fires: `n1`, `n2..n40`, `c1`, one of \
                             `names` (`db`, `host:db`), a host \
@@ -282,7 +285,7 @@ impl JsonSchema for Selector {
                             `random`, `random:12`, `random:30%`, `majority`, `minority`, `all`, \
                             `rest`, `clients`, or a script variable (`$L1`, `$L1+1`).",
             "type": "string",
-            "pattern": r"^(random:[1-9][0-9]*%?|host:[\w.-]+|\$?[^\W\d][\w./-]*(\+[0-9]+)?)$",
+            "pattern": format!(r"^({sample}|host:[\w.-]+|\$?{word}(\+[0-9]+)?)$"),
         })
     }
 }

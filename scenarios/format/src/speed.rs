@@ -85,7 +85,10 @@ impl JsonSchema for Speed {
                             long.",
             "anyOf": [
                 { "type": "number", "minimum": 1e-6, "maximum": 1000 },
-                { "type": "string", "pattern": r"^[0-9]+(\.[0-9]+)?%?$" },
+                {
+                    "type": "string",
+                    "pattern": r"^\s*\+?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?\s*(%\s*)?$",
+                },
             ],
             "range": Ranges { valid: "0.000001..1000", usual: "0.001..10" },
         })

@@ -20,7 +20,10 @@ scenarios share, while [faults](faults.md), [scripts](scripts.md) and the option
 
 `seedbed validate FILE` finds mistakes in a scenario. It rejects a number outside its *valid* range,
 and warns about one outside its *usual* range. To catch them while you type, point `$schema` at the
-output of `seedbed schema`. You can override any field from the command line with
+output of `seedbed schema`, which also knows choices such as `$one_of` and the names of older
+formats. It leaves the options of protocols and workloads to `validate`, as well as missing fields
+in a file with `vary`, `variants` or `known`. It does check a value that those replace, so omit
+such a field instead of writing a placeholder. You can override any field from the command line with
 `--set PATH=VALUE`.
 
 A file must be strict JSON, without trailing commas, except that it may contain `//` and `/* */`
@@ -149,7 +152,8 @@ fn the_fields_that_editors_do_not_suggest_have_their_own_page() {
     let schema: Value = schema_text().parse().unwrap();
     let mut hidden = 0;
     for object in schema["$defs"].as_object().unwrap().values().chain([&schema]) {
-        for (pattern, _) in object["patternProperties"].as_object().into_iter().flatten() {
+        let fields = object["patternProperties"].as_object().into_iter().flatten();
+        for (pattern, _) in fields.filter(|(_, field)| field["deprecated"] != true) {
             let key = pattern.trim_matches(['^', '$']);
             assert!(object["properties"].get(key).is_none(), "{key} is suggested");
             assert!(table.contains(&format!("\n| `{key}`")), "the page lacks {key}");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use seedbed_scenarios::format::Selector;
 use serde_json::Value;
 
-use crate::format::fits::fits;
+use crate::generated::fits::fits;
 use crate::generated::knowledge::REGIONS;
 use crate::generated::writer::{alternatives, definition, required, type_of};
 

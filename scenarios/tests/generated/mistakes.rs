@@ -3,8 +3,8 @@
 use seedbed_scenarios::format::{Path, Segment};
 use serde_json::{Map, Value, json};
 
-use crate::format::fits::fits;
 use crate::generated::draw::Draw;
+use crate::generated::fits::fits;
 use crate::generated::writer::{alternatives, definition, required, type_of};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,6 +5,7 @@
 
 mod coverage;
 mod draw;
+mod fits;
 mod knowledge;
 mod mistakes;
 mod names;
@@ -23,6 +24,7 @@ use seedbed_scenarios::run::{RunOptions, RunRecord, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use serde_json::Value;
 
+use crate::format::schema::assert_accepted;
 use crate::generated::draw::Draw;
 use crate::generated::mistakes::{Mistake, MistakeKind};
 use crate::generated::names::Names;
@@ -84,6 +86,7 @@ fn load_and_run(registry: &Registry, catalog: &Catalog, scenario: &Value, number
             return Outcome::Refused(format!("{}: {}", report.path, report.message));
         }
     };
+    assert_accepted(scenario, format!("scenario {number}"));
     let plan = match registry.plans(&loaded.scenario) {
         Ok(plans) => plans.into_iter().next().expect("a plan for the one protocol"),
         Err(error) => return Outcome::Refused(error.to_string()),

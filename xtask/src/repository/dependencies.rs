@@ -263,6 +263,15 @@ fn the_first_command_does_not_build_zerocopy() {
     assert!(!builds_it, "run `cargo update ppv-lite86 --precise 0.2.17`");
 }
 
+/// The validator of JSON schemas reads URLs, whose international domain names no test needs.
+/// Version 1.0 of `idna_adapter` exists to leave their Unicode tables out.
+#[test]
+fn the_tests_do_not_build_icu() {
+    let built = cargo_tree("--workspace --edges normal,build,dev");
+    let builds_it = built.iter().any(|line| name_in(line).starts_with("icu_"));
+    assert!(!builds_it, "run `cargo update idna_adapter --precise 1.0.0`");
+}
+
 #[test]
 fn a_new_package_builds_only_what_it_names() {
     assert_eq!(built_besides_the_engine("starter"), ["commands", "library", "reports"]);

@@ -30,7 +30,7 @@ impl JsonSchema for ProbabilitySchema {
             "description": "A probability: a number from 0 to 1, or a percentage such as \"5%\".",
             "anyOf": [
                 { "type": "number", "minimum": 0, "maximum": 1 },
-                { "type": "string", "pattern": format!(r"^{NUMBER}(%\s*)?$") },
+                { "type": "string", "pattern": r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)\s*(%\s*)?$" },
             ],
             "range": Ranges { valid: "0%..100%", usual: "0%..100%" },
         })
@@ -46,7 +46,7 @@ impl JsonSchema for Nanos {
         json_schema!({
             "description": "A duration with its unit: \"10ms\", \"1.5s\", \"2min\", \"1m30s\".",
             "type": "string",
-            "pattern": format!(r"^(0|({NUMBER}{TIME_UNIT},?)+)\s*$"),
+            "pattern": format!(r"^(\s*0|({NUMBER}{TIME_UNIT},?)+)\s*$"),
             // Ten years, so that dozens of durations can be added without overflow.
             "range": Ranges { valid: "0s..87600h", usual: "0s..24h" },
         })
@@ -62,7 +62,7 @@ impl JsonSchema for SignedNanos {
         json_schema!({
             "description": "A duration with its unit, which may be negative: \"-5ms\".",
             "type": "string",
-            "pattern": format!(r"^[+-]?(0|({NUMBER}{TIME_UNIT},?)+)\s*$"),
+            "pattern": format!(r"^\s*[+-]?(\s*0|({NUMBER}{TIME_UNIT},?)+)\s*$"),
             "range": Ranges { valid: "-876000h..876000h", usual: "-24h..24h" },
         })
     }
@@ -77,7 +77,7 @@ impl JsonSchema for Drift {
         json_schema!({
             "description": "Parts per million: \"20ppm\", \"-20ppm\".",
             "type": "string",
-            "pattern": r"^[+-]?[0-9]+\s*ppm$",
+            "pattern": r"^\s*[+-]?[0-9]+\s*ppm\s*$",
             "range": Ranges { valid: "-999999ppm..999999ppm", usual: "-500000ppm..500000ppm" },
         })
     }

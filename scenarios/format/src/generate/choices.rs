@@ -8,9 +8,9 @@ use super::range::{Magnitude, draw_between};
 use crate::names::{nearest, suggest};
 use crate::path::Path;
 
-const ONE_OF: &str = "$one_of";
-const SOME_OF: &str = "$some_of";
-const BETWEEN: &str = "$between";
+pub(crate) const ONE_OF: &str = "$one_of";
+pub(crate) const SOME_OF: &str = "$some_of";
+pub(crate) const BETWEEN: &str = "$between";
 const CHOICES: [&str; 3] = [ONE_OF, SOME_OF, BETWEEN];
 
 /// The key and the argument of an object that has the form of a choice.

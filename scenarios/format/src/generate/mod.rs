@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::notation::{Notations, deserialize_by_notations, read_list};
 use crate::schema::derive::*;
-pub(crate) use choices::has_choices;
+pub(crate) use choices::{BETWEEN, ONE_OF, SOME_OF, has_choices};
 pub use choices::{check_choices, resolve_choices, sample_choices};
 pub use range::{Magnitude, MagnitudeUnit, draw_between};
 

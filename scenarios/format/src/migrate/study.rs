@@ -9,7 +9,7 @@ use crate::path::Path;
 use crate::set::Setting;
 use crate::vary::VariedFields;
 
-const PLOT_KEYS: [&str; 4] = ["measures", "picture", "timeline", "published"];
+pub(super) const PLOT_KEYS: [&str; 4] = ["measures", "picture", "timeline", "published"];
 const OTHER_KEYS: [&str; 10] = [
     "$schema",
     "format_version",

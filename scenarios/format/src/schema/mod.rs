@@ -6,7 +6,6 @@
 
 pub(crate) mod derive;
 
-use std::mem::take;
 use std::sync::LazyLock;
 
 use serde_json::{Map, Value, json};
@@ -23,10 +22,8 @@ pub(crate) fn keys(schema: &Value) -> impl Iterator<Item = &str> {
     properties.into_iter().flatten().map(|(key, _)| key.as_str())
 }
 
-/// The JSON schema of scenario files.
-///
-/// It also allows `$comment` in every object, and lets a file with `extends`, `generate`, `vary` or
-/// `variants` omit required fields.
+/// The JSON schema of a complete scenario in the current format, without choices. The reference
+/// pages describe this form.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = SCENARIO.clone();
@@ -34,32 +31,48 @@ pub fn schema() -> Value {
     transform(&mut schema, allow_comment_key);
     schema["title"] = json!("A seedbed scenario");
     schema["properties"]["params"]["type"] = json!("object");
-    let required = schema.as_object_mut().and_then(|keywords| keywords.remove("required"));
-    schema["anyOf"] = json!([
-        { "required": ["extends"] },
-        { "required": ["generate"] },
-        { "required": ["vary"] },
-        { "required": ["variants"] },
-        { "required": required },
-    ]);
     schema
 }
 
-/// The schema for editors: indented, and without suggestions of the fields that only seedbed
-/// writes.
-#[must_use]
-pub fn schema_text() -> String {
-    let mut schema = schema();
-    transform(&mut schema, hide_written_fields);
-    // Formatting a `Value` cannot fail, and sorts its keys.
-    format!("{schema:#}\n")
+/// The keywords that describe a value, and do not restrict it.
+const ANNOTATIONS: [&str; 7] =
+    ["description", "default", "format", "range", "written_by", "deprecated", "deprecationMessage"];
+
+/// A schema without its annotations. It is empty if it allows everything.
+pub(crate) fn rules_of(schema: &Value) -> Keywords {
+    let mut rules = schema.as_object().cloned().unwrap_or_default();
+    rules.retain(|keyword, _| !ANNOTATIONS.contains(&keyword.as_str()));
+    rules
+}
+
+/// Lets a schema accept another form too. Its annotations stay outside, where editors find them.
+pub(crate) fn allow_also(schema: &mut Value, form: Value) {
+    let rules = rules_of(schema);
+    let Value::Object(keywords) = schema else { return };
+    keywords.retain(|keyword, _| !rules.contains_key(keyword));
+    let mut forms = match rules.get("anyOf") {
+        Some(Value::Array(forms)) if rules.len() == 1 => forms.clone(),
+        _ => vec![rules.into()],
+    };
+    forms.push(form);
+    keywords.insert("anyOf".to_owned(), forms.into());
+}
+
+/// A schema that refers to the definition of this name.
+pub(crate) fn reference(name: &str) -> Value {
+    json!({ "$ref": format!("#/$defs/{name}") })
+}
+
+/// The name of the definition that a schema refers to.
+pub(crate) fn referred_name(schema: &Value) -> Option<&str> {
+    schema["$ref"].as_str()?.strip_prefix("#/$defs/")
 }
 
 /// The keywords of one schema.
-type Keywords = Map<String, Value>;
+pub(crate) type Keywords = Map<String, Value>;
 
 /// Applies `change` to a schema, and then to every schema within it.
-fn transform(schema: &mut Value, change: fn(&mut Keywords)) {
+pub(crate) fn transform(schema: &mut Value, change: fn(&mut Keywords)) {
     let Value::Object(keywords) = schema else { return };
     change(keywords);
     for (keyword, value) in keywords {
@@ -83,19 +96,6 @@ fn transform(schema: &mut Value, change: fn(&mut Keywords)) {
 fn unwrap_description(schema: &mut Keywords) {
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = description.replace('\n', " ");
-    }
-}
-
-/// Moves each field that is marked `written_by` a command from `properties` to `patternProperties`.
-/// Editors still validate and describe it there, but they do not suggest it.
-fn hide_written_fields(schema: &mut Keywords) {
-    let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
-    let (hidden, shown): (Map<String, Value>, Map<String, Value>) =
-        take(properties).into_iter().partition(|(_, field)| field.get("written_by").is_some());
-    *properties = shown;
-    if !hidden.is_empty() {
-        let patterns = hidden.into_iter().map(|(key, field)| (format!("^{key}$"), field));
-        schema.insert("patternProperties".to_owned(), patterns.collect());
     }
 }
 

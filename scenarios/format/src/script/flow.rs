@@ -254,7 +254,7 @@ impl JsonSchema for Comparison {
         json_schema!({
             "description": "A comparison with a number: \"<3\", \">=2\", \"=5\".",
             "type": "string",
-            "pattern": r"^(<=|>=|!=|<|>|=)\s*[0-9]+$",
+            "pattern": r"^(<=|>=|!=|<|>|=)\s*[0-9]+\s*$",
         })
     }
 }

@@ -1,4 +1,4 @@
-//! A minimal JSON Schema validator for the keywords that the scenario schema uses.
+//! Tells which alternative of a schema a value belongs to.
 
 use serde_json::Value;
 
