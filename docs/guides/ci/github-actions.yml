@@ -3,6 +3,7 @@ name: sweep
 on:
   push:
   schedule: [{ cron: "0 3 * * *" }]
+permissions: { contents: read }
 jobs:
   push:
     if: github.event_name == 'push'
@@ -37,21 +38,27 @@ jobs:
       matrix: { part: [1, 2, 3, 4] }
     steps:
       - uses: actions/checkout@v7
+      # The program stays outside the checkout, which may have a folder of the same name.
       - uses: actions/download-artifact@v8
-        with: { name: program }
-      - run: chmod +x seedbed && ./seedbed sweep scenarios/library/*/storm.json --seeds 20000 --campaign ${{ github.run_id }} --shard ${{ matrix.part }}/4 --out part-${{ matrix.part }}
+        with: { name: program, path: "${{ runner.temp }}/bin" }
+      - run: chmod +x "$RUNNER_TEMP/bin/seedbed" && echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
+      - run: seedbed sweep scenarios/library/*/storm.json --seeds 20000 --campaign ${{ github.run_id }} --shard ${{ matrix.part }}/4 --out "$RUNNER_TEMP/shards/${{ matrix.part }}"
       - uses: actions/upload-artifact@v7
         if: always()
-        with: { name: "part-${{ matrix.part }}", path: "part-${{ matrix.part }}" }
+        with: { name: "part-${{ matrix.part }}", path: "${{ runner.temp }}/shards" }
   together:
     if: always() && needs.build.result == 'success'
     needs: [build, night]
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v7
-      # Each shard is downloaded into its own folder.
       - uses: actions/download-artifact@v8
-      - run: chmod +x program/seedbed && ./program/seedbed merge part-1 part-2 part-3 part-4 --campaign ${{ github.run_id }} --out all
+        with: { name: program, path: "${{ runner.temp }}/bin" }
+      - run: chmod +x "$RUNNER_TEMP/bin/seedbed" && echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
+      # If a machine was lost, `merge` still reports what the others found, and lists the missing runs.
+      - uses: actions/download-artifact@v8
+        with: { pattern: "part-*", merge-multiple: true, path: "${{ runner.temp }}/shards" }
+      - run: seedbed merge "$RUNNER_TEMP"/shards/* --out all
       # Download this artifact and open index.html.
       - uses: actions/upload-artifact@v7
         if: always()

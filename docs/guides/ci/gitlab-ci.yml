@@ -22,7 +22,7 @@ merge:
   stage: deploy
   when: always
   script:
-    - ./target/release/seedbed merge part-1 part-2 part-3 part-4 --campaign $CI_PIPELINE_ID --out all
+    - ./target/release/seedbed merge part-* --out all
   artifacts:
     when: always
     # Commit the files of seedbed-regressions. Every later run then tries them first.

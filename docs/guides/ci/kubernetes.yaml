@@ -1,4 +1,6 @@
 # An Indexed Job: each of 16 pods runs one shard. Results go to a shared volume.
+# Only `merge` checks bounds over all seeds, so when the Job has ended, run this in /results with the same image:
+#   seedbed merge JOB_UID/part-* --out JOB_UID/all
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -29,7 +31,7 @@ spec:
           command:
             - sh
             - -c
-            - seedbed sweep /scenarios --seeds 100000 --campaign $JOB_UID --shard auto --out $JOB_UID/part-$JOB_COMPLETION_INDEX --resume
+            - exec seedbed sweep /scenarios --seeds 100000 --campaign $JOB_UID --shard auto --out $JOB_UID/part-$JOB_COMPLETION_INDEX --resume
           volumeMounts:
             - { name: results, mountPath: /results }
       volumes:

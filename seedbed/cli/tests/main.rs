@@ -14,3 +14,4 @@ mod play_server;
 mod programs;
 mod serve;
 mod words;
+mod workflows;
