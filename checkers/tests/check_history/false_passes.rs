@@ -1,5 +1,8 @@
 //! Histories that prove nothing must not pass, and those that contradict themselves are refused.
 
+use seedbed_checkers::Verdict;
+use seedbed_histories::check::{CheckConfig, ModelKind, check_chosen_level};
+
 use super::{checked, data, history, judged_at, one_source, outcome};
 
 #[test]
@@ -28,6 +31,44 @@ fn a_history_without_an_observation_is_unknown() {
     }
     let verdict = checked(&data("outside/no-read-succeeded.edn"), "register").unwrap().verdict;
     assert!(verdict.to_string().contains("no read succeeded"), "{verdict}");
+}
+
+#[test]
+fn a_history_without_a_write_is_unknown_unless_a_read_is_wrong() {
+    let unwritten = [
+        ("register", "0 read nil = nil"),
+        ("register causal", "0 read nil = nil"),
+        ("kv", "0 get [1 nil] = [1 nil]"),
+        ("counter", "0 read nil = 0"),
+        ("set", "0 read nil = []"),
+        ("queue", "0 dequeue nil = nil"),
+        ("stack", "0 pop nil = nil"),
+        ("list-append", "0 txn [[:r 1 nil]] = [[:r 1 []]]"),
+        ("log", "0 read nil = []"),
+    ];
+    for (options, operations) in unwritten {
+        let verdict = judged_at(&one_source(&history(operations)), options).verdict;
+        assert!(verdict.to_string().contains("has no write"), "{options}: {verdict}");
+    }
+    let judge = |operations| judged_at(&one_source(&history(operations)), "register");
+    assert_eq!(outcome(&judge("0 read nil = 1")), "linearizable");
+    assert_eq!(outcome(&judge("0 write 1 = !; 0 read nil = nil")), "pass");
+}
+
+#[test]
+fn a_chosen_level_about_real_time_needs_invocations() {
+    let verdict = |level: &str, read: &str| {
+        let source = one_source(&format!(
+            "{{:process 0, :type :ok, :f :txn, :value [[:append 1 1]]}}
+             {{:process 1, :type :ok, :f :txn, :value [[:r 1 {read}]]}}"
+        ));
+        let mut config = CheckConfig::of(ModelKind::named("list-append").unwrap());
+        config.level = config.model.level(level).unwrap();
+        check_chosen_level(&source, &config).unwrap().verdict
+    };
+    assert!(matches!(verdict("strict-serializable", "[]"), Verdict::Unknown(_)));
+    assert!(matches!(verdict("strict-serializable", "[2]"), Verdict::Fail(_)));
+    assert!(verdict("strong-session-serializable", "[]").is_pass());
 }
 
 #[test]

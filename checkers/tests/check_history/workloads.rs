@@ -54,7 +54,12 @@ fn a_drain_empties_the_queue() {
 
 #[test]
 fn balances_may_be_a_list_or_nil() {
-    check("bank", "0 read nil = [5 5]; 0 read nil = [10 $]", "0", "nil");
+    check(
+        "bank",
+        "0 read nil = [5 5]; 0 transfer {:from 1 :to 0 :amount 5}; 0 read nil = [10 $]",
+        "0",
+        "nil",
+    );
 }
 
 #[test]

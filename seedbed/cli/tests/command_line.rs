@@ -73,14 +73,14 @@ fn an_error_about_the_protocol_says_what_to_choose() {
 #[test]
 fn check_history_writes_junit_and_keeps_earlier_files() {
     let folder = TestDir::new();
-    for (file, value) in [("good.edn", "nil"), ("bad.edn", "1")] {
+    for (file, value) in [("good.edn", "1"), ("bad.edn", "2")] {
         let read = ":process 0, :f :read";
         folder.write(
             file,
             format!("{{{read}, :type :invoke}}\n{{{read}, :type :ok, :value {value}}}\n"),
         );
     }
-    let check = "check-history good.edn bad.edn missing.edn --model register";
+    let check = "check-history good.edn bad.edn missing.edn --model register --initial 1";
     for output in ["--junit x.xml", "--out x.html"] {
         assert_eq!(folder.run(&format!("{check} {output}")).code, 3);
         assert_eq!(folder.run(&format!("{check} {output}")).code, 2);

@@ -199,6 +199,11 @@ impl IsolationLevel {
         }
     }
 
+    /// Whether a transaction must follow all those that ended before it began.
+    pub fn respects_real_time(self) -> bool {
+        self.order() == Order::RealTime
+    }
+
     pub(super) fn condition(self) -> Condition {
         match self {
             IsolationLevel::ReadUncommitted

@@ -55,6 +55,20 @@ impl Level {
         }
     }
 
+    /// Whether the level differs from a weaker one only by the order of operations in real time.
+    pub(super) fn is_about_real_time(self) -> bool {
+        match self {
+            Level::Linearizable => true,
+            Level::Isolation(level) => level.respects_real_time(),
+            Level::Weak(_)
+            | Level::EventualConvergence
+            | Level::Rules
+            | Level::Unordered
+            | Level::Leases
+            | Level::Debts => false,
+        }
+    }
+
     /// The table of the reference page that lists this level.
     pub(super) fn family(self) -> Family {
         match self {

@@ -28,8 +28,8 @@ use seedbed_checkers::timeline::Timeline;
 use seedbed_checkers::value::Value;
 use seedbed_checkers::verdict::Verdict;
 
-use crate::formats::Source;
 use crate::formats::typed::Typed;
+use crate::formats::{Content, Source};
 
 mod ambiguity;
 mod etcd;
@@ -82,6 +82,8 @@ pub struct Counts {
     pub info: usize,
     /// Successful operations whose result says something about the state, such as reads.
     pub observations: usize,
+    /// Operations that may change the state, whatever their outcome.
+    pub writes: usize,
 }
 
 impl Counts {
@@ -97,6 +99,7 @@ impl std::ops::AddAssign for Counts {
         self.fail += other.fail;
         self.info += other.info;
         self.observations += other.observations;
+        self.writes += other.writes;
     }
 }
 
@@ -122,8 +125,8 @@ pub struct CheckResult {
 }
 
 /// Checks a history. An ambiguous file fails only if it fails under every interpretation. The
-/// verdict is unknown if operations succeeded, but none of them observed the state, or if the lines
-/// and the timestamps give different verdicts.
+/// verdict is unknown if operations succeeded, but none of them observed the state or none is a
+/// write, or if the lines and the timestamps give different verdicts.
 ///
 /// # Errors
 /// If an operation or a result does not fit the model.
@@ -138,9 +141,33 @@ pub fn check_history(source: &Source, config: &CheckConfig) -> Result<CheckResul
     }
 }
 
+/// Like [`check_history`], for a level that the user has chosen. If that level is about real time
+/// and the file has no order in real time, the history can violate it, but cannot pass.
+///
+/// # Errors
+/// See [`check_history`].
+pub fn check_chosen_level(
+    source: &Source,
+    config: &CheckConfig,
+) -> Result<CheckResult, HistoryError> {
+    let result = check_history(source, config)?;
+    let has_only_ends = matches!(&source.content, Content::Calls(calls) if calls.has_only_ends);
+    if !(result.verdict.is_pass() && has_only_ends && config.level.is_about_real_time()) {
+        return Ok(result);
+    }
+    let why = format!(
+        "{}: the file does not say when its operations began, so their order in real time was \
+         not checked. Record the invocations, or choose a level that ignores real time",
+        config.level.name()
+    );
+    Ok(CheckResult { verdict: Verdict::unknown(why), ..result })
+}
+
 fn check_as_listed(source: &Source, config: &CheckConfig) -> Result<CheckResult, HistoryError> {
     let (model, level) = (config.model, config.level);
     assert!(model.levels().contains(&level), "{} has no level {}", model.name, level.name());
+    // An initial value from the user stands for an earlier write, whose loss a read would show.
+    let was_written_before = config.initial.as_ref().is_some_and(|value| *value != Value::Nil);
     let mut config = config.clone();
     if config.initial.is_none() {
         config.initial.clone_from(&source.initial);
@@ -150,12 +177,19 @@ fn check_as_listed(source: &Source, config: &CheckConfig) -> Result<CheckResult,
     match &result.verdict {
         Verdict::Fail(_) => ambiguity::recheck_failure(source, config, result),
         Verdict::Pass if ambiguity::has_no_answer(source) => {
-            let Counts { ok, fail, info, .. } = result.counts;
-            let counts = Counts { ok: 0, fail: ok + fail, info, observations: 0 };
+            let Counts { ok, fail, .. } = result.counts;
+            let counts = Counts { ok: 0, fail: ok + fail, observations: 0, ..result.counts };
             Ok(CheckResult { counts, ..result })
         }
         Verdict::Pass if result.counts.ok > 0 && result.counts.observations == 0 => {
             Ok(CheckResult { verdict: Verdict::unobserved(level.name()), ..result })
+        }
+        Verdict::Pass
+            if result.counts.ok > 0 && result.counts.writes == 0 && !was_written_before =>
+        {
+            let name = level.name();
+            let why = format!("{name}: the history has no write, so a stale read would not show");
+            Ok(CheckResult { verdict: Verdict::nothing_to_check(why), ..result })
         }
         Verdict::Pass => ambiguity::check_process_order(
             source,
@@ -172,12 +206,13 @@ struct FileFacts<'a> {
     lines: &'a [(usize, Option<usize>)],
     is_timed: bool,
     observations: usize,
+    writes: usize,
 }
 
 impl FileFacts<'_> {
     fn of<O, R>(typed: &Typed<O, R>) -> FileFacts<'_> {
-        let Typed { lines, is_timed, observations, .. } = typed;
-        FileFacts { lines, is_timed: *is_timed, observations: *observations }
+        let Typed { lines, is_timed, observations, writes, .. } = typed;
+        FileFacts { lines, is_timed: *is_timed, observations: *observations, writes: *writes }
     }
 }
 
@@ -197,7 +232,7 @@ impl CheckResult {
         mut verdict: Verdict,
         spent: Option<Spent>,
     ) -> CheckResult {
-        let FileFacts { lines, is_timed, observations } = file;
+        let FileFacts { lines, is_timed, observations, writes } = file;
         let mut evidence_lines = Vec::new();
         let mut suspects = Vec::new();
         if let Verdict::Fail(explanation) = &mut verdict {
@@ -209,7 +244,7 @@ impl CheckResult {
                 }
             }
         }
-        let mut counts = Counts { observations, ..Counts::default() };
+        let mut counts = Counts { observations, writes, ..Counts::default() };
         for index in 0..history.len() {
             match history.any(OperationId::at(index)).outcome {
                 Outcome::Ok(_) => counts.ok += 1,

@@ -13,7 +13,9 @@ use seedbed_commands::files::{expect_kind, write_file};
 use seedbed_commands::flags::{JunitFlag, OutputFlags, with_note};
 use seedbed_commands::junit::{self, TestResult, TestStatus};
 use seedbed_commands::{CommandError, Console, Exit};
-use seedbed_histories::check::{CheckConfig, Initial, Level, MODELS, ModelKind, check_history};
+use seedbed_histories::check::{
+    CheckConfig, Initial, Level, MODELS, ModelKind, check_chosen_level, check_history,
+};
 use seedbed_histories::formats::{self, FolderFile, Format as HistoryFormat, Source};
 use seedbed_reports::history_page;
 use seedbed_scenarios::format::names::suggest;
@@ -172,9 +174,10 @@ impl CheckHistoryArgs {
     ) -> Result<Vec<CheckedHistory>, CommandError> {
         let mut sources = self.read(path)?;
         sources.retain(|source| is_of(config.model, source));
+        let check = if self.level.is_some() { check_chosen_level } else { check_history };
         let checked = sources.into_iter().map(|source| {
-            let result = check_history(&source, config)
-                .map_err(|error| CommandError::bad_file(path, error))?;
+            let result =
+                check(&source, config).map_err(|error| CommandError::bad_file(path, error))?;
             let Source { name, format, locations, notes, .. } = source;
             Ok(CheckedHistory { path: path.to_owned(), name, format, locations, notes, result })
         });

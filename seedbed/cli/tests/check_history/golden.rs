@@ -57,7 +57,8 @@ fn answers() {
     lab.write(
         "back.edn",
         "{:process 0 :type :invoke :f :read :time 9}\n\
-        {:process 0 :type :ok :f :read :time 7}\n",
+        {:process 0 :type :ok :f :read :time 7}\n\
+        {:process 1 :type :invoke :f :write :value 1 :time 10}\n",
     );
     lab.write(
         "joined.edn",

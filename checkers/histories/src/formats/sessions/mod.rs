@@ -95,7 +95,8 @@ fn source(format: Format, transactions: Vec<SessionTransaction>) -> Result<Sourc
         events.push(Event { kind: Kind::Invoke, value, ..completion.clone() });
         events.push(completion);
     }
-    let mut source = Source::of_calls(format, Untyped::pair_as_timed(events)?);
+    let calls = Untyped { has_only_ends: true, ..Untyped::pair_as_timed(events)? };
+    let mut source = Source::of_calls(format, calls);
     source.notes.push("the file has no times, so no level checks real-time order".to_owned());
     Ok(source)
 }

@@ -19,6 +19,10 @@ impl Translate for EtcdRequest {
         response.read_results().next().is_some()
     }
 
+    fn is_write(&self) -> bool {
+        matches!(self, EtcdRequest::Txn { .. }) && !self.is_read()
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let op = EtcdRequest::deserialize(&call.argument).map_err(|_| {
             "expected a request from a report of etcd's robustness tests".to_owned()

@@ -34,6 +34,11 @@ impl Translate for KafkaOp {
         ret.has_polled
     }
 
+    fn is_write(&self) -> bool {
+        let KafkaOp::Transaction { steps, .. } = self else { return false };
+        steps.iter().any(|step| matches!(step, KafkaStep::Send { .. }))
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, KafkaRet>, TranslateError> {
         let op = match (micro_ops(&call.argument), call.f.as_str()) {
             (Some(invoked), _) => KafkaOp::Transaction {

@@ -20,6 +20,10 @@ impl Translate for LogOp<Value> {
         matches!(ret, LogRet::Log(_))
     }
 
+    fn is_write(&self) -> bool {
+        matches!(self, LogOp::Append(_))
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let index = |json: &Json| {
             let index = json.as_u64().map(LogRet::Index);

@@ -84,6 +84,9 @@ pub trait Translate: Sized {
     /// not, so a history of acknowledgements cannot reveal a loss.
     fn is_observation(ret: &Self::Ret) -> bool;
 
+    /// Whether the operation may change the object. A history of reads cannot reveal a stale one.
+    fn is_write(&self) -> bool;
+
     /// Whether a result belongs to another operation than this one.
     fn is_contradicted_by(&self, ret: &Self::Ret) -> bool {
         let _ = ret;
@@ -102,6 +105,8 @@ pub struct Typed<O, R> {
     pub lines: Vec<(usize, Option<usize>)>,
     /// The number of results for which [`Translate::is_observation`] holds.
     pub observations: usize,
+    /// The number of operations for which [`Translate::is_write`] holds, whatever their outcome.
+    pub writes: usize,
 }
 
 /// Converts a history to a model's types.
@@ -162,6 +167,10 @@ impl<O: Translate> Translate for KeyedOp<Value, O> {
 
     fn is_observation(ret: &O::Ret) -> bool {
         O::is_observation(ret)
+    }
+
+    fn is_write(&self) -> bool {
+        self.op.is_write()
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, O::Ret>, TranslateError> {

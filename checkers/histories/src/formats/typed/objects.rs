@@ -42,6 +42,10 @@ impl Translate for RegisterOp<Value> {
         *ret != RegisterRet::Done
     }
 
+    fn is_write(&self) -> bool {
+        !matches!(self, RegisterOp::Read)
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let read = |json: &Json| value(json).map(RegisterRet::Value);
         let (op, outcome) = match call.f.as_str() {
@@ -83,6 +87,10 @@ impl Translate for KvOp<Value, Value> {
         *ret != KvRet::Done
     }
 
+    fn is_write(&self) -> bool {
+        !matches!(self, KvOp::Get(_))
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (key, call) = &without_key(call)?;
         let key = key.clone();
@@ -119,6 +127,10 @@ impl Translate for VersionedKvOp<Value, Value> {
     fn is_observation(ret: &Self::Ret) -> bool {
         // Even `Done` shows that the key had the expected version.
         *ret != VersionedKvRet::Maybe
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self, VersionedKvOp::Put(..))
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
@@ -170,6 +182,10 @@ impl Translate for CounterOp {
         *ret != CounterRet::Done
     }
 
+    fn is_write(&self) -> bool {
+        matches!(self, CounterOp::Add(_))
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let number = |json: &Json| {
             json.as_i64().ok_or_else(|| format!("expected a 64-bit integer, found {json}"))
@@ -207,6 +223,10 @@ impl Translate for SetOp<Value> {
 
     fn is_observation(ret: &Self::Ret) -> bool {
         *ret != SetRet::Done
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self, SetOp::Add(_))
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
@@ -254,6 +274,10 @@ impl Translate for QueueOp<Value> {
         *ret != TakeRet::Done
     }
 
+    fn is_write(&self) -> bool {
+        matches!(self, QueueOp::Enqueue(_))
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
         let (op, outcome) = match call.f.as_str() {
             "enqueue" => {
@@ -277,6 +301,10 @@ impl Translate for StackOp<Value> {
 
     fn is_observation(ret: &Self::Ret) -> bool {
         *ret != TakeRet::Done
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self, StackOp::Push(_))
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
@@ -304,6 +332,10 @@ impl Translate for LockOp {
     /// Every result shows whether the lock was free.
     fn is_observation(_: &Self::Ret) -> bool {
         true
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self, LockOp::Acquire(_))
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {

@@ -231,7 +231,7 @@ impl<'a> Operations<'a> {
         O::Ret: DeserializeOwned,
     {
         let Operations { times, is_timed, lines, contents } = self;
-        let mut observations = 0;
+        let (mut observations, mut writes) = (0, 0);
         let history = times.with(|id, recorded| {
             let KeyedContent { key, content } = &contents[id.index()];
             let TypedCall::<O, _> { op, outcome } = content.read(&recorded)?;
@@ -243,9 +243,12 @@ impl<'a> Operations<'a> {
                     observations += 1;
                 }
             }
+            if op.is_write() {
+                writes += 1;
+            }
             Ok((name(key, op), outcome))
         })?;
-        Ok(Typed { history, is_timed, lines, observations })
+        Ok(Typed { history, is_timed, lines, observations, writes })
     }
 }
 

@@ -37,6 +37,10 @@ impl Translate for IdOp {
         true
     }
 
+    fn is_write(&self) -> bool {
+        true
+    }
+
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Value>, TranslateError> {
         match call.f.as_str() {
             "generate" => Ok(TypedCall { op: IdOp::Generate, outcome: outcome(call, value)? }),
@@ -61,6 +65,10 @@ impl Translate for BankOp<Value> {
 
     fn is_observation(ret: &Self::Ret) -> bool {
         matches!(ret, BankRet::Balances(_))
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self, BankOp::Transfer { .. })
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {
@@ -113,6 +121,10 @@ impl Translate for MessageOp<Value, Value> {
 
     fn is_observation(ret: &Self::Ret) -> bool {
         matches!(ret, MessageRet::Messages(_))
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self, MessageOp::Send(..))
     }
 
     fn translate(call: &UntypedCall) -> Result<TypedCall<Self, Self::Ret>, TranslateError> {

@@ -22,6 +22,10 @@ impl Translate for TransactionOp<Value, Value> {
         ret.0.iter().any(|micro_op| matches!(micro_op, MicroOp::Read(..)))
     }
 
+    fn is_write(&self) -> bool {
+        self.micro_ops().iter().any(|micro_op| !matches!(micro_op, MicroOp::Read(..)))
+    }
+
     /// A completion may only fill in the reads.
     fn is_contradicted_by(&self, Completed(completed): &Self::Ret) -> bool {
         let fits = |pair: (&MicroOp<Value, Value>, &MicroOp<Value, Value>)| match pair {
