@@ -56,10 +56,17 @@ impl Property for Recovers {
     }
 
     /// The runtime lists this property among its invariants, so it counts as one of those.
-    fn report(&self, _: &Run<'_>, _: &Measurements) -> Vec<Finding> {
-        let skipped = Judgement::skipped("the run has no final heal that brings back all hosts");
-        let finding = Finding::of_check(RECOVERS, skipped);
-        if self.is_blocked_by_faults.get() { vec![finding] } else { Vec::new() }
+    fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
+        if !self.is_blocked_by_faults.get() {
+            return Vec::new();
+        }
+        let why = "the run has no final heal that brings back all hosts";
+        let judgement = if run.scenario.has_check(RECOVERS) {
+            Judgement::Untested(why.to_owned())
+        } else {
+            Judgement::skipped(why)
+        };
+        vec![Finding::of_check(RECOVERS, judgement)]
     }
 }
 

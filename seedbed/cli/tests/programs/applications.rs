@@ -134,6 +134,19 @@ fn only_a_stated_limit_fails_a_slow_recovery() {
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
+fn a_named_recovery_needs_a_heal() {
+    let mut scenario = json!({
+        "protocol": "server", "nodes": 1, "workloads": [],
+        "params": { "command": ["sh", "-c", format!("echo up; {IDLE}")], "log": { "ready": "up" } },
+        "script": [{ "wait": "1s" }, { "crash": { "select": "n1" } }, { "wait": "1s" }],
+    });
+    assert_says(&execute(&ready_folder(), &scenario, "run"), 0, &["no final heal"]);
+    scenario["checks"] = json!(["recovers"]);
+    assert_says(&execute(&ready_folder(), &scenario, "run"), 5, &["no final heal"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
 fn each_service_must_be_up_again_at_the_end() {
     let crash =
         |script: &str, fields| run(json!({ "web": service(script, fields) }), crash_of_web());
