@@ -17,10 +17,14 @@ fn help_of(errors: &Errors) -> String {
     errors.reports().remove(0).help.expect("a help")
 }
 
-fn run(scenario: Value) -> RunRecord {
+fn try_run(scenario: Value) -> RunRecord {
     let loaded = load(&scenario).unwrap_or_else(|errors| panic!("{errors}"));
     let plan = crate::RUNNER.registry.plans(&loaded.scenario).expect("a plan").remove(0);
-    let record = plan.run(0, &RunOptions::default()).record;
+    plan.run(0, &RunOptions::default()).record
+}
+
+fn run(scenario: Value) -> RunRecord {
+    let record = try_run(scenario);
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     record
 }
@@ -96,6 +100,23 @@ fn a_latency_that_timeouts_decide_is_called_a_lower_bound() {
         record.warnings.contains_key(&Warning::Timeouts)
     };
     assert!(has_warning("latency_p99") && !has_warning("latency_p50"));
+}
+
+#[test]
+fn a_latency_that_timeouts_decide_can_miss_an_upper_bound_but_not_meet_it() {
+    let verdict = |name: &str, band: Value| {
+        let record = try_run(json!({
+            "protocol": "kv", "checks": [{ name: band }], "end": { "heal_at": "30s" },
+            "workloads": [{ "kv": { "clients": 10, "rate": "20/s", "timeout": "500ms" } }],
+            "faults": [{ "pause": { "at": "2s", "select": "all", "for": "4s" } }],
+        }));
+        record.verdict
+    };
+    assert_eq!(verdict("latency_p99", json!({ "at_most": "3s" })), Verdict::Unknown);
+    assert_eq!(verdict("latency_p99", json!({ "at_least": "3s" })), Verdict::Unknown);
+    assert_eq!(verdict("latency_p99", json!({ "at_most": "100ms" })), Verdict::Fail);
+    assert_eq!(verdict("latency_p99", json!({ "at_least": "100ms" })), Verdict::Pass);
+    assert_eq!(verdict("latency_p50", json!({ "at_most": "3s" })), Verdict::Pass);
 }
 
 #[test]

@@ -261,7 +261,7 @@ impl StandardMeasure {
     }
 
     /// Describes a latency that only shows how long the clients were willing to wait.
-    pub(super) fn describe_timeouts(&self, demand: &Demand) -> Option<String> {
+    pub(crate) fn describe_timeouts(&self, demand: &Demand) -> Option<String> {
         let Source::Clients(Latency(class, thousandths)) = self.source else { return None };
         let operations = count_of(demand.unanswered_in(class, thousandths)?, "operation");
         let name = measure_name(self.key);

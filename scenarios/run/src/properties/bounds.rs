@@ -10,7 +10,7 @@ use crate::drive::{Claim, ENDED_EARLY, Finding, Judgement, Property, Run};
 use crate::faults::FaultInjector;
 use crate::measure::Measurements;
 use crate::measure::convergence::ConvergenceInterval;
-use crate::measure::standard::{CLIENTS_FINISHED_TIME, TIME_TO_CONVERGE};
+use crate::measure::standard::{CLIENTS_FINISHED_TIME, StandardMeasure, TIME_TO_CONVERGE};
 use crate::outcome::RunEnd;
 use crate::util::text::{format_measure, is_time_measure};
 use crate::world::World;
@@ -84,10 +84,26 @@ impl MeasureBound {
         if run.progress.stall.is_some() && !is_late {
             return Ok(Judgement::skipped("seedbed had to speed up the network and hosts"));
         }
+        // Clients that give up hide the true latency, which may lie anywhere above the value.
+        if let Some(timeouts) = self.describe_timeouts(measured) {
+            let is_decided = match self.band {
+                Band::AtLeast(_) => self.band.contains(value),
+                Band::AtMost(_) | Band::Between(_) => is_late,
+            };
+            if !is_decided {
+                return Ok(Judgement::Untested(format!(
+                    "{timeouts}\nraise the clients' `timeout` above the bound, or set `retries`"
+                )));
+            }
+        }
         if self.band.contains(value) {
             return Ok(Judgement::Held);
         }
         Err(describe_miss(key, value, self.band))
+    }
+
+    fn describe_timeouts(&self, measured: &Measurements) -> Option<String> {
+        StandardMeasure::find(&self.measure)?.describe_timeouts(&measured.demand)
     }
 }
 
