@@ -29,27 +29,35 @@ pub(super) fn all() -> Vec<CheckKind<KeyValues>> {
             "Section 8 of the Raft paper: a repeated request takes effect only once, also after a \
              change of the leader, a restart or a snapshot.",
             at_most_once,
-        ),
+        )
+        .needing_write(is_write),
         CheckKind::from_calls(
             "writes-kept",
             "Sections 5.3 and 8 of the Raft paper: a server acknowledges a write only after it is \
              committed. The write is never lost, and a later read returns it, even at a new \
              leader.",
             |calls| gets_see_appends(calls, true),
-        ),
+        )
+        .needing_write(is_write),
         CheckKind::from_calls(
             "fresh-reads",
             "Section 8 of the Raft paper: a read returns all writes that were acknowledged before \
              it began, even if the server has been deposed and does not know it.",
             |calls| gets_see_appends(calls, false),
-        ),
+        )
+        .needing_write(is_write),
         CheckKind::new(
             seedbed_checkers::linearizable::NAME,
             "Section 8 of the Raft paper: each operation appears to execute once, at one instant \
              between its request and its reply.",
             linearizable,
-        ),
+        )
+        .needing_write(is_write),
     ]
+}
+
+fn is_write(op: &Operation) -> bool {
+    !matches!(op, Operation::Get { .. })
 }
 
 fn replies_fit(calls: &[KvCall]) -> InvariantResult {

@@ -339,6 +339,8 @@ pub trait AnyService: Sync {
     fn checks(&self) -> Vec<NameAndAbout>;
     /// The checkers whose violation may go away if the final operations run later.
     fn eventual_checks(&self) -> Vec<&'static str>;
+    /// The checkers that compare the final reads of different hosts.
+    fn replica_checks(&self) -> Vec<&'static str>;
     /// The verdicts of these checkers on a history; `None` for an unknown checker.
     fn check_history(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>>;
     /// The measures that can be computed from a history.
@@ -425,6 +427,11 @@ pub enum Verdict {
     Unknown(String),
     /// The history has nothing for the checker to examine, with the reason.
     NothingToCheck(String),
+    /// The reads are correct, but no client has sent a write that the checker is about.
+    NoWrite {
+        /// Whether the history has writes for another checker of the service.
+        has_other_writes: bool,
+    },
 }
 
 /// An error in the options of a protocol or workload.

@@ -29,6 +29,7 @@ mod links;
 mod liveness;
 mod names;
 mod network;
+mod no_writes;
 mod partitions;
 mod placements;
 mod priorities;

@@ -430,12 +430,18 @@ fn a_single_member_need_not_stop_its_rumors_if_a_host_joins() {
 }
 
 #[test]
-fn a_last_replica_gets_a_warning() {
+fn a_last_replica_gets_a_warning_and_cannot_pass_a_named_comparison() {
     let fields = json!({
         "nodes": 2, "workloads": [{ "broadcast": {} }], "end": { "heal_at": "3s" },
         "faults": [{ "leave": { "at": "2s", "select": "n2" } }], "checks": ["replicas-equal"],
     });
-    let record = run_changed("gossip", fields, &json!({})).record;
+    let named = run_changed("gossip", fields.clone(), &json!({})).record;
+    assert!(named.tested_nothing, "{:?}", named.message);
+    assert_eq!(named.property.as_deref(), Some("replicas-equal"));
+
+    let record =
+        run_changed("gossip", fields, &json!({ "checks": ["reads-sound", "promised"] })).record;
+    assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     assert!(record.warnings[&Warning::UnreadHost].contains("asked only n1"));
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::rc::Rc;
 
 use seedbed_checkers::linearizable::{Rules, has_testable_result, is_linearizable};
 use seedbed_checkers::models::Transition;
@@ -113,8 +114,8 @@ impl<S: Service> CheckKind<S> {
     ///
     /// The service can use the model's types for its operations and results, as below, or its own
     /// types if they convert with `From`. A register is checked fastest if no value is written
-    /// twice. The verdict is unknown if a register or store has only been written, or if the
-    /// search runs out of budget.
+    /// twice. The verdict is unknown if a register or store has only been written or only been
+    /// read, or if the search runs out of budget.
     ///
     /// ```
     /// # use seedbed_common::{CheckKind, service};
@@ -127,14 +128,23 @@ impl<S: Service> CheckKind<S> {
     where
         M: Model<Op: From<S::Op>, Ret: From<S::Ret>> + 'static,
     {
+        let model = Rc::new(model);
+        let is_write = {
+            let model = Rc::clone(&model);
+            // If no operation can leave the initial state, the object never has another.
+            move |op: &S::Op| {
+                let step = model.step(&model.init(), &M::Op::from(op.clone()), None);
+                matches!(step, Transition::Next(_))
+            }
+        };
         CheckKind::new(LINEARIZABLE, ABOUT_LINEARIZABLE, move |records: &[HistoryRecord<S>]| {
             let history = translate_history(
                 records,
                 |_, op| Some(M::Op::from(op.clone())),
                 |ret| M::Ret::from(ret.clone()),
             );
-            match linearizable(&model, &history, Budget::default()) {
-                Verdict::Pass if !has_testable_result(&model, &history) => {
+            match linearizable(&*model, &history, Budget::default()) {
+                Verdict::Pass if !has_testable_result(&*model, &history) => {
                     Verdict::nothing_to_check(format!(
                         "{LINEARIZABLE}: no result depends on the state"
                     ))
@@ -142,6 +152,7 @@ impl<S: Service> CheckKind<S> {
                 verdict => verdict,
             }
         })
+        .needing_write(is_write)
     }
 
     /// Like [`CheckKind::linearizable`], for an object that has no model. `apply` executes one
@@ -164,7 +175,12 @@ impl<S: Service> CheckKind<S> {
         initial: T,
         apply: fn(&mut T, &S::Op) -> S::Ret,
     ) -> Self {
-        let model = Specification::<S, T> { initial, apply };
+        let model = Specification::<S, T> { initial: initial.clone(), apply };
+        let is_write = move |op: &S::Op| {
+            let mut state = initial.clone();
+            apply(&mut state, op);
+            state != initial
+        };
         CheckKind::new(LINEARIZABLE, ABOUT_LINEARIZABLE, move |records: &[HistoryRecord<S>]| {
             match model.accepts(records) {
                 Some(true) => require_success::<S>(LINEARIZABLE, records),
@@ -176,6 +192,7 @@ impl<S: Service> CheckKind<S> {
                 )),
             }
         })
+        .needing_write(is_write)
     }
 }
 
@@ -381,6 +398,26 @@ mod tests {
         assert!(judge(&[99, 7, 3, 40]).is_pass());
         assert!(matches!(judge(&[99, 7, 3, 7]), Verdict::Fail(_)));
         assert!(matches!(judge(&[]), Verdict::Unknown(_)));
+    }
+
+    #[test]
+    fn a_write_is_an_operation_that_leaves_the_initial_state() {
+        use HistoryEvent::{Fail, Ok};
+        use seedbed_checkers::models::RegisterOp::{self, CompareAndSet, Read, Write};
+        use seedbed_checkers::models::RegisterRet;
+
+        crate::service!(Cell = "cell": RegisterOp<u64> => RegisterRet<u64>);
+        let check = CheckKind::<Cell>::linearizable(seedbed_checkers::Register::<u64>::new(5));
+        let finds = |op| check.finds_write(&history(&[(op, Fail)]));
+        assert_eq!([Read, Write(5), CompareAndSet(4, 6)].map(finds), [Some(false); 3]);
+        assert_eq!([Write(6), CompareAndSet(5, 6)].map(finds), [Some(true); 2]);
+
+        let check = CheckKind::<Sum>::linearizable_from_fn(3, |sum, op| {
+            *sum += op;
+            *sum
+        });
+        assert_eq!(check.finds_write(&history(&[(0, Ok(3))])), Some(false));
+        assert_eq!(check.finds_write(&history(&[(0, Ok(3)), (1, Ok(4))])), Some(true));
     }
 
     #[test]

@@ -418,6 +418,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::checks().iter().filter(|check| check.is_eventual).map(|check| check.name).collect()
     }
 
+    fn replica_checks(&self) -> Vec<&'static str> {
+        S::checks().iter().filter(|check| check.compares_replicas).map(|check| check.name).collect()
+    }
+
     fn check_history(&self, history: &ClientHistory, checks: &[&str]) -> Vec<Option<Verdict>> {
         let known = S::checks();
         let typed = typed_history::<S>(history);
@@ -427,7 +431,17 @@ impl<S: TestableService> AnyService for Typed<S> {
             if found.is_pass() && !has_observation::<S>(&typed) {
                 found = seedbed_checkers::Verdict::unobserved(check.name);
             }
-            Some(verdict(found, history))
+            let found = verdict(found, history);
+            let has_no_objection = matches!(found, Verdict::Pass | Verdict::NothingToCheck(_));
+            if has_no_objection
+                && check.finds_write(&typed) == Some(false)
+                && has_observation::<S>(&typed)
+            {
+                let has_other_writes =
+                    known.iter().any(|other| other.finds_write(&typed) == Some(true));
+                return Some(Verdict::NoWrite { has_other_writes });
+            }
+            Some(found)
         };
         checks.iter().map(judge).collect()
     }

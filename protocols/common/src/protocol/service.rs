@@ -5,7 +5,9 @@ use std::fmt;
 
 use seedbed_checkers::{HistoryError, Verdict};
 use seedbed_interface::{AnyService, Declaration, OptionsError, Picture, WorkloadCheck};
-use seedbed_sim::{ClientConfig, ClientRecord, Node, NodeId, Service, Target, Workload};
+use seedbed_sim::{
+    ClientConfig, ClientRecord, HistoryEvent, Node, NodeId, Service, Target, Workload,
+};
 use serde_json::Value;
 
 use crate::params::Options;
@@ -246,6 +248,7 @@ pub struct WorkloadKind<S: Service> {
 }
 
 type BuildFn<S> = Box<dyn Fn(&Value) -> Result<WorkloadPlan<S>, OptionsError>>;
+type OpFilter<S> = Box<dyn Fn(&<S as Service>::Op) -> bool>;
 type CheckerFn<S> = Box<dyn Fn(&[HistoryRecord<S>]) -> Verdict>;
 
 crate::workload_options! {
@@ -364,6 +367,10 @@ pub struct CheckKind<S: Service> {
     /// See [`CheckKind::eventual`].
     #[doc(hidden)]
     pub is_eventual: bool,
+    /// See [`CheckKind::comparing_replicas`].
+    pub(crate) compares_replicas: bool,
+    /// See [`CheckKind::needing_write`].
+    pub(crate) is_write: Option<OpFilter<S>>,
 }
 
 impl<S: Service> CheckKind<S> {
@@ -375,7 +382,14 @@ impl<S: Service> CheckKind<S> {
         about: &'static str,
         checker: impl Fn(&[HistoryRecord<S>]) -> Verdict + 'static,
     ) -> Self {
-        CheckKind { name, about, checker: Box::new(checker), is_eventual: false }
+        CheckKind {
+            name,
+            about,
+            checker: Box::new(checker),
+            is_eventual: false,
+            compares_replicas: false,
+            is_write: None,
+        }
     }
 
     /// Marks a check that judges whether the hosts have converged by the final operations.
@@ -387,6 +401,35 @@ impl<S: Service> CheckKind<S> {
     #[must_use]
     pub fn eventual(self) -> Self {
         CheckKind { is_eventual: true, ..self }
+    }
+
+    /// Marks a consistency check, which tests nothing unless a client has sent an operation for
+    /// which `is_write` holds. Without one, the run is unknown if its scenario names the check, and
+    /// otherwise lists the check as skipped. A wrong read still fails.
+    ///
+    /// A write counts whatever its outcome, because a refused one must stay invisible.
+    /// [`CheckKind::linearizable`] and [`CheckKind::linearizable_from_fn`] find the writes
+    /// themselves.
+    #[must_use]
+    pub fn needing_write(self, is_write: impl Fn(&S::Op) -> bool + 'static) -> Self {
+        CheckKind { is_write: Some(Box::new(is_write)), ..self }
+    }
+
+    /// Marks a check that compares the final reads of different hosts. If a scenario names it, the
+    /// run is unknown when all members but one have left.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn comparing_replicas(self) -> Self {
+        CheckKind { compares_replicas: true, ..self }
+    }
+
+    /// Whether a client has sent a write of this check. `None` if the check needs no write.
+    pub(crate) fn finds_write(&self, records: &[HistoryRecord<S>]) -> Option<bool> {
+        let is_write = self.is_write.as_ref()?;
+        Some(records.iter().any(|record| match &record.event {
+            HistoryEvent::Invoke { op, .. } => is_write(op),
+            HistoryEvent::Ok(_) | HistoryEvent::Fail | HistoryEvent::Info => false,
+        }))
     }
 }
 

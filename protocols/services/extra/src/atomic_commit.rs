@@ -310,14 +310,15 @@ impl TestableService for AtomicCommit {
 
     fn checks() -> Vec<CheckKind<Self>> {
         let about = "committed transactions read the counters in one order that respects real time";
-        vec![
+        let checks = [
             CheckKind::from_calls("serializable", about, check_serializable),
             CheckKind::from_calls(
                 "non-trivial",
                 "without faults and conflicts, only a vote of `no` aborts a transaction",
                 check_non_trivial,
             ),
-        ]
+        ];
+        checks.map(|check| check.needing_write(|op| matches!(op, CommitOp::Begin { .. }))).into()
     }
 
     fn guarantees() -> Vec<&'static str> {

@@ -88,7 +88,7 @@ impl TestableService for Counter {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![
+        let checks = [
             CheckKind::new(
                 "all-counted",
                 "every host ends up with the sum of all additions",
@@ -96,13 +96,15 @@ impl TestableService for Counter {
             )
             .eventual(),
             CheckKind::new("replicas-equal", "all hosts end up with the same sum", replicas_equal)
-                .eventual(),
+                .eventual()
+                .comparing_replicas(),
             CheckKind::new(
                 "reads-sound",
                 "every read lies between the sums of the decrements and increments so far",
                 reads_sound,
             ),
-        ]
+        ];
+        checks.map(|check| check.needing_write(|op| !matches!(op, CounterOp::Read))).into()
     }
 
     fn parse_op(value: &Value) -> Result<CounterOp, OptionsError> {

@@ -90,7 +90,7 @@ impl TestableService for Set {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![
+        let checks = [
             CheckKind::new(
                 "nothing-lost",
                 "every host ends up with all values that were added and not removed",
@@ -104,11 +104,13 @@ impl TestableService for Set {
             CheckKind::new("replicas-equal", "all hosts end up with the same values", |records| {
                 final_reads(records).replicas_equal()
             })
-            .eventual(),
+            .eventual()
+            .comparing_replicas(),
             CheckKind::new("reads-sound", "reads return only values that were added", |records| {
                 final_reads(records).nothing_invented()
             }),
-        ]
+        ];
+        checks.map(|check| check.needing_write(|op| matches!(op, SetOp::Add(_)))).into()
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {

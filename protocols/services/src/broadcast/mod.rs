@@ -144,7 +144,7 @@ impl TestableService for Broadcast {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![
+        let checks = [
             CheckKind::new("reads-sound", "reads return only published values", |records| {
                 final_reads(records).nothing_invented()
             }),
@@ -165,8 +165,10 @@ impl TestableService for Broadcast {
                 "hosts converge, even if a crash loses values",
                 |records| final_reads(records).replicas_equal(),
             )
-            .eventual(),
-        ]
+            .eventual()
+            .comparing_replicas(),
+        ];
+        checks.map(|check| check.needing_write(|op| matches!(op, BroadcastOp::Publish(_)))).into()
     }
 
     /// A host need not pass on a value whose `Publish` timed out, so hosts may differ in those.

@@ -250,6 +250,12 @@ impl fmt::Display for FileRet {
     }
 }
 
+impl FileOp {
+    fn is_read(&self) -> bool {
+        matches!(self, FileOp::Read(..) | FileOp::List(_) | FileOp::Length(_))
+    }
+}
+
 impl Service for Files {
     const NAME: &'static str = "files";
     type Op = FileOp;
@@ -268,8 +274,7 @@ impl Service for Files {
 
 impl TestableService for Files {
     const ABOUT: &'static str = "a file system shared by many hosts";
-    const IS_READ: Option<fn(&Self::Op) -> bool> =
-        Some(|op| matches!(op, FileOp::Read(..) | FileOp::List(_) | FileOp::Length(_)));
+    const IS_READ: Option<fn(&Self::Op) -> bool> = Some(FileOp::is_read);
     const EXAMPLES: &'static [&'static str] = &[
         "create /a",
         r#"append {"to": "/a", "record": "record #;"}"#,
@@ -294,7 +299,7 @@ impl TestableService for Files {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![
+        let checks = [
             CheckKind::new(
                 "appends-kept",
                 "final reads find every acknowledged record at its returned offset",
@@ -315,7 +320,8 @@ impl TestableService for Files {
                 "reads return only records that were appended",
                 checks::records_sound,
             ),
-        ]
+        ];
+        checks.map(|check| check.needing_write(|op: &FileOp| !op.is_read())).into()
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {

@@ -91,7 +91,7 @@ pub(super) fn weak_levels() -> Vec<CheckKind<Kv>> {
     let convergence = CheckKind::new(EVENTUAL_CONVERGENCE, ABOUT_CONVERGENCE, |records| {
         converged(records, KeyUsage::of(records))
     });
-    checks.push(convergence.eventual());
+    checks.push(convergence.eventual().comparing_replicas());
     checks
 }
 

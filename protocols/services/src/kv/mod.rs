@@ -411,7 +411,10 @@ impl TestableService for Kv {
         checks.extend(history::weak_levels());
         checks.extend([staleness::check(), accounts::check(), lock::check()]);
         checks.extend(cart::checks());
-        checks
+        // The store begins empty, so deletes alone change nothing.
+        let is_write =
+            |op: &KvOp| !matches!(op.plain(), KvOp::Delete(_)) && !op.changes().is_empty();
+        checks.into_iter().map(|check| check.needing_write(is_write)).collect()
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {

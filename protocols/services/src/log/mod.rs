@@ -290,11 +290,14 @@ impl TestableService for Log {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind::new(
-            checkers::log::NAME,
-            "acknowledged appends keep their index and respect real-time order",
-            |records| log_consistent(&checked_history(records, identity)),
-        )]
+        vec![
+            CheckKind::new(
+                checkers::log::NAME,
+                "acknowledged appends keep their index and respect real-time order",
+                |records| log_consistent(&checked_history(records, identity)),
+            )
+            .needing_write(|op| matches!(op, LogOp::Append(_))),
+        ]
     }
 
     fn history_text(records: &[HistoryRecord<Log>]) -> Result<String, HistoryError> {

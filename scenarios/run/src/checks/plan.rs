@@ -15,7 +15,7 @@ pub const SOMETIMES: &str = "sometimes-milestones";
 /// The name under which reports list the bounds on the measures of a whole sweep.
 pub const MEASURES: &str = "measure-bounds";
 
-const NEEDS_SWEEP: &str = "needs a full sweep of the scenario's `seeds`";
+const NEEDS_SWEEP: &str = "needs a sweep, because it is about many seeds";
 const NOT_NAMED: &str = "not named in `checks`";
 pub(super) const OPTIONAL: &str = "optional, and not named in `checks`";
 const NOT_STICKY: &str =

@@ -32,8 +32,10 @@ fn violation_in(world: &World, history: &ClientHistory) -> Option<Violation> {
         Verdict::Fail(message, subject) if cites_result(history, &subject) => {
             Some(Violation { property: check.name, message, subject, time, event })
         }
-        Verdict::Pass | Verdict::Fail(..) | Verdict::Unknown(_) | Verdict::NothingToCheck(_) => {
-            None
-        }
+        Verdict::Pass
+        | Verdict::Fail(..)
+        | Verdict::Unknown(_)
+        | Verdict::NothingToCheck(_)
+        | Verdict::NoWrite { .. } => None,
     })
 }

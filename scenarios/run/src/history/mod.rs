@@ -151,7 +151,8 @@ fn run_checkers(world: &World, history: &ClientHistory, mut results: Vec<&mut Ch
     for (result, verdict) in results.into_iter().zip(verdicts) {
         result.has_found_nothing = matches!(verdict, Some(Verdict::NothingToCheck(_)));
         result.verdict = verdict;
-        if result.has_failed() && !world.operator.submissions.is_empty() {
+        let lacks_write = matches!(result.verdict, Some(Verdict::NoWrite { .. }));
+        if (result.has_failed() || lacks_write) && !world.operator.submissions.is_empty() {
             recheck_with_submissions(world, history, result);
         }
         if let Some(Verdict::Fail(message, subject)) = &result.verdict
@@ -184,14 +185,16 @@ fn is_excused(world: &World, history: &ClientHistory, subject: &Subject) -> bool
     (world.operator.has_acted_after_heal || cites_request) && !cites_result(history, subject)
 }
 
-/// A client may have read a value that the script has submitted. So a violation counts only if it
-/// remains when each submission is an operation with an unknown outcome.
+/// A client may have read a value that the script has submitted. So a violation, or a lack of
+/// writes, counts only if it remains when each submission is an operation with an unknown outcome.
 fn recheck_with_submissions(world: &World, history: &ClientHistory, result: &mut CheckResult) {
     let mut complete = [&world.operator.submissions[..], history].concat();
     complete.sort_by_key(|record| record.time);
     match ask_service(world, &complete, &[result.name()]).pop().flatten() {
         Some(Verdict::Fail(..)) | None => {}
-        Some(Verdict::NothingToCheck(why)) => result.verdict = Some(Verdict::Unknown(why)),
+        Some(Verdict::NothingToCheck(why)) if result.has_failed() => {
+            result.verdict = Some(Verdict::Unknown(why));
+        }
         verdict => result.verdict = verdict,
     }
 }

@@ -18,6 +18,8 @@ use crate::measure::Measurements;
 use crate::outcome::{RunEnd, Warning};
 use crate::world::World;
 
+const NO_WRITE: &str = "the history has no write for this check";
+
 #[derive(Default)]
 pub(super) struct HistoryChecks {
     /// `None` if the history must still be checked.
@@ -89,14 +91,17 @@ fn unexamined_history(results: &[CheckResult], run: &Run<'_>) -> Option<Finding>
     Some(Finding::of_run("checks", Judgement::Untested(message)))
 }
 
-/// A check of convergence has nothing to compare if all other members have left.
 fn warn_of_single_replica(run: &mut Run<'_>) {
-    let world = &run.world;
-    let &[last] = world.finals.hosts() else { return };
-    if world.members().len() > 1 && reads_each(world, &[last]) {
-        let message = format!("the final reads asked only {last}, so they compared no replicas");
+    if let Some(message) = describe_single_replica(&run.world) {
         run.warnings.insert(Warning::UnreadHost, message);
     }
+}
+
+/// A check of convergence has nothing to compare if all other members have left.
+fn describe_single_replica(world: &World) -> Option<String> {
+    let &[last] = world.finals.hosts() else { return None };
+    (world.members().len() > 1 && reads_each(world, &[last]))
+        .then(|| format!("the final reads asked only {last}, so they compared no replicas"))
 }
 
 /// Whether the service's final operations go to these hosts one by one.
@@ -145,7 +150,18 @@ fn finding_of(result: CheckResult, run: &Run<'_>) -> Finding {
         result.is_eventual && result.has_found_nothing && !run.world.clients().have_finished();
     let is_needed = run.scenario.expects_work() && lacks_final_reads;
     let judgement = match result.verdict.expect("each history check has run") {
-        Verdict::Pass => Judgement::Held,
+        Verdict::Pass => judge_pass(&name, result.origin, &run.world),
+        Verdict::NoWrite { has_other_writes } => {
+            // A workload need not exercise each of the promises that `promised` stands for.
+            if is_default || (result.origin == Origin::Promised && has_other_writes) {
+                Judgement::skipped(NO_WRITE)
+            } else {
+                Judgement::Untested(format!(
+                    "{name}: {NO_WRITE}\na stale read or a lost write could not show. Give the \
+                     workloads more writes, or omit `checks` to test only the reads"
+                ))
+            }
+        }
         Verdict::Fail(message, subject) => {
             return Finding::violation(&name, message, subject, &run.world);
         }
@@ -157,6 +173,19 @@ fn finding_of(result: CheckResult, run: &Run<'_>) -> Finding {
         Verdict::Unknown(why) => Judgement::Undecided(why),
     };
     Finding::of_check(&name, judgement)
+}
+
+/// A comparison of replicas that the scenario names must have had two of them.
+fn judge_pass(name: &str, origin: Origin, world: &World) -> Judgement {
+    if origin == Origin::Requested
+        && let Some(why) = describe_single_replica(world)
+        && world.service.replica_checks().contains(&name)
+    {
+        return Judgement::Untested(format!(
+            "{why}\nkeep two members until the end, or take `{name}` out of `checks`"
+        ));
+    }
+    Judgement::Held
 }
 
 /// The first failed check, if each failed one may still pass after more time.

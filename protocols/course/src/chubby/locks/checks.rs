@@ -8,13 +8,16 @@ use super::{Locks, LocksOp, LocksRet, Token};
 
 pub(super) fn all() -> Vec<CheckKind<Locks>> {
     vec![
-        CheckKind::from_calls("mutual-exclusion", "conflicting holds never overlap", exclusion),
-        CheckKind::from_calls("fencing", "the guarded store's tokens never decrease", fencing),
+        CheckKind::from_calls("mutual-exclusion", "conflicting holds never overlap", exclusion)
+            .needing_write(|op| matches!(op, LocksOp::Acquire(_) | LocksOp::AcquireShared(_))),
+        CheckKind::from_calls("fencing", "the guarded store's tokens never decrease", fencing)
+            .needing_write(|op| matches!(op, LocksOp::Store(..))),
         CheckKind::new(
             "linearizable",
             "each file behaves like a single copy; skips ephemeral files and refused deletes",
             linearizable,
-        ),
+        )
+        .needing_write(|op| matches!(op, LocksOp::Write(..) | LocksOp::Swap(..))),
     ]
 }
 

@@ -20,28 +20,41 @@ pub(super) fn all() -> Vec<CheckKind<Messages>> {
             "message-log",
             "polls agree on offsets, and neither skip, repeat nor invent a message",
             consistent_log,
-        ),
+        )
+        .needing_write(is_send),
         CheckKind::from_calls(
             "producer-order",
             "the messages of one operation keep their order in each partition",
             producer_order,
-        ),
+        )
+        .needing_write(is_send),
         CheckKind::from_calls(
             "committed-offsets",
             "a stored offset is one that a client has committed for that partition",
             committed_offsets,
-        ),
+        )
+        .needing_write(|op| matches!(op, MessagesOp::CommitOffset(..))),
         needing_final_read(
             "nothing-lost",
             "the last `read-all` has every acknowledged message that cleaning may not remove",
             nothing_lost,
-        ),
+        )
+        .needing_write(is_send),
         needing_final_read(
             "atomic-transactions",
             "the last `read-all` has all or none of the messages of each transaction",
             atomic_transactions,
-        ),
+        )
+        .needing_write(is_transaction),
     ]
+}
+
+fn is_send(op: &MessagesOp) -> bool {
+    matches!(op, MessagesOp::Send(_)) || is_transaction(op)
+}
+
+fn is_transaction(op: &MessagesOp) -> bool {
+    matches!(op, MessagesOp::Transact(_) | MessagesOp::Abort(_))
 }
 
 /// A check whose verdict is unknown if no `read-all` has succeeded.

@@ -130,7 +130,8 @@ impl TestableService for Orders {
 
     fn checks() -> Vec<CheckKind<Self>> {
         let about = "each sale is charged once, and gets its seats or a refund with a cause";
-        vec![CheckKind::from_calls("promises-kept", about, promises_kept).eventual()]
+        let check = CheckKind::from_calls("promises-kept", about, promises_kept).eventual();
+        vec![check.needing_write(|op| matches!(op, ShopOp::Order(_)))]
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {

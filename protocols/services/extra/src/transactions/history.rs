@@ -134,7 +134,10 @@ pub(super) fn checks() -> Vec<CheckKind<Transactions>> {
     checks.push(check_of_joined("read-your-writes", about, read_your_writes));
     let about = "every audit of the shape `bank` finds the opening total";
     checks.push(CheckKind::new("total-kept", about, total_kept));
-    checks
+    let is_write = |request: &TransactionRequest| {
+        request.accesses().iter().any(|access| matches!(access, Access::Write(..)))
+    };
+    checks.into_iter().map(|check| check.needing_write(is_write)).collect()
 }
 
 /// A check of whole transactions. Its verdict is unknown if none of them committed.

@@ -11,7 +11,7 @@ use seedbed_checkers_extra::transactions::IsolationLevel;
 use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
 
 use crate::maelstrom::params::WorkloadName;
-use crate::maelstrom::requests::Maelstrom;
+use crate::maelstrom::requests::{Maelstrom, Request, TxnStep};
 use translated::final_reads;
 
 type Records = [HistoryRecord<Maelstrom>];
@@ -49,6 +49,33 @@ pub(crate) fn all() -> Vec<CheckKind<Maelstrom>> {
         CheckKind::from_calls("totally-available", "all requests succeed", general::all_succeed),
         CheckKind::from_calls("echoed", "each echo equals its request", general::echoed),
         CheckKind::new("unique-ids", "no id is returned twice", translated::unique_ids),
+    ];
+    checks.extend(consistency_checks().into_iter().map(|check| check.needing_write(is_write)));
+    checks
+}
+
+/// A `cas` cannot create a key, so it changes nothing without a `write`.
+fn is_write(request: &Request) -> bool {
+    match request {
+        Request::Broadcast(_)
+        | Request::AddElement(_)
+        | Request::AddDelta(_)
+        | Request::Write { .. }
+        | Request::Send { .. } => true,
+        Request::Txn(steps) => steps.iter().any(|step| !matches!(step, TxnStep::Read { .. })),
+        Request::Echo(_)
+        | Request::Generate
+        | Request::Read
+        | Request::ReadKey(_)
+        | Request::Cas { .. }
+        | Request::Poll(_)
+        | Request::CommitOffsets(_)
+        | Request::ListCommittedOffsets(_) => false,
+    }
+}
+
+fn consistency_checks() -> Vec<CheckKind<Maelstrom>> {
+    let mut checks = vec![
         CheckKind::new("nothing-lost", "final reads have all acknowledged values", |records| {
             final_reads(records).nothing_lost()
         }),
