@@ -189,7 +189,8 @@ pub use seedbed_derive::MessageOfSeedbed as Message;
 /// - `limit = "10min"` is the simulated time within which the test must return.
 /// - `hosts = 32` is the most hosts that the test may add, including those of clients.
 /// - `flavor = "current_thread"` is the runtime of each host, which then has a `LocalSet`. With
-///   `"multi_thread"`, the seed looks for races between tasks.
+///   `"multi_thread"`, the seed looks for races between tasks, which needs `opt-level = 0` for the
+///   test's package.
 /// - `worker_threads = 2` sets the number of workers, and implies `"multi_thread"`.
 /// - `stall_max = "10ms"` is the longest time for which the seed stalls a thread. A test that
 ///   asserts exact times needs `"0s"`.

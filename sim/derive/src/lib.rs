@@ -1,6 +1,7 @@
 //! The procedural macros: `#[derive(Message)]` and `#[seedbed::test]`.
 
 mod message;
+mod optimisation;
 mod own_crates;
 mod shared_statics;
 mod simulation_test;

@@ -49,6 +49,10 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
     let attributes = attributes_by_platform(&attributes, is_required);
     let own_crates = crate::own_crates::list();
     let (length, own_crates) = (own_crates.len(), Literal::byte_string(own_crates.as_bytes()));
+    let optimised_profile = match crate::optimisation::optimised_profile() {
+        Some(name) => quote!(::core::option::Option::Some(#name)),
+        None => quote!(::core::option::Option::None),
+    };
     Ok(quote! {
         #[::core::prelude::v1::test]
         #attributes
@@ -70,6 +74,7 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> Result<TokenS
                     name: ::core::option_env!("CARGO_PKG_NAME"),
                     folder: ::core::option_env!("CARGO_MANIFEST_DIR"),
                     test_module: ::core::module_path!(),
+                    optimised_profile: #optimised_profile,
                 };
                 install_body(package, |_sim| ::std::boxed::Box::pin(async move {
                     #(::seedbed::tokio::sometimes!(false, #goals);)*

@@ -6,6 +6,8 @@ mod counters;
 mod guide;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod messages;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod optimised;
 mod switches;
 
 /// Runs two tasks at once.

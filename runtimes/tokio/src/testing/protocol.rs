@@ -153,7 +153,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     assert!(host.incarnation() == 1, "a fault of the scenario has restarted the test's own host");
     // The body's calls should happen at the times that it chooses.
     host.limit_stalls(Duration::ZERO);
-    let TestParams { limit, hosts, .. } = *host.params();
+    let TestParams { limit, hosts, worker_threads, .. } = *host.params();
     runtime::start_waker_thread();
     // A timer of tokio would not fire if the body blocked its thread.
     runtime::start_watchdog(Duration::from_nanos(limit.0), move || hang::report(limit));
@@ -180,9 +180,11 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     for check in with_state(|state| std::mem::take(&mut state.final_checks)) {
         check();
     }
-    if let Some(obstacle) =
-        counters::verdict().or_else(|| with_state(|state| state.unready_program()))
-    {
+    let seeks_races = worker_threads.is_some_and(|count| count > 1);
+    let obstacle = counters::verdict()
+        .or_else(|| with_state(|state| state.unready_program()))
+        .or_else(|| with_state(|state| state.package.hidden_races()).filter(|_| seeks_races));
+    if let Some(obstacle) = obstacle {
         calls::end_run(TestEffect::GiveUp(obstacle));
     }
     if !hang::is_stuck() {

@@ -44,6 +44,8 @@ pub struct TestPackage {
     pub name: Option<&'static str>,
     pub folder: Option<&'static str>,
     pub test_module: &'static str,
+    /// The name of the profile, if the package is optimised.
+    pub optimised_profile: Option<&'static str>,
 }
 
 impl TestPackage {
@@ -51,6 +53,19 @@ impl TestPackage {
     pub(crate) fn has_crate(&self, name: &str) -> bool {
         self.test_module.split(':').next() == Some(name)
             || self.name.is_some_and(|own| own.replace('-', "_") == name)
+    }
+
+    /// The reason why a pass says nothing about races, if the package is optimised.
+    pub(super) fn hidden_races(&self) -> Option<Obstacle> {
+        let (profile, name) = (self.optimised_profile?, self.name.unwrap_or(self.test_module));
+        let message = format!(
+            "the test has several worker threads, but `{name}` is optimised, so they cannot switch \
+             at its locks and atomics\n\
+             help: add this to the Cargo.toml of the workspace:\n\n\
+             [profile.{profile}.package.{name}]\n\
+             opt-level = 0"
+        );
+        Some(Obstacle { property: "optimised-build", message })
     }
 }
 

@@ -94,7 +94,14 @@ fn test_newest_crates(UnitRun { shell, .. }: &UnitRun) -> Result<()> {
     shell.set_var("CARGO_TARGET_DIR", root().join("target/newest"));
     shell.set_var("RUSTFLAGS", "--cfg has_runtime -A unexpected_cfgs");
     cmd!(shell, "cargo tree --depth 1").run()?;
-    Ok(cmd!(shell, "cargo test --quiet").run()?)
+    cmd!(shell, "cargo test --quiet").run()?;
+
+    // The attribute learns of optimisation from the arguments that cargo gives the compiler.
+    let level = "profile.dev.package.newest.opt-level=1";
+    let test = cmd!(shell, "cargo test --quiet --config {level} --test races -- switches::");
+    let output = test.ignore_status().read()?;
+    ensure!(output.contains("[profile.dev.package.newest]\nopt-level = 0"), "{output}");
+    Ok(())
 }
 
 fn build_for_aarch64(shell: &Shell) -> Result<Vec<PathBuf>> {
