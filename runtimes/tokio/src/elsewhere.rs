@@ -51,7 +51,7 @@ pub(crate) mod testing {
 }
 
 pub(crate) mod counters {
-    pub(crate) fn watch() {}
+    pub(crate) fn watch(_: seedbed_sim::NodeId) {}
 
     pub(crate) fn verdict() -> Option<seedbed_sim::runtime::Obstacle> {
         None

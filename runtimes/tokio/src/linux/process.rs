@@ -24,7 +24,7 @@ use super::native::{heap, traps};
 use super::switching::counters::{self, Counters};
 use super::switching::{Schedule, Sites, SwitchNote};
 use super::thread::{Finalizers, Thread, Wait};
-use crate::testing::state::{BODY_HOST, TestState};
+use crate::testing::state::TestState;
 
 const WALL_CLOCK_AT_START_NS: i64 = (WALL_CLOCK_AT_START_S * SECOND_NS) as i64;
 
@@ -78,8 +78,7 @@ impl Run {
                 );
                 Some(Obstacle { property: NOT_SIMULATED, message })
             }
-            None if ctx.me() == BODY_HOST => counters::obstacle_in(self),
-            None => None,
+            None => counters::obstacle_in(self, ctx.me()),
         };
         if let Some(mut obstacle) = obstacle {
             obstacle.message += &format!("\nthe failure: {failure}");

@@ -165,7 +165,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
         state.body.expect("the test has installed its body")
     });
 
-    counters::watch();
+    counters::watch(BODY_HOST);
     if let Err(error) = body(Sim::current()).await {
         report_error(&error);
     }
@@ -213,6 +213,7 @@ fn report_error(error: &str) -> ! {
 /// Runs the program and the clients of a host. It returns when the process should exit.
 async fn run_work(me: NodeId) -> Result {
     runtime::start_waker_thread();
+    counters::watch(me);
     let mut tasks = FuturesUnordered::new();
     // Spawned tasks may outlive all other work, and a hang must still report them.
     tasks.push(hang::watched(Box::pin(std::future::pending())));

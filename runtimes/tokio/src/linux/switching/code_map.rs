@@ -1,6 +1,7 @@
 //! Sorts the symbols of the executable. The zygote does that once for all runs.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use seedbed_format::names::list_names;
 
@@ -27,6 +28,8 @@ pub(crate) struct CodeMap {
     /// The macros of `log` and `tracing` read their level from these, in the program's functions.
     pub(super) logging_statics: Vec<Symbol>,
     pub(super) program_statics: Vec<Symbol>,
+    /// Encloses the statics of the user's own crates that begin as zeros, as a counter does.
+    pub(crate) counter_span: Range<usize>,
     /// The warning about the switch points that this build has lost.
     pub(crate) gap: Option<String>,
     pub(super) own: OwnCrates,
@@ -53,8 +56,20 @@ impl CodeMap {
             }
             _ => {}
         });
+        map.counter_span = map.find_counter_span().unwrap_or_default();
         map.gap = map.describe_gap();
         map
+    }
+
+    fn find_counter_span(&self) -> Option<Range<usize>> {
+        let zeros = find_section(".bss")?;
+        let may_count = |object: &&Symbol| {
+            zeros.contains(&object.addresses().start)
+                && Origin::of(object.name, &self.own)
+                    .is_some_and(|origin| self.own.contains(origin.krate))
+        };
+        let ranges = self.program_statics.iter().filter(may_count).map(Symbol::addresses).cloned();
+        ranges.reduce(|all, next| all.start.min(next.start)..all.end.max(next.end))
     }
 
     fn add_function(&mut self, function: Symbol) {

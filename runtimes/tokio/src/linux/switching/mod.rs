@@ -8,7 +8,7 @@
 //! | `names`, `code_map` | the functions that synchronise, and those of the program |
 //! | `sites` | the meaning of a call between them |
 //! | `schedule` | the seed's choices |
-//! | `counters` | the statics that the body of a test reads by mistake |
+//! | `counters` | the statics that a test reads on the wrong host |
 
 mod code_map;
 pub(crate) mod counters;
@@ -124,6 +124,17 @@ pub(super) fn on_call(thread: &'static Thread, call: &HookedCall) {
         pass_site(thread, site);
     }
     watch_for_spinning(thread, &thread.points_in_a_row);
+}
+
+/// The same for a boot that has only one thread, and so has only its counters watched.
+pub(super) fn on_call_without_switch(thread: &'static Thread, call: &HookedCall) {
+    if !is_interruptible(thread) {
+        return;
+    }
+    let Some(site) = thread.process.run.sites.borrow_mut().find(call) else { return };
+    if let Some(bytes) = site.integer_bytes {
+        counters::on_atomic(thread.process, site, call, bytes);
+    }
 }
 
 fn pass_site(thread: &'static Thread, site: &Site) {

@@ -128,7 +128,7 @@ impl OwnCrates {
         self.0.first().copied()
     }
 
-    fn contains(&self, krate: &[u8]) -> bool {
+    pub(super) fn contains(&self, krate: &[u8]) -> bool {
         self.0.contains(&krate)
     }
 }

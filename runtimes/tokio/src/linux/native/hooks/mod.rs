@@ -22,6 +22,9 @@ const PAGE_BYTES: usize = 64 << 10;
 
 /// Each boot has its own. While it is false, a hook costs only a few jumps.
 static ARE_ARMED: AtomicBool = AtomicBool::new(false);
+/// Each boot has its own. While it is false, armed hooks only watch the static counters. An atomic
+/// would call hooked functions from the handler.
+static mut MAY_SWITCH: bool = false;
 /// Only the zygote writes it. A `OnceLock` would call hooked functions from the handler.
 #[unsafe(link_section = "seedbed_run")]
 static mut INSTALLED: Option<&InstalledHooks> = None;
@@ -97,7 +100,19 @@ pub(in crate::linux) fn code_map() -> &'static CodeMap {
 
 /// Reports the calls of the running boot from now on.
 pub(crate) fn arm() {
+    // SAFETY: Only one thread of a boot runs at a time.
+    unsafe { MAY_SWITCH = true };
+    arm_for_counters();
+}
+
+/// Reports only its calls to static atomics, which leaves its schedule as it is.
+pub(crate) fn arm_for_counters() {
     ARE_ARMED.store(true, Ordering::Relaxed);
+}
+
+fn may_switch() -> bool {
+    // SAFETY: Only one thread of a boot runs at a time.
+    unsafe { MAY_SWITCH }
 }
 
 /// Whether a function has an instruction of an atomic operation, where no hook can see it.
@@ -108,13 +123,18 @@ pub(crate) fn has_inlined_atomics(function: &Symbol) -> bool {
 /// A donor may get here while its fiber runs. So the check of the caller uses no thread-local.
 extern "C" fn on_call(first: usize, second: usize, return_address: usize, trampoline: usize) {
     let InstalledHooks { map, first_stub } = installed();
+    if !may_switch() && !map.counter_span.contains(&first) {
+        return;
+    }
     if let Some(caller) = map.program_function_at(return_address)
         && Mode::current() == Mode::Hosted
         && let Some(thread) = Thread::current()
     {
         let callee = &map.synchronizing[(trampoline - first_stub) / STUB_BYTES];
         let call = HookedCall { caller, callee, arguments: [first, second] };
-        Mode::Simulator.during(|| switching::on_call(thread, &call));
+        let report =
+            if may_switch() { switching::on_call } else { switching::on_call_without_switch };
+        Mode::Simulator.during(|| report(thread, &call));
     }
 }
 
