@@ -92,6 +92,33 @@ fn a_term_that_a_crash_undoes_is_found() {
 }
 
 #[test]
+fn a_follower_that_never_syncs_its_term_is_found() {
+    let catalog = &runner().catalog;
+    let names = catalog.protocols["raft"].invariants.iter().map(|entry| entry.name.as_str());
+    let others: Vec<&str> = names.filter(|name| *name != "durable-term").collect();
+    // n3 misses the election, so no vote makes it sync. After its crash it hears of no term.
+    let scenario = |bug: Option<&str>| {
+        json!({
+            "nodes": 3,
+            "params": { "bug": bug, "pre_vote": true },
+            "workloads": [],
+            "faults": [
+                { "partition": { "at": "0s", "isolate": "n3", "for": "2s" } },
+                { "crash": { "at": "3s", "select": "n3", "lose": "strict", "for": "100ms" } },
+                { "partition": { "at": "3s", "isolate": "n3", "for": "2s" } },
+            ],
+            "end": { "heal_at": "5s", "settle": "3s" },
+            "checks": [{ "without": others }],
+        })
+    };
+    assert_eq!(violated("raft", scenario(None)), None);
+    assert_eq!(
+        violated("raft", scenario(Some("ack-before-sync"))).as_deref(),
+        Some("durable-term")
+    );
+}
+
+#[test]
 fn a_stale_cache_is_found() {
     let scenario = |bug: Option<&str>| {
         json!({

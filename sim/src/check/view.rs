@@ -229,4 +229,9 @@ impl<'a, N: Node> View<'a, N> {
     pub fn disk_has_unsynced_writes(&self, host: NodeId) -> bool {
         self.disk_of(host).has_unsynced_writes()
     }
+
+    /// Whether `host` has started a sync that has not ended, or has failed without its knowledge.
+    pub fn disk_is_syncing(&self, host: NodeId) -> bool {
+        self.disk_of(host).is_syncing()
+    }
 }

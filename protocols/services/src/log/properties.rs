@@ -15,7 +15,7 @@ use seedbed_sim::{
 use super::{Committed, Log};
 use crate::ordered::{self, EntryContent, Position};
 
-/// A guarantee: a host sends no message in a term before that term is on its disk.
+/// A guarantee: a host makes no promise in a term before that term is on its disk.
 pub const DURABLE_TERM: &str = "durable-term";
 
 pub(super) fn all<P: Protocol<Service = Log>>(guarantees: &[&str]) -> Properties<P> {
@@ -61,19 +61,40 @@ pub fn state_machine_safety<N: Node<Service = Log>>() -> Box<dyn Invariant<N>> {
     })
 }
 
-/// A message is a promise that its sender has left all earlier terms. A crash must not undo it.
-fn durable_term<P: Protocol>() -> Box<dyn Invariant<P>> {
+/// A message may promise that its sender has left all earlier terms. A crash must not undo that.
+///
+/// The check cannot read messages, and a refusal promises nothing, so it need not wait for the
+/// disk. While writes are unsynced, only the messages of a host that takes part in the term count:
+/// its leader, and a host that has delivered one of its entries.
+fn durable_term<P: Protocol<Service = Log>>() -> Box<dyn Invariant<P>> {
     let mut promised: HostMap<u64> = HostMap::default();
+    // The term of the last entry that each host has delivered since its boot.
+    let mut delivered: HostMap<u64> = HostMap::default();
     let about = "a host never returns to a term before one in which it has sent a message";
-    invariant::<P>(DURABLE_TERM, about, Watch::SENT, move |seen, world| {
-        let Observation::Sent { from, .. } = *seen else { return Ok(()) };
-        let Some(term) = world.node(from).and_then(|node| node.status().epoch) else {
-            return Ok(());
+    let watches = Watch::SENT | Watch::DELIVERED | Watch::CRASHED;
+    invariant::<P>(DURABLE_TERM, about, watches, move |seen, world| {
+        let from = match *seen {
+            Observation::Sent { from, .. } => from,
+            Observation::Delivered { host, item } => {
+                *delivered.get_or_insert_with(host, || 0) = item.term;
+                return Ok(());
+            }
+            Observation::Crashed { host } => {
+                *delivered.get_or_insert_with(host, || 0) = 0;
+                return Ok(());
+            }
+            _ => return Ok(()),
         };
+        let Some(status) = world.node(from).map(|node| node.status()) else { return Ok(()) };
+        let Some(term) = status.epoch else { return Ok(()) };
         let promised = promised.get_or_insert_with(from, || 0);
-        // While a write is unsynced, the message may come from a step in an earlier term.
-        if term > *promised && !world.disk_has_unsynced_writes(from) {
-            *promised = term;
+        if term > *promised {
+            let takes_part = status.kind == RoleKind::Leader || delivered.get(from) == Some(&term);
+            // During a sync, the message may come from a step in an earlier term.
+            let neglects_sync = takes_part && !world.disk_is_syncing(from);
+            if neglects_sync || !world.disk_has_unsynced_writes(from) {
+                *promised = term;
+            }
         }
         ensure(term >= *promised || world.disk_has_lost_writes(from), || {
             let message =
