@@ -152,8 +152,34 @@ fn the_service_of_2021_asks_before_it_installs_a_snapshot() {
     let method = "package raft\nfunc (*Raft) CondInstallSnapshot(_, _ int, _ []byte) bool";
     for (answer, code) in [(true, 0), (false, 100)] {
         folder.write("src/raft/install.go", format!("{method} {{ return {answer} }}"));
-        assert_says(&folder.run("grade snapshot-install"), code, &["2021 or 2022"]);
+        assert_says(&folder.run("grade snapshot-install"), code, &["of 2021"]);
     }
+}
+
+#[test]
+#[ignore = "needs Go and user namespaces"]
+fn only_in_2021_may_a_snapshot_overtake_a_command() {
+    let method = "package raft\nfunc (*Raft) CondInstallSnapshot(_, _ int, _ []byte) bool";
+    // After each snapshot, the solution also applies the command at `stale`.
+    let folder_with = |stale: &str| {
+        let folder = folder_before_2023();
+        folder.write("src/raft/install.go", format!("{method} {{ return true }}"));
+        edit(&folder, RAFT, "var message ApplyMsg", "var message ApplyMsg; before := index");
+        let command = format!("ApplyMsg{{CommandValid: true, CommandIndex: {stale}}}");
+        let send =
+            format!("applied <- message; if message.SnapshotValid {{ applied <- {command} }}");
+        edit(&folder, RAFT, "applied <- message", &send);
+        folder
+    };
+    let grade = |folder: &TestDir| folder.run("grade snapshot-install");
+    let overtaken = folder_with("before + 1");
+    assert_says(&grade(&overtaken), 0, &["of 2021"]);
+    overtaken.write(
+        "src/raft/config.go",
+        "package raft\ntype config int\nfunc (config) ingestSnap() {}",
+    );
+    assert_says(&grade(&overtaken), 100, &["of 2022", "apply-in-order"]);
+    assert_says(&grade(&folder_with("before")), 100, &["of 2021", "apply-in-order"]);
 }
 
 #[test]

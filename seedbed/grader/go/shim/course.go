@@ -29,6 +29,9 @@ type conditionalInstaller interface {
 	CondInstallSnapshot(term, index int, snapshot []byte) bool
 }
 
+// In 2021, a snapshot may overtake the commands that it covers, and the service ignores those.
+const ignoresOvertakenCommands = IGNORES_OVERTAKEN_COMMANDS
+
 type persister interface {
 	ReadRaftState() []byte
 	ReadSnapshot() []byte
@@ -114,8 +117,8 @@ func (p *peer) saved() savedState {
 // apply calls Snapshot between two messages, as the course's tester does.
 func (p *peer) apply(applied reflect.Value, service service) {
 	defer reportPanic()
-	// With CondInstallSnapshot, commands that a snapshot covers may still follow it.
-	covered := 0
+	// The indexes of the last snapshot that CondInstallSnapshot has accepted, and of the last command.
+	covered, last := 0, 0
 	for message, isOpen := applied.Recv(); isOpen; message, isOpen = applied.Recv() {
 		field := message.FieldByName
 		if isValid := field("SnapshotValid"); isValid.IsValid() && isValid.Bool() {
@@ -133,7 +136,9 @@ func (p *peer) apply(applied reflect.Value, service service) {
 			_, data := decodeSnapshot(snapshot)
 			service.onSnapshot(index, data)
 		} else if index := int(field("CommandIndex").Int()); field("CommandValid").Bool() {
-			if index <= covered && p.mayRepeatCommands() {
+			isOvertaken := last < index && index <= covered
+			last = index
+			if (isOvertaken && ignoresOvertakenCommands) || (index <= 0 && p.mayApplyIndexZero()) {
 				continue
 			}
 			if data := service.onCommand(index, fmt.Sprint(field("Command").Interface())); data != "" {
@@ -143,12 +148,12 @@ func (p *peer) apply(applied reflect.Value, service service) {
 	}
 }
 
-// The course's service has demanded the exact next index since 2023.
-func (p *peer) mayRepeatCommands() bool {
+// The course's service has demanded the exact next index since 2022.
+func (p *peer) mayApplyIndexZero() bool {
 	<-p.isMade
 	_, hasSnapshots := p.solution.(snapshotter)
 	_, asks := p.solution.(conditionalInstaller)
-	return asks || !hasSnapshots
+	return (asks && ignoresOvertakenCommands) || !hasSnapshots
 }
 
 // takeSnapshot explains a common deadlock, which would look like any other silence.

@@ -81,18 +81,27 @@ impl CourseFolder {
         })
     }
 
+    fn raft_has(&self, part: &str) -> bool {
+        sources_in(&self.root.join("raft")).iter().any(|(_, text)| text.contains(part))
+    }
+
+    /// Whether the course's service ignores a command that a snapshot has overtaken. Only that of
+    /// 2021 does, and its tester is the last without the method `ingestSnap`.
+    pub(super) fn ignores_overtaken_commands(&self) -> bool {
+        self.raft_has(") CondInstallSnapshot(") && !self.raft_has(") ingestSnap(")
+    }
+
     /// The year or years whose skeleton the folder resembles.
     pub(super) fn years(&self) -> &'static str {
-        let raft_has = |part: &str| {
-            sources_in(&self.root.join("raft")).iter().any(|(_, text)| text.contains(part))
-        };
         if self.root.join("main/raft1d.go").exists() {
             "2026"
         } else if self.root.join("raft1").exists() {
             "2025"
-        } else if raft_has(") CondInstallSnapshot(") {
-            "2021 or 2022"
-        } else if raft_has(") Snapshot(") {
+        } else if self.ignores_overtaken_commands() {
+            "2021"
+        } else if self.raft_has(") CondInstallSnapshot(") {
+            "2022"
+        } else if self.raft_has(") Snapshot(") {
             "2023 or 2024"
         } else {
             "2020"

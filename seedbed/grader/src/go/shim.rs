@@ -86,7 +86,9 @@ pub(super) fn prepare(
 fn overlay<'a>(course: &'a CourseFolder, package: &str) -> GoBuild<'a> {
     let mut build = GoBuild::new(course);
     let module = course.module.as_deref().unwrap_or(IMPLIED_MODULE);
+    let is_lenient = course.ignores_overtaken_commands().to_string();
     for (name, text) in SOURCES {
+        let text = text.replace("IGNORES_OVERTAKEN_COMMANDS", &is_lenient);
         build.add(
             &format!("seedbedshim/{name}"),
             text.replace("/RAFT", &format!("/{package}")).replace("COURSE/", &format!("{module}/")),
