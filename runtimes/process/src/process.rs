@@ -292,6 +292,14 @@ impl Process {
         for call in output.refused_calls.drain(..) {
             self.excuses.note_refusal(ctx, call);
         }
+        for call in output.chosen_errors.drain(..) {
+            let has_had_faults = RunView::of(ctx).has_had_faults();
+            let footprint = Runtime::of(ctx).footprint();
+            if has_had_faults && !footprint.refused_calls.contains(&call) {
+                footprint.refused_after_fault.insert(call.clone());
+            }
+            self.excuses.note_refusal(ctx, call);
+        }
         if let Some(trouble) = self.link.take_disk_trouble() {
             self.excuses.note_disk_trouble(trouble, now);
         }

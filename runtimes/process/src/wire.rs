@@ -156,6 +156,8 @@ pub(crate) struct StepOutput {
     pub(crate) settings: Vec<(String, String)>,
     pub(crate) files_read: Vec<RealFile>,
     pub(crate) refused_calls: Vec<String>,
+    /// Further refused calls, which have failed with an error of [`Launch::errors`].
+    pub(crate) chosen_errors: Vec<String>,
     pub(crate) sdk_writes: Vec<SdkWrite>,
     /// A reason why `sdk_writes` may lack an assertion.
     pub(crate) sdk_problem: Option<String>,

@@ -17,6 +17,9 @@ pub struct Footprint {
     pub settings: BTreeMap<String, String>,
     /// The system calls that failed because the runtime does not simulate them.
     pub refused_calls: BTreeSet<String>,
+    /// Those among them whose error the user has chosen, and that a host first made after a fault.
+    /// No run without faults shows that its program can do without them.
+    pub refused_after_fault: BTreeSet<String>,
     /// The ways in which the run tests less than its user would expect. Each is a warning.
     pub gaps: BTreeSet<String>,
 }
@@ -28,6 +31,7 @@ impl Footprint {
         self.program_files.extend(other.program_files);
         self.settings.extend(other.settings);
         self.refused_calls.extend(other.refused_calls);
+        self.refused_after_fault.extend(other.refused_after_fault);
         self.gaps.extend(other.gaps);
     }
 }

@@ -14,6 +14,7 @@
 
 mod conditions;
 pub(super) mod limits;
+mod refusals;
 
 use seedbed_sim::control::Violation;
 use seedbed_sim::{VecMap, VecSet};
@@ -65,6 +66,10 @@ pub(super) fn decide(run: &Run<'_>, measured: &Measurements) -> Conclusion {
     // The sort is stable, so the violations of one event keep the order of their properties.
     violations.sort_by_key(|violation| (violation.time, violation.event));
     assert!(run.end != RunEnd::Violation || !violations.is_empty(), "a violation was lost");
+    if let Some(doubt) = violations.first().and_then(|first| refusals::doubt_about(first, run)) {
+        violations.clear();
+        undecided = Some(doubt);
+    }
 
     // A violation counts even in an incomplete run. Only a complete run shows that it has tested
     // nothing.

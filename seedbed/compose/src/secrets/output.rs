@@ -73,7 +73,9 @@ pub(super) fn mask_output(masker: &Masker, output: &mut RunOutput) {
     for decision in decisions {
         decision.placed.retain(|fault| !masker.mask_json(&mut fault.clone()));
     }
-    for texts in [&mut footprint.refused_calls, &mut footprint.gaps] {
+    for texts in
+        [&mut footprint.refused_calls, &mut footprint.refused_after_fault, &mut footprint.gaps]
+    {
         *texts = texts.iter().map(|text| masker.mask(text).into_owned()).collect();
     }
 }

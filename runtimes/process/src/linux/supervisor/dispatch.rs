@@ -159,7 +159,7 @@ fn refuse(call: &mut Call<'_>, console: &Console, feature: String) -> Outcome {
         // No error would be true of a call that has already sent a part of its data.
         log.refuse(&feature);
     } else if let Some(&chosen) = launch.errors.get(name.name()) {
-        log.output.refused_calls.push(format!("{feature} ({chosen:?}, as chosen)"));
+        log.output.chosen_errors.push(format!("{feature} ({chosen:?}, as chosen)"));
         return Outcome::failure(chosen as i32);
     } else {
         log.give_up(format!(
