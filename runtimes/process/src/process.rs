@@ -31,6 +31,8 @@ use crate::{name_server, setup};
 const COMMAND_NOT_FOUND: ExitReason = ExitReason::Code(127);
 /// A longer line is split, so that a program cannot fill the memory with one line.
 pub(crate) const LINE_BYTES_MAX: usize = 64 << 20;
+/// No limit of a run is longer.
+const ENDLESS_SLEEP: Nanos = Nanos::from_secs(24 * 60 * 60);
 
 // The properties of runs that end as unknown.
 pub(crate) const CANNOT_START: &str = "cannot-start";
@@ -146,6 +148,9 @@ pub struct Progress {
     pub is_setup_complete: bool,
     /// Whether it has nothing to do but to wait for input.
     pub awaits_input: bool,
+    /// Whether it has done nothing in this step, and only input can wake it. A sleep of over a day
+    /// counts as endless.
+    pub is_dormant: bool,
     /// Set if the program has ended in this step, unless a fault of the disk explains that.
     pub exit: Option<ExitReason>,
     /// The further commands that have news, oldest first.
@@ -329,6 +334,8 @@ impl Process {
             log,
             is_setup_complete,
             awaits_input: output.awaits_input,
+            is_dormant: output.busy_ns == 0
+                && output.idle_ns.is_none_or(|idle_ns| idle_ns > ENDLESS_SLEEP.0),
             exit,
             commands,
         }

@@ -59,6 +59,7 @@ pub(crate) const INVARIANTS: &[(&str, &str)] = &[
 // The properties of runs that end as unknown.
 pub(crate) const FIRST_BOOT_FAILED: &str = "first-boot-failed";
 pub(crate) const NEVER_READY: &str = "never-ready";
+pub(crate) const SLOW_OR_STUCK: &str = "slow-or-stuck";
 pub(crate) const UNCLEAR_EXIT: &str = "unclear-exit";
 pub(crate) const UNTESTED: &str = "untested";
 

@@ -18,7 +18,7 @@ use crate::orchestrator::{Orchestrator, Phase};
 use crate::params::{Dependency, Version, is_awaited};
 use crate::protocol::{
     DRIVERS_FINISH, DRIVERS_SUCCEED, FIRST_BOOT_FAILED, JOBS_SUCCEED, NEVER_READY, NO_CRASHES,
-    UNCLEAR_EXIT, UNTESTED,
+    SLOW_OR_STUCK, UNCLEAR_EXIT, UNTESTED,
 };
 
 /// A late service reports its own delay. If it has not done so after this time, its host is gone.
@@ -28,6 +28,12 @@ const WRITEBACK_PERIOD: Duration = Duration::from_secs(30);
 /// A client that has not worked this long after the start of its service is described wrongly.
 const CLIENT_PATIENCE: Duration = Duration::from_secs(60);
 const JOB_HELP: &str = "if it is meant to end, mark it with `job` or `driver`";
+
+/// An option that limits the time of a phase.
+struct Limit {
+    name: &'static str,
+    is_stated: bool,
+}
 
 /// Adds an exit to the service's row in reports.
 fn count_exit(ctx: &mut HostContext<'_>, reason: &ExitReason, circumstance: &str) {
@@ -144,6 +150,7 @@ impl ServiceHost {
         progress: Progress,
     ) {
         let container = self.container.as_mut().expect("it has had a step");
+        orchestrator.on_step(&self.name, progress.is_dormant, RunView::of(ctx).simulated_time());
         if progress.is_setup_complete && !orchestrator.services[&self.name].has_reported_setup {
             orchestrator.update(&self.name).has_reported_setup = true;
         }
@@ -375,6 +382,21 @@ impl ServiceHost {
             let message = format!("{host} is not up within {startup} (`startup`): {problem}");
             give_up(ctx, NEVER_READY, message);
         }
+        // Without a stated limit, a program that may still finish has done nothing wrong.
+        let is_stuck = is_restarting || orchestrator.is_deadlocked(now);
+        let fail = |ctx: &mut HostContext<'_>, property, message: String, limit: Limit| {
+            if !is_stuck && !limit.is_stated {
+                let help = format!(
+                    "it may be slow or stuck: state `{}` to wait longer, or to make this a failure",
+                    limit.name
+                );
+                give_up(ctx, SLOW_OR_STUCK, format!("{message}\n{help}"));
+            }
+            Runtime::of(ctx).violate(property, message);
+        };
+        let of_recovery = Limit { name: "recovery", is_stated: params.recovery.is_some() };
+        let of_driver =
+            Limit { name: "driver_timeout", is_stated: params.driver_timeout.is_some() };
         if orchestrator.phase == Phase::Upgrading {
             let step = if state.version == Version::New { "upgrade" } else { "rollback" };
             let message = format!("the {step} of {host} is stuck: {problem}");
@@ -388,19 +410,27 @@ impl ServiceHost {
                 );
             }
             let property = if state.is_job { JOBS_SUCCEED } else { RECOVERS };
-            return Runtime::of(ctx).violate(property, message);
+            return fail(ctx, property, message, of_recovery);
         }
         if let Some(container) = &self.container
             && orchestrator.phase != Phase::Recovering
         {
             let late = format!("{host} is not done within {driver_timeout} (`driver_timeout`)");
             if self.service.driver {
-                return Runtime::of(ctx)
-                    .violate(DRIVERS_FINISH, late + &container.process.describe_log());
+                return fail(
+                    ctx,
+                    DRIVERS_FINISH,
+                    late + &container.process.describe_log(),
+                    of_driver,
+                );
             }
             if let Some(task) = container.describe_running_task() {
-                return Runtime::of(ctx)
-                    .violate(DRIVERS_FINISH, format!("{late}: it still runs {task}"));
+                return fail(
+                    ctx,
+                    DRIVERS_FINISH,
+                    format!("{late}: it still runs {task}"),
+                    of_driver,
+                );
             }
         }
         if state.stage == Stage::Waiting || state.has_ended() {
@@ -410,7 +440,7 @@ impl ServiceHost {
         if state.may_be_job() && !state.is_job && state.restarts_by_design != Some(false) {
             give_up(ctx, UNCLEAR_EXIT, format!("{message}\n{JOB_HELP}"));
         }
-        Runtime::of(ctx).violate(RECOVERS, message);
+        fail(ctx, RECOVERS, message, of_recovery);
     }
 
     /// Keeps a power failure from losing writes that Linux would have stored long before.
@@ -489,7 +519,8 @@ impl ServiceHost {
     /// The step that had the news has ended by now, so its violations precede an unknown verdict.
     pub(super) fn on_news(&mut self, ctx: &mut HostContext<'_>) {
         let Some(orchestrator) = self.orchestrator.as_deref().map(RefCell::borrow) else { return };
-        if let Some(reason) = orchestrator.why_untested().filter(|_| !is_past_moment(ctx)) {
+        let now = RunView::of(ctx).simulated_time();
+        if let Some(reason) = orchestrator.why_untested(now).filter(|_| !is_past_moment(ctx)) {
             give_up(ctx, UNTESTED, reason);
         }
         self.is_done = orchestrator.phase == Phase::Complete;

@@ -159,6 +159,17 @@ impl Orchestrator {
         self.services.get_mut(name).expect("each host has a service")
     }
 
+    /// Records a step of a program. No other host needs to hear of that.
+    pub(crate) fn on_step(&mut self, name: &str, is_dormant: bool, now: Duration) {
+        let state = self.services.get_mut(name).expect("each host has a service");
+        state.dormant_since = is_dormant.then(|| state.dormant_since.unwrap_or(now));
+    }
+
+    /// Whether all services wait for input, so that nothing will ever happen again.
+    pub(crate) fn is_deadlocked(&self, now: Duration) -> bool {
+        !self.services.values().any(|state| state.is_at_work(now))
+    }
+
     pub(crate) fn may_start(&self, name: &str, now: Duration) -> bool {
         let service = self.service(name);
         match self.services[name].stage {
@@ -193,6 +204,7 @@ impl Orchestrator {
             state.watch_time = state.watch_time.max(UNCHECKED_WATCH_TIME);
         }
         state.stage = Stage::Running;
+        state.dormant_since = None;
     }
 
     /// Decides whether a service that has just exited may go on restarting. It may do so only if it
@@ -459,7 +471,7 @@ impl Orchestrator {
     }
 
     /// The reason why the run cannot pass, even without a violation.
-    pub(crate) fn why_untested(&self) -> Option<String> {
+    pub(crate) fn why_untested(&self, now: Duration) -> Option<String> {
         let interruption = self.tests.describe_interruption();
         if interruption.is_some() || self.phase != Phase::Complete {
             return interruption;
@@ -468,7 +480,19 @@ impl Orchestrator {
             let help = "They need a service that keeps running, and is not a driver";
             return Some(format!("no test command has run to its end. {help}"));
         }
-        let is_idle = !self.has_tests() && self.unfinished().next().is_none();
-        is_idle.then(|| "all services have exited. Mark the test with `driver`".to_owned())
+        if self.has_tests() {
+            return None;
+        }
+        if self.unfinished().next().is_none() {
+            return Some("all services have exited. Mark the test with `driver`".to_owned());
+        }
+        // Only a run without faults has waited for the exit of such a service.
+        let may_be_test = |name: &&str| self.may_end(name) && self.services[*name].is_at_work(now);
+        let name = self.unfinished().find(may_be_test).filter(|_| !self.is_disturbed)?;
+        Some(format!(
+            "{name} still runs after {}, and may be a test that fails later\n\
+             mark it with `driver` if it is a test, or with `job: false` if it never ends",
+            self.params.unmarked_job_wait()
+        ))
     }
 }

@@ -13,6 +13,9 @@ const RESTART_DELAY_MAX: Duration = Duration::from_secs(60);
 /// This uptime resets the delay.
 pub(crate) const STABLE_UPTIME: Duration = Duration::from_secs(10);
 
+/// A program that has waited for less than this may expect an answer that is on its way.
+const ANSWER_WAIT: Duration = Duration::from_secs(60);
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// It has never started.
@@ -46,6 +49,8 @@ pub(crate) struct ServiceState {
     pub(crate) is_up: bool,
     /// Whether a fault or a first boot stops it, and the program still runs.
     pub(crate) is_stopping: bool,
+    /// The time since which its running program has done nothing, and has had no timer.
+    pub(crate) dormant_since: Option<Duration>,
     pub(crate) has_been_healthy: bool,
     /// Whether this deployment has been healthy, or has given an answer other than an error.
     pub(crate) has_worked: bool,
@@ -119,6 +124,15 @@ impl ServiceState {
 
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self.stage, Stage::Completed | Stage::Failed | Stage::Absent)
+    }
+
+    /// Whether it has a timer, or has had input lately.
+    pub(crate) fn is_at_work(&self, now: Duration) -> bool {
+        match self.stage {
+            Stage::Running => self.dormant_since.is_none_or(|since| now < since + ANSWER_WAIT),
+            Stage::Restarting { .. } => true,
+            Stage::Waiting | Stage::Completed | Stage::Failed | Stage::Absent => false,
+        }
     }
 
     /// Whether its program runs, or will run again.

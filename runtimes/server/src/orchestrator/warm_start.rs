@@ -27,7 +27,7 @@ impl Orchestrator {
         }
     }
 
-    fn may_end(&self, name: &str) -> bool {
+    pub(super) fn may_end(&self, name: &str) -> bool {
         let (state, service) = (&self.services[name], self.service(name));
         !service.driver
             && !state.is_server(service)

@@ -81,11 +81,11 @@ options! {
         /// The time that drivers and test commands may need while no fault is active; 15 min by
         /// default.
         #[range("1ms..4h", usual = "1s..1h")]
-        driver_timeout: Option<Nanos> = None,
+        pub(crate) driver_timeout: Option<Nanos> = None,
         /// For a server, the time from the heal until the final reads; 3 s by default. For
         /// `services`, the time that they may need to be up again at the end; 15 min by default.
         #[range("0s..24h", usual = "0s..10min")]
-        recovery: Option<Nanos> = None,
+        pub(crate) recovery: Option<Nanos> = None,
         /// The simulated machine of each host.
         #[nested(ProcessOptions::schema)]
         pub(crate) process: ProcessOptions = ProcessOptions::default(),
@@ -110,9 +110,9 @@ options! {
 /// The default time from the heal until the final reads.
 pub(crate) const FINAL_READ_DELAY: Nanos = Nanos::from_secs(3);
 
-/// Only a stated deadline may fail a slow program. Without one, a program counts as stuck after
-/// this time, as a client does in the runner.
-const STUCK_AFTER: Nanos = Nanos::from_secs(15 * 60);
+/// Only a stated deadline may fail a slow program. Without one, the run ends after this time, and
+/// fails only if the program is clearly stuck.
+const PATIENCE: Nanos = Nanos::from_secs(15 * 60);
 
 /// Most services that may be jobs are workers, and never exit. So this wait must be shorter.
 const UNMARKED_JOB_WAIT: Nanos = Nanos::from_secs(5 * 60);
@@ -203,12 +203,12 @@ impl ApplicationParams {
     }
 
     pub(crate) fn recovery(&self) -> Nanos {
-        let default = if self.has_services() { STUCK_AFTER } else { FINAL_READ_DELAY };
+        let default = if self.has_services() { PATIENCE } else { FINAL_READ_DELAY };
         self.recovery.unwrap_or(default)
     }
 
     pub(crate) fn driver_timeout(&self) -> Nanos {
-        self.driver_timeout.unwrap_or(STUCK_AFTER)
+        self.driver_timeout.unwrap_or(PATIENCE)
     }
 
     /// The wait for the exit of a service that may be a job or a test, but is not marked as one.

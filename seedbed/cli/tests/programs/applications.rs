@@ -147,6 +147,62 @@ fn a_named_recovery_needs_a_heal() {
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
+fn without_a_stated_limit_only_a_stuck_program_fails() {
+    let drive = |script| run_calmly(json!({ "test": driver(script) }));
+    assert_says(&drive("sleep 1000"), 5, &["slow or stuck", "state `driver_timeout`"]);
+    assert_says(&drive(IDLE), 100, &["drivers-finish"]);
+
+    let restart_with = |script: &str| {
+        let web = service(&first_then(&listen(), script), json!({ "restart": "always" }));
+        let mut scenario = scenario(json!({ "web": web }), crash_of_web());
+        scenario["params"]["recovery"] = Value::Null;
+        execute(&ready_folder(), &scenario, "run")
+    };
+    let awaits_lease = format!("for _ in $(seq 20); do sleep 60; done; {}", listen());
+    assert_says(&restart_with(&awaits_lease), 5, &["slow or stuck", "state `recovery`"]);
+    assert_says(&restart_with(IDLE), 100, &["recovers", "no longer listens"]);
+    assert_says(&restart_with("exit 1"), 100, &["recovers", "keeps exiting"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
+fn a_service_that_may_be_an_unfinished_test_is_unknown() {
+    let late = |fields| service("sleep 400; exit 1", fields);
+    let advice = ["may be a test", "`driver`", "`job: false`"];
+    assert_says(&run_calmly(json!({ "a": late(json!({})) })), 5, &advice);
+    assert_says(&run_calmly(json!({ "a": late(json!({ "driver": true })) })), 100, &["code 1"]);
+
+    let worker = |fields| service("while sleep 60; do :; done", fields);
+    for services in [
+        json!({ "a": worker(json!({ "job": false })) }),
+        json!({ "a": worker(json!({ "restart": "always" })) }),
+        json!({ "a": worker(json!({})), "test": driver("sleep 1") }),
+        json!({ "a": service(IDLE, json!({})) }),
+    ] {
+        assert_says(&run_calmly(services), 0, &["PASS"]);
+    }
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
+fn a_call_that_is_first_refused_after_a_fault_makes_a_failure_unknown() {
+    let script = "import _socket as s; s.socket().setsockopt(s.SOL_SOCKET, s.SO_RCVLOWAT, 9)";
+    let call = format!("{PYTHON} -S -c '{script}' 2>&1 | cat");
+    let run_with = |first: &str, later: &str| {
+        let web = service(&first_then(first, later), json!({}));
+        let mut scenario = scenario(json!({ "web": web }), crash_of_web());
+        scenario["params"]["process"] = json!({ "errors": { "setsockopt": "ENOPROTOOPT" } });
+        execute(&ready_folder(), &scenario, "run")
+    };
+    let (survives, gives_up) = (format!("{call}; {}", listen()), format!("{call}; {IDLE}"));
+    assert_says(&run_with(&listen(), &gives_up), 5, &["may need a refused call", "recovers"]);
+    assert_says(&run_with(&listen(), &survives), 0, &["PASS"]);
+    // The first boot has shown that the program can do without the call.
+    assert_says(&run_with(&survives, &gives_up), 100, &["recovers"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
 fn each_service_must_be_up_again_at_the_end() {
     let crash =
         |script: &str, fields| run(json!({ "web": service(script, fields) }), crash_of_web());

@@ -254,6 +254,7 @@ x-seedbed: {{faults: {{kinds: [graceful_restart], times: [1, 1]}}}}
 services:
   db:
     command: sh -ec 'mkdir /lock; trap "sleep 200; rmdir /lock; exit 9" USR1; sleep 9999 & wait'
+    x-seedbed: {{job: false}}
     {keys}"#
         ));
         folder.run(&format!("{TEST} --trust -v"))
@@ -261,7 +262,7 @@ services:
     assert_says(&test("stop_signal: USR1\n    stop_grace_period: 5m"), 0, &["code 9 at a stop"]);
     assert_says(&test("stop_signal: USR1"), 100, &["SIGKILL at a stop", "File exists"]);
     assert_says(&test("init: true"), 100, &["SIGTERM at a stop"]);
-    assert_says(&test("stop_signal: USR7"), 3, &["compose.yaml:6:", "unknown signal"]);
+    assert_says(&test("stop_signal: USR7"), 3, &["compose.yaml:7:", "unknown signal"]);
 }
 
 #[test]
