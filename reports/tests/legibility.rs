@@ -89,7 +89,7 @@ fn comparison(of_hosts: Value) -> TempResults {
 fn a_page_opens_with_the_hosts_reached_if_the_protocol_marks_them() {
     let opens_with_curve = |made: &TempResults| {
         let results = results::read(&[made.path()]).unwrap();
-        let page = sweep::page(&results, &[None], &[], &|_| None, &|_| None);
+        let page = sweep::page(&results, &[None], &[], sweep::PageLinks::NONE);
         page.split_once("<b>Details</b>").unwrap().0.contains("share of hosts")
     };
     let marked = comparison(json!([["heard", "the host has heard"]]));

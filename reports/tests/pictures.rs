@@ -8,7 +8,7 @@ use seedbed_reports::draw::to_svg;
 use seedbed_reports::figure::{Curve, Figure, Role, Scale, Style, to_csv};
 use seedbed_reports::{MeasureRow, measure_rows, plot, plots, results, sweep};
 use seedbed_scenarios::OutputFolder;
-use seedbed_scenarios::sweep::{Description, Overview, recount};
+use seedbed_scenarios::sweep::{Description, SweepReport};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -457,7 +457,7 @@ fn a_flat_line_becomes_a_sentence() {
     let made = TempResults::new(json!([]), &(0..20).map(row).collect::<Vec<Value>>());
     let figures = made.figures();
     let page =
-        sweep::page(&results::read(&[made.path()]).unwrap(), &[None], &[], &|_| None, &|_| None);
+        sweep::page(&results::read(&[made.path()]).unwrap(), &[None], &[], sweep::PageLinks::NONE);
     for (name, sentence) in [
         ("bytes-over-time", "bytes per second: 30 throughout."),
         ("messages-by-kind", "messages sent in a run: 70 for vote."),
@@ -475,9 +475,9 @@ fn a_flat_line_becomes_a_sentence() {
 #[test]
 fn the_page_of_saved_results_has_verdicts_and_coverage() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/results.jsonl");
-    let (tallies, verdicts) = &recount(&file).unwrap();
-    let overviews = [Some(Overview { tallies, verdicts })];
-    let page = sweep::page(&results::read(&[file]).unwrap(), &overviews, &[], &|_| None, &|_| None);
+    let report = SweepReport::read(&file).unwrap();
+    let results = results::read(&[file]).unwrap();
+    let page = sweep::page(&results, &[Some(&report)], &[], sweep::PageLinks::NONE);
     for words in ["2 scenarios: 8 of 8 seeds passed", "nodes=5", "8 of 8 runs</td><td>95 %", "<svg"]
     {
         assert!(page.contains(words), "{words}");

@@ -6,4 +6,4 @@ mod read;
 
 pub use examples::{ExampleRun, Examples};
 pub use group::{Group, Quantity};
-pub use read::{ReadError, Results, Source, SweepProblem, read};
+pub use read::{ReadError, Results, Source, read};

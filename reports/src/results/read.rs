@@ -12,7 +12,7 @@ use seedbed_scenarios::load::{Convergence, Criteria, Point};
 use seedbed_scenarios::run::{
     MainMeasure, Messages, RunDigest, RunRecord, Series, Verdict, Warning,
 };
-use seedbed_scenarios::sweep::{Description, Header, Spread, Summary};
+use seedbed_scenarios::sweep::{Description, Header, Spread, SweepReport};
 use seedbed_scenarios::util::canonical;
 use seedbed_scenarios::util::sample::Precision;
 use serde::Deserialize;
@@ -52,20 +52,6 @@ pub struct Source {
     pub descriptions: VecMap<String, Description>,
     /// For each protocol, the milestones that convergence plots draw.
     pub convergence: VecMap<String, Convergence>,
-    /// The number of scenario files that the sweep could not read.
-    pub invalid_files: u64,
-    /// The reasons for a non-zero exit code, other than the verdicts of scenarios. The file records
-    /// only some of them, so the command that ran the sweep replaces this list.
-    pub problems: Vec<SweepProblem>,
-}
-
-/// A reason why a sweep does not pass, even if every scenario behaves as expected.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SweepProblem {
-    /// A phrase in lower case, such as `some runs are missing`.
-    pub text: String,
-    /// Whether something is wrong, rather than only unknown.
-    pub is_error: bool,
 }
 
 impl Source {
@@ -81,8 +67,6 @@ impl Source {
             criteria: Vec::new(),
             descriptions: VecMap::new(),
             convergence: VecMap::new(),
-            invalid_files: 0,
-            problems: Vec::new(),
         }
     }
 
@@ -96,11 +80,6 @@ impl Source {
 
     fn add_header(&mut self, header: Header) {
         self.planned = header.planned_runs();
-        self.invalid_files = header.invalid_files.unwrap_or(0);
-        if self.invalid_files > 0 {
-            let text = "some scenario files are invalid".to_owned();
-            self.problems.push(SweepProblem { text, is_error: true });
-        }
         for (protocol, names) in header.reachable {
             self.convergence.insert(protocol, names.convergence.clone());
         }
@@ -116,7 +95,8 @@ impl Source {
 impl Results {
     /// The results of a sweep that has just run. They need not be saved in a file.
     #[must_use]
-    pub fn of_sweep(header: &Header, summary: &Summary) -> Results {
+    pub fn of_sweep(report: &SweepReport) -> Results {
+        let SweepReport { header, summary, .. } = report;
         let mut source = Source::new(String::new(), PathBuf::new(), true);
         source.add_header(header.clone());
         source.convergence = summary.convergence.clone();

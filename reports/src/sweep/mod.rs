@@ -5,13 +5,14 @@
 mod assertions;
 mod coverage;
 mod opening;
+mod regressions;
 mod services;
 mod verdicts;
 
 use std::path::Path;
 
 use maud::{Html, ToHtml, html};
-use seedbed_scenarios::sweep::Overview;
+use seedbed_scenarios::sweep::{Regression, SweepReport};
 
 use crate::draw::to_inline_svg;
 use crate::figure::{Figure, Role, grouped};
@@ -50,36 +51,53 @@ pub enum RunLink {
 /// Finds the way to the page of a run. Returns `None` if there is none.
 pub type FindRun<'a> = &'a dyn Fn(&ShownRun<'_>) -> Option<RunLink>;
 
+/// The ways from the page to single runs. Only the caller knows the files and the command line.
+#[derive(Clone, Copy)]
+pub struct PageLinks<'a> {
+    /// For a failure file.
+    pub failure: FindLinks<'a>,
+    /// For a run that a plot or a table names.
+    pub run: FindRun<'a>,
+    /// The command that shows why an entry of `seedbed-regressions` fails.
+    pub regression: &'a dyn Fn(&Regression) -> Option<String>,
+}
+
+impl PageLinks<'_> {
+    /// For a page that leads nowhere.
+    pub const NONE: PageLinks<'static> =
+        PageLinks { failure: &|_| None, run: &|_| None, regression: &|_| None };
+}
+
 /// The runs that the page offers for a closer look, at most two for each scenario.
 #[must_use]
 pub fn shown_runs(results: &Results) -> Vec<ShownRun<'_>> {
     plots::opening::shown_runs(results)
 }
 
-/// Renders the page. `overviews` has one entry per source of `results`. The entry is `None` if the
+/// Renders the page. `reports` has one entry per source of `results`. The entry is `None` if the
 /// source is a summary. A non-empty `wanted` restricts the plots to those scenarios.
 #[must_use]
 pub fn page(
     results: &Results,
-    overviews: &[Option<Overview<'_>>],
+    reports: &[Option<&SweepReport>],
     wanted: &[String],
-    links: FindLinks<'_>,
-    find_run: FindRun<'_>,
+    links: PageLinks<'_>,
 ) -> String {
-    let sources = || results.sources.iter().zip(overviews);
+    let sources = || results.sources.iter().zip(reports);
     let scenarios = openings(results, wanted);
-    let question = match (&scenarios[..], overviews) {
+    let question = match (&scenarios[..], reports) {
         ([only], [_]) => only.headline.as_deref(),
         _ => None,
     };
     let details = html! {
-        @for (source, overview) in sources() {
-            @if let Some(overview) = *overview {
-                @if overviews.len() > 1 { h2 { (source.label) } }
+        @for (source, report) in sources() {
+            @if let Some(report) = *report {
+                @let overview = report.overview();
+                @if reports.len() > 1 { h2 { (source.label) } }
                 section.card { (verdicts::counts(overview)) (verdicts::other_scenarios(overview)) }
                 (coverage::tables(overview))
                 // A study answers one question, and does not try to reach all code.
-                @if source.study.is_none() || !source.problems.is_empty() {
+                @if source.study.is_none() || !report.problems().is_empty() {
                     (coverage::unreached_section(overview))
                 }
             }
@@ -91,21 +109,23 @@ pub fn page(
     let body = html! {
         (masthead(&title))
         main {
-            @for (source, overview) in sources() {
-                @if overviews.len() > 1 { p.muted.source { (source.label) } }
-                @if let Some(overview) = *overview {
-                    (verdicts::headline(source, overview, question))
-                    @if let ([only], [_]) = (&scenarios[..], overviews) { (opening::setup(only)) }
+            @for (source, report) in sources() {
+                @if reports.len() > 1 { p.muted.source { (source.label) } }
+                @if let Some(report) = *report {
+                    @let overview = report.overview();
+                    (verdicts::headline(source, report, question))
+                    (regressions::section(report, links))
+                    @if let ([only], [_]) = (&scenarios[..], reports) { (opening::setup(only)) }
                     (assertions::section(overview))
                     (services::section(overview))
-                    (verdicts::urgent_sections(source, overview, links))
+                    (verdicts::urgent_sections(source, overview, links.failure))
                 } @else {
                     h1 { "Plots of a summary" }
                     p { "Report results.jsonl to see verdicts, failures and faults as well." }
                 }
             }
             @for (index, scenario) in scenarios.iter().enumerate() {
-                @let answer = opening::answer(scenario, find_run);
+                @let answer = opening::answer(scenario, links.run);
                 @if scenarios.len() == 1 {
                     (answer)
                 } @else {
@@ -140,8 +160,8 @@ fn plot_section(results: &Results, wanted: &[String], scenarios: &[Opening<'_>])
             p { "There are no runs to plot." }
         } @else if count == 0 {
             p {
-                "There are too many scenarios to plot each. To plot one, use "
-                code { "report DIR --scenario NAME --html FILE" } "."
+                "There are too many scenarios to plot each. To plot one, give its name to the "
+                code { "--scenario" } " option of " code { "report" } "."
             }
         }
         @if let Some(hint) = plots::without_series(results, wanted) {

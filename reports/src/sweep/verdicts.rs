@@ -5,7 +5,8 @@ use std::path::Path;
 use maud::{Html, html};
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::sweep::{
-    CheckTally, FailureGroup, Overview, UnitInfo, UnitTally, UnitVerdict, describe_result,
+    CheckTally, FailureGroup, Overview, SweepReport, UnitInfo, UnitTally, UnitVerdict,
+    describe_result,
 };
 use seedbed_scenarios::util::text::abridge;
 
@@ -131,7 +132,9 @@ pub(super) fn other_scenarios(overview: Overview<'_>) -> Html {
 
 /// Renders the worst result, and warnings about missing runs or skipped files. The result is green
 /// only if the sweep exited with 0. A question stands above the result, unless something failed.
-pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option<&str>) -> Html {
+pub(super) fn headline(source: &Source, report: &SweepReport, question: Option<&str>) -> Html {
+    let overview = report.overview();
+    let problems = report.problems();
     let occurs = |standing: &Standing| !standing.units(overview).is_empty();
     let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
     let subject = match &source.criteria[..] {
@@ -141,13 +144,13 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option
     let checks = CheckTally::sum(overview.verdicts.iter().map(|verdict| &verdict.checks));
     let runs: u64 = overview.tallies.iter().map(|tally| tally.runs).sum();
     let mut lines = Vec::new();
-    for problem in &source.problems {
-        let (class, sign) = if problem.is_error { ("bad", '✗') } else { ("open", '⚠') };
-        lines.push(html! { b class=(class) { (sign) " Not passed: " (problem.text) } });
+    for problem in &problems {
+        let (class, sign) = if problem.is_error() { ("bad", '✗') } else { ("open", '⚠') };
+        lines.push(html! { b class=(class) { (sign) " Not passed: " (problem) } });
     }
     let position = if worst == Standing::Violated { 0 } else { lines.len() };
     lines.insert(position, worst.state(&subject, overview.verdicts));
-    let has_failed = worst == Standing::Violated || source.problems.iter().any(|one| one.is_error);
+    let has_failed = worst == Standing::Violated || problems.iter().any(|one| one.is_error());
     if let Some(question) = question.filter(|_| !has_failed) {
         lines.insert(0, html! { (question) });
     }
@@ -155,8 +158,8 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option
         div.banner {
             h1 { (lines[0]) }
             p {
-                @if let (Some(report), [_]) = (checks.to_report(), &source.criteria[..]) {
-                    span.muted { " Checked: " (report.describe_checked()) "." }
+                @if let (Some(checks), [_]) = (checks.to_report(), &source.criteria[..]) {
+                    span.muted { " Checked: " (checks.describe_checked()) "." }
                 }
             }
         }
@@ -168,8 +171,8 @@ pub(super) fn headline(source: &Source, overview: Overview<'_>, question: Option
                 code { "merge" } " all of its shards."
             }
         }
-        @if source.invalid_files > 0 {
-            @let files = count_of(source.invalid_files, "invalid scenario file");
+        @if let Some(count) = report.header.invalid_files {
+            @let files = count_of(count, "invalid scenario file");
             p.card.alert {
                 b { "The sweep skipped " (files) "." } " " code { "validate" } " lists the errors."
             }

@@ -42,8 +42,14 @@ impl FileKind {
     pub fn of_file(path: &Path) -> Option<FileKind> {
         let mut start = Vec::new();
         open_regular(path).ok()?.take(1 << 24).read_to_end(&mut start).ok()?;
+        FileKind::of_content(path, &start)
+    }
+
+    /// Like [`FileKind::of_file`], for a file that has been read.
+    #[must_use]
+    pub fn of_content(path: &Path, bytes: &[u8]) -> Option<FileKind> {
         // The reader of the right kind reports any bytes that are not text.
-        let text = seedbed_text::decode(&start).unwrap_or_else(|error| error.text.into());
+        let text = seedbed_text::decode(bytes).unwrap_or_else(|error| error.text.into());
         FileKind::of_json(&text).or_else(|| FileKind::of_name(path, &text))
     }
 

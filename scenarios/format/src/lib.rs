@@ -99,7 +99,8 @@ pub use known::KnownBug;
 pub use latency::*;
 pub use loaded::LoadedScenario;
 pub use loader::{
-    load, load_document, load_from, load_text, parse_document, read_document, share_defaults,
+    ScenarioFile, load, load_document, load_from, load_text, parse_document, read_document,
+    share_defaults,
 };
 pub use measure_names::measure_name;
 pub use named::Named;
@@ -111,7 +112,7 @@ pub use search::*;
 pub use seedbed_interface::{Path, Segment};
 pub use seedbed_text::{TextError, decode as decode_text};
 pub use selector::*;
-pub use set::Setting;
+pub use set::{Setting, SettingOrigin};
 pub use spec::*;
 pub use speed::Speed;
 pub use study::{PlotSpec, PlotStatistic, Plots, Published, PublishedCurve, PublishedPoint, Study};

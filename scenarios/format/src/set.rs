@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::decode::Problem;
-use super::error::{Error, ErrorKind};
+use super::error::{Error, ErrorKind, Errors};
 use super::path::{Path, Segment};
 use super::vary::SWEEP_FIELDS;
 
@@ -14,8 +14,21 @@ pub struct Setting {
     pub path: Path,
     /// The new value.
     pub value: Value,
-    /// The original argument.
+    /// How an error quotes it.
     pub text: String,
+    /// Where it was written.
+    pub origin: SettingOrigin,
+}
+
+/// The place that an error blames for a setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingOrigin {
+    /// `--set`, or a point of a sweep.
+    SetFlag,
+    /// `--protocol`.
+    ProtocolFlag,
+    /// A part of the file, such as a pin or a preset.
+    File,
 }
 
 impl Setting {
@@ -29,19 +42,60 @@ impl Setting {
             let error = Error::new(ErrorKind::CommandLine, Path::root(), message);
             return Err(error.help(Some("write `--set network.loss=2%`".to_owned())));
         };
-        let path = Path::parse(path.trim()).map_err(|why| {
-            Error::new(ErrorKind::CommandLine, Path::root(), format!("in `--set {text}`: {why}"))
-        })?;
         let value = value.trim();
         let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value));
-        Ok(Setting { path, value, text: text.to_owned() })
+        Setting::with_text(path.trim(), value, text.to_owned())
     }
 
-    /// The flag that an error names for a setting. `--protocol raft` arrives as `protocol="raft"`.
-    pub(super) fn flag_of(text: &str) -> String {
-        match text.strip_prefix("protocol=\"").and_then(|rest| rest.strip_suffix('"')) {
-            Some(name) => format!("`--protocol {name}`"),
-            None => format!("`--set {text}`"),
+    /// Reads several settings, and keeps their order.
+    ///
+    /// # Errors
+    /// Returns an error for each text that is invalid.
+    pub fn parse_all(texts: &[String]) -> Result<Vec<Setting>, Errors> {
+        let mut settings = Vec::new();
+        let mut errors = Vec::new();
+        for text in texts {
+            match Setting::parse(text) {
+                Ok(setting) => settings.push(setting),
+                Err(error) => errors.push(error),
+            }
+        }
+        Errors::check(errors)?;
+        Ok(settings)
+    }
+
+    /// Sets the field at a path such as `network.loss`.
+    ///
+    /// # Errors
+    /// Returns a command-line error if the path is invalid.
+    pub fn new(path: &str, value: Value) -> Result<Setting, Error> {
+        let text = format!("{path}={value}");
+        Setting::with_text(path, value, text)
+    }
+
+    /// The setting of `--protocol`.
+    #[must_use]
+    pub fn of_protocol(name: &str) -> Setting {
+        Setting {
+            path: Path::root().key("protocol"),
+            value: name.into(),
+            text: name.to_owned(),
+            origin: SettingOrigin::ProtocolFlag,
+        }
+    }
+
+    fn with_text(path: &str, value: Value, text: String) -> Result<Setting, Error> {
+        let path = Path::parse(path).map_err(|why| {
+            Error::new(ErrorKind::CommandLine, Path::root(), format!("in `--set {text}`: {why}"))
+        })?;
+        Ok(Setting { path, value, text, origin: SettingOrigin::SetFlag })
+    }
+
+    /// The flag that an error names.
+    pub(super) fn flag(&self) -> String {
+        match self.origin {
+            SettingOrigin::ProtocolFlag => format!("`--protocol {}`", self.text),
+            SettingOrigin::SetFlag | SettingOrigin::File => format!("`--set {}`", self.text),
         }
     }
 

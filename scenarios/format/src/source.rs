@@ -32,6 +32,7 @@ pub(super) struct ParsedFile {
 }
 
 /// A file with the fields of its bases.
+#[derive(Clone, Debug)]
 pub(super) struct MergedFiles {
     /// The file itself first, then the bases.
     pub(super) sources: Vec<Source>,

@@ -182,6 +182,20 @@ impl FailureReport {
             && self.failure.property != crate::run::RUN_PANICKED
     }
 
+    /// A failure of which only the file is known.
+    #[must_use]
+    pub fn of_file(failure: Failure) -> FailureReport {
+        FailureReport {
+            events: failure.event,
+            failure,
+            window: None,
+            host: None,
+            faults_active: Vec::new(),
+            conditions: Vec::new(),
+            excerpt: OnceLock::new(),
+        }
+    }
+
     /// Describes a failing run whose digests were recorded.
     #[must_use]
     pub fn of(unit: &Unit, seed: u64, output: &RunOutput, build: &Build) -> FailureReport {

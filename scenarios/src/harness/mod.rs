@@ -6,15 +6,18 @@
 pub mod campaign;
 mod consent;
 mod error;
-mod exit_codes;
 pub mod files;
 pub mod inspect;
 pub mod machine;
+mod open_scenario;
 pub mod outcome;
+mod sweep;
 pub mod testbed;
 pub mod testing;
 pub mod text;
 
 pub use crate::harness::error::CommandError;
-pub use crate::harness::exit_codes::Exit;
+pub use crate::harness::open_scenario::OpenScenario;
+pub use crate::harness::sweep::{RecordUse, Sweep};
 pub use crate::harness::testbed::Testbed;
+pub use crate::sweep::Exit;

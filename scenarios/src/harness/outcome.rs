@@ -1,26 +1,10 @@
-//! Picks and describes the runs of a sweep that need attention.
+//! Describes the runs of a sweep that need attention.
 
 use serde_json::json;
 
 use crate::run::RunRecord;
-use crate::sweep::{DigestMismatch, SweepOutcome, SweepPlan, WrittenFailure, first_sentence};
+use crate::sweep::{DigestMismatch, SweepPlan, first_sentence};
 use crate::util::text::count_of;
-
-/// Whether the scenario neither expects this failure nor lists it as known.
-pub fn is_unexpected(plan: &SweepPlan, written: &WrittenFailure) -> bool {
-    !plan.units[written.job.unit].criteria.tolerates(&written.report.failure.signature)
-}
-
-/// Picks the shortest failure with this signature. Prefers unexpected failures to expected ones.
-pub fn representative<'a>(
-    plan: &SweepPlan,
-    outcome: &'a SweepOutcome,
-    signature: &str,
-) -> Option<&'a WrittenFailure> {
-    let mut same =
-        outcome.written.iter().filter(|written| written.report.failure.signature == signature);
-    same.clone().find(|written| is_unexpected(plan, written)).or(same.next())
-}
 
 /// Says how a run has failed: `seed 3 violates one-vote: n1 has voted twice`.
 pub fn describe_violation(record: &RunRecord) -> String {

@@ -1,29 +1,25 @@
 //! Loads and runs scenarios with the protocols of a registry.
 
 use std::collections::BTreeMap;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
 use seedbed_interface::Probe;
 use seedbed_interface::filter::FILTER_PREFIX;
-use seedbed_sim::control::panic_message;
 use serde_json::Value;
 
 use crate::failure::{Build, Failure};
 use crate::format::{
-    Document, Error, ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, Plots,
-    Setting, VARIANT, VariedField, WrittenField, convergence_warning, input_warnings,
-    load_document, load_from, nearest_path, parse_document, read_document, share_defaults,
-    validate_plots,
+    ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, ScenarioFile, Setting,
+    VARIANT, convergence_warning, input_warnings, load_document, nearest_path,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
 use crate::harness::machine::require_features;
-use crate::harness::{CommandError, Exit};
+use crate::harness::{CommandError, Exit, OpenScenario};
 use crate::load::library::{DiskAndLibrary, ROOT, is_built_in};
 use crate::load::{
-    Point, Reachable, Registry, RegistryRunner, RunPlan, Runner, ScenarioLoader, Unit, plan_units,
-    trial,
+    Permissions, Point, Reachable, Registry, RegistryRunner, RunPlan, Runner, ScenarioLoader, Unit,
+    UnitSource, plan_units, trial,
 };
 use crate::run::{RunOptions, RunOutput};
 use crate::sweep::grid_points;
@@ -95,6 +91,22 @@ impl Testbed {
         Ok(())
     }
 
+    /// Says how to run a seed of these units again. They are all from `file`.
+    pub fn source_of(&self, file: &Path, units: &[Unit]) -> UnitSource {
+        let mut permissions = Permissions::default();
+        permissions
+            .folders
+            .extend(self.files.disk.allowed.iter().map(|one| one.display().to_string()));
+        for unit in units {
+            permissions.add_imports_of(&unit.json);
+            for plan in self.runner.registry.plans(&unit.scenario).unwrap_or_default() {
+                permissions.programs.extend(plan.programs);
+            }
+        }
+        let has_protocol_list = units.iter().any(|unit| unit.scenario.protocol.is_list());
+        UnitSource { file: file.display().to_string(), has_protocol_list, permissions }
+    }
+
     /// Whether the hosts of a unit run external programs.
     pub fn needs_sandbox(&self, unit: &Unit) -> bool {
         self.runner.registry.plans(&unit.scenario).unwrap_or_default().iter().any(needs_sandbox)
@@ -115,20 +127,15 @@ impl Testbed {
             .map_err(CommandError::disk(Path::new("the executable of this program")))
     }
 
-    /// Reads a scenario file as JSON, without validating it.
-    pub fn read(&self, path: &Path, settings: &[String]) -> Result<Document, Errors> {
-        read_document(&self.files, path, settings, &self.runner.catalog)
+    /// Reads a scenario file. See [`ScenarioFile::read`] for `planned`.
+    pub fn open(&self, path: &Path, planned: &[Setting]) -> Result<OpenScenario<'_>, Errors> {
+        let file = ScenarioFile::read(&self.files, path, planned, &self.runner.catalog)?;
+        Ok(OpenScenario { testbed: self, file })
     }
 
-    /// Reads a scenario file with settings `path=value`.
-    pub fn load(&self, path: &Path, settings: &[String]) -> Result<LoadedScenario, Errors> {
-        let load = || self.accept(load_from(&self.files, path, settings, &self.runner.catalog)?);
-        // Validation calls protocol code, such as `contract`, which may panic.
-        catch_unwind(AssertUnwindSafe(load)).unwrap_or_else(|payload| {
-            let message = format!("checking this scenario panicked: {}", panic_message(&*payload));
-            let document = self.read(path, settings)?;
-            Err(document.error(&ScenarioPath::root(), message, None).into())
-        })
+    /// Reads and validates a scenario file as it is written.
+    pub fn load(&self, path: &Path) -> Result<LoadedScenario, Errors> {
+        self.open(path, &[])?.load(&[])
     }
 
     /// Resolves an argument that names a file, a folder or a part of the built-in library. The disk
@@ -179,7 +186,7 @@ impl Testbed {
     pub fn load_units(
         &self,
         name: &Path,
-        settings: &[String],
+        settings: &[Setting],
         warn: &dyn Fn(&str),
     ) -> Result<Vec<Unit>, CommandError> {
         let path = self.locate(name)?;
@@ -191,107 +198,18 @@ impl Testbed {
             );
             return Err(CommandError::bad_file(name, problem));
         }
-        expect_kind(&path, FileKind::Scenario)?;
-        let loaded = self.load_each_value(&path, settings)?.swap_remove(0);
+        let loaded =
+            match self.open(&path, settings).and_then(|open| open.load_each_value(settings)) {
+                Ok(mut points) => points.swap_remove(0),
+                Err(errors) => {
+                    expect_kind(&path, FileKind::Scenario)?;
+                    return Err(errors.into());
+                }
+            };
         warn(&(describe_warnings(&loaded) + &describe_single_point(&loaded)));
         let units = units_of(loaded, point_of(settings)?)?;
         self.require_consent(&units)?;
         Ok(units)
-    }
-
-    /// Loads a scenario, and then again with each of its variants and each value of its `vary`. All
-    /// results have the defaults that those points share in a sweep.
-    pub fn load_each_value(
-        &self,
-        file: &Path,
-        settings: &[String],
-    ) -> Result<Vec<LoadedScenario>, Errors> {
-        let (mut all, mut wrong) = (vec![self.load(file, settings)?], Vec::new());
-        if settings.is_empty() && !all[0].document.varied.is_empty() {
-            self.check_grid(file)?;
-        }
-        for WrittenField { field, place, .. } in all[0].document.varied.clone() {
-            let VariedField { path, values, .. } = field;
-            let is_set = settings.iter().any(|setting| setting.starts_with(&format!("{path}=")));
-            for (index, value) in values.iter().enumerate() {
-                match self.load(file, &[settings, &[format!("{path}={value}")]].concat()) {
-                    Ok(loaded) => all.push(loaded),
-                    // The other settings need to suit only the value that is set.
-                    Err(_) if is_set => {}
-                    Err(errors) if settings.is_empty() => {
-                        wrong.extend(self.blame_value(file, &place.index(index), &errors)?);
-                    }
-                    Err(errors) => wrong.extend_from_slice(errors.list()),
-                }
-            }
-        }
-        Errors::check(wrong)?;
-        share_defaults(&self.files, &mut all, &self.runner.catalog)?;
-        Ok(all)
-    }
-
-    /// Checks that the file's own grid is not too large.
-    pub fn check_grid(&self, file: &Path) -> Result<(), Errors> {
-        let document = self.read(file, &[])?;
-        let fields = Vec::from_iter(document.varied.iter().map(|written| written.field.clone()));
-        match (grid_points(&[], &fields), document.varied.last()) {
-            (Err(problem), Some(last)) => Err(document.error(&last.place, problem, None).into()),
-            _ => Ok(()),
-        }
-    }
-
-    /// Loads a file at one point of a sweep. If the values that the file's own grid gives to this
-    /// point are wrong by themselves, the error is at the first such value.
-    pub fn load_point(&self, file: &Path, point: &Point) -> Result<LoadedScenario, Errors> {
-        let setting = |path: &str| format!("{path}={}", point[path]);
-        let errors = match self.load(file, &Vec::from_iter(point.keys().map(|path| setting(path))))
-        {
-            Err(errors) if errors.is_command_line() => errors,
-            result => return result,
-        };
-        let (mut settings, mut places) = (Vec::new(), Vec::new());
-        for WrittenField { field, place, .. } in self.read(file, &[])?.varied {
-            let chosen = point.get(&field.path);
-            if let Some(index) = field.values.iter().position(|value| Some(value) == chosen) {
-                settings.push(setting(&field.path));
-                places.push(place.index(index));
-            }
-        }
-        if self.load(file, &settings).is_err() {
-            for (count, place) in (1..).zip(&places) {
-                if let Err(errors) = self.load(file, &settings[..count]) {
-                    Errors::check(self.blame_value(file, place, &errors)?)?;
-                }
-            }
-        }
-        Err(errors)
-    }
-
-    /// The errors that a value of the file's own grid has caused. The loader blames a conflict with
-    /// another field on the command line, so this reports it at the `place` of the value instead.
-    fn blame_value(
-        &self,
-        file: &Path,
-        place: &ScenarioPath,
-        errors: &Errors,
-    ) -> Result<Vec<Error>, Errors> {
-        if !errors.is_command_line() && !errors.is_skip() {
-            return Ok(errors.list().to_vec());
-        }
-        let ErrorReport { message, help, .. } = errors.list()[0].report();
-        let written = self.read(file, &[])?;
-        Ok(vec![written.error(place, message, help)])
-    }
-
-    /// The validated `plots` of a scenario file. Empty if it has none.
-    pub fn load_plots(&self, file: &Path, settings: &[String]) -> Result<Plots, Errors> {
-        let written = self.read(file, &[])?;
-        if written.plots.is_none() {
-            return Ok(Plots::default());
-        }
-        let points = self.load_each_value(file, settings)?;
-        let variations = Vec::from_iter(points.iter().map(|point| &point.scenario));
-        validate_plots(&written, &variations, &self.runner.catalog)
     }
 
     /// Reads a scenario from a JSON value. Error messages use `name` as the file name.
@@ -299,7 +217,7 @@ impl Testbed {
         &self,
         name: &Path,
         json: &Value,
-        settings: &[String],
+        settings: &[Setting],
     ) -> Result<Vec<Unit>, CommandError> {
         units_of(self.accept(self.load_value(name, json, settings)?)?, point_of(settings)?)
     }
@@ -308,15 +226,15 @@ impl Testbed {
         &self,
         name: &Path,
         json: &Value,
-        settings: &[String],
+        settings: &[Setting],
     ) -> Result<LoadedScenario, Errors> {
         let (text, catalog) = (format!("{json:#}"), &self.runner.catalog);
-        let document = parse_document(&self.files, name, text.as_bytes(), settings, catalog)?;
-        load_document(&self.files, document, catalog)
+        let file = ScenarioFile::parse(&self.files, name, text.as_bytes(), settings, catalog)?;
+        load_document(&self.files, file.at(settings)?, catalog)
     }
 
     /// Runs the protocol-specific validation that the catalog does not cover.
-    fn accept(&self, loaded: LoadedScenario) -> Result<LoadedScenario, Errors> {
+    pub(super) fn accept(&self, loaded: LoadedScenario) -> Result<LoadedScenario, Errors> {
         let Err(error) = self.runner.registry.plans(&loaded.scenario) else { return Ok(loaded) };
         let place = ScenarioPath::parse(&error.path).unwrap_or_default();
         Err(loaded.document.error(&place, error.message, None).into())
@@ -351,11 +269,6 @@ impl Testbed {
             )
         })
     }
-}
-
-/// The setting that names the scenario [`GENERATED`] after its protocol.
-pub fn generated_name(protocol: &str) -> String {
-    format!("name=\"{protocol}/generated\"")
 }
 
 fn needs_sandbox(plan: &RunPlan) -> bool {
@@ -407,8 +320,8 @@ pub fn describe_skip(file: &Path, errors: &Errors) -> String {
     format!("skipped {}: {}\n", file.display(), errors.list()[0].message())
 }
 
-fn point_of(settings: &[String]) -> Result<Point, CommandError> {
-    let points = grid_points(&read_settings(settings)?, &[]);
+fn point_of(settings: &[Setting]) -> Result<Point, CommandError> {
+    let points = grid_points(&fixed_values(settings), &[]);
     Ok(points.map_err(CommandError::usage)?.remove(0))
 }
 
@@ -419,13 +332,9 @@ fn units_of(loaded: LoadedScenario, point: Point) -> Result<Vec<Unit>, CommandEr
         .map_err(|error| CommandError::new(Exit::BadFile, error))
 }
 
-/// Parses `path=value` settings, and keeps their order.
-pub fn read_settings(texts: &[String]) -> Result<Vec<(String, Value)>, Errors> {
-    let read = texts.iter().map(|text| {
-        let setting = Setting::parse(text)?;
-        Ok((setting.path.to_string(), setting.value))
-    });
-    read.collect()
+/// The path and the value of each setting, as results record them.
+pub fn fixed_values(settings: &[Setting]) -> Vec<(String, Value)> {
+    settings.iter().map(|setting| (setting.path.to_string(), setting.value.clone())).collect()
 }
 
 impl ScenarioLoader for Testbed {

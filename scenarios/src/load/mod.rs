@@ -14,5 +14,8 @@ mod unit;
 pub use self::importer::{ImportFn, ImportedValues};
 pub use loader::{RegistryRunner, ScenarioLoader};
 pub use registry::{Registry, RunPlan};
-pub use unit::{Convergence, Criteria, Point, Reachable, Runner, ScenarioGrid, Unit, plan_units};
+pub use unit::{
+    Convergence, Criteria, Permissions, Point, Reachable, Runner, ScenarioGrid, Unit, UnitSource,
+    plan_units,
+};
 pub(crate) use unit::{file_stem, point_plants_bug};

@@ -37,6 +37,8 @@ pub(super) struct Fake {
     pub(super) count: AtomicU64,
     /// The paths of the idle faults of a seed.
     pub(super) idle_faults: fn(u64) -> Vec<&'static str>,
+    /// The field `workloads` of a seed's record.
+    pub(super) workloads: fn(u64) -> Value,
 }
 
 impl Fake {
@@ -51,6 +53,7 @@ impl Fake {
             drifts: false,
             count: AtomicU64::new(0),
             idle_faults: |_| Vec::new(),
+            workloads: |_| json!({}),
         }
     }
 
@@ -84,6 +87,7 @@ impl Runner for Fake {
             output.record.warnings.insert(Warning::IdleFault, format!("{path} is idle"));
         }
         output.record.tested_nothing = property == UNTESTED;
+        output.record.workloads = serde_json::from_value((self.workloads)(seed)).unwrap();
         output.record.events = events;
         output.record.digest = RunDigest(digest);
         output.violation = failed.then(|| ViolationPoint {

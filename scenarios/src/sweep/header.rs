@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
+use super::circumstances::Circumstances;
 use super::description::Description;
 use super::grid::grid_points;
 use super::plan::{SweepPlan, UnitInfo};
@@ -16,7 +17,7 @@ use crate::failure::Build;
 use crate::format::{
     FORMAT_VERSION, StoredKind, Study, VariedField, decode_text, migrate, stated_version,
 };
-use crate::load::{Criteria, Point, Reachable, Unit};
+use crate::load::{Criteria, Point, Reachable, Unit, UnitSource};
 use crate::run::SeriesOptions;
 use crate::util::canonical::{self, to_json};
 
@@ -47,6 +48,10 @@ pub struct Header {
     pub reachable: BTreeMap<String, Arc<Reachable>>,
     /// The number of scenario files that the sweep could not read, if there were any.
     pub invalid_files: Option<u64>,
+    /// The file of each scenario, by its name. It may differ between the shards of a sweep.
+    pub sources: BTreeMap<String, Arc<UnitSource>>,
+    /// All that decides the verdict apart from the rows. It may differ between shards too.
+    pub circumstances: Circumstances,
 }
 
 /// A scenario's entry in the header.
@@ -101,7 +106,10 @@ pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) 
         scenarios.entry(&unit.scenario.name).or_default().push(unit);
     }
     let vary = varied.iter().map(|vary| (vary.path.clone(), vary.values.clone()));
+    let source_of = |unit: &Unit| Some((unit.scenario.name.clone(), unit.source.clone()?));
     Header {
+        sources: plan.units.iter().filter_map(source_of).collect(),
+        circumstances: Circumstances { shard: plan.shard, ..Circumstances::default() },
         kind: Some(StoredKind::Results),
         format_version: FORMAT_VERSION,
         build: Some(build.clone()),
@@ -237,6 +245,14 @@ impl Header {
         units.iter().enumerate().try_fold(0_u64, |sum, (index, unit)| {
             sum.checked_add(seeds.count(index, unit.criteria.own_seeds())?)
         })
+    }
+
+    /// Whether the unit with this index should have any runs. With `--rerun`, it may have none.
+    pub(super) fn plans_runs_of(&self, unit: usize) -> bool {
+        match &self.seeds {
+            Some(Seeds::Picked(picked)) => picked.contains_key(&unit),
+            _ => true,
+        }
     }
 
     /// Describes the first difference from another header, if any.

@@ -4,38 +4,26 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::failures::{ShortestFailures, remove_page};
+use super::circumstances::Circumstances;
+use super::failures::{ShortestFailures, WrittenFailure, remove_page};
 use super::header::Header;
-use super::outcome::{HostSummary, Summary, evaluate_all, write_summary};
 use super::plan::{Job, UnitInfo};
 use super::program_files::require_same_program;
+use super::report::SweepReport;
 use super::seeds::Seeds;
 use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
-use super::tally::UnitTally;
-use super::verdict::UnitVerdict;
 use super::workers::SweepState;
-use crate::failure::Failure;
+use crate::failure::{Failure, FailureReport};
 use crate::format::Catalog;
 use crate::output::{OutputFile, OutputFolder};
 
-/// The result of a merge.
+/// What the shards of a merge lack.
 #[derive(Debug)]
-pub struct MergeOutcome {
-    /// The counts.
-    pub summary: Summary,
-    /// The result of each unit.
-    pub verdicts: Vec<UnitVerdict>,
-    /// The counters of each unit.
-    pub tallies: Vec<UnitTally>,
-    /// The failure files, each with its run. Within each signature, the shortest run comes first.
-    pub failures: Vec<(Job, PathBuf)>,
-    /// The number of missing runs, with the unit and seed of the first.
-    pub missing: Option<(u64, UnitInfo, u64)>,
-    /// The unit and seed of each failure that has no file. A sweep writes failure files only when
-    /// it ends.
-    pub without_file: Vec<(UnitInfo, u64)>,
-    /// How many scenario files the shards could not read.
-    pub invalid_files: u64,
+pub struct MergeGaps {
+    /// The first run that no shard has.
+    pub first_missing: Option<Job>,
+    /// The failures that have no file. A sweep writes failure files only when it ends.
+    pub without_file: Vec<Job>,
 }
 
 /// Merges `shards` into the folder `out`. Duplicate runs count once. Existing results in `out`
@@ -47,7 +35,7 @@ pub fn merge(
     shards: &[PathBuf],
     out: &OutputFolder,
     catalog: &Catalog,
-) -> Result<MergeOutcome, StoreError> {
+) -> Result<(SweepReport, MergeGaps), StoreError> {
     let own = out.canonicalize().ok();
     if own.is_some() && shards.iter().any(|shard| shard.canonicalize().ok() == own) {
         let folder = out.display();
@@ -60,12 +48,9 @@ pub fn merge(
         shards.push(out.to_path_buf());
     }
     let header = common_header(&shards)?;
-    let damaged = || {
-        let folder = shards[0].display();
-        StoreError::Damaged(format!("{folder}:1: the header does not list the scenarios and seeds"))
-    };
-    let (units, seeds) = header.plan().ok_or_else(damaged)?;
+    let (units, seeds) = header.plan().ok_or_else(|| StoreError::without_plan(&shards[0]))?;
     let mut collected = SweepState::new(&units);
+    collected.tally.is_exact = header.study.is_some();
     let locator = Locator::new(&units, &seeds);
     let files = shards.iter().flat_map(|folder| results_of(folder));
     let store = PartStore::gather(out, &header, &locator, files, |job, row| {
@@ -74,31 +59,23 @@ pub fn merge(
     let (failures, without_file) =
         copy_failures(&shards, out, &units, collected.failures, catalog)?;
     store.publish_part()?;
-    store.finish(&header)?;
-    let verdicts = evaluate_all(&units, &collected.tally, true, false);
-    let summary = Summary::new(&collected.tally, &verdicts, HostSummary::default());
-    write_summary(out, &summary)?;
-    let missing = missing(&units, &seeds, &collected.known);
-    let invalid_files = header.invalid_files.unwrap_or(0);
-    Ok(MergeOutcome {
-        summary,
-        invalid_files,
-        verdicts,
-        tallies: collected.tally.units,
-        failures,
-        missing,
-        without_file,
-    })
+    let mut report = SweepReport::new(header, &units, collected.tally);
+    report.failures = failures;
+    report.save(store, out)?;
+    let first_missing = first_missing(&units, &seeds, &collected.known);
+    Ok((report, MergeGaps { first_missing, without_file }))
 }
 
-/// The header that all shards must share.
+/// The header that all shards must share, with the circumstances of all of them.
 fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
     let no_results =
         |folder: &str| StoreError::Damaged(format!("`{folder}` contains no sweep results"));
     let mut common: Option<Header> = None;
+    let mut circumstances = Circumstances::default();
     for folder in shards {
         let path = results_of(folder).next();
         let header = peek_header(&path.ok_or_else(|| no_results(&folder.to_string_lossy()))?)?;
+        circumstances.merge(&header.circumstances);
         if let Some(what) = common.get_or_insert_with(|| header.clone()).difference(&header) {
             let (first, other) = (shards[0].display(), folder.display());
             return Err(StoreError::Refused(format!(
@@ -107,7 +84,9 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
         }
     }
     require_same_program(shards)?;
-    common.ok_or_else(|| no_results(""))
+    let mut header = common.ok_or_else(|| no_results(""))?;
+    header.circumstances = circumstances;
+    Ok(header)
 }
 
 /// Whether `out` has results that cannot be merged with these shards.
@@ -120,7 +99,7 @@ pub fn holds_other_sweep(shards: &[PathBuf], out: &Path) -> Result<bool, StoreEr
 }
 
 /// The copied failure files, and the failures for which no shard has a file.
-type CopiedFailures = (Vec<(Job, PathBuf)>, Vec<(UnitInfo, u64)>);
+type CopiedFailures = (Vec<WrittenFailure>, Vec<Job>);
 
 /// Copies the failure files that an unsharded sweep would have written. The shards have these
 /// files, because each shard keeps its own shortest failures.
@@ -137,7 +116,7 @@ fn copy_failures(
     let jobs: Vec<Job> = failures.best().map(|(job, _)| job).collect();
     let wanted: Vec<(&UnitInfo, u64)> =
         jobs.iter().map(|job| (&units[job.unit], job.seed)).collect();
-    let mut found: Vec<Option<PathBuf>> = vec![None; wanted.len()];
+    let mut found: Vec<Option<WrittenFailure>> = vec![None; wanted.len()];
     for folder in shards.iter().map(|shard| shard.join("failures")).filter(|folder| folder.is_dir())
     {
         let mut paths: Vec<PathBuf> =
@@ -162,7 +141,8 @@ fn copy_failures(
                             copy_page(&path, &copy);
                         }
                     }
-                    found[place] = Some(copy.to_path_buf());
+                    let report = FailureReport::of_file(failure);
+                    found[place] = Some(WrittenFailure { path: copy, job: jobs[place], report });
                 }
                 // This file is from an earlier merge, and shorter failures have replaced it.
                 None if folder == *own => {
@@ -174,10 +154,9 @@ fn copy_failures(
             }
         }
     }
-    let unfiled = wanted.iter().zip(&found).filter(|(_, path)| path.is_none());
-    let unfiled = unfiled.map(|((unit, seed), _)| ((*unit).clone(), *seed)).collect();
-    let filed = jobs.into_iter().zip(found).filter_map(|(job, path)| Some((job, path?)));
-    Ok((filed.collect(), unfiled))
+    let unfiled = jobs.iter().zip(&found).filter(|(_, written)| written.is_none());
+    let unfiled = unfiled.map(|(job, _)| *job).collect();
+    Ok((found.into_iter().flatten().collect(), unfiled))
 }
 
 /// Copies the page of a failure file, if it has one. Errors are ignored, because `report` can write
@@ -193,22 +172,16 @@ fn copy_page(failure: &Path, copy: &OutputFile) {
     }
 }
 
-/// The number of missing runs, and the first of them. `None` if the sweep has no fixed seed count.
-fn missing(
-    units: &[UnitInfo],
-    seeds: &Seeds,
-    known: &BTreeSet<Job>,
-) -> Option<(u64, UnitInfo, u64)> {
-    let mut count = 0_u64;
-    let mut first = None;
-    for (index, unit) in units.iter().enumerate() {
-        let own = unit.criteria.own_seeds();
-        let planned = seeds.count(index, own)?;
-        count = count.saturating_add(planned);
-        let mut jobs = (0..planned).map_while(|position| {
-            Some(Job { unit: index, position, seed: seeds.at(index, own, position)? })
-        });
-        first = first.or_else(|| Some((unit.clone(), jobs.find(|job| !known.contains(job))?.seed)));
+/// The first planned run that is not `known`. `None` if the sweep has no fixed number of seeds.
+fn first_missing(units: &[UnitInfo], seeds: &Seeds, known: &BTreeSet<Job>) -> Option<Job> {
+    for (unit, info) in units.iter().enumerate() {
+        let own = info.criteria.own_seeds();
+        for position in 0..seeds.count(unit, own)? {
+            let job = Job { unit, position, seed: seeds.at(unit, own, position)? };
+            if !known.contains(&job) {
+                return Some(job);
+            }
+        }
     }
-    first.map(|(unit, seed)| (count - known.len() as u64, unit, seed))
+    None
 }

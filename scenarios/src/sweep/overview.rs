@@ -6,12 +6,10 @@ use std::path::{Path, PathBuf};
 use seedbed_sim::VecMap;
 
 use super::failures::failure_name;
-use super::outcome::evaluate_all;
 use super::plan::UnitInfo;
-use super::seeds::Seeds;
-use super::store::{Locator, StoreError, peek_header, read_rows};
-use super::tally::{FailureGroup, Tally, UnitTally, WarningTally};
-use super::verdict::{UnitVerdict, always_idle_faults, notable_warnings, workload_gaps};
+use super::remarks::{always_idle_faults, notable_warnings, workload_gaps};
+use super::tally::{FailureGroup, UnitTally, WarningTally};
+use super::verdict::UnitVerdict;
 use crate::format::Measure;
 use crate::load::file_stem;
 use crate::run::{Warning, describe_no_value};
@@ -134,29 +132,4 @@ impl Overview<'_> {
         let point = same.clone().any(|other| other.point != *point).then_some(point);
         out.join("failures").join(failure_name(&file_stem(scenario, protocol, point), seed))
     }
-}
-
-/// Counts and judges the runs of a results file. If runs are missing, treats the sweep as stopped
-/// early.
-///
-/// # Errors
-/// Fails if the file is unreadable or invalid.
-pub fn recount(file: &Path) -> Result<(Vec<UnitTally>, Vec<UnitVerdict>), StoreError> {
-    let plan = peek_header(file)?.plan();
-    let (units, seeds): (Vec<UnitInfo>, Seeds) = plan.ok_or_else(|| {
-        let file = file.display();
-        StoreError::Damaged(format!("{file}:1: the header does not list the scenarios and seeds"))
-    })?;
-    let locator = Locator::new(&units, &seeds);
-    let mut tally = Tally::new(&units);
-    read_rows(file, |row| {
-        let job = locator.find(&row).ok_or("this run is not part of the sweep")?;
-        tally.add(&units[job.unit].criteria, job, &row);
-        Ok(())
-    })?;
-    let stopped_early = units.iter().enumerate().any(|(index, unit)| {
-        seeds.count(index, unit.criteria.own_seeds()) != Some(tally.units[index].runs)
-    });
-    let verdicts = evaluate_all(&units, &tally, true, stopped_early);
-    Ok((tally.units, verdicts))
 }

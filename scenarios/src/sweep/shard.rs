@@ -1,9 +1,11 @@
 //! The shard of a sweep, from the command line or from the environment of a CI job.
 
+use serde_with::{DeserializeFromStr, SerializeDisplay};
+
 use super::seeds::number;
 
 /// One shard of a sweep, such as 2 of 5. Shards are numbered from 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SerializeDisplay, DeserializeFromStr)]
 pub struct Shard {
     part: u64,
     parts: u64,
@@ -126,6 +128,20 @@ impl Shard {
     #[must_use]
     pub fn position(self, index: u64) -> Option<u64> {
         index.checked_mul(self.parts)?.checked_add(self.part - 1)
+    }
+}
+
+impl Default for Shard {
+    fn default() -> Shard {
+        Shard::WHOLE
+    }
+}
+
+impl std::str::FromStr for Shard {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Shard, String> {
+        Shard::parse(text)
     }
 }
 

@@ -211,19 +211,13 @@ mod tests {
         let folder = Folder::new();
         let options = SweepOptions {
             jobs: 2,
-            time_max: None,
-            fail_fast: None,
-            fatal_properties: &[],
             out: Some(crate::output::OutputFolder::typed(folder.path())),
-            failures: crate::output::OutputFolder::typed(folder.path()).folder("failures"),
-            resume: false,
-            series: None,
-            stop: &fake.stop,
-            patience: std::time::Duration::from_secs(600),
+            failures: Some(crate::output::OutputFolder::typed(folder.path()).folder("failures")),
+            limit: TimeLimit::new(None, &fake.stop),
+            ..SweepOptions::default()
         };
         let header = header_of(&plan, &build(), &SweepSettings::default());
-        let outcome =
-            run_sweep(&plan, &header, &build(), &fake, &options, &NoObserver, false).unwrap();
+        let outcome = run_plan(&plan, &header, &build(), &fake, &options, &NoObserver).unwrap();
         assert_eq!(outcome.summary.histograms.len(), 2);
         for spread in &outcome.summary.histograms {
             let mut rows = Vec::new();

@@ -62,6 +62,12 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// The error for results from elsewhere, which are enough for plots but not for a verdict.
+    pub(super) fn without_plan(path: &Path) -> StoreError {
+        let path = path.display();
+        StoreError::Damaged(format!("{path}:1: the header does not list the scenarios and seeds"))
+    }
+
     pub(super) fn io(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
         let path = path.display().to_string();
         move |error| StoreError::Io { path, error }
@@ -169,6 +175,16 @@ pub fn discard_results(folder: &OutputFolder) -> Result<(), StoreError> {
         file.remove()?;
     }
     Ok(())
+}
+
+/// Gives the finished results in a folder another header.
+pub(super) fn replace_header(folder: &OutputFolder, header: &Header) -> Result<(), StoreError> {
+    let (_, mut rows) = open_results(&folder.join(RESULTS))?;
+    Ok(folder.file(RESULTS).write_with(|file| {
+        writeln!(file, "{}", header.line())?;
+        io::copy(&mut rows, file)?;
+        file.sync_all()
+    })?)
 }
 
 /// The results of a sweep that is running.
@@ -305,7 +321,7 @@ pub fn peek_header(path: &Path) -> Result<Header, StoreError> {
 }
 
 /// Returns the header of a results file, and a reader for its rows.
-pub(super) fn open_results(path: &Path) -> Result<(Header, impl BufRead), StoreError> {
+pub(super) fn open_results(path: &Path) -> Result<(Header, impl BufRead + use<>), StoreError> {
     let mut reader = BufReader::new(open_regular(path).map_err(StoreError::io(path))?);
     let mut line = Vec::new();
     reader.read_until(b'\n', &mut line).map_err(StoreError::io(path))?;

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::assertions::AssertionTally;
 use super::checks::CheckTally;
-use super::outcome::SignatureSummary;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
 use super::store::Row;
+use super::summary::SignatureSummary;
 use super::workers::NEVER_ENDS;
 use crate::format::Expect;
 use crate::load::Criteria;

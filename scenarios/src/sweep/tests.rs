@@ -15,15 +15,10 @@ use crate::run::Verdict;
 fn options<'a>(fake: &'a Fake, folder: &Folder, jobs: usize) -> SweepOptions<'a> {
     SweepOptions {
         jobs,
-        time_max: None,
-        fail_fast: None,
-        fatal_properties: &[],
         out: Some(crate::output::OutputFolder::typed(folder.path())),
-        failures: crate::output::OutputFolder::typed(folder.path()).folder("failures"),
-        resume: false,
-        series: None,
-        stop: &fake.stop,
-        patience: Duration::from_secs(600),
+        failures: Some(crate::output::OutputFolder::typed(folder.path()).folder("failures")),
+        limit: TimeLimit::new(None, &fake.stop),
+        ..SweepOptions::default()
     }
 }
 
@@ -31,9 +26,9 @@ fn sweep(
     plan: &SweepPlan,
     fake: &Fake,
     options: &SweepOptions<'_>,
-) -> Result<SweepOutcome, StoreError> {
+) -> Result<SweepReport, StoreError> {
     let header = header_of(plan, &build(), &SweepSettings::default());
-    run_sweep(plan, &header, &build(), fake, options, &NoObserver, true)
+    run_plan(plan, &header, &build(), fake, options, &NoObserver)
 }
 
 fn plan_of(scenarios: Vec<ScenarioGrid>, count: u64) -> SweepPlan {
@@ -110,12 +105,12 @@ fn an_interrupted_sweep_resumes_to_the_same_bytes() {
         let folder = Folder::new();
         let stopped = Fake { stop_after, ..every_fifth() };
         let outcome = sweep(&plan, &stopped, &options(&stopped, &folder, 2)).unwrap();
-        assert_eq!(outcome.ended, SweepEnd::Interrupted);
+        assert_eq!(outcome.header.circumstances.ended, SweepEnd::Interrupted);
         assert!(outcome.summary.seeds < 300 && outcome.summary.seeds > 0);
         let again = every_fifth();
         let resumed = SweepOptions { resume: true, ..options(&again, &folder, 2) };
         let outcome = sweep(&plan, &again, &resumed).unwrap();
-        assert_eq!(outcome.ended, SweepEnd::Complete);
+        assert_eq!(outcome.header.circumstances.ended, SweepEnd::Complete);
         assert_eq!(folder.contents(), whole.contents());
     }
 }
@@ -169,12 +164,12 @@ fn a_folder_with_other_results_is_refused() {
     let other_build = Build { commit: "def".into(), ..build() };
     let header = header_of(&plan, &other_build, &SweepSettings::default());
     let resumed = SweepOptions { resume: true, ..options(&fake, &folder, 1) };
-    let error = run_sweep(&plan, &header, &other_build, &fake, &resumed, &NoObserver, false);
+    let error = run_plan(&plan, &header, &other_build, &fake, &resumed, &NoObserver);
     assert!(error.unwrap_err().to_string().contains("another build"));
     let set = [("nodes".to_owned(), json!(3))];
     let header =
         header_of(&plan, &build(), &SweepSettings { set: &set, ..SweepSettings::default() });
-    let error = run_sweep(&plan, &header, &build(), &fake, &resumed, &NoObserver, false);
+    let error = run_plan(&plan, &header, &build(), &fake, &resumed, &NoObserver);
     assert!(error.unwrap_err().to_string().contains("--set or --vary"));
     assert_eq!(folder.contents(), before, "a refusal touches nothing");
 }
@@ -199,7 +194,7 @@ fn of_each_signature_the_ten_shortest_failures_get_files() {
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 2)).unwrap();
     // Odd and even seeds have different messages, and so different signatures.
     assert_eq!(outcome.summary.signatures.len(), 2);
-    assert_eq!(outcome.written.len(), 20);
+    assert_eq!(outcome.failures.len(), 20);
     // A fake run has 20 + seed % 7 events.
     let mut even: Vec<u64> = (0..100).filter(|seed| seed % 2 == 0).collect();
     even.sort_by_key(|seed| (seed % 7, *seed));
@@ -244,7 +239,9 @@ fn a_failing_run_that_differs_the_second_time_is_broken_and_named() {
     let plan = plan_of(vec![scenario("a", json!({}))], 1);
     let folder = Folder::new();
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
-    let [broken] = outcome.broken.as_slice() else { panic!("{:?}", outcome.broken) };
+    let [broken] = outcome.execution.broken.as_slice() else {
+        panic!("{:?}", outcome.execution.broken)
+    };
     let event = broken.difference.as_ref().map(|difference| difference.event);
     assert_eq!((broken.seed, event), (0, Some(5)));
     assert_ne!(broken.digests.0, broken.digests.1);
@@ -260,7 +257,10 @@ fn fail_fast_starts_nothing_new_after_a_failure() {
     let folder = Folder::new();
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 1) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
-    assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::FailFast, 8));
+    assert_eq!(
+        (outcome.header.circumstances.ended, outcome.summary.seeds),
+        (SweepEnd::FailFast, 8)
+    );
 }
 
 #[test]
@@ -272,7 +272,10 @@ fn an_expected_violation_stops_nothing() {
     let folder = Folder::new();
     let options = SweepOptions { fail_fast: Some(1), ..options(&fake, &folder, 2) };
     let outcome = sweep(&plan, &fake, &options).unwrap();
-    assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::Complete, 50));
+    assert_eq!(
+        (outcome.header.circumstances.ended, outcome.summary.seeds),
+        (SweepEnd::Complete, 50)
+    );
     assert_eq!(outcome.verdicts[0].shown, Some((50, 0)));
     assert!(outcome.summary.as_expected["bug"]);
 }
@@ -299,9 +302,12 @@ fn without_an_end_the_scenarios_take_turns_until_the_time_is_up() {
     assert_eq!(jobs, [(0, 5), (1, 5), (0, 6), (1, 6), (0, 7)]);
     let fake = Fake { stop_after: 40, ..Fake::new(|_, _| (Verdict::Pass, "")) };
     let folder = Folder::new();
-    let timed = SweepOptions { time_max: Some(Duration::ZERO), ..options(&fake, &folder, 1) };
+    let timed = SweepOptions {
+        limit: TimeLimit::new(Some(Duration::ZERO), &fake.stop),
+        ..options(&fake, &folder, 1)
+    };
     let outcome = sweep(&plan, &fake, &timed).unwrap();
-    assert_eq!((outcome.ended, outcome.summary.seeds), (SweepEnd::TimeUp, 0));
+    assert_eq!((outcome.header.circumstances.ended, outcome.summary.seeds), (SweepEnd::TimeUp, 0));
     assert!(!fake.stop.load(Ordering::Relaxed));
 }
 
@@ -381,66 +387,129 @@ fn a_violation_with_another_message_is_not_the_expected_one() {
     assert!(findings(bug(), 8, odd).is_empty());
 }
 
+/// The exit code of a sweep whose runs all pass.
+fn exit_of(fields: Value, seeds: u64) -> Exit {
+    let fake = Fake::new(|_, _| (Verdict::Pass, ""));
+    let plan = plan_of(vec![scenario("judged", fields)], seeds);
+    sweep(&plan, &fake, &SweepOptions::default()).unwrap().exit()
+}
+
+/// Half of the fake runs reach `even`.
 #[test]
-fn sometimes_is_judged_over_enough_seeds() {
-    let pass: fn(u64) -> (Verdict, &'static str) = |_| (Verdict::Pass, "");
-    let often = |share: &str, seeds: u64| json!({"sometimes": {"even": share}, "seeds": seeds});
-    assert!(findings(often("50%", 10), 10, pass).is_empty());
+fn a_share_fails_only_if_the_seeds_clearly_contradict_it() {
+    let often = |share: &str| json!({"sometimes": {"even": share}, "seeds": 200});
+    assert_eq!(exit_of(often("50%"), 1000), Exit::Success);
+    assert_eq!(exit_of(often("60%"), 100), Exit::Success);
+    assert_eq!(exit_of(often("60%"), 200), Exit::Violated);
+    assert_eq!(exit_of(often("100%"), 2), Exit::Violated);
     assert_eq!(
-        findings(often("60%", 10), 10, pass),
-        ["`even` was reached in 5 of 10 seeds (50.0 %), expected at least 60.0 %"]
+        findings(often("90%"), 10, |_| (Verdict::Pass, "")),
+        ["`even` was reached in 5 of 10 seeds (50.0 %), expected at least 90.0 %"]
     );
-    assert!(findings(often("60%", 11), 10, pass).is_empty(), "too few seeds to say");
-    let mut planted = often("60%", 10);
+    let mut planted = often("100%");
     planted["params"] = json!({"raft": {"bug": "vote-twice"}});
-    assert!(findings(planted, 10, pass).is_empty(), "a planted bug changes what happens");
+    assert_eq!(exit_of(planted, 10), Exit::Success, "a planted bug changes what happens");
+}
+
+/// The fake load is seed / 3. Over ten seeds it ranges from 0 to 3, with mean 1.5.
+fn load(statistic: &str, band: Value) -> Value {
+    json!({"measures": [{"name": "load", statistic: band}], "seeds": 200})
 }
 
 #[test]
-fn measures_are_judged_by_mean_and_quantile() {
+fn a_bound_holds_fails_or_is_unknown_with_any_number_of_seeds() {
+    for (statistic, band, seeds, exit) in [
+        ("mean", json!({"between": [1.49, 1.51]}), 10, Exit::Success),
+        ("mean", json!({"at_most": 1}), 10, Exit::Unknown),
+        ("mean", json!({"at_most": 0.5}), 10, Exit::Violated),
+        ("mean", json!({"at_least": 3}), 10, Exit::Violated),
+        ("mean", json!({"at_least": 1000}), 1, Exit::Unknown),
+        ("p50", json!({"between": [1.3, 1.4]}), 10, Exit::Success),
+        ("p50", json!({"at_most": 1}), 10, Exit::Unknown),
+        ("p50", json!({"at_least": 1000}), 6, Exit::Unknown),
+        ("p50", json!({"at_least": 1000}), 7, Exit::Violated),
+        ("p99", json!({"at_most": 2.9}), 10, Exit::Unknown),
+        ("p99", json!({"at_most": 2.5}), 10, Exit::Violated),
+        ("max", json!({"at_most": 3}), 10, Exit::Success),
+        ("max", json!({"at_most": 0}), 2, Exit::Violated),
+        ("max", json!({"at_least": 1000}), 10, Exit::Unknown),
+    ] {
+        assert_eq!(
+            exit_of(load(statistic, band.clone()), seeds),
+            exit,
+            "{statistic} {band} {seeds}"
+        );
+    }
+}
+
+#[test]
+fn a_missed_bound_names_its_worst_seed() {
     let pass: fn(u64) -> (Verdict, &'static str) = |_| (Verdict::Pass, "");
-    // The fake load is seed / 3. Over ten seeds it ranges from 0 to 3, with mean 1.5.
-    let load = |bound: Value| {
-        let mut measure = json!({"name": "load"});
-        measure.as_object_mut().unwrap().extend(bound.as_object().unwrap().clone());
-        json!({"measures": [measure], "seeds": 10})
-    };
-    assert!(findings(load(json!({"mean": {"between": [1.49, 1.51]}})), 10, pass).is_empty());
-    assert!(findings(load(json!({"max": {"at_most": 3}})), 10, pass).is_empty());
-    assert!(findings(load(json!({"p50": {"between": [1.3, 1.4]}})), 10, pass).is_empty());
-    let missed = findings(load(json!({"mean": {"at_most": 1}})), 10, pass);
+    let miss = "the mean of `load` is 1.5, but must be at most 1; seed 9 has the highest value, 3";
     assert_eq!(
-        missed,
-        ["the mean of `load` is 1.5, but must be at most 1; seed 9 has the highest value, 3"]
+        findings(load("mean", json!({"at_most": 1})), 10, pass),
+        [format!("{miss}; with only 10 seeds, that may be chance")]
     );
-    assert!(findings(load(json!({"mean": {"at_most": 1}})), 9, pass).is_empty());
     // Runs with even seeds reach the fake milestone after 5 ns.
-    let reached = |time: u64| {
-        let bound = json!({"name": "milestones.even", "mean": {"at_most": time}});
-        json!({"measures": [bound], "seeds": 2})
-    };
-    assert!(findings(reached(5), 2, pass).is_empty());
-    let missed = findings(reached(4), 2, pass);
+    let reached = json!({"measures": [{"name": "milestones.even", "mean": {"at_most": 4}}]});
     assert_eq!(
-        missed,
+        findings(reached, 4, pass),
         ["the mean of `milestones.even` is 5ns, but must be at most 4ns; \
              seed 0 has the highest value, 5ns"]
     );
-    let absent = json!({"measures": [{"name": "nothing", "max": {"at_most": 1}}], "seeds": 2});
+    let absent = json!({"measures": [{"name": "nothing", "max": {"at_most": 1}}]});
     assert_eq!(findings(absent, 2, pass), ["no run measured `nothing`"]);
 }
 
 #[test]
-fn a_sweep_warns_if_it_has_too_few_seeds_for_its_bounds() {
-    let warnings = |seeds: u64| {
-        let fake = Fake::new(|_, _| (Verdict::Pass, ""));
-        let fields = json!({"measures": [{"name": "load", "max": {"at_most": 9}}], "seeds": 10});
-        let plan = plan_of(vec![scenario("judged", fields)], seeds);
-        let options = SweepOptions { out: None, ..options(&fake, &Folder::new(), 1) };
-        sweep(&plan, &fake, &options).unwrap().verdicts[0].warnings.clone()
+fn a_shard_leaves_bounds_and_shares_to_the_merge() {
+    let mut fields = load("p50", json!({"at_least": 1000}));
+    fields["sometimes"] = json!({"even": "100%"});
+    let units = plan_units(vec![scenario("judged", fields)]).unwrap();
+    let plan = SweepPlan::new(units, Seeds::Own { from: 0 }, Shard::parse("2/2").unwrap());
+    let fake = Fake::new(|_, _| (Verdict::Pass, ""));
+    assert_eq!(sweep(&plan, &fake, &SweepOptions::default()).unwrap().exit(), Exit::Success);
+}
+
+#[test]
+fn a_kind_of_operation_must_succeed_in_some_run() {
+    let exit_with = |fields: Value, workloads: fn(u64) -> Value| {
+        let fake = Fake { workloads, ..Fake::new(|_, _| (Verdict::Pass, "")) };
+        let plan = plan_of(vec![scenario("store", fields)], 3);
+        sweep(&plan, &fake, &SweepOptions::default()).unwrap().exit()
     };
-    assert!(warnings(10).is_empty());
-    assert!(warnings(9)[0].contains("`measures` was not checked; it needs 10 seeds"));
+    let never: fn(u64) -> Value = |_| json!({"a": {"get": true, "put": false}});
+    assert_eq!(exit_with(json!({}), never), Exit::Unknown);
+    assert_eq!(exit_with(json!({"unreachable": ["put"]}), never), Exit::Success);
+    let once = |seed| json!({"a": {"get": true, "put": seed == 2}});
+    assert_eq!(exit_with(json!({}), once), Exit::Success);
+    let elsewhere = |_| json!({"a": {"put": false}, "b": {"put": true}});
+    assert_eq!(exit_with(json!({}), elsewhere), Exit::Success);
+}
+
+#[test]
+fn a_scenario_for_which_the_time_did_not_suffice_is_unknown() {
+    let fake = Fake::new(|_, _| (Verdict::Pass, ""));
+    let plan = plan_of(vec![scenario("a", json!({})), scenario("b", json!({}))], 1);
+    let header = header_of(&plan, &build(), &SweepSettings::default());
+    let report =
+        run_plan(&plan, &header, &build(), &fake, &SweepOptions::default(), &OneRun).unwrap();
+    assert_eq!(report.header.circumstances.ended, SweepEnd::TimeUp);
+    assert_eq!(report.exit(), Exit::Unknown);
+    assert_eq!(report.verdicts[1].findings[0].text, "none of its seeds has run");
+}
+
+/// Ends a sweep after its first run, as a short time limit would.
+struct OneRun;
+
+impl SweepObserver for OneRun {
+    fn examine(&self, _: Job, _: &crate::run::RunOutput) -> std::ops::ControlFlow<()> {
+        std::ops::ControlFlow::Break(())
+    }
+
+    fn finished(&self, _: Progress) {}
+
+    fn stuck(&self, _: &SweepPlan, _: &ActiveRun) {}
 }
 
 #[test]
@@ -490,10 +559,10 @@ fn a_generated_sweep_is_unknown_only_if_clearly_too_many_runs_are() {
 
 #[test]
 fn a_run_that_has_tested_nothing_leaves_the_bounds_in_force() {
-    let fields = json!({"measures": [{"name": "load", "mean": {"at_least": 2}}], "seeds": 10});
+    let fields = json!({"measures": [{"name": "load", "mean": {"at_least": 3}}], "seeds": 10});
     let ending = |seed| if seed == 4 { (Verdict::Unknown, UNTESTED) } else { (Verdict::Pass, "") };
     let missed =
-        "the mean of `load` is 1.5, but must be at least 2; seed 0 has the lowest value, 0";
+        "the mean of `load` is 1.5, but must be at least 3; seed 0 has the lowest value, 0";
     assert_eq!(findings(fields, 10, ending)[1], missed);
 }
 

@@ -40,6 +40,12 @@ impl<'a> TimeLimit<'a> {
         TimeLimit::new(self.remaining().map(|left| left.mul_f64(share)), self.stop)
     }
 
+    /// Whether more than a signal can end it.
+    #[must_use]
+    pub fn has_length(&self) -> bool {
+        self.length.is_some()
+    }
+
     /// The flag that a signal sets.
     #[must_use]
     pub fn stop_flag(&self) -> &'a AtomicBool {

@@ -4,8 +4,8 @@ use seedbed_interface::{Exemption, ExemptionKind};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::outcome::Summary;
 use super::plan::UnitInfo;
+use super::summary::Summary;
 use super::tally::UnitTally;
 use super::verdict::{UnitVerdict, UnmetCriterion};
 use crate::load::Reachable;

@@ -1,18 +1,27 @@
-//! Checks `expect`, `sometimes` and `measures` over all runs of a scenario.
+//! Judges each unit of a sweep by its runs.
+//!
+//! A unit passes only if all that its scenario asks for was tested, and held. Whatever is violated
+//! or lacks evidence becomes a *finding*.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
+
+use serde_json::json;
 
 use super::assertions::AssertionSummary;
-use super::bounds::{check_maxima, check_measures, describe_missing_values};
+use super::bounds::{check_maxima, check_measures, check_sometimes, describe_missing_values};
 use super::checks::CheckTally;
+use super::circumstances::SweepEnd;
+use super::exit_codes::Exit;
+use super::header::Header;
 use super::plan::UnitInfo;
-use super::shares::is_clearly_above;
-use super::tally::{
-    FailureGroup, UnitTally, UnknownRun, UnknownRuns, WarningTally, first_sentence,
-};
+use super::remarks::remarks_on_runs;
+use super::significance::is_clearly_above;
+use super::spread::Spread;
+use super::tally::{FailureGroup, Tally, UnitTally, UnknownRun, UnknownRuns, first_sentence};
 use crate::format::{Expect, ExpectedViolation};
 use crate::load::{Criteria, point_plants_bug};
-use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, Warning};
+use crate::run::{MEASURES, RUN_PANICKED, SOMETIMES, WorkloadSuccesses};
 use crate::util::text::count_of;
 
 /// A few generated scenarios are too large for their limits, or too slow. A sweep accepts that
@@ -46,6 +55,25 @@ pub struct UnitVerdict {
     pub as_expected: Option<bool>,
     /// For an expected violation: the number of seeds that found it, and the first such seed.
     pub shown: Option<(u64, u64)>,
+}
+
+impl UnitVerdict {
+    /// The exit code of a sweep with only this unit.
+    #[must_use]
+    pub fn exit(&self) -> Exit {
+        if self.findings.iter().any(|finding| finding.is_violation) {
+            Exit::Violated
+        } else if self.findings.is_empty() {
+            Exit::Success
+        } else {
+            Exit::Unknown
+        }
+    }
+
+    fn add(&mut self, finding: UnmetCriterion) {
+        self.findings.push(finding);
+        self.as_expected = Some(false);
+    }
 }
 
 /// An unmet criterion.
@@ -117,132 +145,157 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
     }
 }
 
-/// Checks one unit. Criteria that need all seeds are skipped unless `whole` is set.
-#[must_use]
-pub fn evaluate(unit: &UnitInfo, tally: &UnitTally, whole: bool) -> UnitVerdict {
+/// Judges each unit of a sweep.
+pub(super) fn evaluate_all(header: &Header, units: &[UnitInfo], tally: &Tally) -> Vec<UnitVerdict> {
+    assert_eq!(units.len(), tally.units.len(), "each unit gets a verdict");
+    // Bounds, shares and expected violations are about all runs together. A shard leaves them to
+    // `merge`, and a sweep that something has cut off does not pass anyway.
+    let circumstances = &header.circumstances;
+    let is_whole = circumstances.shard.is_whole()
+        && matches!(circumstances.ended, SweepEnd::Complete | SweepEnd::TimeUp)
+        && tally.runs() > 0;
+
+    let mut verdicts = Vec::new();
+    for (unit, tally) in units.iter().zip(&tally.units) {
+        let mut verdict = evaluate(unit, tally, is_whole);
+        if is_whole
+            && tally.runs == 0
+            && verdict.findings.is_empty()
+            && header.plans_runs_of(verdicts.len())
+        {
+            verdict.add(UnmetCriterion::unknown("none of its seeds has run".to_owned()));
+        }
+        verdicts.push(verdict);
+    }
+    if is_whole {
+        require_progress(&mut verdicts, &tally.units);
+        require_successes(&mut verdicts, &tally.units);
+    }
+    verdicts
+}
+
+/// Judges one unit. Only if the sweep `is_whole` does it judge the runs together.
+fn evaluate(unit: &UnitInfo, tally: &UnitTally, is_whole: bool) -> UnitVerdict {
     let criteria = &*unit.criteria;
-    let mut findings = Vec::new();
-    let mut warnings = remarks_on_runs(criteria, tally, whole);
-    let mut shown = None;
-    match &criteria.expect {
-        Expect::Pass => {
-            check_failures(criteria, tally, &mut findings);
-            check_unknown_runs(criteria, tally, &mut findings, &mut warnings);
-        }
-        Expect::Violation(expected) => {
-            shown = tally.shown.map(|(_, seed)| (tally.shown_count, seed));
-            let panic = tally.first_panic.as_ref().filter(|_| expected.property != RUN_PANICKED);
-            if let Some(UnknownRun { seed, why, .. }) = panic {
-                findings
-                    .push(UnmetCriterion::violated(format!("seed {seed}: {why}")).of_seed(*seed));
-            }
-            if whole && shown.is_none() {
-                findings.push(check_missing_violation(expected, tally));
-            }
-        }
-    }
-    let mut checks = tally.checks.clone();
-    let has_all_seeds = whole && tally.runs >= criteria.seeds;
-    // A run that was cut short might have changed any statistic. But if a generated sweep tolerates
-    // such runs, the others must carry its bounds and assertions too.
-    let are_runs_whole = !tally.has_stalled_runs
-        && (tally.cut_short.count == 0 || (criteria.is_generated && findings.is_empty()));
-    findings.extend(check_unchecked_bounds(criteria, tally));
-    if has_all_seeds && are_runs_whole {
-        check_measures(criteria, tally, &mut findings);
-        checks.mark_checked(MEASURES);
-    } else if whole && tally.runs > 0 {
-        check_maxima(criteria, tally, &mut findings);
-        warnings.extend(describe_skipped_bounds(criteria));
-    }
-    if whole && tally.pass > 0 {
-        warnings.extend(describe_missing_values(criteria, tally));
-    }
-    if let Some(reason) = why_without_sometimes(unit, tally) {
-        checks.set_reason(SOMETIMES, reason);
-    } else if has_all_seeds {
-        check_sometimes(criteria, tally, &mut findings);
-        checks.mark_checked(SOMETIMES);
-    } else if whole && tally.runs > 0 {
-        let seeds = count_of(criteria.seeds, "seed");
-        warnings.push(format!(
-            "warning: the milestones under `sometimes` were not checked, as that takes {seeds}"
-        ));
-    }
-    let assertions = tally.assertions.summarize(tally.runs);
-    check_assertions(
-        &assertions,
-        tally,
-        has_all_seeds && are_runs_whole,
-        &mut findings,
-        &mut warnings,
-    );
-    // A unit without runs and without findings stays undecided.
-    let decided =
-        !findings.is_empty() || (tally.runs > 0 && (whole || !criteria.expects_violation()));
-    UnitVerdict {
+    let mut verdict = UnitVerdict {
         unit: unit.clone(),
+        runs: tally.runs,
         passed: tally.pass,
         failed: tally.fail,
         no_progress: tally.no_progress.clone(),
-        runs: tally.runs,
-        checks,
-        assertions,
-        as_expected: decided.then_some(findings.is_empty()),
-        findings,
-        warnings,
-        shown,
+        checks: tally.checks.clone(),
+        assertions: tally.assertions.summarize(tally.runs),
+        findings: Vec::new(),
+        warnings: remarks_on_runs(criteria, tally, is_whole),
+        as_expected: None,
+        shown: None,
+    };
+    match &criteria.expect {
+        Expect::Pass => {
+            check_failures(criteria, tally, &mut verdict.findings);
+            check_unknown_runs(criteria, tally, &mut verdict.findings, &mut verdict.warnings);
+        }
+        Expect::Violation(expected) => check_violation(expected, tally, is_whole, &mut verdict),
     }
+    // The measures of a run without progress say nothing about a bound, because it has either gone
+    // on in a fast world, or only shows how long its clients waited.
+    if criteria.bounds_each_run || criteria.bounds_statistics() {
+        let unchecked = describe_no_progress("the bounds could not be checked", &tally.no_progress);
+        verdict.findings.extend(unchecked);
+    }
+    if is_whole && tally.runs > 0 {
+        check_together(tally, &mut verdict);
+    }
+    // A unit without runs and without findings stays undecided.
+    let has_enough_runs = tally.runs > 0 && (is_whole || !criteria.expects_violation());
+    if has_enough_runs || !verdict.findings.is_empty() {
+        verdict.as_expected = Some(verdict.findings.is_empty());
+    }
+    verdict
 }
 
-/// The known bugs and the warnings of a unit's runs.
-fn remarks_on_runs(criteria: &Criteria, tally: &UnitTally, whole: bool) -> Vec<String> {
-    let mut warnings = describe_known(criteria, tally);
-    warnings.extend(describe_warnings(criteria, tally));
-    if whole {
-        warnings.extend(describe_idle_faults(tally));
-        warnings.extend(workload_gaps(tally).iter().map(|gap| format!("warning: {gap}")));
+/// Checks the bounds, the shares and the assertions, however few seeds have run.
+fn check_together(tally: &UnitTally, verdict: &mut UnitVerdict) {
+    let criteria = Arc::clone(&verdict.unit.criteria);
+    if tally.pass > 0 {
+        verdict.warnings.extend(describe_missing_values(&criteria, tally));
     }
-    if !tally.refused_calls.is_empty() {
-        let calls: Vec<&str> = tally.refused_calls.iter().map(String::as_str).collect();
-        warnings.push(format!("system calls refused: {}", calls.join(", ")));
-    }
-    warnings
-}
-
-/// The reason why a unit need not reach the milestones of `sometimes`, if there is one.
-fn why_without_sometimes(unit: &UnitInfo, tally: &UnitTally) -> Option<&'static str> {
-    let criteria = &unit.criteria;
-    let planted = criteria.planted || point_plants_bug(&unit.point);
-    if criteria.sometimes.is_empty() || planted || criteria.expects_violation() {
-        Some("the scenario plants a bug, or expects a violation")
-    } else if criteria.is_question && tally.spread.lacks_progress() {
-        Some("most runs made no progress")
-    } else {
-        None
-    }
-}
-
-/// The measures of a run without progress say nothing about a bound, because it has either gone on
-/// in a fast world, or only shows how long its clients waited.
-fn check_unchecked_bounds(criteria: &Criteria, tally: &UnitTally) -> Option<UnmetCriterion> {
-    let has_bounds = criteria.bounds_each_run || criteria.bounds_statistics();
-    if !has_bounds {
-        return None;
-    }
-    describe_no_progress("the bounds could not be checked", &tally.no_progress)
-}
-
-/// A question has no answer if none of its points made progress. `verdicts` and `tallies` are those
-/// of one scenario.
-pub(super) fn require_some_progress(verdicts: &mut [UnitVerdict], tallies: &[UnitTally]) {
-    if tallies.iter().any(|tally| tally.runs > 0 && !tally.spread.lacks_progress()) {
+    // A run that has failed or was cut short lacks the rest of its figures and milestones. The unit
+    // does not pass anyway, so a statistic over what is left could only mislead.
+    let is_decided = !verdict.findings.is_empty();
+    let has_partial_runs = tally.fail > 0 || tally.cut_short.count > 0 || tally.has_stalled_runs;
+    if is_decided && has_partial_runs {
+        verdict.findings.extend(check_maxima(&criteria, tally));
+        for criterion in [MEASURES, SOMETIMES] {
+            verdict.checks.set_reason(criterion, "some runs did not reach their end");
+        }
         return;
     }
-    for verdict in verdicts.iter_mut().filter(|verdict| verdict.findings.is_empty()) {
-        if let Some(finding) = describe_no_progress("no point has figures", &verdict.no_progress) {
-            verdict.findings.push(finding);
-            verdict.as_expected = Some(false);
+
+    verdict.findings.extend(check_measures(&criteria, tally));
+    verdict.checks.mark_checked(MEASURES);
+
+    // A planted bug changes what happens, and ends its runs early.
+    if criteria.planted || point_plants_bug(&verdict.unit.point) || criteria.expects_violation() {
+        verdict.checks.set_reason(SOMETIMES, "the scenario plants a bug, or expects a violation");
+    } else if criteria.is_question && tally.spread.lacks_progress() {
+        verdict.checks.set_reason(SOMETIMES, "most runs made no progress");
+    } else {
+        verdict.findings.extend(check_sometimes(&criteria, tally));
+        verdict.checks.mark_checked(SOMETIMES);
+    }
+
+    if !criteria.expects_violation() {
+        let unmet = verdict.assertions.iter().filter_map(|one| one.describe_unmet(tally.runs));
+        verdict.findings.extend(unmet.map(UnmetCriterion::unknown));
+    }
+}
+
+/// A question has no answer if none of its points made progress.
+fn require_progress(verdicts: &mut [UnitVerdict], tallies: &[UnitTally]) {
+    let of_verdicts = verdicts.chunk_by_mut(|one, next| one.unit.scenario == next.unit.scenario);
+    let of_tallies = tallies.chunk_by(|one, next| one.spread.scenario == next.spread.scenario);
+    for (verdicts, tallies) in of_verdicts.zip(of_tallies) {
+        if tallies.iter().any(|tally| tally.runs > 0 && !tally.spread.lacks_progress()) {
+            continue;
+        }
+        for verdict in verdicts.iter_mut().filter(|verdict| verdict.findings.is_empty()) {
+            if let Some(finding) =
+                describe_no_progress("no point has figures", &verdict.no_progress)
+            {
+                verdict.add(finding);
+            }
+        }
+    }
+}
+
+/// Every safety check holds for an operation that is always refused, so each kind that the clients
+/// try must succeed somewhere. In a question, it is enough that it does so at one point.
+fn require_successes(verdicts: &mut [UnitVerdict], tallies: &[UnitTally]) {
+    let is_same = |one: &Spread, next: &Spread| {
+        one.scenario == next.scenario && one.protocol == next.protocol
+    };
+    let mut verdicts = verdicts.iter_mut();
+    for points in tallies.chunk_by(|one, next| is_same(&one.spread, &next.spread)) {
+        let mut successes = WorkloadSuccesses::default();
+        for tally in points {
+            successes.add(&tally.workloads);
+        }
+        let never_succeeded = successes.kinds_without_success();
+        for (tally, verdict) in points.iter().zip(&mut verdicts) {
+            let criteria = &verdict.unit.criteria;
+            let mut kinds = tally.workloads.kinds_without_success();
+            kinds.retain(|kind| {
+                never_succeeded.contains(kind) && !criteria.unreachable.contains(kind)
+            });
+            let would_pass = tally.pass > 0 && verdict.findings.is_empty();
+            if would_pass && !kinds.is_empty() && !criteria.expects_violation() {
+                verdict.add(UnmetCriterion::unknown(format!(
+                    "no `{}` has succeeded in any seed; if that is expected, add \"unreachable\": {}",
+                    kinds.join("` or `"),
+                    json!(kinds)
+                )));
+            }
         }
     }
 }
@@ -254,19 +307,22 @@ fn describe_no_progress(consequence: &str, runs: &UnknownRuns) -> Option<UnmetCr
     Some(UnmetCriterion::unknown(text).of_seed(*seed))
 }
 
-fn check_assertions(
-    assertions: &[AssertionSummary],
+/// Checks a scenario that must fail. A panic of the runner is never what it means.
+fn check_violation(
+    expected: &ExpectedViolation,
     tally: &UnitTally,
-    is_complete: bool,
-    findings: &mut Vec<UnmetCriterion>,
-    warnings: &mut Vec<String>,
+    is_whole: bool,
+    verdict: &mut UnitVerdict,
 ) {
-    let unmet = assertions.iter().filter_map(|assertion| assertion.describe_unmet(tally.runs));
-    // A run that has ended early could still have reached an assertion.
-    if is_complete && tally.fail == 0 {
-        findings.extend(unmet.map(UnmetCriterion::unknown));
-    } else if findings.is_empty() {
-        warnings.extend(unmet.map(|text| format!("warning: {text}")));
+    verdict.shown = tally.shown.map(|(_, seed)| (tally.shown_count, seed));
+    if let Some(UnknownRun { seed, why, .. }) = &tally.first_panic
+        && expected.property != RUN_PANICKED
+    {
+        let finding = UnmetCriterion::violated(format!("seed {seed}: {why}"));
+        verdict.findings.push(finding.of_seed(*seed));
+    }
+    if is_whole && verdict.shown.is_none() {
+        verdict.findings.push(check_missing_violation(expected, tally));
     }
 }
 
@@ -291,85 +347,6 @@ fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> U
             "{property} should be violated within {seeds}, but only {ran} ran"
         ))
     }
-}
-
-fn describe_skipped_bounds(criteria: &Criteria) -> Option<String> {
-    let seeds = count_of(criteria.seeds, "seed");
-    criteria.bounds_statistics().then(|| {
-        format!("warning: `measures` was not checked; it needs {seeds}, each run to its end")
-    })
-}
-
-fn describe_warnings(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
-    let describe = |(warning, WarningTally { runs, seed, message }): (&Warning, &WarningTally)| {
-        format!("warning: {warning} in {}; seed {seed}: {message}", count_of(*runs, "run"))
-    };
-    notable_warnings(criteria, tally).map(describe).collect()
-}
-
-/// The warnings that count even if only some runs have them.
-pub(super) fn notable_warnings<'a>(
-    criteria: &Criteria,
-    tally: &'a UnitTally,
-) -> impl Iterator<Item = (&'a Warning, &'a WarningTally)> {
-    tally.warnings.iter().filter(|(warning, _)| match warning {
-        Warning::IdleFault => false,
-        // Seeds generate heavy loads on purpose.
-        Warning::OverloadedClients => !criteria.is_generated,
-        _ => true,
-    })
-}
-
-/// One seed in which a fault meets work is enough to test it.
-pub(super) fn always_idle_faults(tally: &UnitTally) -> impl Iterator<Item = &WarningTally> {
-    tally.idle_faults.values().filter(|idle| idle.runs == tally.runs)
-}
-
-/// The workloads, and the kinds of operation in them, that have not succeeded in any run. If no run
-/// has passed, the user has heard of a worse problem.
-#[must_use]
-pub fn workload_gaps(tally: &UnitTally) -> Vec<String> {
-    if tally.pass == 0 {
-        return Vec::new();
-    }
-    let gaps = tally.workloads.describe_gaps();
-    // Two workloads may be in each other's way, with another winner in each seed.
-    let WarningTally { runs, seed, message } = &tally.workload_gaps;
-    if gaps.is_empty() && *runs == tally.pass {
-        return vec![format!(
-            "in every run, some operations never succeeded; seed {seed}: {message}"
-        )];
-    }
-    gaps.iter().map(|gap| format!("{gap} in any seed")).collect()
-}
-
-fn describe_idle_faults(tally: &UnitTally) -> Vec<String> {
-    let describe = |WarningTally { seed, message, .. }: &WarningTally| {
-        format!("warning: {} in every run; seed {seed}: {message}", Warning::IdleFault)
-    };
-    always_idle_faults(tally).map(describe).collect()
-}
-
-/// The number of failing runs whose signature `is_wanted`.
-fn count_failures(tally: &UnitTally, is_wanted: &dyn Fn(&str) -> bool) -> u64 {
-    let groups = tally.failures.values().filter(|group| !group.is_too_slow());
-    groups.filter(|group| is_wanted(&group.signature)).map(|group| group.runs).sum()
-}
-
-fn describe_known(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
-    let mut lines = Vec::new();
-    for known in &criteria.known {
-        let reason = &known.reason;
-        if let Some(failure) = &known.failure {
-            let runs =
-                count_of(count_failures(tally, &|signature| known.matches(signature)), "run");
-            lines.push(format!("known: {failure} in {runs} ({reason})"));
-        }
-        for (path, value) in known.pin.iter().flatten() {
-            lines.push(format!("pinned: {path}={value} ({reason})"));
-        }
-    }
-    lines
 }
 
 /// Each kind of failure that is not known is a finding, the most frequent first.
@@ -420,23 +397,6 @@ fn check_unknown_runs(
             warnings.push(format!("warning: {}", text.lines().next().unwrap_or_default()));
         } else {
             findings.push(UnmetCriterion::unknown(text).of_seed(*seed));
-        }
-    }
-}
-
-fn check_sometimes(criteria: &Criteria, tally: &UnitTally, findings: &mut Vec<UnmetCriterion>) {
-    for (name, wanted) in &criteria.sometimes {
-        let reached = tally.reached(name);
-        // Probabilities are rounded to multiples of 2^-32. Without the tolerance, 30 % of 10 seeds
-        // would round up to 4.
-        let needed = (wanted.ratio() * tally.runs as f64 - 1e-6).ceil();
-        if (reached as f64) < needed {
-            findings.push(UnmetCriterion::unknown(format!(
-                "`{name}` was reached in {reached} of {} ({:.1} %), expected at least {:.1} %",
-                count_of(tally.runs, "seed"),
-                reached as f64 * 100.0 / tally.runs.max(1) as f64,
-                wanted.ratio() * 100.0
-            )));
         }
     }
 }

@@ -1,7 +1,6 @@
 //! The threads of a sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,8 +9,10 @@ use std::time::Duration;
 use seedbed_interface::filter::FILTER_FAILED;
 
 use super::failures::{ShortestFailures, trace_failure};
-use super::outcome::DigestMismatch;
+use super::observer::{ActiveRun, Progress, SweepObserver};
+use super::options::SweepOptions;
 use super::plan::{Job, SweepPlan, UnitInfo};
+use super::report::DigestMismatch;
 use super::stopwatch::Stopwatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::Tally;
@@ -19,7 +20,6 @@ use super::turns::Turns;
 use crate::failure::difference::EventLog;
 use crate::failure::{Build, FailureReport, signature_of};
 use crate::load::{Criteria, Runner, Unit};
-use crate::output::OutputFolder;
 use crate::run::{Interrupt, RunDigest, RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
 use crate::util::threads::STACK_BYTES;
 
@@ -34,105 +34,6 @@ const SAMPLED_SEEDS: u64 = 20;
 const SAMPLED_RUNS_MAX: u64 = 60;
 /// The property reported for a run that times out.
 pub(super) const NEVER_ENDS: &str = "never-ends";
-
-/// Options of a sweep. They do not affect individual runs.
-#[derive(Debug)]
-pub struct SweepOptions<'a> {
-    /// The number of threads.
-    pub jobs: usize,
-    /// No new run starts after this time. Runs that do not finish soon afterwards are interrupted.
-    pub time_max: Option<Duration>,
-    /// No new run starts after this many unexpected failures.
-    pub fail_fast: Option<u64>,
-    /// No new run starts after one has ended with one of these properties.
-    pub fatal_properties: &'a [&'a str],
-    /// The locked folder for results. If `None`, only failure files are written.
-    pub out: Option<OutputFolder>,
-    /// The folder for failure files.
-    pub failures: OutputFolder,
-    /// Completes the results that `out` already has.
-    pub resume: bool,
-    /// Adds series to all rows. Without it, only a sample of the rows in `out` has them.
-    pub series: Option<SeriesOptions>,
-    /// Setting this flag has the same effect as reaching `time_max`.
-    pub stop: &'a AtomicBool,
-    /// The real time after which a run counts as stuck.
-    pub patience: Duration,
-}
-
-impl SweepOptions<'_> {
-    pub(super) fn has_failed_enough(&self, failed: u64) -> bool {
-        self.fail_fast.is_some_and(|enough| failed >= enough)
-    }
-}
-
-/// The progress of a sweep.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Progress {
-    /// Runs that are finished, resumed ones included.
-    pub done: u64,
-    /// The total number of runs. `None` if unbounded.
-    pub total: Option<u64>,
-    /// The number of distinct failure signatures.
-    pub signatures: usize,
-}
-
-/// Receives progress reports from a sweep.
-pub trait SweepObserver: Sync {
-    /// Called after each run.
-    fn finished(&self, progress: Progress);
-
-    /// Called with the output of each run that was not interrupted. After a `Break`, no further run
-    /// begins.
-    fn examine(&self, job: Job, output: &RunOutput) -> ControlFlow<()> {
-        let _ = (job, output);
-        ControlFlow::Continue(())
-    }
-
-    /// Whether one run of each unit with external programs is repeated, to find randomness
-    /// that seedbed cannot intercept. A failing run is always repeated.
-    fn wants_repeated_runs(&self) -> bool {
-        true
-    }
-
-    /// Called as soon as a run fails unexpectedly with a signature that is new to this sweep.
-    fn found(&self, unit: &Unit, record: &RunRecord) {
-        let _ = (unit, record);
-    }
-
-    /// Called several times per second with the runs in progress.
-    fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
-        let _ = (plan, runs);
-    }
-
-    /// Called when a run times out. The rows of this run and of all finished runs are already
-    /// written. A thread cannot be killed, so the sweep waits for the run unless this method exits
-    /// the process.
-    fn stuck(&self, plan: &SweepPlan, run: &ActiveRun);
-}
-
-/// A run in progress.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct ActiveRun {
-    /// The run.
-    pub job: Job,
-    /// The elapsed real time, in seconds.
-    pub seconds: f64,
-    /// Whether it is checking its history, and not simulating.
-    pub is_checking: bool,
-}
-
-impl ActiveRun {
-    /// What probably keeps this run from ending.
-    #[must_use]
-    pub fn advice(&self) -> &'static str {
-        if self.is_checking {
-            "it is checking the history, which many unanswered operations make slow"
-        } else {
-            "check the handlers for an infinite loop"
-        }
-    }
-}
 
 /// The watchdog's view of a run that has begun.
 #[derive(Debug)]
@@ -177,14 +78,13 @@ pub(super) struct Work<'a> {
     watch: &'a dyn SweepObserver,
     pub(super) has_own_plots: bool,
     turns: Mutex<Turns>,
-    pub(super) collected: Mutex<SweepState>,
-    pub(super) begun: Stopwatch,
+    collected: Mutex<SweepState>,
     /// The watchdog sets this flag to end the current runs.
     interrupt: Arc<AtomicBool>,
 }
 
 impl<'a> Work<'a> {
-    /// Prepares the runs of `plan` that `collected` does not have yet. Their time begins now.
+    /// Prepares the runs of `plan` that `collected` does not have yet.
     pub(super) fn new(
         plan: &'a SweepPlan,
         runs: &'a dyn Runner,
@@ -200,15 +100,19 @@ impl<'a> Work<'a> {
             options,
             watch,
             has_own_plots: false,
-            turns: Mutex::new(Turns::new(plan, options.time_max.is_some())),
+            turns: Mutex::new(Turns::new(plan, options.limit.has_length())),
             collected: Mutex::new(collected),
-            begun: Stopwatch::start(),
             interrupt: Arc::default(),
         }
     }
 
-    /// Executes all runs on `options.jobs` threads.
-    pub(super) fn run_all(&self) -> std::io::Result<()> {
+    /// Executes all runs on `options.jobs` threads, and returns what they have collected.
+    pub(super) fn run_all(self) -> std::io::Result<SweepState> {
+        self.run_threads()?;
+        Ok(self.collected.into_inner().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn run_threads(&self) -> std::io::Result<()> {
         std::thread::scope(|scope| {
             let named = |name: String| std::thread::Builder::new().name(name);
             let (work, working) = mpsc::channel();
@@ -240,23 +144,16 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Whether the user has stopped the sweep, or its time is up.
-    fn must_stop(&self) -> bool {
-        let is_late = |time_max: Duration| self.begun.seconds() >= time_max.as_secs_f64();
-        self.options.stop.load(Ordering::Relaxed) || self.options.time_max.is_some_and(is_late)
-    }
-
     fn is_over(&self) -> bool {
-        self.must_stop() || {
-            let collected = self.locked();
-            collected.error.is_some()
-                || collected.is_dismissed
-                || collected.fatal_run.is_some()
-                || self.options.has_failed_enough(collected.failed)
-        }
+        let collected = self.locked();
+        self.options.limit.is_over()
+            || collected.error.is_some()
+            || collected.is_dismissed
+            || collected.fatal_run.is_some()
+            || self.options.has_failed_enough(collected.failed)
     }
 
-    pub(super) fn locked(&self) -> MutexGuard<'_, SweepState> {
+    fn locked(&self) -> MutexGuard<'_, SweepState> {
         // Ignore poisoning. A thread's panic ends the process once the other threads have finished.
         self.collected.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -281,7 +178,8 @@ impl<'a> Work<'a> {
         let unit = &self.plan.units[job.unit];
         let flag = self.interrupt.clone();
         let interrupt = Some(Interrupt(Arc::new(move || flag.load(Ordering::Relaxed))));
-        let (series, is_checking) = (self.series_of(job), self.begins(job));
+        let series = self.series_of(job);
+        let is_checking = self.begins(job);
         let options = RunOptions { series, interrupt, is_checking, ..RunOptions::default() };
         let watch = Stopwatch::start();
         let output = self.runs.run(unit, job.seed, &options);
@@ -303,7 +201,8 @@ impl<'a> Work<'a> {
             collected.fatal_run.get_or_insert(record);
             return;
         }
-        let (mut failure_report, mut broken) = (None, None);
+        let mut failure_report = None;
+        let mut broken = None;
         if record.is_kept() && !unit.criteria.accepts_no_progress(&record) {
             self.announce(unit, &record);
             self.begins(job);
@@ -312,11 +211,8 @@ impl<'a> Work<'a> {
                 broken = Some(self.locate_mismatch(job, record.digest, again));
             }
             failure_report = Some(Box::new(report));
-        } else if !programs.is_empty()
-            && self.repeated_job(job.unit) == Some(job)
-            && self.watch.wants_repeated_runs()
-        {
-            broken = self.repeat_program_run(job, &record, &options);
+        } else if self.is_repeated(job, !programs.is_empty()) {
+            broken = self.repeat_run(job, &record, &options);
         }
         self.collect(job, record, seconds, failure_report, broken);
     }
@@ -332,10 +228,13 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// The run of a unit that is repeated even if it passes. It is the second, so that the repeat
-    /// does not delay a failure of the first two.
-    fn repeated_job(&self, unit: usize) -> Option<Job> {
-        self.plan.job(unit, 1).or(self.plan.job(unit, 0))
+    /// Whether a run is made twice although it has not failed.
+    fn is_repeated(&self, job: Job, has_programs: bool) -> bool {
+        // External programs may use randomness that seedbed cannot intercept. Their second run is
+        // repeated, so that the repeat does not delay a failure of the first two.
+        let sample = self.plan.job(job.unit, 1).or(self.plan.job(job.unit, 0));
+        let is_sample = has_programs && sample == Some(job) && self.watch.wants_repeated_runs();
+        is_sample || job.position < self.options.repeated_seeds
     }
 
     /// Counts a run that has taken `seconds`, and writes its row.
@@ -369,8 +268,8 @@ impl<'a> Work<'a> {
         self.watch.finished(collected.progress(self.plan));
     }
 
-    /// Repeats a run of external programs, which may use randomness that seedbed cannot intercept.
-    fn repeat_program_run(
+    /// Makes a run again, and compares the digests.
+    fn repeat_run(
         &self,
         job: Job,
         first: &RunRecord,
@@ -405,7 +304,7 @@ impl<'a> Work<'a> {
         let patience = self.options.patience.as_secs_f64();
         let mut stopping: Option<Stopwatch> = None;
         while working.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            if self.must_stop()
+            if self.options.limit.is_over()
                 && stopping.get_or_insert_with(Stopwatch::start).seconds() >= GRACE.as_secs_f64()
             {
                 self.interrupt.store(true, Ordering::Relaxed);

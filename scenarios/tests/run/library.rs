@@ -147,7 +147,10 @@ fn labs_papers_and_studies_load() {
     let testbed = Testbed::new(crate::RUNNER.registry.clone(), "", Vec::new());
     let (mut files, mut studies) = (0, 0);
     for path in ["labs", "papers", "studies"].map(json_files).concat() {
-        let plots = testbed.load_plots(&path, &[]).unwrap_or_else(|errors| panic!("{errors}"));
+        let plots = testbed
+            .open(&path, &[])
+            .and_then(|open| open.load_plots(&[]))
+            .unwrap_or_else(|errors| panic!("{errors}"));
         let loaded = load(&path, &[], &crate::RUNNER.catalog);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{errors}"));
         // Planning places the input files, which takes seconds for the clusters of the papers.

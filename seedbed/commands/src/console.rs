@@ -32,8 +32,6 @@ pub struct Console {
     pub format: Format,
     /// How this program was called, so that printed commands can be pasted.
     pub program: String,
-    /// The options such as ` --allow-read data` that it was called with, each after a space.
-    pub permissions: String,
     /// How to call this program on another machine, for the commands in pages.
     pub portable_program: String,
     /// Whether stdout shows colours.
@@ -67,7 +65,6 @@ impl Console {
         Console {
             format,
             program,
-            permissions: String::new(),
             portable_program,
             colour_stdout: wanted && (forced || (terminal && !dumb)),
             colour_stderr: wanted && (forced || bars),

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use seedbed_reports::results::{self, ReadError, Results};
-use seedbed_scenarios::format::FileKind;
+use seedbed_scenarios::format::{Errors, FileKind, Files as _, ScenarioFile, Setting};
+use seedbed_scenarios::harness::OpenScenario;
 pub use seedbed_scenarios::harness::files::{
     expect_kind, failures_folder, read_failure, save_failure, write_file,
 };
@@ -14,13 +15,30 @@ use walkdir::{DirEntry, WalkDir};
 
 use crate::{CommandError, Console, Exit, Testbed};
 
-/// The files found at the given paths.
-#[derive(Debug, Default)]
-pub struct Files {
-    /// Scenarios, and files that cannot be read as JSON.
-    pub scenarios: Vec<PathBuf>,
-    /// The files that an argument names directly, not through a folder.
-    pub named: Vec<PathBuf>,
+/// A scenario file, or a file that cannot be read as JSON.
+#[derive(Debug)]
+pub struct FoundFile {
+    /// Its path.
+    pub path: PathBuf,
+    /// Whether an argument names it directly, not through a folder.
+    pub is_named: bool,
+    /// `None` if it is unreadable.
+    bytes: Option<Vec<u8>>,
+}
+
+impl FoundFile {
+    /// Parses the file. See [`ScenarioFile::read`] for `planned`.
+    pub fn open<'a>(
+        &self,
+        testbed: &'a Testbed,
+        planned: &[Setting],
+    ) -> Result<OpenScenario<'a>, Errors> {
+        // A second attempt gives the error.
+        let Some(bytes) = &self.bytes else { return testbed.open(&self.path, planned) };
+        let catalog = &testbed.runner.catalog;
+        let file = ScenarioFile::parse(&testbed.files, &self.path, bytes, planned, catalog)?;
+        Ok(OpenScenario { testbed, file })
+    }
 }
 
 /// Tells the user on stderr that these files were skipped, and why.
@@ -37,13 +55,13 @@ pub fn find_files(
     testbed: &Testbed,
     console: &Console,
     arguments: &[PathBuf],
-) -> Result<Files, CommandError> {
-    let mut files = Files::default();
+) -> Result<Vec<FoundFile>, CommandError> {
+    let mut named = Vec::new();
     let mut found = Vec::new();
     for argument in arguments {
         let path = testbed.locate(argument)?;
         if !testbed.is_folder(&path) {
-            files.named.push(path.clone());
+            named.push(path.clone());
             found.push(path);
         } else if is_built_in(&path) {
             found.extend(testbed.files.library.files_below(&path));
@@ -53,18 +71,23 @@ pub fn find_files(
     }
     let mut seen = BTreeSet::new();
     found.retain(|path| seen.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())));
+    let mut files = Vec::new();
     let mut skipped = Vec::new();
     for path in found {
-        match testbed.kind_of(&path) {
-            Some(FileKind::Scenario) | None => files.scenarios.push(path),
-            Some(_) if files.named.contains(&path) => {
-                expect_kind(&path, FileKind::Scenario)?;
-                files.scenarios.push(path);
+        let bytes = testbed.files.read(&path).ok();
+        let is_named = named.contains(&path);
+        let on_disk = bytes.as_ref().filter(|_| !is_built_in(&path));
+        let kind = on_disk.and_then(|bytes| FileKind::of_content(&path, bytes));
+        if kind.is_some_and(|kind| kind != FileKind::Scenario) {
+            if !is_named {
+                skipped.push(path);
+                continue;
             }
-            Some(_) => skipped.push(path),
+            expect_kind(&path, FileKind::Scenario)?;
         }
+        files.push(FoundFile { path, is_named, bytes });
     }
-    if files.scenarios.is_empty() {
+    if files.is_empty() {
         return Err(nothing_found(testbed, arguments));
     }
     report_skipped(console, "not a scenario", &skipped);

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use seedbed_scenarios::format::read_regular;
 
 use crate::files::write_file;
 use crate::text::plain;
-use crate::{CommandError, Console, Exit};
+use crate::{CommandError, Exit};
 
 /// How a CI service should show a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +57,11 @@ impl TestResult {
         }
     }
 
+    /// Whether it keeps the command from passing.
+    pub fn is_unmet(&self) -> bool {
+        matches!(self.status, TestStatus::Violated | TestStatus::Unknown)
+    }
+
     fn to_case(&self) -> TestCase {
         let findings = plain(&self.findings);
         let problem = |kind| {
@@ -81,17 +86,20 @@ impl TestResult {
     }
 }
 
-/// Writes one suite without timestamps. An error is reported, but does not abort the command.
-pub fn write(console: &Console, file: &Path, suite: &str, tests: &[TestResult]) -> Exit {
+/// Writes one suite without timestamps.
+pub fn write(file: &Path, suite: &str, tests: &[TestResult]) -> Result<(), CommandError> {
     let mut suite = TestSuite::new(suite);
     suite.add_test_cases(tests.iter().map(TestResult::to_case));
     let mut report = Report::new("seedbed");
     report.add_test_suite(suite);
-    let text = report.to_string().map_err(|error| CommandError::new(Exit::Internal, error));
-    match text.and_then(|text| write_file(file, text.as_bytes())) {
-        Ok(()) => Exit::Success,
-        Err(error) => console.report(error),
-    }
+    let text = to_xml(&report).map_err(|error| CommandError::new(Exit::Internal, error))?;
+    write_file(file, text.as_bytes())
+}
+
+/// The text of a report.
+pub fn to_xml(report: &Report) -> Result<String, SerializeError> {
+    // The library removes the control characters, but XML forbids these two as well.
+    Ok(report.to_string()?.replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff"))
 }
 
 /// Whether a file has a JUnit report.

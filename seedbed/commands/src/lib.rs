@@ -4,9 +4,7 @@
 //! This crate depends on no protocol, so editing a protocol does not recompile it.
 
 mod assertions;
-mod campaign;
 mod canary;
-mod ci;
 pub mod commands;
 mod console;
 mod error;
@@ -19,15 +17,13 @@ pub mod junit;
 mod next_steps;
 pub mod pages;
 mod panics;
+pub mod pasteable;
 pub mod progress;
 mod reruns;
-mod seed_pages;
 pub mod signals;
 pub mod store;
-mod sweep_page;
-mod sweep_verdict;
+pub mod sweeps;
 pub mod text;
-mod unit_report;
 pub mod watch;
 
 use std::env;
@@ -43,7 +39,7 @@ pub use seedbed_scenarios::harness::{CommandError, Exit, Testbed};
 use crate::commands::CommandLine;
 pub use crate::commands::{Command, Execute, ModelList};
 pub use crate::console::{Console, Format};
-use crate::text::{shell_path, shell_word};
+use crate::text::shell_word;
 
 /// The commands that only some programs have. The program `seedbed` has them all.
 pub const OPTIONAL_COMMANDS: [&str; 9] =
@@ -85,7 +81,6 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
         Err(error) => return report_usage::<C>(&error, &registry),
     };
     let mut console = Console::new(line.format, program);
-    console.permissions = permissions_of(&line);
     console.suggests_release_build = info.is_development_build;
     let registry = line.allow_run.into_iter().fold(registry, Registry::allowing_program);
     let registry = line.allow_env.into_iter().fold(registry, Registry::allowing_import);
@@ -97,14 +92,6 @@ fn run_command<C: Execute>(registry: Registry, info: ProgramInfo) -> Exit {
     let exit = exit.or(console.exit());
     console.print_verdict(exit);
     exit.or(console.exit())
-}
-
-fn permissions_of<C: Execute>(line: &CommandLine<C>) -> String {
-    let folders = line.allow_read.iter().map(|path| format!(" --allow-read {}", shell_path(path)));
-    let programs = line.allow_run.iter().map(|name| format!(" --allow-run {}", shell_word(name)));
-    let imports = line.allow_env.iter().map(|name| format!(" --allow-env {}", shell_word(name)));
-    let trust = if line.trust { " --trust" } else { "" };
-    folders.chain(programs).chain(imports).collect::<String>() + trust
 }
 
 /// The declaration of a program's command line, with its help.

@@ -28,20 +28,22 @@ pub fn welcome(testbed: &Testbed, console: &Console, has_command: fn(&str) -> bo
             ("copy raft/quickstart", "a copy of a scenario, for editing"),
         ],
         false => &[
-            ("run SCENARIO.json", "one seed of a scenario"),
+            ("help run", "how to run one seed of a scenario"),
             ("sweep scenarios", "many seeds of each scenario in a folder"),
         ],
     };
     let mut examples = first.to_vec();
     examples.extend([
-        ("replay FAILURE.json", "the same run again, event for event"),
-        ("shrink FAILURE.json", "a smaller scenario that still fails"),
+        ("help replay", "how to repeat a failure exactly"),
+        ("help shrink", "how to make a failure smaller"),
         ("list", "protocols, scenarios, faults, bugs"),
         ("new my-protocol", "a package for your own protocol"),
         ("new --lab raft", "a lab of the course"),
         ("maelstrom test --help", "tests of a program in any language"),
     ]);
-    examples.retain(|(arguments, _)| arguments.split(' ').next().is_some_and(has_command));
+    examples.retain(|(arguments, _)| {
+        arguments.split(' ').next().is_some_and(|name| name == "help" || has_command(name))
+    });
     examples.push(("help", "all commands, and the exit codes"));
     format!(
         "{ABOUT}\n\n\
@@ -69,5 +71,5 @@ pub fn suggest_next_steps(testbed: &Testbed, console: &Console, name: &str) {
 /// The name of the first scenario in the library's folder `FOLDER/bugs`.
 fn first_bug_scenario(testbed: &Testbed, folder: &str) -> Option<String> {
     let bugs = testbed.files.library.files_below(&Path::new(ROOT).join(folder).join("bugs"));
-    Some(testbed.load(bugs.first()?, &[]).ok()?.scenario.name)
+    Some(testbed.load(bugs.first()?).ok()?.scenario.name)
 }

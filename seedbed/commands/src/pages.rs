@@ -23,9 +23,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::excerpt::excerpt;
+use crate::pasteable::{allow_inputs, permissions};
 use crate::reruns::Reruns;
 use crate::signals::STOP;
-use crate::text::{allow_inputs, describe_other_result, permissions, shell_path};
+use crate::text::{describe_other_result, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 /// `report` records the states of a run without a violation for this many events.

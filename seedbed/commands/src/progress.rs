@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_types, reason = "rates on stderr; no run sees them")]
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -10,11 +11,13 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use seedbed_scenarios::harness::outcome::describe_violation;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
-use seedbed_scenarios::sweep::{ActiveRun, Progress, SweepObserver, SweepPlan};
+use seedbed_scenarios::sweep::{ActiveRun, Progress, Regression, SweepObserver, SweepPlan};
 use seedbed_scenarios::util::text::count_of;
 
+use crate::pasteable::NamedSeed;
 use crate::signals::{STATUS_WANTED, STOP};
-use crate::text::{plain, push_field, run_command};
+use crate::sweeps::print_regression;
+use crate::text::{plain, push_field};
 use crate::{Console, Exit};
 
 /// The time that runs get to end after Ctrl-C or SIGTERM. Slurm and Kubernetes wait for 30 s.
@@ -45,21 +48,13 @@ pub struct Reporter<'a> {
 struct LastReport(Instant, Option<u64>);
 
 impl<'a> Reporter<'a> {
-    /// A reporter for a sweep that begins now.
+    /// A reporter for a sweep of so many runs.
     pub fn new(console: &'a Console, total: Option<u64>) -> Reporter<'a> {
         let template = match total {
             Some(_) => "{wide_bar} {pos}/{len} seeds {percent}% {msg} eta {eta}",
             None => "{spinner} {pos} seeds {msg} {elapsed}",
         };
-        Reporter::with_bar(console, new_bar(console, total, template))
-    }
-
-    /// A reporter that only watches for runs that do not end.
-    pub fn without_bar(console: &'a Console) -> Reporter<'a> {
-        Reporter::with_bar(console, ProgressBar::hidden())
-    }
-
-    fn with_bar(console: &'a Console, bar: ProgressBar) -> Reporter<'a> {
+        let bar = new_bar(console, total, template);
         let lines = Mutex::new(LastReport(Instant::now(), None));
         let (release_note, checking_note) = (Once::new(), Once::new());
         Reporter { console, bar, lines, stopped_at: OnceLock::new(), release_note, checking_note }
@@ -106,6 +101,22 @@ pub fn new_bar(console: &Console, total: Option<u64>, template: &str) -> Progres
 }
 
 impl SweepObserver for Reporter<'_> {
+    fn retried(&self, regression: &Regression) {
+        print_regression(self.console, regression);
+    }
+
+    /// The recorded failures have run before, and must not spoil the rate.
+    fn begins(&self, _: &SweepPlan) {
+        self.bar.reset_elapsed();
+        *self.lines.lock().unwrap_or_else(PoisonError::into_inner) =
+            LastReport(Instant::now(), None);
+    }
+
+    fn recorded(&self, entry: &Path) {
+        self.bar.finish_and_clear();
+        self.console.print_stderr(&format!("new: {}\n", entry.display()));
+    }
+
     fn finished(&self, progress: Progress) {
         if self.console.suggests_release_build && is_long(&progress, self.bar.elapsed()) {
             let print = || self.console.print_stderr(RELEASE_NOTE);
@@ -128,11 +139,11 @@ impl SweepObserver for Reporter<'_> {
         }
         let mut text =
             format!("found: {} {}\n", unit.scenario.name, plain(&describe_violation(record)));
-        push_field(
-            &mut text,
-            "run",
-            &run_command(self.console, unit, record.seed).unwrap_or_default(),
-        );
+        if let Some(source) = &unit.source {
+            let Unit { protocol, point, .. } = unit;
+            let seed = NamedSeed { source, protocol, point, seed: record.seed };
+            push_field(&mut text, "run", &seed.command(self.console, "run"));
+        }
         self.bar.suspend(|| self.console.print_stderr(&text));
     }
 

@@ -1,4 +1,4 @@
-//! Runners for work that repeats a run: one reports its progress, and one saves a repetition.
+//! A runner that reports the progress of work that repeats a run.
 
 #![expect(clippy::disallowed_types, reason = "progress on stderr; no run sees it")]
 
@@ -82,33 +82,5 @@ impl Runner for Reruns<'_> {
 impl ScenarioLoader for Reruns<'_> {
     fn prepare(&self, scenario: &Value, protocol: &str) -> Option<Unit> {
         self.testbed.prepare(scenario, protocol)
-    }
-}
-
-/// A testbed that answers the first request for one seed with a run that has already ended.
-pub(crate) struct ReusingRunner<'a> {
-    testbed: &'a Testbed,
-    finished: Mutex<Option<RunOutput>>,
-}
-
-impl<'a> ReusingRunner<'a> {
-    pub(crate) fn new(testbed: &'a Testbed, finished: Option<&RunOutput>) -> ReusingRunner<'a> {
-        ReusingRunner { testbed, finished: Mutex::new(finished.cloned()) }
-    }
-
-    fn take_finished(&self, seed: u64, options: &RunOptions) -> Option<RunOutput> {
-        let is_untraced = options.trace == TraceLevel::default();
-        let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
-        finished.take_if(|output| is_untraced && output.record.seed == seed)
-    }
-}
-
-impl Runner for ReusingRunner<'_> {
-    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
-        self.take_finished(seed, options).unwrap_or_else(|| self.testbed.run(unit, seed, options))
-    }
-
-    fn reachable(&self, protocol: &str) -> Option<Reachable> {
-        self.testbed.reachable(protocol)
     }
 }

@@ -5,13 +5,8 @@ use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_scenarios::failure::{Failure, FailureReport};
-use seedbed_scenarios::format::Catalog;
-use seedbed_scenarios::format::imports::name_of;
-use seedbed_scenarios::harness::testbed::GENERATED;
 pub use seedbed_scenarios::harness::text::{panic_help, push_field, shell_path, shell_word};
-use seedbed_scenarios::load::library::is_built_in;
-use seedbed_scenarios::load::{Point, Unit};
-use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
+use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{CheckReport, RUN_PANICKED, RunRecord, Verdict};
 use seedbed_scenarios::sweep::{Description, service_table};
 use seedbed_scenarios::util::text::abridge_values;
@@ -22,6 +17,7 @@ use serde_json::Value;
 
 use crate::Console;
 use crate::pages::has_page;
+use crate::pasteable::{permissions, permissions_of};
 
 /// The width to which text is wrapped.
 const COLUMNS: usize = 100;
@@ -133,7 +129,7 @@ impl<'a> FailureBlock<'a> {
 /// Names the variables that a replay needs.
 fn describe_imports(failure: &Failure) -> String {
     let mut text = String::new();
-    let imported = imported_names(&failure.scenario);
+    let imported = Vec::from_iter(permissions_of(failure).variables);
     if !imported.is_empty() {
         let note = format!(
             "seedbed has not stored {}, so a replay needs the same values.",
@@ -198,79 +194,6 @@ fn scenario_text(scenario: &Value) -> String {
         lines.push(format!("  \"{name}\": {text}"));
     }
     format!("{{\n{}\n}}\n", lines.join(",\n"))
-}
-
-/// The command that replays a failure file.
-pub fn replay_command(console: &Console, path: &Path) -> String {
-    failure_command(console, "replay", path)
-}
-
-/// The command that runs one seed of a sweep again. `None` if the unit has no file.
-pub fn run_command(console: &Console, unit: &Unit, seed: u64) -> Option<String> {
-    let arguments =
-        seed_arguments(console, unit.source.as_deref()?, &unit.protocol, &unit.point, seed);
-    Some(format!("{} run {arguments}", console.program))
-}
-
-/// The arguments that name one seed of the scenario in `source`, at one point of a sweep.
-pub(crate) fn seed_arguments(
-    console: &Console,
-    source: &Path,
-    protocol: &str,
-    point: &Point,
-    seed: u64,
-) -> String {
-    let mut point = point.clone();
-    let mut arguments = shell_path(source);
-    if source == Path::new(GENERATED) {
-        point.retain(|path, _| path != "name" && path != "protocol");
-        arguments = format!("--protocol {}", shell_word(protocol));
-    }
-    for (path, value) in &point {
-        arguments += &format!(" --set {}", shell_word(&format!("{path}={value}")));
-    }
-    format!("{arguments} --seed {seed}{}", console.permissions)
-}
-
-/// A command on a failure file, with the permissions that it needs.
-pub fn failure_command(console: &Console, command: &str, path: &Path) -> String {
-    let inputs = Failure::read(path, &Catalog::default()).map(|failure| permissions(&failure));
-    format!("{} {command} {}{}", console.program, shell_path(path), inputs.unwrap_or_default())
-}
-
-/// The options, such as `--allow-run`, that a command needs to repeat a failure.
-pub fn permissions(failure: &Failure) -> String {
-    let mut options = allow_inputs(&failure.scenario);
-    let programs = failure.external.as_ref().map_or(&[][..], |external| &external.programs);
-    let imported = imported_names(&failure.scenario);
-    if !imported.is_empty() {
-        let words = Vec::from_iter(imported.iter().map(|name| shell_word(name)));
-        options += &format!(" --allow-env {}", words.join(","));
-    }
-    if programs.len() > LISTED_PROGRAMS_MAX {
-        return options + " --trust";
-    }
-    for program in programs {
-        options += &format!(" --allow-run {}", shell_word(program));
-    }
-    options
-}
-
-/// The variables and secrets that a scenario imports.
-fn imported_names(scenario: &Value) -> Vec<&str> {
-    let keys = scenario["imports"].as_object().into_iter().flat_map(|imports| imports.keys());
-    let mut names = Vec::from_iter(keys.map(|key| name_of(key)));
-    names.dedup();
-    names
-}
-
-/// The `--allow-read` options for a scenario's inputs. A copy of the scenario needs them if it is
-/// in another folder.
-pub fn allow_inputs(scenario: &Value) -> String {
-    let inputs = scenario["inputs"].as_array().into_iter().flatten();
-    let paths = inputs.filter_map(|input| input["files"].as_str());
-    let paths = paths.filter(|path| !is_built_in(Path::new(path)));
-    paths.map(|path| format!(" --allow-read {}", shell_word(path))).collect()
 }
 
 /// Indents every line of a text.

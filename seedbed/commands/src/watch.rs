@@ -61,7 +61,7 @@ impl WatchedFiles {
     }
 
     /// Names the files that were added, changed or removed since. `None` if there are none.
-    pub(crate) fn describe_changes(&self) -> Option<String> {
+    pub fn describe_changes(&self) -> Option<String> {
         let (before, now) = (&self.versions, self.read_versions());
         let mut changed = BTreeSet::from_iter(before.keys().chain(now.keys()));
         changed.retain(|path| before.get(*path) != now.get(*path) && !self.is_output(path));

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_commands::commands::sweep::{FrontEndOptions, SweepArgs};
 use seedbed_commands::flags::{ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, with_note};
+use seedbed_commands::sweeps::{Destination, Presenter, SweepChoices};
 use seedbed_commands::text::{describe_services, indented, shell_path};
 use seedbed_commands::watch::WatchedFiles;
 use seedbed_commands::{CommandError, Console, Exit, Testbed, store};
@@ -16,8 +16,8 @@ use seedbed_scenarios::format::programs::MOUNT_PREFIX;
 use seedbed_scenarios::format::{Errors, Nanos, read_regular};
 use seedbed_scenarios::load::{Runner, Unit};
 use seedbed_scenarios::run::{RunOptions, RunOutput, RunRecord, SeriesOptions, Verdict};
-use seedbed_scenarios::sweep::{SeedRange, Seeds};
-use seedbed_server::{BootMode, NOT_SIMULATED, describe_sharing};
+use seedbed_scenarios::sweep::{Problem, SeedRange, Seeds};
+use seedbed_server::{BootMode, NOT_SIMULATED, UPGRADE_TESTED, describe_sharing};
 use serde_json::{Value, json};
 
 use crate::listing;
@@ -160,27 +160,40 @@ impl TestArgs {
         let file = self.save_scenario(&folder, &unit)?;
         let names = Vec::from_iter(application.hosts.iter().map(|host| host.name.as_str()));
         console.print_stderr(&format!("testing {} with {}\n", names.join(", "), shell_path(&file)));
-        let output = OutputFlags { out: Some(folder.to_path_buf()), ..self.output };
-        let mut sweep = SweepArgs::of_files(vec![file], many, output, self.verbose);
-        sweep.resume = self.resume;
-        sweep.front_end = FrontEndOptions {
-            folder: Some(folder.clone()),
-            inputs,
-            fatal_properties: START_FAILURES,
+        let overwrites = self.output.overwrite;
+        let destination = Destination { folder: folder.clone(), overwrites, resumes: self.resume };
+        let choices = SweepChoices::begin(testbed, console, &many)?;
+        let mut sweep = choices.sweep_of_files(vec![file], destination)?;
+        sweep.options.fatal_properties = START_FAILURES;
+        sweep.finished_run = finished_run;
+        let presenter = Presenter {
+            console,
+            junit: many.junit.file.as_deref(),
+            is_verbose: self.verbose.is_set,
             hides_protocol: true,
-            finished_run,
         };
-        Ok(match sweep.execute(testbed, console)? {
+
+        let mut report = presenter.run(&sweep)?;
+        if let Some(changes) = inputs.describe_changes() {
+            console.print_stderr(&format!("warning: {changes}, so a run may not replay\n"));
+            console.conclude(changes);
+            report.blame_changed_input();
+        }
+        let have_runs_passed = report.exit() == Exit::Success;
+        if have_runs_passed && sweep.finished_run.is_some() {
             // With `--set`, the scenario may tolerate the failure of the first run.
-            Exit::Success if sweep.front_end.finished_run.is_some() => {
-                console.conclude("no run had faults, because the first did not pass".to_owned());
-                Exit::Unknown
-            }
-            Exit::Success => {
-                describe_pass(console, application, &unit, passed_run.as_deref(), &folder)
-            }
-            other => other,
-        })
+            report.add_problem(Problem::NoFaults);
+        } else if have_runs_passed
+            && application.plan.upgrade.is_some()
+            && report.tallies[0].reached(UPGRADE_TESTED) == 0
+        {
+            report.add_problem(Problem::UpgradeUntested);
+        }
+        let exit = presenter.show(&sweep, &mut report)?;
+        if have_runs_passed && sweep.finished_run.is_none() {
+            describe_pass(console, application, &unit, passed_run.as_deref(), &folder);
+        }
+        Ok(exit)
     }
 
     /// Runs the new version alone, and fits the plan to that run. Then runs the upgrade, if any.
@@ -268,17 +281,18 @@ impl TestArgs {
         plan.upgrade = plan.upgrade.filter(|_| upgrades);
         plan.has_faults = false;
         plan.params["boot"] = json!(boot);
-        let is_kept = |setting: &&String| {
-            !["faults", "params.upgrade", "params.boot"].iter().any(|own| setting.starts_with(own))
-        };
-        let settings = Vec::from_iter(self.set.settings.iter().filter(is_kept).cloned());
+        let mut settings = self.set.parse()?;
+        settings.retain(|setting| {
+            let path = setting.path.to_string();
+            !["faults", "params.upgrade", "params.boot"].iter().any(|own| path.starts_with(own))
+        });
         let scenario = application.scenario_with(&plan);
         Ok(testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &settings)?.remove(0))
     }
 
     fn load(&self, testbed: &Testbed, application: &Application) -> Result<Unit, CommandError> {
         let scenario = application.scenario();
-        match testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &self.set.settings) {
+        match testbed.units_of_value(Path::new(SCENARIO_FILE), &scenario, &self.set.parse()?) {
             Ok(mut units) => Ok(units.remove(0)),
             Err(CommandError::Scenarios(all)) => {
                 let errors = all.iter().flat_map(Errors::list);
@@ -305,6 +319,7 @@ impl TestArgs {
     fn claim_folder(&self) -> Result<OutputFolder, CommandError> {
         let store = OutputFolder::default().folder(STORE);
         if self.resume {
+            self.output.claim_resumed_report(&self.many.junit)?;
             let latest = store.folder(fs::read_link(store.join("latest")).unwrap_or_default());
             return Ok(self.output.out.as_ref().map_or(latest, OutputFolder::typed).lock()?);
         }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use seedbed_commands::{Console, Exit};
+use seedbed_commands::Console;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::read_rows;
@@ -63,14 +63,14 @@ fn good_answers(record: &RunRecord) -> u64 {
     record.services.values().map(|activity| activity.answers - activity.errors).sum()
 }
 
-/// Qualifies a sweep that has passed, and returns the exit code. `calm` is the run without faults.
+/// Qualifies a sweep whose runs have passed. `calm` is the run without faults.
 pub(crate) fn describe_pass(
     console: &Console,
     application: &Application,
     unit: &Unit,
     calm: Option<&RunRecord>,
     folder: &Path,
-) -> Exit {
+) {
     let Totals { runs, good_answers: answers, tested_upgrades, warm_boots, working_time: time } =
         Totals::read(folder);
     if unit.scenario.faults.is_empty() {
@@ -104,12 +104,11 @@ pub(crate) fn describe_pass(
         console.conclude("no driver: only the health of the services was checked".to_owned());
     }
     if application.plan.upgrade.is_none() {
-        return Exit::Success;
+        return;
     }
     console.conclude("with an upgrade".to_owned());
     if let missed @ 1.. = runs - tested_upgrades {
         console.conclude(format!("the driver missed its end in {missed} of {runs} runs"));
         console.print_aside(UPGRADE_HELP);
     }
-    if tested_upgrades == 0 { Exit::Unknown } else { Exit::Success }
 }

@@ -329,6 +329,6 @@ impl Marks {
             suite.add_test_cases(part.tests.iter().map(|test| test.to_junit(&class)));
             report.add_test_suite(suite);
         }
-        report.to_string().map_err(io::Error::other)
+        seedbed_commands::junit::to_xml(&report).map_err(io::Error::other)
     }
 }

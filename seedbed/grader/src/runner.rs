@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use seedbed_commands::flags::ManyRunsFlags;
 use seedbed_commands::pages::{has_page, write_pages};
-use seedbed_commands::text::replay_command;
+use seedbed_commands::pasteable::failure_command;
 use seedbed_commands::{CommandError, Console, Exit, Testbed};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::load::Runner;
@@ -159,7 +159,8 @@ impl Grader<'_> {
                 break;
             }
             let outcome = self.sweep(grading.lab, batch, &grading.marks)?;
-            grading.is_interrupted = outcome.sweep.ended == SweepEnd::Interrupted;
+            grading.is_interrupted =
+                outcome.sweep.header.circumstances.ended == SweepEnd::Interrupted;
             for (unit, test) in batch.tests.iter().enumerate() {
                 self.mark(grading, test, unit, &outcome);
             }
@@ -175,7 +176,7 @@ impl Grader<'_> {
         marks.failed_seeds += tally.fail;
         marks.hidden.extend(&outcome.hidden[unit]);
 
-        let own_failures = sweep.written.iter().filter(|written| written.job.unit == unit);
+        let own_failures = sweep.failures.iter().filter(|written| written.job.unit == unit);
         let shortest = own_failures
             .filter(|written| !written.report.failure.is_too_slow())
             .min_by_key(|written| written.report.failure.event);
@@ -183,13 +184,15 @@ impl Grader<'_> {
         let (grade, problem) = if let Some(run) = &tally.first_panic {
             // No code of the student runs outside a handler.
             (Grade::Unknown, TestProblem::internal_error(run.seed, &run.why))
-        } else if let Some(broken) = sweep.broken.iter().find(|broken| broken.unit == unit) {
+        } else if let Some(broken) =
+            sweep.execution.broken.iter().find(|broken| broken.unit == unit)
+        {
             (Grade::Fail, TestProblem::nondeterministic(broken.seed))
         } else if let Some(written) = shortest {
             (Grade::Fail, self.problem_of(test, written))
         } else if let Some(run) = unknown.filter(|_| !sweep.verdicts[unit].findings.is_empty()) {
             (Grade::Unknown, TestProblem::unknown(run.seed, &run.why))
-        } else if sweep.ended == SweepEnd::TimeUp {
+        } else if sweep.header.circumstances.ended == SweepEnd::TimeUp {
             (Grade::Unknown, TestProblem::out_of_time())
         } else {
             // A sweep of generated scenarios tolerates rare runs without a verdict, but only beside
@@ -237,7 +240,7 @@ impl Grader<'_> {
             file: Some(written.path.to_path_buf()),
             page: None,
             log: None,
-            replay: Some(replay_command(self.console, &written.path)),
+            replay: Some(failure_command(self.console, "replay", &written.path, failure)),
             stricter: test.stricter.clone().filter(|_| rule.is_none()),
         }
     }

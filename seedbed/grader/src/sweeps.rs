@@ -12,11 +12,12 @@ use seedbed_commands::progress::new_bar;
 use seedbed_commands::signals::STOP;
 use seedbed_commands::{CommandError, Exit};
 use seedbed_labs::raft::StateField;
+use seedbed_scenarios::harness::Sweep;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::{RunOutput, Warning};
 use seedbed_scenarios::sweep::{
-    ActiveRun, Job, Progress, Seeds, Shard, SweepObserver, SweepOptions, SweepOutcome, SweepPlan,
-    SweepSettings, header_of, run_sweep,
+    ActiveRun, Job, Progress, Seeds, Shard, SweepObserver, SweepOptions, SweepPlan, SweepReport,
+    TimeLimit,
 };
 use serde_json::{Value, json};
 
@@ -41,7 +42,7 @@ pub struct Batch<'a> {
 }
 
 pub struct BatchOutcome {
-    pub sweep: SweepOutcome,
+    pub sweep: SweepReport,
     /// For each test, the fields that a server has hidden in any of its runs.
     pub hidden: Vec<BTreeSet<StateField>>,
 }
@@ -57,29 +58,23 @@ impl Grader<'_> {
         let units = batch.tests.iter().map(|test| self.unit_of(lab, test));
         let plan =
             SweepPlan::new(units.collect::<Result<_, _>>()?, batch.seeds.clone(), Shard::WHOLE);
-        let build = self.testbed.build()?;
-        let header = header_of(&plan, &build, &SweepSettings::default());
         let is_second = batch.round == Round::Second;
         let time_limit = self.many.time_limit.get().filter(|_| is_second);
         let options = SweepOptions {
             jobs: self.many.jobs.get(),
-            time_max: time_limit.map(|limit| limit / lab.tests().count() as u32),
+            limit: TimeLimit::new(time_limit.map(|all| all / lab.tests().count() as u32), &STOP),
             fail_fast: self.many.fail_fast.filter(|_| is_second),
-            fatal_properties: &[],
-            out: None,
-            failures: failures_folder(self.out.as_ref()),
-            resume: false,
-            series: None,
-            stop: &STOP,
+            failures: Some(failures_folder(self.out.as_ref())),
             patience: Duration::from_secs(if self.solution.program.is_some() { 600 } else { 30 }),
+            ..SweepOptions::default()
         };
         let bar = new_bar(self.console, plan.total, "{wide_bar} {pos}/{len} seeds");
         let hidden = Mutex::new(vec![BTreeSet::new(); batch.tests.len()]);
         let has_first_test =
             lab.tests().next().is_some_and(|first| first.name == batch.tests[0].name);
         let observer = BatchObserver { grader: self, batch, earlier, has_first_test, bar, hidden };
-        let sweep = run_sweep(&plan, &header, &build, self.testbed, &options, &observer, false)?;
-        if let Some(error) = &sweep.write_error {
+        let sweep = Sweep::new(self.testbed, plan, options).run(&observer)?;
+        for error in &sweep.execution.write_errors {
             self.console.print_stderr(&format!("warning: cannot save a failure: {error}\n"));
         }
         Ok(BatchOutcome {

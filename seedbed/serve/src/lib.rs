@@ -10,6 +10,7 @@ use seedbed_commands::{CommandError, Console, Execute, Exit, ProgramInfo, Testbe
 use seedbed_common::AnyProtocol;
 use seedbed_native::{HostPlan, NativeProtocol, RuntimeBug, why_refused};
 use seedbed_scenarios::format::Nanos;
+use seedbed_scenarios::format::Setting;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::hosts_of;
 use seedbed_sim::NodeId;
@@ -172,15 +173,15 @@ impl ServeArgs {
         let hosts = self.local.map_or(self.addresses.len(), usize::from);
         let is_protocol = testbed.runner.catalog.protocols.contains_key(&self.subject);
         let is_scenario = self.subject.contains(['/', '.']) || Path::new(&self.subject).is_file();
+        let mut settings = Setting::parse_all(&self.settings)?;
         let units = if !is_protocol && is_scenario {
-            testbed.load_units(Path::new(&self.subject), &self.settings, &|_| {})?
+            testbed.load_units(Path::new(&self.subject), &settings, &|_| {})?
         } else {
             // A protocol that cannot run might also fail to load, for a less useful reason.
             if is_protocol {
                 find_native(testbed, info, &self.subject)?;
             }
-            let mut settings = vec![format!("protocol={:?}", self.subject)];
-            settings.extend(self.settings.iter().cloned());
+            settings.insert(0, Setting::of_protocol(&self.subject));
             let scenario = json!({ "protocol": self.subject, "nodes": hosts });
             testbed.units_of_value(Path::new("serve"), &scenario, &settings)?
         };

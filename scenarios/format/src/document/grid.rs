@@ -135,8 +135,7 @@ impl Document {
             return Ok(settings);
         }
         let variant = variants.swap_remove(index);
-        let own =
-            variant.set.iter().map(|(path, value)| Setting::parse(&format!("{path}={value}")));
+        let own = variant.set.iter().map(|(path, value)| Setting::new(path, value.clone()));
         let own = own.collect::<Result<Vec<Setting>, Error>>()?;
         self.variant = Some((variant, Path::root().key("variants").index(index)));
         Ok([own, settings].concat())

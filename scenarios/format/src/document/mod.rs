@@ -42,7 +42,7 @@ pub struct Document {
 
 impl Document {
     /// Applies `path=value` settings to a file.
-    pub(super) fn new(merged: MergedFiles, settings: &[String]) -> Result<Document, Errors> {
+    pub(super) fn new(merged: MergedFiles, settings: &[Setting]) -> Result<Document, Errors> {
         let MergedFiles { sources, value, origins } = merged;
         let mut document = Document {
             sources,
@@ -57,14 +57,8 @@ impl Document {
         add_heading(&mut document);
         let variants = document.read_sweep_fields()?;
         let own_protocol = document.value["protocol"].clone();
-        let (mut parsed, mut errors) = (Vec::new(), Vec::new());
-        for text in settings {
-            match Setting::parse(text) {
-                Ok(setting) => parsed.push(setting),
-                Err(error) => errors.push(error),
-            }
-        }
-        for setting in document.choose_variant(variants, parsed)? {
+        let mut errors = Vec::new();
+        for setting in document.choose_variant(variants, settings.to_vec())? {
             errors.extend(document.apply(setting).err());
         }
         Errors::check(errors)?;
@@ -76,7 +70,7 @@ impl Document {
     pub(super) fn apply(&mut self, setting: Setting) -> Result<(), Error> {
         if let Err(problem) = setting.apply(&mut self.value) {
             return Err(self.locate_in_grid(&setting, &problem).unwrap_or_else(|| {
-                let message = format!("in `--set {}`: {}", setting.text, problem.message);
+                let message = format!("in {}: {}", setting.flag(), problem.message);
                 Error::new(ErrorKind::CommandLine, problem.path, message).help(problem.help)
             }));
         }
@@ -166,7 +160,7 @@ impl Document {
             return error;
         }
         if let Some(setting) = setting.filter(|setting| setting.path.holds(&path)) {
-            let message = format!("{} (from {})", problem.message, Setting::flag_of(&setting.text));
+            let message = format!("{} (from {})", problem.message, setting.flag());
             return Error::new(ErrorKind::CommandLine, path, message).help(problem.help);
         }
         let source = match path.0.first() {

@@ -13,6 +13,7 @@ use crate::file_kind::is_clearly_scenario;
 use crate::files::Files;
 use crate::migrate::ScenarioMigration;
 use crate::path::Path;
+use crate::set::Setting;
 use crate::source::{MergedFiles, ParsedFile, Source, parse};
 use crate::spec::Scenario;
 
@@ -24,7 +25,7 @@ pub(super) fn read_with_bases(
     files: &dyn Files,
     path: &FilePath,
     bytes: &[u8],
-    settings: &[String],
+    settings: &[Setting],
     catalog: &Catalog,
 ) -> Result<MergedFiles, Errors> {
     let chain = vec![files.identity(path)];

@@ -2,6 +2,7 @@
 
 mod defaults;
 mod extends;
+mod file;
 mod foreign;
 mod inputs;
 mod pins;
@@ -15,6 +16,7 @@ mod valid;
 
 use std::path::Path as FilePath;
 
+pub use self::file::ScenarioFile;
 pub use self::read::{parse_document, read_document};
 pub use self::stages::load_document;
 use crate::catalog::Catalog;
@@ -23,7 +25,6 @@ use crate::files::{DiskFiles, Files};
 use crate::loaded::LoadedScenario;
 use crate::set::Setting;
 use crate::spec::Scenario;
-use crate::vary::SWEEP_FIELDS;
 
 /// Loads a scenario file from disk, through all stages.
 ///
@@ -47,29 +48,8 @@ pub fn load_from(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<LoadedScenario, Errors> {
-    let loaded = read_document(files, path, settings, catalog).and_then(|read| {
-        if read.replaced_protocol.is_none() {
-            return load_document(files, read, catalog);
-        }
-        let can_judge_file = !settings.is_empty() && swap::has_own_protocol(&read, catalog);
-        let adapted = swap::load_adapted(files, read, catalog);
-        // A mistake in the file is an error, and not a reason to skip it.
-        if can_judge_file && adapted.as_ref().is_err_and(Errors::is_skip) {
-            load_from(files, path, &[], catalog)?;
-        }
-        adapted
-    });
-    let errors = match loaded {
-        Err(errors) if !errors.is_skip() => errors,
-        loaded => return loaded,
-    };
-    // A setting can cause an error in another field. Load the file without the settings to find out
-    // whether they are the cause. An error in `vary` has its place already.
-    let is_in_vary = errors.list().iter().all(|error| error.path().is_in_any(&SWEEP_FIELDS));
-    let is_file_right =
-        !settings.is_empty() && !is_in_vary && load_from(files, path, &[], catalog).is_ok();
-    let flags: Vec<String> = settings.iter().map(|text| Setting::flag_of(text)).collect();
-    Err(if is_file_right { errors.of_settings(&flags) } else { errors })
+    let settings = Setting::parse_all(settings)?;
+    ScenarioFile::read(files, path, &settings, catalog)?.load(files, &settings, catalog)
 }
 
 /// Like [`load`], for text in memory, such as a scenario embedded in a failure file. `path` appears

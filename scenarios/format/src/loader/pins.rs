@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::document::Document;
 use crate::error::Errors;
 use crate::path::Path;
-use crate::set::Setting;
+use crate::set::{Setting, SettingOrigin};
 
 /// Sets the pinned values. Removes the pins that `--set` overrides, so that a failure file of the
 /// result loads the same values again.
@@ -31,7 +31,7 @@ pub(crate) fn apply_pins(document: &mut Document) -> Result<(), Errors> {
                 }
                 continue;
             }
-            let pin = Setting { path, value, text: key.clone() };
+            let pin = Setting { path, value, text: key.clone(), origin: SettingOrigin::File };
             if pin.apply(&mut document.value).is_err() {
                 return Err(wrong(document, "the scenario has no such place"));
             }

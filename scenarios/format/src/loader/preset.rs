@@ -7,7 +7,7 @@ use crate::document::Document;
 use crate::error::Errors;
 use crate::names::suggest;
 use crate::path::Path;
-use crate::set::Setting;
+use crate::set::{Setting, SettingOrigin};
 
 /// The document must have no choices left. A protocol in a list need not have the preset.
 pub(super) fn expand(document: &mut Document, catalog: &Catalog) -> Result<(), Errors> {
@@ -60,7 +60,7 @@ fn fill(scenario: &mut Value, field: &str, values: &Value) {
             _ => false,
         };
         if is_open {
-            let setting = Setting { path, value: value.clone(), text };
+            let setting = Setting { path, value: value.clone(), text, origin: SettingOrigin::File };
             assert!(setting.apply(scenario).is_ok(), "a preset has no path into a list");
         }
     }

@@ -2,12 +2,12 @@
 
 use std::path::Path as FilePath;
 
-use super::extends::read_with_bases;
+use super::file::ScenarioFile;
 use crate::catalog::Catalog;
 use crate::document::Document;
-use crate::error::{Error, ErrorKind, Errors};
+use crate::error::Errors;
 use crate::files::Files;
-use crate::path::Path;
+use crate::set::Setting;
 
 /// Reads a file and its base files, and applies `path=value` settings. The catalog tells an old
 /// name of a built-in protocol from the same name in a user's own.
@@ -20,11 +20,8 @@ pub fn read_document(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<Document, Errors> {
-    let bytes = files.read(path).map_err(|error| {
-        let message = format!("cannot read `{}`: {error}", path.display());
-        Errors::from(Error::new(ErrorKind::Io, Path::root(), message))
-    })?;
-    parse_document(files, path, &bytes, settings, catalog)
+    let settings = Setting::parse_all(settings)?;
+    ScenarioFile::read(files, path, &settings, catalog)?.at(&settings)
 }
 
 /// Like [`read_document`], for bytes in memory. `extends` is relative to `path`.
@@ -38,5 +35,6 @@ pub fn parse_document(
     settings: &[String],
     catalog: &Catalog,
 ) -> Result<Document, Errors> {
-    Document::new(read_with_bases(files, path, bytes, settings, catalog)?, settings)
+    let settings = Setting::parse_all(settings)?;
+    ScenarioFile::parse(files, path, bytes, &settings, catalog)?.at(&settings)
 }

@@ -14,7 +14,7 @@ use crate::error::{ErrorKind, Errors};
 use crate::heading::{FORMAT_VERSION, stated_version};
 use crate::migration_log::MigrationLog;
 use crate::path::Path;
-use crate::set::Setting;
+use crate::set::{Setting, SettingOrigin};
 use crate::source::ParsedFile;
 use crate::vary::names_files;
 
@@ -49,7 +49,7 @@ impl ScenarioMigration {
     pub(crate) fn finish(
         self,
         files: &mut [ParsedFile],
-        settings: &[String],
+        settings: &[Setting],
         catalog: &Catalog,
     ) -> Result<(), Errors> {
         if self.versions.iter().all(|version| *version == Some(FORMAT_VERSION)) {
@@ -135,9 +135,11 @@ pub(super) fn file_with_bare_end(files: &[&Value]) -> Option<usize> {
 
 /// The position of the file whose `mix` has no weight and gets none later. Such a mix sends nothing
 /// today, so it only makes sense with the weights that it used to keep.
-fn file_with_weightless_mix(files: &[&Value], settings: &[String]) -> Option<usize> {
+fn file_with_weightless_mix(files: &[&Value], settings: &[Setting]) -> Option<usize> {
     let grids = files.iter().flat_map(|file| ["vary", "variants", "known"].map(|key| &file[key]));
-    let mut changes = grids.map(Value::to_string).chain(settings.iter().cloned());
+    let mut changes = grids
+        .map(Value::to_string)
+        .chain(settings.iter().map(|one| format!("{}={}", one.path, one.value)));
     if changes.any(|change| change.contains(".mix") || change.contains("\"mix\"")) {
         return None;
     }
@@ -191,7 +193,7 @@ fn apply_study_settings(
             return Err(error(&files[0], "a study cannot set the paths of input files"));
         }
         let owner = owner_of(files, &path);
-        let setting = Setting { path, value, text: text.clone() };
+        let setting = Setting { path, value, text: text.clone(), origin: SettingOrigin::File };
         setting
             .apply(&mut files[owner].value)
             .map_err(|problem| error(&files[0], &problem.message))?;

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use crate::migration_log::MigrationLog;
 use crate::names::{is_valid_name, name_from};
 use crate::path::Path;
-use crate::set::Setting;
+use crate::set::{Setting, SettingOrigin};
 use crate::vary::VariedFields;
 
 pub(super) const PLOT_KEYS: [&str; 4] = ["measures", "picture", "timeline", "published"];
@@ -107,8 +107,12 @@ fn let_setting_win(study: &mut Map<String, Value>, path: &str, value: &Value) {
     let repeat_in = |outer: &str, whole: &mut Value| {
         let Ok(outer) = Path::parse(outer) else { return };
         let Some(inside) = target.0.strip_prefix(&outer.0[..]) else { return };
-        let setting =
-            Setting { path: Path(inside.to_vec()), value: value.clone(), text: path.to_owned() };
+        let setting = Setting {
+            path: Path(inside.to_vec()),
+            value: value.clone(),
+            text: path.to_owned(),
+            origin: SettingOrigin::File,
+        };
         // The reader reports a value that has no such part, because it is not valid either.
         let _ = setting.apply(whole);
     };

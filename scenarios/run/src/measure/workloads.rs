@@ -57,6 +57,17 @@ impl WorkloadSuccesses {
         }
     }
 
+    /// The kinds of operation that some workload has sent, and that have succeeded in none.
+    #[must_use]
+    pub fn kinds_without_success(&self) -> Vec<String> {
+        let mut all = VecMap::<&String, bool>::new();
+        for (kind, has_succeeded) in self.0.values().flatten() {
+            *all.entry(kind).or_default() |= has_succeeded;
+        }
+        let failed = all.into_iter().filter(|(_, has_succeeded)| !has_succeeded);
+        failed.map(|(kind, _)| kind.clone()).collect()
+    }
+
     /// One sentence for each workload that has never succeeded, in all or in part.
     #[must_use]
     pub fn describe_gaps(&self) -> Vec<String> {

@@ -13,30 +13,56 @@ mod folder;
 mod retry;
 mod update;
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use crate::failure::Failure;
 use crate::format::Catalog;
-use crate::load::Unit;
-
-pub use self::retry::{EntryStatus, RetriedEntry};
-pub use self::update::{CampaignWriter, unexpected_failures};
 use crate::harness::Testbed;
+use crate::load::Unit;
+use crate::sweep::SweepOptions;
+
+pub use self::retry::RetriedEntries;
 
 /// The record in the working directory, as one sweep sees it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub struct CampaignRecord<'a> {
     /// Runs the entries. It starts only the programs that the command line allows.
-    pub testbed: &'a Testbed,
+    testbed: Cow<'a, Testbed>,
     /// The scenario of a test, which sees only its own entries. A command sees all.
-    pub test: Option<&'a Unit>,
-    /// The number of threads.
-    pub jobs: usize,
+    test: Option<&'a Unit>,
+    /// Whether the sweep may change the record.
+    is_campaign: bool,
+    jobs: usize,
     /// The real time after which a run counts as stuck.
-    pub patience: Duration,
+    patience: Duration,
 }
 
-impl CampaignRecord<'_> {
+impl<'a> CampaignRecord<'a> {
+    /// The record of a command. Its entries get only the permissions that the swept `units` have.
+    pub fn of_command(
+        testbed: &Testbed,
+        units: &[Unit],
+        options: &SweepOptions<'_>,
+        is_campaign: bool,
+    ) -> CampaignRecord<'a> {
+        let testbed = Cow::Owned(testbed.with_permissions_of(units));
+        let SweepOptions { jobs, patience, .. } = *options;
+        CampaignRecord { testbed, test: None, is_campaign, jobs, patience }
+    }
+
+    /// The entries of the test that sweeps `unit`.
+    pub fn of_test(
+        testbed: &'a Testbed,
+        unit: &'a Unit,
+        options: &SweepOptions<'_>,
+        is_campaign: bool,
+    ) -> CampaignRecord<'a> {
+        let testbed = Cow::Borrowed(testbed);
+        let SweepOptions { jobs, patience, .. } = *options;
+        CampaignRecord { testbed, test: Some(unit), is_campaign, jobs, patience }
+    }
+
     fn catalog(&self) -> &Catalog {
         &self.testbed.runner.catalog
     }

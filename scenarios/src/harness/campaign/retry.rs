@@ -1,26 +1,23 @@
 //! Tries the recorded scenarios again, with their seeds and some more.
 
-use std::fmt;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use super::CampaignRecord;
 use super::folder::{entry_paths, remove_abandoned_drafts};
 use crate::failure::replay::may_be_fixed;
-use crate::failure::{Failure, Sightings, signature_of};
+use crate::failure::{Failure, signature_of};
 use crate::format::{Expect, FileKind};
 use crate::harness::files::read_failure;
 use crate::harness::outcome::describe_violation;
 use crate::harness::{CommandError, Exit};
 use crate::load::Unit;
-use crate::output::OutputFolder;
 use crate::run::{RunOutput, RunRecord, Verdict};
 use crate::sweep::{
-    ActiveRun, Job, Progress, Seeds, Shard, SweepObserver, SweepOptions, SweepPlan, TimeLimit,
-    run_seeds,
+    ActiveRun, FailingRun, Job, Progress, Regression, RegressionStatus, Seeds, Shard,
+    SweepObserver, SweepOptions, SweepPlan, TimeLimit, UnitInfo, run_seeds,
 };
-use crate::util::text::count_of;
 
 /// Almost any change of the code gives a seed another run, so an entry gets this many more.
 const FURTHER_SEEDS: u64 = 50;
@@ -31,103 +28,53 @@ const ALL_UNKNOWN: &str = "the verdict of each run is unknown; `replay` says why
 const UNEXPLAINED: &str =
     "the run differs, but no change of the program explains it; `replay` names the changes";
 
-/// The state of a recorded failure in this build.
-#[derive(Debug)]
-pub enum EntryStatus {
-    /// This run of its scenario fails.
-    Ongoing(Box<RunRecord>),
-    /// No run fails as recorded, but this one fails in another way.
-    FailsDifferently(Box<RunRecord>),
-    /// This many seeds do not show it.
-    NoLongerSeen(u64),
-    /// No seed shows it, but for this reason that proves nothing.
-    Undecided(String),
-    /// For this reason, it is left to another command or test.
-    NotTried(String),
-}
-
-/// An entry of the record, after a sweep has tried it.
-#[derive(Debug)]
-pub struct RetriedEntry {
-    /// Its file.
-    pub path: PathBuf,
-    /// The content, unless the file is a scenario.
-    pub failure: Option<Failure>,
-    /// The result.
-    pub status: EntryStatus,
-}
-
-impl RetriedEntry {
-    /// Its effect on a sweep. `is_known` gets the protocol and the signature of a failing run.
-    pub fn exit(&self, is_known: &dyn Fn(&str, &str) -> bool) -> Exit {
-        match &self.status {
-            EntryStatus::Ongoing(run) | EntryStatus::FailsDifferently(run) => {
-                if is_known(&run.protocol, &signature_of(run)) {
-                    Exit::Success
-                } else {
-                    Exit::Violated
-                }
-            }
-            EntryStatus::Undecided(_) => Exit::Unknown,
-            EntryStatus::NoLongerSeen(_) | EntryStatus::NotTried(_) => Exit::Success,
-        }
-    }
-}
-
-impl fmt::Display for RetriedEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seen = self.failure.as_ref().and_then(|failure| failure.campaign.as_ref());
-        let commits =
-            seen.map_or_else(String::new, |Sightings { first_commit, last_commit, .. }| {
-                format!(" (first commit {first_commit}, last {last_commit})")
-            });
-        self.write_status(f, &commits)?;
-        for note in self.failure.iter().flat_map(|failure| &failure.migration_notes) {
-            write!(f, "\n  note: {note}")?;
-        }
-        Ok(())
-    }
-}
-
-impl RetriedEntry {
-    fn write_status(&self, f: &mut fmt::Formatter<'_>, commits: &str) -> fmt::Result {
-        let path = self.path.display();
-        match &self.status {
-            EntryStatus::Ongoing(record) | EntryStatus::FailsDifferently(record) => {
-                let is_same = matches!(self.status, EntryStatus::Ongoing(_));
-                let state = if is_same { "ongoing" } else { "fails differently" };
-                write!(f, "{state}: {path}{commits}\n  {}", describe_violation(record))
-            }
-            EntryStatus::NoLongerSeen(seeds) => {
-                write!(f, "no longer seen in {}: {path}{commits}", count_of(*seeds, "seed"))
-            }
-            EntryStatus::Undecided(why) => write!(f, "undecided: {path}\n  {why}"),
-            EntryStatus::NotTried(why) => write!(f, "not tried: {path}\n  {why}"),
-        }
-    }
+/// The state of the record before a sweep.
+#[derive(Debug, Default)]
+pub struct RetriedEntries {
+    /// The state of each entry.
+    pub regressions: Vec<Regression>,
+    /// The errors with which a campaign has failed to note that an entry is ongoing.
+    pub write_errors: Vec<String>,
 }
 
 impl CampaignRecord<'_> {
     /// Tries one entry after another. Each gets an equal share of the time that is left, and an
-    /// invalid one does not affect the others. `watch` learns of runs that are stuck.
+    /// invalid one does not affect the others. The `units` of the sweep may list a failure as known.
     pub fn retry_entries(
         &self,
+        units: &[UnitInfo],
         limit: TimeLimit<'_>,
         watch: &dyn SweepObserver,
-    ) -> Result<impl Iterator<Item = Result<RetriedEntry, CommandError>>, CommandError> {
+    ) -> Result<RetriedEntries, CommandError> {
         remove_abandoned_drafts();
         let paths = entry_paths()?;
-        let waiting = (1..=paths.len()).rev();
-        Ok(paths.into_iter().zip(waiting).filter_map(move |(path, waiting)| {
-            let trial = Retry { record: self, limit: limit.share(1.0 / waiting as f64), watch };
-            trial.retry(path).transpose()
-        }))
+        let mut retried = RetriedEntries::default();
+        for (index, path) in paths.iter().enumerate() {
+            let waiting = paths.len() - index;
+            let limit = limit.share(1.0 / waiting as f64);
+            let regression = match (Retry { record: self, units, limit, watch }).retry(path) {
+                Ok(Some(regression)) => regression,
+                Ok(None) => continue,
+                Err(error) => without_runs(path, RegressionStatus::Invalid, error.to_text()),
+            };
+            watch.retried(&regression);
+            if let Err(error) = self.confirm(&regression) {
+                retried.write_errors.push(error.to_text());
+            }
+            retried.regressions.push(regression);
+        }
+        Ok(retried)
     }
+}
+
+fn without_runs(path: &Path, status: RegressionStatus, reason: String) -> Regression {
+    Regression::new(path.display().to_string(), status, reason)
 }
 
 /// The runs of one entry.
 struct Retry<'a> {
     record: &'a CampaignRecord<'a>,
+    units: &'a [UnitInfo],
     limit: TimeLimit<'a>,
     watch: &'a dyn SweepObserver,
 }
@@ -145,25 +92,6 @@ struct RetryEvidence {
     has_verdict: bool,
     /// Whether a change of the program can explain why a run differs from the recorded one.
     may_be_fixed: bool,
-}
-
-impl RetryEvidence {
-    fn into_status(self) -> EntryStatus {
-        let RetryEvidence { planned, runs, .. } = self;
-        if let Some((_, record)) = self.same {
-            EntryStatus::Ongoing(record)
-        } else if let Some((_, record)) = self.other {
-            EntryStatus::FailsDifferently(record)
-        } else if runs < planned {
-            EntryStatus::NotTried(format!("the time ran out after {runs} of {planned} seeds"))
-        } else if !self.may_be_fixed {
-            EntryStatus::Undecided(UNEXPLAINED.to_owned())
-        } else if !self.has_verdict {
-            EntryStatus::Undecided(ALL_UNKNOWN.to_owned())
-        } else {
-            EntryStatus::NoLongerSeen(runs)
-        }
-    }
 }
 
 /// Collects the evidence of one unit's runs, and ends them at the first that fails as recorded.
@@ -207,34 +135,69 @@ impl SweepObserver for Witness<'_> {
 
 impl Retry<'_> {
     /// Returns `None` for an entry that belongs to another test.
-    fn retry(&self, path: PathBuf) -> Result<Option<RetriedEntry>, CommandError> {
-        let is_scenario = FileKind::of_file(&path) == Some(FileKind::Scenario);
+    fn retry(&self, path: &Path) -> Result<Option<Regression>, CommandError> {
+        let is_scenario = FileKind::of_file(path) == Some(FileKind::Scenario);
         let failure =
-            if is_scenario { None } else { Some(read_failure(&path, self.record.catalog())?) };
-        let status = match &failure {
-            Some(failure) if self.record.includes(failure) => self.retry_failure(&path, failure),
-            None if self.record.test.is_none() => self.retry_scenario(&path),
+            if is_scenario { None } else { Some(read_failure(path, self.record.catalog())?) };
+        let result = match &failure {
+            Some(failure) if self.record.includes(failure) => self.retry_failure(path, failure),
+            None if self.record.test.is_none() => self.retry_scenario(path),
             _ => return Ok(None),
         };
-        let status = match status {
+        let mut regression = match result {
             // The command line does not allow the entry's program.
-            Err(CommandError::Other(Exit::CommandLine, why)) => EntryStatus::NotTried(why),
+            Err(CommandError::Other(Exit::CommandLine, why)) => {
+                without_runs(path, RegressionStatus::NotTried, why)
+            }
             other => other?,
         };
-        Ok(Some(RetriedEntry { path, failure, status }))
+        regression.is_scenario = is_scenario;
+        if let Some(failure) = failure {
+            regression.notes = failure.migration_notes;
+            regression.commits = failure.campaign.map(|seen| (seen.first_commit, seen.last_commit));
+        }
+        Ok(Some(regression))
     }
 
-    fn retry_failure(&self, path: &Path, failure: &Failure) -> Result<EntryStatus, CommandError> {
+    fn conclude(&self, path: &Path, evidence: &RetryEvidence) -> Regression {
+        let RetryEvidence { planned, runs, .. } = *evidence;
+        let failing = evidence.same.as_ref().or(evidence.other.as_ref());
+        let (status, message) = if let Some((_, run)) = &evidence.same {
+            (RegressionStatus::Ongoing, describe_violation(run))
+        } else if let Some((_, run)) = &evidence.other {
+            (RegressionStatus::FailsDifferently, describe_violation(run))
+        } else if runs == 0 {
+            (RegressionStatus::Undecided, format!("the time ran out before any of {planned} seeds"))
+        } else if !evidence.may_be_fixed {
+            (RegressionStatus::Undecided, UNEXPLAINED.to_owned())
+        } else if !evidence.has_verdict {
+            (RegressionStatus::Undecided, ALL_UNKNOWN.to_owned())
+        } else {
+            (RegressionStatus::NoLongerSeen, String::new())
+        };
+        let failing_run =
+            failing.map(|(_, run)| FailingRun { seed: run.seed, is_known: self.is_known(run) });
+        // Other threads may have finished later seeds than the failing one.
+        let seeds = failing.map_or(runs, |(position, _)| position + 1);
+        Regression { seeds, failing_run, ..without_runs(path, status, message) }
+    }
+
+    fn is_known(&self, run: &RunRecord) -> bool {
+        let signature = signature_of(run);
+        let mut alike = self.units.iter().filter(|unit| unit.protocol == run.protocol);
+        alike.any(|unit| unit.criteria.is_known(&signature))
+    }
+
+    fn retry_failure(&self, path: &Path, failure: &Failure) -> Result<Regression, CommandError> {
         let Failure { protocol, external, .. } = failure;
         if !self.record.catalog().protocols.contains_key(protocol) {
-            return Ok(EntryStatus::NotTried(format!(
-                "this program lacks the protocol `{protocol}`"
-            )));
+            let reason = format!("this program lacks the protocol `{protocol}`");
+            return Ok(without_runs(path, RegressionStatus::NotTried, reason));
         }
         let unit = match self.record.testbed.unit_of_failure(path, failure) {
             // Its input files or imports have changed, or this command may not read them.
             Err(error) if !failure.inputs.is_empty() || failure.scenario["imports"].is_object() => {
-                return Ok(EntryStatus::NotTried(error.to_text()));
+                return Ok(without_runs(path, RegressionStatus::NotTried, error.to_text()));
             }
             other => other?,
         };
@@ -247,22 +210,25 @@ impl Retry<'_> {
             Seeds::Range { from: failure.seed, count },
             &mut evidence,
         )?;
-        Ok(evidence.into_status())
+        Ok(self.conclude(path, &evidence))
     }
 
     /// The `expect` of a shrunk scenario names the failure that must not return.
-    fn retry_scenario(&self, path: &Path) -> Result<EntryStatus, CommandError> {
+    fn retry_scenario(&self, path: &Path) -> Result<Regression, CommandError> {
         let mut evidence = RetryEvidence::default();
-        for unit in self.record.testbed.load_units(path, &[], &|_| ())? {
+        let testbed = &self.record.testbed;
+        let units = testbed.load_units(path, &[], &|_| ())?;
+        for unit in &units {
             let own = Seeds::Range { from: 0, count: unit.criteria.own_seeds() };
             let shrunk = unit.scenario.default_seed.map(|from| Seeds::Range { from, count: 1 });
             for seeds in shrunk.into_iter().chain([own]) {
                 if evidence.same.is_none() {
-                    self.sweep(&unit, None, seeds, &mut evidence)?;
+                    self.sweep(unit, None, seeds, &mut evidence)?;
                 }
             }
         }
-        Ok(evidence.into_status())
+        let permissions = testbed.source_of(path, &units).permissions;
+        Ok(Regression { permissions, ..self.conclude(path, &evidence) })
     }
 
     /// Hands the seeds to the workers of a sweep, which obey the time limit and signals.
@@ -277,18 +243,12 @@ impl Retry<'_> {
         evidence.planned = evidence.planned.saturating_add(plan.counts[0]);
         let options = SweepOptions {
             jobs: self.record.jobs,
-            time_max: self.limit.remaining(),
-            fail_fast: None,
-            fatal_properties: &[],
-            out: None,
-            failures: OutputFolder::default(),
-            resume: false,
-            series: None,
-            stop: self.limit.stop_flag(),
+            limit: self.limit,
             patience: self.record.patience,
+            ..SweepOptions::default()
         };
         let witness = Witness { unit, failure, evidence: Mutex::new(evidence), watch: self.watch };
-        run_seeds(&plan, self.record.testbed, &options, &witness)
+        run_seeds(&plan, &*self.record.testbed, &options, &witness)
             .map_err(|error| CommandError::new(Exit::Internal, error))
     }
 }

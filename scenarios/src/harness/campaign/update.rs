@@ -3,7 +3,6 @@
 //! Each change reads its entry again under the lock, so sweeps at the same time lose nothing. A
 //! failure is saved before it is shrunk, so an interruption loses only the shrinking.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
@@ -13,11 +12,14 @@ use crate::failure::shrink::{ShrinkOptions, shrink};
 use crate::failure::{Failure, Sightings, SweptRun};
 use crate::load::{Runner, ScenarioLoader};
 use crate::run::RunOptions;
-use crate::sweep::{SweepOutcome, SweepPlan, TimeLimit, trace_failure};
+use crate::sweep::{
+    Regression, RegressionStatus, SweepObserver, SweepReport, TimeLimit, trace_failure,
+};
 
+use super::CampaignRecord;
 use super::folder::{LockedFolder, entry_paths};
 use super::retry::shows;
-use super::{CampaignRecord, EntryStatus, RetriedEntry};
+use crate::harness::files::read_failure;
 use crate::harness::{CommandError, Exit};
 
 /// The budget for shrinking one entry counts runs and events. A budget of time would make the entry
@@ -30,19 +32,84 @@ const SHRINK_RUNS_MIN: u64 = 30;
 const COMMIT_VARIABLES: [&str; 2] = ["GITHUB_SHA", "CI_COMMIT_SHA"];
 const COMMIT_DIGITS: usize = 12;
 
-/// Changes the record. Only a sweep with the name of a campaign has one.
-#[derive(Debug)]
-pub struct CampaignWriter<'a> {
-    record: CampaignRecord<'a>,
+impl CampaignRecord<'_> {
+    /// In a campaign, notes that an entry still fails in this commit, and with which seed.
+    pub(super) fn confirm(&self, entry: &Regression) -> Result<(), CommandError> {
+        match entry.failing_run {
+            Some(run) if self.is_campaign && is_ongoing_failure(entry) => {
+                CampaignWriter::new(self).confirm(Path::new(&entry.file), run.seed)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// In a campaign, adds the failures of a sweep that are bugs to fix.
+    pub fn add_failures(&self, report: &mut SweepReport, observer: &dyn SweepObserver) {
+        let mut failures = Vec::new();
+        for written in &report.failures {
+            let unit = &report.verdicts[written.job.unit].unit;
+            let failure = &written.report.failure;
+            if unit.criteria.is_bug_to_fix(&unit.point, &failure.signature) {
+                failures.push(failure);
+            }
+        }
+        match self.add(failures, observer) {
+            Ok(entries) => report.execution.recorded = entries,
+            Err(error) => report.add_write_error(error.to_text()),
+        }
+    }
+
+    /// In a campaign, adds the shortest failure of each signature. Returns their entries.
+    pub fn add(
+        &self,
+        mut failures: Vec<&Failure>,
+        observer: &dyn SweepObserver,
+    ) -> Result<Vec<PathBuf>, CommandError> {
+        failures.retain(|failure| !failure.is_too_slow());
+        if !self.is_campaign || failures.is_empty() {
+            return Ok(Vec::new());
+        }
+        failures.sort_by_key(|run| (&run.protocol, &run.signature, run.event, run.seed));
+        failures.dedup_by_key(|run| (&run.protocol, &run.signature));
+        let writer = CampaignWriter::new(self);
+        failures.into_iter().map(|failure| writer.add(failure, observer)).collect()
+    }
+
+    /// In a campaign, shrinks the new entries, and those that an earlier sweep had no time for.
+    pub fn shrink_entries(&self, report: &mut SweepReport, limit: TimeLimit<'_>) {
+        let regressions = report.header.circumstances.regressions.iter();
+        let ongoing = regressions.filter(|entry| is_ongoing_failure(entry));
+        let mut entries = BTreeSet::from_iter(ongoing.map(|entry| PathBuf::from(&entry.file)));
+        entries.extend(report.execution.recorded.iter().cloned());
+        // The results of a merge may come from anywhere, and must not choose a file to rewrite.
+        let own = entry_paths().unwrap_or_default();
+        entries.retain(|entry| own.contains(entry));
+        if !self.is_campaign || entries.is_empty() {
+            return;
+        }
+        let writer = CampaignWriter::new(self);
+        for entry in entries.iter().take_while(|_| !limit.is_over()) {
+            if let Err(error) = writer.shrink_entry(entry, limit) {
+                return report.add_write_error(error.to_text());
+            }
+        }
+    }
+}
+
+fn is_ongoing_failure(entry: &Regression) -> bool {
+    entry.status == RegressionStatus::Ongoing && !entry.is_scenario
+}
+
+/// Changes the record.
+struct CampaignWriter<'a> {
+    record: &'a CampaignRecord<'a>,
     /// The commit of the tested project.
     commit: String,
-    /// The entries that have failed in this sweep.
-    seen: RefCell<BTreeSet<PathBuf>>,
 }
 
 impl<'a> CampaignWriter<'a> {
     /// Finds the commit of the project in the working directory.
-    pub fn new(record: CampaignRecord<'a>) -> CampaignWriter<'a> {
+    fn new(record: &'a CampaignRecord<'a>) -> CampaignWriter<'a> {
         let of_git = || {
             let output = Command::new("git").args(["rev-parse", "HEAD"]).output().ok()?;
             String::from_utf8(output.stdout).ok().filter(|_| output.status.success())
@@ -50,19 +117,15 @@ impl<'a> CampaignWriter<'a> {
         let of_job = COMMIT_VARIABLES.into_iter().find_map(|name| env::var(name).ok());
         let commit = of_job.or_else(of_git).unwrap_or_else(|| "unknown".to_owned());
         let commit = commit.trim().chars().take(COMMIT_DIGITS).collect();
-        CampaignWriter { record, commit, seen: RefCell::default() }
+        CampaignWriter { record, commit }
     }
 
-    /// Notes that an entry still fails in this commit, and with which seed.
-    pub fn confirm(&self, entry: &RetriedEntry) -> Result<(), CommandError> {
-        let (Some(old), EntryStatus::Ongoing(run)) = (&entry.failure, &entry.status) else {
-            return Ok(());
-        };
-        let testbed = self.record.testbed;
-        let unit = testbed.unit_of_failure(&entry.path, old)?;
-        let new = trace_failure(testbed, &unit, run.seed, &testbed.build()?).1.failure;
-        self.seen.borrow_mut().insert(entry.path.clone());
-        self.change(&entry.path, |stored, seen| {
+    fn confirm(&self, path: &Path, seed: u64) -> Result<(), CommandError> {
+        let testbed = &*self.record.testbed;
+        let old = read_failure(path, self.record.catalog())?;
+        let unit = testbed.unit_of_failure(path, &old)?;
+        let new = trace_failure(testbed, &unit, seed, &testbed.build()?).1.failure;
+        self.change(path, |stored, seen| {
             seen.last_commit.clone_from(&self.commit);
             if stored.scenario == old.scenario && stored.signature == new.signature {
                 *stored = new;
@@ -70,38 +133,14 @@ impl<'a> CampaignWriter<'a> {
         })
     }
 
-    /// Adds the shortest failure of each signature. Calls `report` with a line for each new entry.
-    pub fn add_all(
-        &self,
-        mut failures: Vec<&Failure>,
-        report: &mut dyn FnMut(String),
-    ) -> Result<(), CommandError> {
-        failures.retain(|failure| !failure.is_too_slow());
-        failures.sort_by_key(|run| (&run.protocol, &run.signature, run.event, run.seed));
-        failures.dedup_by_key(|run| (&run.protocol, &run.signature));
-        for failure in failures {
-            let path = self.add(failure, report)?;
-            self.seen.borrow_mut().insert(path);
-        }
-        Ok(())
-    }
-
-    /// Shrinks the new entries, and those that an earlier sweep had no time for.
-    pub fn shrink_all(&self, limit: TimeLimit<'_>) -> Result<(), CommandError> {
-        for path in self.seen.take().iter().take_while(|_| !limit.is_over()) {
-            self.shrink_entry(path, limit)?;
-        }
-        Ok(())
-    }
-
-    fn add(&self, new: &Failure, report: &mut dyn FnMut(String)) -> Result<PathBuf, CommandError> {
+    fn add(&self, new: &Failure, observer: &dyn SweepObserver) -> Result<PathBuf, CommandError> {
         let folder = LockedFolder::open()?;
         let fresh = self.first_sighting(new);
         let Some((path, mut stored)) = self.find_entry(new)? else {
             let owner = self.record.test.map_or(&new.protocol, |test| &test.scenario.name);
             let path = folder.free_path(&format!("{owner}-{}", new.signature));
             folder.write(&path, Failure { campaign: Some(fresh), ..new.clone() })?;
-            report(format!("new: {}", path.display()));
+            observer.recorded(&path);
             return Ok(path);
         };
         let mut seen = stored.campaign.take().unwrap_or_else(|| self.first_sighting(&stored));
@@ -130,7 +169,7 @@ impl<'a> CampaignWriter<'a> {
     }
 
     fn may_still_fail(&self, path: &Path, entry: &Failure) -> bool {
-        let testbed = self.record.testbed;
+        let testbed = &*self.record.testbed;
         match testbed.unit_of_failure(path, entry) {
             Ok(unit) => {
                 shows(&testbed.run(&unit, entry.seed, &RunOptions::default()).record, entry)
@@ -142,7 +181,7 @@ impl<'a> CampaignWriter<'a> {
     }
 
     fn shrink_entry(&self, path: &Path, limit: TimeLimit<'_>) -> Result<(), CommandError> {
-        let testbed = self.record.testbed;
+        let testbed = &*self.record.testbed;
         let Ok(old) = Failure::read(path, self.record.catalog()) else { return Ok(()) };
         let is_shrunk = old.campaign.as_ref().is_some_and(|seen| seen.is_shrunk);
         // Loading checks that the command line allows the entry's programs and input files.
@@ -194,16 +233,4 @@ impl<'a> CampaignWriter<'a> {
         let (first_commit, last_commit) = (self.commit.clone(), self.commit.clone());
         Sightings { first_commit, last_commit, shortest, is_shrunk: false }
     }
-}
-
-/// The failures of a sweep that belong in the record.
-pub fn unexpected_failures<'a>(plan: &SweepPlan, outcome: &'a SweepOutcome) -> Vec<&'a Failure> {
-    let mut failures = Vec::new();
-    for written in &outcome.written {
-        let (unit, failure) = (&plan.units[written.job.unit], &written.report.failure);
-        if unit.criteria.is_bug_to_fix(&unit.point, &failure.signature) {
-            failures.push(failure);
-        }
-    }
-    failures
 }

@@ -1,9 +1,9 @@
 //! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
 
-mod campaign;
 mod cargo_options;
 mod inspect;
 mod message;
+mod problems;
 mod replay;
 mod simulation;
 mod switches;
@@ -18,24 +18,23 @@ use std::time::Duration;
 pub use seedbed_interface::TestDefinition;
 use serde_json::{Value, json};
 
-use self::campaign::{CAMPAIGN, TestCampaign};
+use self::problems::{DescribeFailure, TestFailure, describe_findings, describe_problems};
 use self::replay::print_uncaptured;
 pub use self::simulation::run_test;
 use self::watch::{TestWatch, run_watched};
-use crate::failure::{Build, Failure, TraceFile};
-use crate::harness::campaign::unexpected_failures;
+use crate::failure::{Failure, TraceFile};
+use crate::format::{Errors, Setting};
 use crate::harness::machine::{cores, entropy};
-use crate::harness::outcome::{describe_mismatches, representative};
-use crate::harness::text::escape;
-use crate::harness::{CommandError, Testbed};
+use crate::harness::{CommandError, Exit, RecordUse, Sweep, Testbed};
 use crate::load::{Registry, Unit};
 use crate::output::OutputFolder;
 use crate::sweep::{
-    SeedRange, Seeds, Shard, SweepOptions, SweepOutcome, SweepPlan, SweepSettings, TimeLimit,
-    header_of, run_sweep, workload_gaps,
+    SeedRange, Seeds, Shard, SweepOptions, SweepPlan, first_seed_of, workload_gaps,
 };
 use crate::util::threads::parallel_for;
 
+/// The variable that has the name of a campaign, as `--campaign` does.
+const CAMPAIGN: &str = "SEEDBED_CAMPAIGN";
 /// The variable that overrides the seeds of all tests.
 const SEEDS: &str = "SEEDBED_SEEDS";
 /// The variable that names a failure file for its test to replay.
@@ -47,7 +46,7 @@ pub const TEST_PROTOCOL: &str = "test";
 const SUITES: &str = "suites";
 
 /// The number of seeds that a test runs twice.
-const REPEATED: usize = 4;
+const REPEATED: u64 = 4;
 
 /// A test gives up on a run that takes this long.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -118,13 +117,12 @@ impl TestSweep {
     /// # Errors
     /// Returns the message of the test's panic if the sweep fails.
     pub fn expect_pass(&self) -> Result<(), String> {
-        into_result(self.find_problems())
+        self.run().map_err(TestFailure::into_message)
     }
 
-    /// Returns an empty text if the sweep passes.
-    fn find_problems(&self) -> Result<String, CommandError> {
-        let campaign = TestCampaign::of_environment();
-        let (testbed, plan) = self.plan(campaign)?;
+    fn run(&self) -> Result<(), TestFailure> {
+        let campaign = campaign_of_environment();
+        let (testbed, plan) = self.plan(campaign.as_deref())?;
         let unit = &plan.units[0];
         let describe =
             |path: &Path, report: &_| message::describe(&testbed, self.library, path, report);
@@ -133,39 +131,39 @@ impl TestSweep {
             failure.protocol == unit.protocol
                 && failure.scenario == *unit.for_seed(failure.seed).json
         };
-        if let Some(text) = inspect::look_inside(&testbed, &plan, &is_own)? {
-            return Ok(text);
-        }
-        if let Some(text) = replay::replay_if_asked(&testbed, &is_own, &describe)? {
-            return Ok(text);
-        }
+        inspect_or_replay(&testbed, &plan, &is_own, &describe)?;
+
         // Tests run in parallel, so each has a folder of its own. The path is absolute, because
         // cargo may have been called from another folder.
         let folder = OutputFolder::typed(env::current_dir().unwrap_or_default()).folder("failures");
         let folder = folder.folder(message::test_name().replace("::", "-"));
-        let mut text = campaign.retry_recorded(&testbed, unit, &folder, &describe)?;
-        let outcome = sweep(&testbed, &plan, &testbed.build()?, folder, None)?;
-        for gap in workload_gaps(&outcome.tallies[0]) {
-            print_uncaptured(&format!("warning: {}: {gap}\n", unit.scenario.name));
+        let options =
+            SweepOptions { failures: Some(folder.clone()), repeated_seeds: REPEATED, ..options() };
+        let mut sweep = Sweep::new(&testbed, plan, options);
+        sweep.record = RecordUse::Own;
+        sweep.campaign = campaign;
+        sweep.requires_reached = self.require_reached;
+        let mut report = sweep.run(&TestWatch::default())?;
+        sweep.shrink_entries(&mut report);
+
+        if report.exit() == Exit::Success {
+            for gap in workload_gaps(&report.tallies[0]) {
+                print_uncaptured(&format!(
+                    "warning: {}: {gap}\n",
+                    report.verdicts[0].unit.scenario
+                ));
+            }
+            return Ok(());
         }
-        campaign.record_failures(&testbed, unit, unexpected_failures(&plan, &outcome));
-        text += &find_nondeterminism(&testbed, &plan, REPEATED);
-        text += &describe_mismatches(&plan, &outcome.broken);
-        if self.require_reached && outcome.summary.fail == 0 {
-            text.extend(
-                outcome.summary.require_reached().into_iter().map(|finding| finding.text + "\n"),
-            );
+        let mut text = describe_problems(&sweep, &report, &folder, &describe)?;
+        for group in &report.summary.signatures {
+            if let Some(written) = report.representative(&group.signature)
+                && !report.verdicts[0].unit.criteria.is_known(&group.signature)
+            {
+                text += &describe(&written.path, &written.report);
+            }
         }
-        let findings = describe_findings(&plan, &outcome);
-        if text.is_empty() && findings.is_empty() {
-            return Ok(text);
-        }
-        for group in &outcome.summary.signatures {
-            let written = representative(&plan, &outcome, &group.signature)
-                .filter(|_| !unit.criteria.is_known(&group.signature));
-            text.extend(written.map(|written| describe(&written.path, &written.report)));
-        }
-        Ok(text + &findings)
+        Err(TestFailure::Problems(text + &describe_findings(&report)))
     }
 
     /// Runs seeds until one violates `property`. It writes no files.
@@ -174,11 +172,11 @@ impl TestSweep {
     /// Returns the message of the test's panic if no seed does.
     pub fn expect_violation(&self, property: &str) -> Result<(), String> {
         // Fresh seeds could miss the bug.
-        let (testbed, plan) = self.plan(TestCampaign::NONE).map_err(|error| error.to_text())?;
+        let (testbed, plan) = self.plan(None).map_err(|error| error.to_text())?;
         let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
         let seen = Mutex::new((false, BTreeSet::new()));
         parallel_for(cores(), seeds.len(), &|index| {
-            let record = run_watched(&testbed, &plan.units[0], seeds[index]);
+            let record = run_watched(&testbed, &plan.units[0], seeds[index]).record;
             let (is_found, others) = &mut *seen.lock().expect("no thread panics here");
             *is_found |= record.violates(property);
             others.extend(record.property.clone().filter(|other| record.violates(other)));
@@ -193,27 +191,22 @@ impl TestSweep {
         ))
     }
 
-    fn all_settings(&self) -> Vec<String> {
-        let mut settings = self.settings.clone();
-        if !self.known.is_empty() {
-            settings.push(format!("known={}", json!(self.known)));
-        }
-        settings
-    }
-
     fn load_units(&self, testbed: &Testbed) -> Result<Vec<Unit>, CommandError> {
-        let load = |path: &Path, first_settings: &[String]| {
-            let settings = [first_settings, &self.all_settings()].concat();
-            testbed.load_units(path, &settings, &print_uncaptured)
+        let mut settings = Setting::parse_all(&self.settings)?;
+        if !self.known.is_empty() {
+            settings.push(Setting::new("known", json!(self.known)).map_err(Errors::from)?);
+        }
+        let load = |path: &Path, first_settings: &[Setting]| {
+            testbed.load_units(path, &[first_settings, &settings].concat(), &print_uncaptured)
         };
         let load_value = |mut value: Value| {
             if let Some(fields) = value.as_object_mut() {
                 fields.entry("name").or_insert(json!(self.protocol));
                 fields.entry("protocol").or_insert(json!(self.protocol));
             }
-            testbed.units_of_value(Path::new("scenario in code"), &value, &self.all_settings())
+            testbed.units_of_value(Path::new("scenario in code"), &value, &settings)
         };
-        let own_protocol = format!("protocol={:?}", self.protocol);
+        let own_protocol = Setting::of_protocol(self.protocol);
         match &self.scenario {
             // This equals the built-in file behind `sweep --protocol`, which a test may not have.
             ScenarioSource::Generated => {
@@ -226,7 +219,7 @@ impl TestSweep {
         }
     }
 
-    fn plan(&self, campaign: TestCampaign) -> Result<(Testbed, SweepPlan), CommandError> {
+    fn plan(&self, campaign: Option<&str>) -> Result<(Testbed, SweepPlan), CommandError> {
         let testbed = Testbed::new(self.registry.clone(), self.library.commit, Vec::new());
         let mut units = self.load_units(&testbed)?;
         units.retain(|unit| unit.protocol == self.protocol);
@@ -238,11 +231,11 @@ impl TestSweep {
         }
         let chosen = env::var(SEEDS).ok().map(|text| SeedRange::parse(&text)).transpose();
         let chosen = chosen.map_err(|error| CommandError::usage(format!("{SEEDS}: {error}")))?;
-        let from = campaign.first_seed.unwrap_or(0);
+        let from = campaign.map_or(0, first_seed_of);
         let seeds = match chosen.or(self.seeds.map(SeedRange::Count)) {
             None => Seeds::Own { from },
             Some(SeedRange::Count(count)) => Seeds::Range { from, count },
-            Some(_) if campaign.first_seed.is_some() => {
+            Some(_) if campaign.is_some() => {
                 return Err(CommandError::usage(format!(
                     "with {CAMPAIGN}, {SEEDS} must be a count"
                 )));
@@ -258,55 +251,27 @@ impl TestSweep {
     }
 }
 
-fn sweep(
+fn campaign_of_environment() -> Option<String> {
+    env::var(CAMPAIGN).ok().filter(|name| !name.is_empty())
+}
+
+/// The options that the sweeps of all tests share.
+fn options() -> SweepOptions<'static> {
+    SweepOptions { jobs: cores(), patience: PATIENCE, ..SweepOptions::default() }
+}
+
+/// Ends the test if the environment asks for a look inside one run, or for a replay that fails.
+fn inspect_or_replay(
     testbed: &Testbed,
     plan: &SweepPlan,
-    build: &Build,
-    failures: OutputFolder,
-    fail_fast: Option<u64>,
-) -> Result<SweepOutcome, CommandError> {
-    let options = SweepOptions {
-        jobs: cores(),
-        time_max: None,
-        fail_fast,
-        fatal_properties: &[],
-        out: None,
-        failures,
-        resume: false,
-        series: None,
-        stop: TimeLimit::none().stop_flag(),
-        patience: PATIENCE,
-    };
-    let header = header_of(plan, build, &SweepSettings::default());
-    let outcome = run_sweep(plan, &header, build, testbed, &options, &TestWatch::default(), false)?;
-    if let Some(error) = &outcome.write_error {
-        eprintln!("cannot save the failure: {error}");
+    is_own: &dyn Fn(&Failure) -> bool,
+    describe: DescribeFailure<'_>,
+) -> Result<(), TestFailure> {
+    if let Some(text) = inspect::look_inside(testbed, plan, is_own)? {
+        return Err(TestFailure::Problems(text));
     }
-    Ok(outcome)
-}
-
-/// Runs the first seeds twice, to detect a dependence on `HashMap` order or the like. The sweep
-/// itself repeats only failing runs.
-fn find_nondeterminism(testbed: &Testbed, plan: &SweepPlan, seeds: usize) -> String {
-    let digest = |seed| run_watched(testbed, &plan.units[0], seed).digest;
-    let differing = plan.jobs().take(seeds).find(|job| digest(job.seed) != digest(job.seed));
-    let Some(job) = differing else { return String::new() };
-    let help = "look for a HashMap, a static, or the real clock";
-    format!("non-deterministic: two runs of seed {} differ; {help}\n", job.seed)
-}
-
-/// One line for each criterion that the sweep has not met.
-fn describe_findings(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let name = &plan.units[0].scenario.name;
-    if outcome.summary.seeds == 0 {
-        return format!("{name}: no seed has run\n");
+    match replay::replay_if_asked(testbed, is_own, describe)? {
+        Some(text) => Err(TestFailure::Problems(text)),
+        None => Ok(()),
     }
-    let findings = outcome.verdicts.iter().flat_map(|verdict| &verdict.findings);
-    findings.map(|finding| format!("{name}: {}\n", finding.text)).collect()
-}
-
-/// The error is the message of the test's panic.
-fn into_result(problems: Result<String, CommandError>) -> Result<(), String> {
-    let text = problems.map_err(|error| error.to_text())?;
-    if text.is_empty() { Ok(()) } else { Err(escape(&text)) }
 }

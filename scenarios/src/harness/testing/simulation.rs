@@ -9,33 +9,30 @@ use std::{env, thread};
 
 use seedbed_interface::TestDefinition;
 
-use super::campaign::TestCampaign;
-use super::inspect::look_inside;
 use super::message::{FailureText, profile_folder, test_name};
-use super::replay::{print_note, print_uncaptured, replay_if_asked};
+use super::problems::{TestFailure, describe_findings, describe_problems};
+use super::replay::{print_note, print_uncaptured};
 use super::switches::shrink_switches;
-use super::watch::run_watched;
+use super::watch::{TestWatch, run_watched};
 use super::{
-    LibraryBuild, ScenarioSource, TestSweep, describe_findings, find_nondeterminism, into_result,
-    sweep,
+    LibraryBuild, ScenarioSource, TestSweep, campaign_of_environment, inspect_or_replay, options,
 };
 use crate::failure::shrink::{ShrinkOptions, shrink};
-use crate::failure::{Build, Failure, FailureReport};
+use crate::failure::{Failure, FailureReport};
 use crate::harness::files::save_failure;
-use crate::harness::outcome::{describe_mismatches, is_unexpected};
 use crate::harness::text::push_field;
-use crate::harness::{CommandError, Testbed};
-use crate::load::{Registry, ScenarioLoader, Unit};
+use crate::harness::{CommandError, Exit, RecordUse, Sweep, Testbed};
+use crate::load::{Registry, ScenarioLoader};
 use crate::output::OutputFolder;
-use crate::run::Warning;
-use crate::sweep::{SweepOutcome, SweepPlan, trace_failure};
+use crate::run::{RunOutput, RunRecord, TOO_SLOW, Warning};
+use crate::sweep::{SweepOptions, SweepPlan, SweepReport, trace_failure};
 use crate::util::text::{count_of, seconds};
 
 /// A limit on time would make the message depend on the machine.
 const SHRINKING: ShrinkOptions<'_> =
     ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1, stop: None };
 /// The number of seeds that run twice. Only a defect of the runtime could make them differ.
-const REPEATED: usize = 1;
+const REPEATED: u64 = 1;
 /// An unoptimised test that takes this long says how to speed it up. For a shorter test, the
 /// optimised build would cost more than it saves.
 const SLOW: Duration = Duration::from_secs(20);
@@ -50,7 +47,7 @@ pub fn run_test(
     library: LibraryBuild,
     should_panic: bool,
 ) -> Result<(), String> {
-    let campaign = if should_panic { TestCampaign::NONE } else { TestCampaign::of_environment() };
+    let campaign = if should_panic { None } else { campaign_of_environment() };
     let test_sweep = TestSweep {
         registry: Registry::new().with(test.protocol).with_constructor(test.constructor),
         library,
@@ -72,7 +69,7 @@ pub fn run_test(
                 }
             });
         }
-        into_result(find_problems(&test_sweep, campaign))
+        run(&test_sweep, campaign).map_err(TestFailure::into_message)
     })
 }
 
@@ -87,69 +84,66 @@ fn suggest_profile(name: &str, lines: &str) {
     });
 }
 
-/// Returns an empty text if the test passes.
-fn find_problems(test: &TestSweep, campaign: TestCampaign) -> Result<String, CommandError> {
-    let (testbed, plan) = test.plan(campaign)?;
+fn run(test: &TestSweep, campaign: Option<String>) -> Result<(), TestFailure> {
+    let (testbed, plan) = test.plan(campaign.as_deref())?;
     let unit = &plan.units[0];
     let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
-    let describe_replay =
+    let describe_file =
         |path: &Path, report: &_| describe(&testbed, test.library, path, report, "");
-    if let Some(text) = look_inside(&testbed, &plan, &is_own)? {
-        return Ok(text);
+    inspect_or_replay(&testbed, &plan, &is_own, &describe_file)?;
+    let first_run = run_first_seed(&testbed, &plan)?;
+
+    // The test reports one failure, so it stops there, and saves only that one after shrinking it.
+    let options = SweepOptions { fail_fast: Some(1), repeated_seeds: REPEATED, ..options() };
+    let mut sweep = Sweep::new(&testbed, plan, options);
+    // A campaign also looks for new failures.
+    sweep.record = if campaign.is_some() { RecordUse::Own } else { RecordUse::OwnOrStop };
+    sweep.campaign = campaign;
+    sweep.finished_run = Some(Box::new(first_run));
+    let mut report = sweep.run(&TestWatch::default())?;
+    warn_of_gaps(&report);
+    if report.exit() == Exit::Success {
+        sweep.shrink_entries(&mut report);
+        print_pass(&report);
+        return Ok(());
     }
-    if let Some(text) = replay_if_asked(&testbed, &is_own, &describe_replay)? {
-        return Ok(text);
-    }
-    let recorded = campaign.retry_recorded(&testbed, unit, &failure_folder(), &describe_replay)?;
-    // A test reports one failure, but a campaign also looks for new ones.
-    if !recorded.is_empty() && campaign.first_seed.is_none() {
-        return Ok(recorded);
-    }
-    Ok(recorded + &run_seeds(&testbed, &plan, test.library, campaign)?)
+
+    let seed_text = match lowest_failing_seed(&report) {
+        Some(seed) => shrink_and_describe(&sweep, &mut report, test.library, seed)?,
+        None => describe_findings(&report),
+    };
+    let problems = describe_problems(&sweep, &report, &failure_folder(), &describe_file)?;
+    sweep.shrink_entries(&mut report);
+    Err(TestFailure::Problems(problems + &seed_text))
 }
 
-fn run_seeds(
-    testbed: &Testbed,
-    plan: &SweepPlan,
-    library: LibraryBuild,
-    campaign: TestCampaign,
-) -> Result<String, CommandError> {
-    let unit = &plan.units[0];
-    // A sweep goes on after an unknown run. An endless loop would then cost seconds for each seed.
-    if let Some(first) = plan.jobs().next() {
-        let record = run_watched(testbed, unit, first.seed);
-        if let (true, Some(message)) = (record.is_cut_short(), record.message) {
-            let reason = record.property.map(|name| name + ": ").unwrap_or_default() + &message;
-            return Ok(format!("seed {} is unknown: {reason}\n", first.seed));
-        }
+/// A sweep goes on after an unknown run, so an endless loop would cost seconds for each seed. The
+/// first seed therefore runs alone, and ends the test if it is cut short.
+fn run_first_seed(testbed: &Testbed, plan: &SweepPlan) -> Result<RunOutput, TestFailure> {
+    let seed = plan.jobs().next().expect("a test has at least one seed").seed;
+    let output = run_watched(testbed, &plan.units[0], seed);
+    let RunRecord { property, message, .. } = &output.record;
+    if let Some(message) = message
+        && output.record.is_cut_short()
+    {
+        let name = property.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
+        return Err(TestFailure::Problems(format!("seed {seed} is unknown: {name}{message}\n")));
     }
-    // Hashing an unoptimised executable takes longer than most tests. Only a failure needs it.
-    let outcome = sweep(testbed, plan, &Build::default(), failure_folder(), Some(1))?;
-    warn_of_gaps(&outcome);
-    let broken = describe_mismatches(plan, &outcome.broken);
-    for written in &outcome.written {
-        written.path.remove()?;
-    }
-    // Other threads may have finished later seeds. The message must not depend on that.
-    let failures = outcome.written.iter().filter(|run| is_unexpected(plan, run));
-    let failures = failures.filter(|run| !run.report.failure.is_too_slow());
-    Ok(match failures.map(|written| written.job.seed).min() {
-        Some(seed) => broken + &shrink_and_describe(testbed, library, unit, seed, campaign)?,
-        None => {
-            let differences = find_nondeterminism(testbed, plan, REPEATED);
-            let problems = broken + &differences + &describe_findings(plan, &outcome);
-            if problems.is_empty() {
-                print_pass(&outcome);
-            }
-            problems
-        }
-    })
+    Ok(output)
+}
+
+/// Other threads may have finished later seeds, and the message must not depend on that.
+fn lowest_failing_seed(report: &SweepReport) -> Option<u64> {
+    let criteria = &report.verdicts[0].unit.criteria;
+    let groups = report.summary.signatures.iter();
+    let bugs = groups.filter(|one| one.property != TOO_SLOW && !criteria.tolerates(&one.signature));
+    bugs.map(|group| group.first_seed).min()
 }
 
 /// Most gaps concern the whole executable, so each appears only once.
-fn warn_of_gaps(outcome: &SweepOutcome) {
+fn warn_of_gaps(report: &SweepReport) {
     static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let Some(gaps) = outcome.tallies[0].warnings.get(&Warning::SimulationGap) else { return };
+    let Some(gaps) = report.tallies[0].warnings.get(&Warning::SimulationGap) else { return };
     for gap in gaps.message.lines() {
         if SHOWN.lock().unwrap_or_else(PoisonError::into_inner).insert(gap.to_owned()) {
             print_uncaptured(&format!("warning: {}: {gap}\n", test_name()));
@@ -158,8 +152,8 @@ fn warn_of_gaps(outcome: &SweepOutcome) {
 }
 
 /// The test harness shows this only with `--nocapture` or `--show-output`.
-fn print_pass(outcome: &SweepOutcome) {
-    let seeds = count_of(outcome.summary.pass, "seed");
+fn print_pass(report: &SweepReport) {
+    let seeds = count_of(report.summary.pass, "seed");
     eprintln!(
         "{}: {seeds} passed; checked for panics, errors and hangs, and any assertions and \
          recorded histories",
@@ -175,16 +169,22 @@ fn failure_folder() -> OutputFolder {
     OutputFolder::typed(&folder).folder("seedbed-failures").folder(package)
 }
 
+/// Makes the failure of a seed smaller, saves it, and describes it. A campaign records it first.
 fn shrink_and_describe(
-    testbed: &Testbed,
+    sweep: &Sweep<'_>,
+    sweep_report: &mut SweepReport,
     library: LibraryBuild,
-    unit: &Unit,
     seed: u64,
-    campaign: TestCampaign,
 ) -> Result<String, CommandError> {
+    let testbed = sweep.testbed;
+    let unit = &sweep.plan.units[0];
     let build = testbed.build()?;
     let (_, mut report) = trace_failure(testbed, unit, seed, &build);
-    campaign.record_failures(testbed, unit, vec![&report.failure]);
+    let record = sweep.open_record().expect("a test uses the record");
+    match record.add(vec![&report.failure], &TestWatch::default()) {
+        Ok(entries) => sweep_report.execution.recorded = entries,
+        Err(error) => sweep_report.add_write_error(error.to_text()),
+    }
     let mut summary = String::new();
     if let Some(shrunk) = shrink(&testbed.runner, &report.failure, None, SHRINKING, &mut |_| ())
         && shrunk.after.random_faults() < shrunk.before.random_faults()

@@ -1,6 +1,7 @@
 //! Names failing and slow seeds at once, because a test runner may kill a test before it ends.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
@@ -13,8 +14,8 @@ use crate::harness::outcome::describe_violation;
 use crate::harness::text::escape;
 use crate::harness::{Exit, Testbed};
 use crate::load::{Runner, Unit};
-use crate::run::{RunOptions, RunRecord};
-use crate::sweep::{ActiveRun, Job, Progress, SweepObserver, SweepPlan};
+use crate::run::{RunOptions, RunOutput, RunRecord};
+use crate::sweep::{ActiveRun, Job, Progress, Regression, SweepObserver, SweepPlan};
 
 /// A run is named when it has taken this long, which is well below the usual limits of nextest.
 const SLOW_RUN: Duration = Duration::from_secs(3);
@@ -47,6 +48,17 @@ impl SlowestRun {
 }
 
 impl SweepObserver for TestWatch {
+    /// An entry that fails the test appears in its message instead.
+    fn retried(&self, regression: &Regression) {
+        if regression.problem().is_none() {
+            eprintln!("{}", escape(&regression.to_string()));
+        }
+    }
+
+    fn recorded(&self, entry: &Path) {
+        print_note(&format!("new: {}", entry.display()));
+    }
+
     fn finished(&self, _: Progress) {}
 
     fn found(&self, unit: &Unit, record: &RunRecord) {
@@ -72,7 +84,7 @@ impl SweepObserver for TestWatch {
 }
 
 /// Runs one seed outside a sweep, and names it if it is slow.
-pub(super) fn run_watched(testbed: &Testbed, unit: &Unit, seed: u64) -> RunRecord {
+pub(super) fn run_watched(testbed: &Testbed, unit: &Unit, seed: u64) -> RunOutput {
     let options = RunOptions::default();
     let is_checking = &options.is_checking;
     thread::scope(|scope| {
@@ -82,7 +94,7 @@ pub(super) fn run_watched(testbed: &Testbed, unit: &Unit, seed: u64) -> RunRecor
                 name_seed(unit, seed, SLOW_RUN.as_secs_f64(), is_checking.load(Ordering::Relaxed));
             }
         });
-        testbed.run(unit, seed, &options).record
+        testbed.run(unit, seed, &options)
     })
 }
 

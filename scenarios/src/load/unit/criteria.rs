@@ -12,13 +12,13 @@ use crate::run::{RUN_PANICKED, RunRecord};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Criteria {
-    /// The required number of seeds. With fewer, `sometimes` and `measures` are not checked.
+    /// The number of seeds, unless the command chooses another.
     pub seeds: u64,
     /// The expected result.
     pub expect: Expect,
     /// Milestones that must be reached in a share of the seeds.
     pub sometimes: VecMap<String, Probability>,
-    /// Milestones and message kinds that the scenario need not reach.
+    /// Milestones, message kinds and operations that the scenario need not reach.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable: Vec<String>,
     /// Bounds on statistics of measures.

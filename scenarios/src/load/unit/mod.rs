@@ -3,8 +3,8 @@
 
 mod criteria;
 mod reachable;
+mod source;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use seedbed_sim::{VecMap, VecSet};
@@ -17,6 +17,7 @@ use crate::util::canonical;
 pub use criteria::Criteria;
 pub(crate) use criteria::point_plants_bug;
 pub use reachable::{Convergence, Reachable};
+pub use source::{Permissions, UnitSource};
 
 /// Leaves room for a hash, the seed and an extension within the usual limit of 255 bytes.
 const STEM_BYTES_MAX: usize = 170;
@@ -40,7 +41,7 @@ pub struct Unit {
     /// The name of its failure files, without seed and extension.
     pub file_stem: String,
     /// The scenario file, if a sweep has loaded one. Commands that repeat a seed name it.
-    pub source: Option<PathBuf>,
+    pub source: Option<Arc<UnitSource>>,
 }
 
 impl Unit {

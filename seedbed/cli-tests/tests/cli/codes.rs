@@ -88,7 +88,8 @@ fn scenarios_take_turns_and_a_time_limit_is_not_a_failure() {
     lab.scenario("a.json", "tiny", json!({}));
     lab.scenario("b.json", "tiny", json!({ "expect": expect_of("no-99", u64::MAX) }));
     let line = format!("sweep . --seeds {} --for 1s --out out", u64::MAX);
-    lab.expect_words(0, &line, "not covered");
+    lab.expect_words(5, &line, "but only");
+    lab.expect_words(0, &format!("sweep a.json --seeds {} --for 200ms", u64::MAX), "not covered");
     let results = lab.read("out/results.jsonl");
     let [a, b] = ["a", "b"].map(|name| results.matches(&format!(r#""scenario":"{name}""#)).count());
     assert!(a < 10 * b && b < 10 * a, "{a} and {b} runs");
@@ -146,11 +147,9 @@ fn five_without_a_verdict_or_when_nothing_is_proven() {
     let text = lab.expect(5, "run never.json");
     assert!(text.starts_with("UNKNOWN"), "{text}");
     lab.expect(5, "sweep never.json --seeds 3");
-    let seldom = json!({ "sometimes": { "restarted": "50%" }, "seeds": 4 });
-    lab.scenario("seldom.json", "tiny", seldom);
-    let text = lab.expect(5, "sweep seldom.json");
-    assert!(text.contains("'restarted' was reached in 0 of 4 seeds"), "{text}");
-    lab.expect(0, "sweep seldom.json --seeds 3");
+    let missed = json!([{ "name": "messages_sent", "p50": { "at_most": 1 } }]);
+    lab.scenario("missed.json", "tiny", json!({ "measures": missed }));
+    lab.expect_words(5, "sweep missed.json --seeds 3", "that may be chance");
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn sweeps() {
     lab.scenario("panics.json", "tiny", json!({ "params": { "panic_in": 50 } }));
     let expect = json!({ "violation": { "property": "no-99", "within_seeds": 30 } });
     lab.scenario("bug.json", "tiny", json!({ "params": { "say_99_in": 20 }, "expect": expect }));
-    let seldom = json!({ "sometimes": { "restarted": "50%" }, "seeds": 4 });
+    let seldom = json!({ "sometimes": { "restarted": "90%" }, "seeds": 4 });
     lab.scenario("seldom.json", "tiny", seldom);
     let stormy = json!({ "seeds": 8, "sometimes": { "restarted": "30%" }, "faults": [
         { "sequence": { "at": "2ms",

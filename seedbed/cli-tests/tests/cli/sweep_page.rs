@@ -36,9 +36,7 @@ fn the_page_links_to_the_failure_that_the_sweep_prints() {
     let replay = format!("replay out/{}", link.replace(".html", ".json"));
     shows(&lab, "out/index.html", &["seeds failed", &failed, &replay]);
     lab.expect(0, "report out --html out/again.html");
-    // Results do not record their scenario's file, so a command has a placeholder for it.
-    let first = lab.read("out/index.html").replace("report fails.json", "report SCENARIO");
-    assert_eq!(lab.read("out/again.html"), first);
+    assert_eq!(lab.read("out/again.html"), lab.read("out/index.html"));
 
     fs::rename(lab.path("out"), lab.path("a#b")).unwrap();
     lab.expect(0, "report a#b --html far/away/page.html");

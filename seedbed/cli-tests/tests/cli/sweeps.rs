@@ -43,8 +43,8 @@ fn a_junit_file_has_a_test_for_each_scenario() {
     let lab = TestDir::new();
     lab.failing("fails.json");
     lab.scenario("fine.json", "tiny", json!({}));
-    lab.scenario("seldom.json", "tiny", json!({ "sometimes": { "restarted": "50%" } }));
-    let line = "sweep fails.json fine.json seldom.json --seeds 40 --junit junit.xml";
+    lab.scenario("short.json", "tiny", json!({ "limits": { "events": 3 } }));
+    let line = "sweep fails.json fine.json short.json --seeds 40 --junit junit.xml";
     lab.expect(100, line);
     let text = lab.read("junit.xml");
     let suite = text.lines().find(|line| line.contains("<testsuite ")).unwrap();
@@ -96,9 +96,10 @@ fn shards_share_the_seeds() {
     let mut all = Vec::new();
     for part in 1..=3 {
         lab.expect(0, &format!("sweep fine.json --seeds 10 --shard {part}/3 --out part{part}"));
-        let part = rows(&format!("part{part}"));
-        assert_eq!(part[0], rows("whole")[0], "the header must not depend on the shard");
-        all.extend(part.into_iter().skip(1));
+        let lines = rows(&format!("part{part}"));
+        let header = lines[0].replace(&format!("{part}/3"), "1/1");
+        assert_eq!(header, rows("whole")[0], "only the shard's number may differ");
+        all.extend(lines.into_iter().skip(1));
     }
     all.sort();
     let mut whole: Vec<String> = rows("whole").into_iter().skip(1).collect();

@@ -69,10 +69,11 @@ fn shards_and_resumed_runs_count_together() {
     lab.expect(0, &format!("{sweep} --out whole"));
     for part in ["1", "2"] {
         let line = format!("{sweep} --shard {part}/2 --out {part}");
-        lab.expect_words(0, &line, "pass --require-reached to `merge`");
+        lab.expect_words(0, &line, "`merge` checks --require-reached");
         assert_ne!(unreached(&lab, part), unreached(&lab, "whole"), "the seeds must differ");
     }
-    lab.expect(0, "merge 1 2 --out all --require-reached");
+    lab.expect(0, "merge 1 2 --out all");
+    lab.expect_words(5, "merge 1 --out half", "were not reached");
     lab.expect(0, &format!("{sweep} --out 1 --resume"));
     for out in ["all", "1"] {
         assert_eq!(unreached(&lab, out), unreached(&lab, "whole"));
@@ -82,7 +83,7 @@ fn shards_and_resumed_runs_count_together() {
 #[test]
 fn older_results_merge_but_do_not_prove_what_was_reached() {
     let lab = lab(json!([["knock", "ring"]]));
-    lab.expect(0, "sweep a.json --require-reached --out new");
+    lab.expect(0, "sweep a.json --out new");
     let strip = |line: &str| {
         let mut line: Value = serde_json::from_str(line).unwrap();
         line.as_object_mut().unwrap().retain(|key, _| key != "received" && key != "reachable");

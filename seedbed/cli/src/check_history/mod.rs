@@ -88,7 +88,9 @@ impl CheckHistoryArgs {
         }
         if let Some(file) = &self.junit.file {
             tests.extend(checked.iter().map(CheckedHistory::to_test));
-            exit = exit.or(junit::write(console, file, "histories", &tests));
+            if let Err(error) = junit::write(file, "histories", &tests) {
+                exit = exit.or(console.report(error));
+            }
         }
         let html = self.output.out.as_deref();
         if let Some(path) = html {

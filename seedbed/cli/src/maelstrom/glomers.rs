@@ -225,7 +225,7 @@ impl GlomersArgs {
                 let units = testbed.units_of_value(
                     Path::new(&stem),
                     &scenario,
-                    &self.sweep.set.settings,
+                    &self.sweep.set.parse()?,
                 )?;
                 scenarios.push((stem, units[0].json.clone()));
             }

@@ -14,10 +14,10 @@ use clap::{Args, Subcommand};
 use logs::LogOptions;
 use scenario::TestOptions;
 use seedbed_commands::commands::doctor;
-use seedbed_commands::commands::sweep::SweepArgs;
 use seedbed_commands::flags::{
     ManyRunsFlags, OutputFlags, SetFlag, VerboseFlag, command_of, find_program, with_note,
 };
+use seedbed_commands::sweeps::{Destination, Presenter, SweepChoices};
 use seedbed_commands::text::shell_path;
 use seedbed_commands::{CommandError, Console, Exit, ProgramInfo, Testbed, store};
 use seedbed_scenarios::OutputFolder;
@@ -88,7 +88,7 @@ impl TestArgs {
         let testbed = &testbed.allowing_programs([program]);
         // An invalid option must not leave a folder behind.
         let units =
-            testbed.units_of_value(Path::new(&name), &scenario, &self.sweep.set.settings)?;
+            testbed.units_of_value(Path::new(&name), &scenario, &self.sweep.set.parse()?)?;
         let folder = self.sweep.claim_folder(console, &self.test.workload)?;
         let file = write_scenario(&folder, "scenario", &units[0].json)?;
         let SweepResult { exit, rows } = self.sweep.run(testbed, console, &[file], &folder)?;
@@ -163,11 +163,18 @@ impl SweepOptions {
         files: &[PathBuf],
         folder: &OutputFolder,
     ) -> Result<SweepResult, CommandError> {
-        let output = OutputFlags { out: Some(folder.to_path_buf()), ..self.output };
-        let mut sweep =
-            SweepArgs::of_files(files.to_vec(), self.many.clone(), output, self.verbose);
-        sweep.front_end.folder = Some(folder.clone());
-        let exit = sweep.execute(testbed, console)?;
+        let overwrites = self.output.overwrite;
+        let destination = Destination { folder: folder.clone(), overwrites, resumes: false };
+        let choices = SweepChoices::begin(testbed, console, &self.many)?;
+        let sweep = choices.sweep_of_files(files.to_vec(), destination)?;
+        let presenter = Presenter {
+            console,
+            junit: self.many.junit.file.as_deref(),
+            is_verbose: self.verbose.is_set,
+            hides_protocol: false,
+        };
+        let exit = presenter.show(&sweep, &mut presenter.run(&sweep)?)?;
+        // Maelstrom's statistics need each run.
         let mut rows = Vec::new();
         read_rows(&folder.join("results.jsonl"), |row| {
             rows.push(row);

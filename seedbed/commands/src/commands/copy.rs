@@ -88,7 +88,7 @@ fn is_scenario_extension(extension: &OsStr) -> bool {
 
 /// The text of the copy at `target`.
 fn copy_of(testbed: &Testbed, original: &Path, target: &Path) -> Result<String, CommandError> {
-    let loaded = testbed.load(original, &[])?;
+    let loaded = testbed.load(original)?;
     let mut fields = read_fields(&testbed.files.library, original)?;
     let kind =
         SourceField { key: "kind".to_owned(), text: "\n  \"kind\": \"scenario\"".to_owned() };

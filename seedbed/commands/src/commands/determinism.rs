@@ -4,52 +4,23 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use seedbed_scenarios::sweep::determinism::{self, Repetition};
-use seedbed_scenarios::sweep::{SweepOutcome, SweepPlan, TimeLimit};
-use seedbed_scenarios::util::text::count_of;
-
-use crate::{CommandError, Console, Exit, Testbed};
+use seedbed_scenarios::sweep::determinism;
 
 use super::DETERMINISM;
+use crate::{CommandError, Exit, Testbed};
 
-/// Starts the second process, and records each digest mismatch in the outcome.
-pub fn check(
-    testbed: &Testbed,
-    console: &Console,
-    plan: &SweepPlan,
-    outcome: &mut SweepOutcome,
-    jobs: usize,
-    limit: TimeLimit<'_>,
-) -> Result<Exit, CommandError> {
-    let digests = outcome.digests.take().unwrap_or_default();
-    let command = || {
-        let mut command = Command::new(std::env::current_exe()?);
-        command.arg(DETERMINISM);
-        let allowed = testbed.runner.registry.allowed_programs();
-        if allowed.is_unlimited {
-            command.arg("--trust");
-        }
-        for program in &allowed.names {
-            command.arg(format!("--allow-run={program}"));
-        }
-        Ok(command)
-    };
-    let Repetition { mismatch, omitted } =
-        determinism::check(plan, &digests, testbed, jobs, limit, &command)
-            .map_err(|error| CommandError::new(Exit::Internal, error))?;
-    outcome.broken.extend(mismatch);
-    if omitted == 0 {
-        return Ok(Exit::Success);
+/// The command that starts this program again, with the same permissions.
+pub fn second_process(testbed: &Testbed) -> io::Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(DETERMINISM);
+    let allowed = testbed.runner.registry.allowed_programs();
+    if allowed.is_unlimited {
+        command.arg("--trust");
     }
-    let runs = count_of(digests.len() as u64, "run");
-    console.print_stderr(&format!("warning: {omitted} of {runs} were not repeated in time\n"));
-    Ok(if limit.is_stopped() {
-        Exit::Interrupted
-    } else if omitted == digests.len() {
-        Exit::Unknown
-    } else {
-        Exit::Success
-    })
+    for program in &allowed.names {
+        command.arg(format!("--allow-run={program}"));
+    }
+    Ok(command)
 }
 
 /// Runs in the second process. Repeats each run listed on stdin, and writes one line per run to

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::format::{Entry, LoadedScenario, MeasureNeed, measure_name};
+use seedbed_scenarios::harness::OpenScenario;
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
 use seedbed_scenarios::load::reference::{faults, pretty};
@@ -164,7 +165,7 @@ fn built_in(testbed: &Testbed, prefix: &str) -> Vec<Value> {
     }
     let mut items = Vec::new();
     for path in paths {
-        if let Ok(points) = testbed.load_each_value(&path, &[]) {
+        if let Ok(points) = testbed.open(&path, &[]).and_then(|open| open.load_each_value(&[])) {
             let LoadedScenario { scenario, document, .. } = &points[0];
             let (name, about, is_study) =
                 (&scenario.name, &scenario.about, document.plots.is_some());
@@ -180,10 +181,10 @@ fn studies_of(testbed: &Testbed, protocol: &str) -> Vec<String> {
     let mut lines = Vec::new();
     for path in testbed.files.library.files_named("") {
         // Loading a scenario takes far longer than reading it.
-        if !testbed.read(&path, &[]).is_ok_and(|read| read.plots.is_some()) {
+        let Some(study) = testbed.open(&path, &[]).ok().filter(OpenScenario::is_study) else {
             continue;
-        }
-        let Ok(points) = testbed.load_each_value(&path, &[]) else { continue };
+        };
+        let Ok(points) = study.load_each_value(&[]) else { continue };
         if points.iter().any(|point| point.scenario.protocol.names().any(|name| name == protocol)) {
             let scenario = &points[0].scenario;
             lines.push(format!("{}: {}", scenario.name, one_line(&scenario.about)));

@@ -5,24 +5,18 @@ use std::path::PathBuf;
 use clap::Args;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::OutputFolder;
-use seedbed_scenarios::format::Catalog;
+use seedbed_scenarios::harness::campaign::CampaignRecord;
 use seedbed_scenarios::harness::machine::cores;
 use seedbed_scenarios::sweep::{
-    MergeOutcome, Overview, TimeLimit, UnitInfo, discard_results, holds_other_sweep, holds_results,
-    merge, peek_header,
+    Job, MergeGaps, Regression, SweepOptions, SweepReport, TimeLimit, discard_results,
+    holds_other_sweep, holds_results, merge,
 };
 
-use super::sweep::DEFAULT_STUCK_AFTER;
-use super::sweep_text;
-use crate::campaign::Campaign;
-use crate::files::{read_failure, read_results};
 use crate::flags::{CampaignFlag, JunitFlag, OutputFlags, ReachedFlag, with_note};
-use crate::junit::TestResult;
-use crate::sweep_page::{describe_study, write_index};
-use crate::sweep_verdict::SweepProblems;
-use crate::text::WITH_DEFAULT_WORKLOAD;
-use crate::unit_report::UnitReport;
-use crate::{CommandError, Console, Exit, Format, Testbed, ci, junit};
+use crate::progress::Reporter;
+use crate::sweeps::page::{describe_study, write_index};
+use crate::sweeps::{Presenter, print_regression, text};
+use crate::{CommandError, Console, Exit, Format, Testbed};
 
 /// The arguments of `merge`.
 #[derive(Debug, Args)]
@@ -31,7 +25,7 @@ use crate::{CommandError, Console, Exit, Format, Testbed, ci, junit};
     with_note("PATH is a folder, as for `sweep`. Any runs of the same sweep in it are merged too")
 ))]
 #[command(mut_arg("out", |flag| flag.required(true)))]
-#[command(mut_arg("campaign", with_note("`merge` itself uses the seeds that the shards ran")))]
+#[command(mut_arg("campaign", with_note("Defaults to the campaign of the shards")))]
 pub struct MergeArgs {
     /// The --out folders of the shards, finished or not.
     #[arg(required = true, value_name = "DIR")]
@@ -49,68 +43,37 @@ pub struct MergeArgs {
 impl MergeArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         let out = &self.claim_outputs()?;
-        let merged = merge(&self.shards, out, &testbed.runner.catalog)?;
-        let results = Results::of_sweep(&peek_header(&out.join("results.jsonl"))?, &merged.summary);
-        if merged.missing.is_none() && results.sources[0].study.is_some() {
-            // The summary has only rounded values.
-            console.print_aside(&describe_study(&read_results(&[out.to_path_buf()])?, &[]));
-        }
-        console.print(&match console.format {
-            Format::Json => merged.summary.to_text(),
-            Format::Human => sweep_text::describe_merged(console, &merged, &results),
-        });
-        let mut problems = SweepProblems::default();
-        let describe = |unit: &UnitInfo| format!("{} ({})", unit.scenario, unit.protocol);
-        if let Some((count, unit, seed)) = &merged.missing {
-            let scenario = describe(unit);
-            console.print_stderr(&format!(
-                "missing runs: {count} (first: seed {seed} of {scenario}); finish that shard \
-                 with --resume\n"
-            ));
-            problems.add(Exit::Unknown, "some runs are missing");
-        }
-        if let Some((unit, seed)) = merged.without_file.first() {
-            let (count, scenario) = (merged.without_file.len(), describe(unit));
-            console.print_stderr(&format!(
-                "failures without a file: {count} (first: seed {seed} of {scenario}); their \
-                 shard has not finished\n"
-            ));
-        }
-        if merged.invalid_files > 0 {
-            let count = merged.invalid_files;
-            let message =
-                format!("the shards skipped invalid files ({count}); run `validate` to list them");
-            let exit = console.report(CommandError::new(Exit::BadFile, message));
-            problems.add(exit, SweepProblems::INVALID_FILES);
-        }
-        if self.reached.is_required {
-            let findings = sweep_text::require_reached(console, &merged.summary);
-            let exit = sweep_text::report_unreached(console, &findings);
-            problems.add(exit, SweepProblems::UNREACHED);
-        }
-        let mut tests = Vec::new();
+        let (mut report, gaps) = merge(&self.shards, out, &testbed.runner.catalog)?;
+        let circumstances = &mut report.header.circumstances;
+        circumstances.requires_reached |= self.reached.is_required;
         if let Some(name) = self.campaign.name() {
-            let limited = testbed.with_permissions_of(&[]);
-            let campaign =
-                Campaign::new(Some(name), &limited, console, cores(), DEFAULT_STUCK_AFTER);
-            tests = update_record(&campaign, &merged, &testbed.runner.catalog, &mut problems)?;
+            circumstances.campaign = Some(name.to_owned());
         }
-        let reports = UnitReport::of_merge(console, &merged);
-        tests.extend(problems.for_junit());
-        ci::report_to_github(console, &reports, &tests);
-        if let Some(file) = &self.junit.file {
-            tests.extend(ci::tests_of_units(&reports));
-            problems
-                .add(junit::write(console, file, "scenarios", &tests), SweepProblems::UNWRITTEN);
+
+        // A campaign leaves the record as one sweep of all seeds would have.
+        let options = SweepOptions { jobs: cores(), ..SweepOptions::default() };
+        let record = CampaignRecord::of_command(testbed, &[], &options, true);
+        let is_campaign = circumstances.campaign.is_some();
+        if is_campaign {
+            update_record(console, &record, &mut report)?;
+        } else {
+            for entry in &circumstances.regressions {
+                print_regression(console, entry);
+            }
         }
-        let overview = Overview { tallies: &merged.tallies, verdicts: &merged.verdicts };
-        write_index(console, out, overview, &problems, merged.missing.is_none(), None);
-        let exit = problems.conclude(console, &merged.verdicts, &merged.summary);
-        let mut defaults = results.sources[0].descriptions.values().flat_map(|one| &one.defaults);
-        if defaults.any(|(key, _)| key == "workloads") {
-            console.conclude(WITH_DEFAULT_WORKLOAD.to_owned());
+
+        let junit = self.junit.file.as_deref();
+        let presenter = Presenter { console, junit, is_verbose: false, hides_protocol: false };
+        presenter.save_and_print_errors(&mut report);
+        print_results(console, &report);
+        print_gaps(console, &report, &gaps);
+        presenter.report_to_ci(&mut report, &[]);
+        if is_campaign {
+            record.shrink_entries(&mut report, TimeLimit::none());
+            presenter.save_and_print_errors(&mut report);
         }
-        Ok(exit)
+        write_index(console, out, &report, None);
+        Ok(presenter.conclude(&report))
     }
 
     /// Checks that the merge may write its files, and returns the folder of `--out`. Even
@@ -136,26 +99,64 @@ impl MergeArgs {
     }
 }
 
-/// Brings the record into the state in which one sweep of all seeds would have left it. Returns the
-/// result of each entry that it had before.
+/// Notes which entries still fail, and adds the new failures of the shards.
 fn update_record(
-    campaign: &Campaign<'_>,
-    merged: &MergeOutcome,
-    catalog: &Catalog,
-    problems: &mut SweepProblems,
-) -> Result<Vec<TestResult>, CommandError> {
-    let units = Vec::from_iter(merged.verdicts.iter().map(|verdict| verdict.unit.clone()));
-    let tests = campaign.retry_entries(&units, TimeLimit::none(), problems)?;
-    let mut failures = Vec::new();
-    for (_, path) in &merged.failures {
-        let failure = read_failure(path, catalog)?;
-        let unit = units.iter().find(|unit| unit.scenario == failure.scenario_name());
-        if unit.is_some_and(|unit| unit.criteria.is_bug_to_fix(&failure.point, &failure.signature))
-        {
-            failures.push(failure);
+    console: &Console,
+    record: &CampaignRecord<'_>,
+    report: &mut SweepReport,
+) -> Result<(), CommandError> {
+    let reporter = Reporter::new(console, None);
+    let units = Vec::from_iter(report.verdicts.iter().map(|verdict| verdict.unit.clone()));
+    let retried = record.retry_entries(&units, TimeLimit::none(), &reporter)?;
+    // This machine may lack an entry, or the permission to run it.
+    for entry in &report.header.circumstances.regressions {
+        let is_shown = |own: &Regression| own.file == entry.file && own.status <= entry.status;
+        if !retried.regressions.iter().any(is_shown) {
+            print_regression(console, entry);
         }
     }
-    campaign.add(failures.iter().collect(), problems);
-    campaign.shrink(TimeLimit::none(), problems);
-    Ok(tests)
+    report.header.circumstances.add_regressions(&retried.regressions);
+    for error in retried.write_errors {
+        report.add_write_error(error);
+    }
+    record.add_failures(report, &reporter);
+    Ok(())
+}
+
+fn print_results(console: &Console, report: &SweepReport) {
+    let results = Results::of_sweep(report);
+    if report.is_complete() && report.header.study.is_some() {
+        console.print_aside(&describe_study(&results, &[]));
+    }
+    console.print(&match console.format {
+        Format::Json => report.to_json_text(),
+        Format::Human => text::describe_merged(console, report, &results),
+    });
+}
+
+/// Says what the shards lack.
+fn print_gaps(console: &Console, report: &SweepReport, gaps: &MergeGaps) {
+    let describe = |job: &Job| {
+        let unit = &report.verdicts[job.unit].unit;
+        format!("first: seed {} of {} ({})", job.seed, unit.scenario, unit.protocol)
+    };
+    if let Some(first) = &gaps.first_missing {
+        console.print_stderr(&format!(
+            "missing runs: {} ({}); finish that shard with --resume\n",
+            report.missing_runs(),
+            describe(first)
+        ));
+    }
+    if let Some(first) = gaps.without_file.first() {
+        console.print_stderr(&format!(
+            "failures without a file: {} ({}); their shard has not finished\n",
+            gaps.without_file.len(),
+            describe(first)
+        ));
+    }
+    if let Some(count) = report.header.invalid_files {
+        let message =
+            format!("the shards skipped invalid files ({count}); run `validate` to list them");
+        console.report(CommandError::new(Exit::BadFile, message));
+    }
 }

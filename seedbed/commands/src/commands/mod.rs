@@ -19,10 +19,7 @@ mod report;
 pub mod run;
 mod run_text;
 mod shrink;
-pub mod sweep;
-mod sweep_measures;
-mod sweep_request;
-pub(crate) mod sweep_text;
+mod sweep;
 mod validate;
 mod validate_hosts;
 

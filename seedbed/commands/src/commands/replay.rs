@@ -19,10 +19,9 @@ use crate::flags::{
     JobsFlag, NamedRun, OUTPUT, OneRunArgs, OutputFlags, StoredFailure, TraceFlags, with_note,
 };
 use crate::pages::write_pages;
+use crate::pasteable::failure_command;
 use crate::progress::new_bar;
-use crate::text::{
-    FailureBlock, describe_checks, failure_command, indented, message_lines, push_field,
-};
+use crate::text::{FailureBlock, describe_checks, indented, message_lines, push_field};
 use crate::{CommandError, Console, Exit, Testbed, filters};
 
 /// The most changed inputs of an external program that `replay` names.
@@ -124,7 +123,7 @@ impl ReplayArgs {
             text += &describe_checks(record.checks.as_ref());
         }
         if replay.violated_again && !replay.is_broken {
-            push_field(&mut text, "next", &failure_command(console, "explain", path));
+            push_field(&mut text, "next", &failure_command(console, "explain", path, failure));
         }
         console.print_result(|| json!(record), || text);
         if replay.is_broken {

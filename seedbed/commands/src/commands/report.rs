@@ -15,7 +15,7 @@ use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::names::suggest;
 use seedbed_scenarios::load::Runner;
 use seedbed_scenarios::run::{RunDigest, RunOptions};
-use seedbed_scenarios::sweep::{Overview, holds_results, recount};
+use seedbed_scenarios::sweep::{SweepReport, holds_results};
 use serde_json::{Value, json};
 
 use crate::files::{expect_kind, read_results, write_file};
@@ -23,7 +23,8 @@ use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
 };
 use crate::pages::{explain_runs, trace_outline, write_timeline};
-use crate::{CommandError, Console, Exit, Testbed, filters, sweep_page};
+use crate::sweeps::page as sweep_page;
+use crate::{CommandError, Console, Exit, Testbed, filters};
 
 /// The arguments of `report`.
 #[derive(Debug, Args)]
@@ -236,15 +237,16 @@ impl ReportArgs {
         file: &Path,
         results: &results::Results,
     ) -> Result<(), CommandError> {
-        let mut counted = Vec::new();
+        let mut reports = Vec::new();
         for source in &results.sources {
-            counted.push(if source.is_summary { None } else { Some(recount(&source.file)?) });
+            reports.push(if source.is_summary {
+                None
+            } else {
+                Some(SweepReport::read(&source.file)?)
+            });
         }
-        let overviews = counted.iter().map(|counted| {
-            counted.as_ref().map(|(tallies, verdicts)| Overview { tallies, verdicts })
-        });
-        let overviews = Vec::from_iter(overviews);
-        let html = sweep_page::draw(console, file, results, &overviews, &self.scenario, &[])?;
+        let reports = Vec::from_iter(reports.iter().map(Option::as_ref));
+        let html = sweep_page::draw(console, file, results, &reports, &self.scenario)?;
         write_file(file, html.as_bytes())
     }
 }

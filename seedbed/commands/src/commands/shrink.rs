@@ -21,9 +21,10 @@ use serde_json::json;
 
 use crate::flags::{JobsFlag, OneRunArgs, OutputFlags, StoredFailure, TimeLimitFlag, with_note};
 use crate::pages::{ShrunkRun, write_page};
+use crate::pasteable::permissions;
 use crate::progress::new_bar;
 use crate::signals::{self, STOP};
-use crate::text::{describe_other_result, permissions, shell_path};
+use crate::text::{describe_other_result, shell_path};
 use crate::{CommandError, Console, Exit, Testbed};
 
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);

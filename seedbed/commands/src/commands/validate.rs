@@ -5,13 +5,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use seedbed_scenarios::failure::shrink::text_of;
+use seedbed_scenarios::format::Setting;
 use seedbed_scenarios::format::{unusual_values, zone_warnings};
 use seedbed_scenarios::harness::testbed::{describe_skip, describe_warnings, require_unique_name};
 use serde_json::{Value, json};
 
 use super::validate_hosts::HostTable;
 use crate::error::{list, render};
-use crate::files::{Files, find_files};
+use crate::files::{FoundFile, find_files};
 use crate::flags::{ScenarioOverrides, Selection};
 use crate::{CommandError, Console, Exit, Testbed};
 
@@ -31,8 +32,8 @@ pub struct ValidateArgs {
 
 impl ValidateArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
-        let Selection { paths, settings } = self.overrides.select(&self.paths);
-        let Files { scenarios, named } = find_files(testbed, console, &paths)?;
+        let Selection { paths, settings } = self.overrides.select(&self.paths)?;
+        let scenarios = find_files(testbed, console, &paths)?;
         if self.print {
             return print_completed(testbed, console, &scenarios, &settings);
         }
@@ -40,10 +41,12 @@ impl ValidateArgs {
         let mut hosts = Vec::new();
         let (mut names, mut wrong, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
         let mut skipped = 0;
-        for file in &scenarios {
-            let points = testbed
-                .load_plots(file, &settings)
-                .and_then(|_| testbed.load_each_value(file, &settings));
+        for found in &scenarios {
+            let file = &found.path;
+            let points = found.open(testbed, &settings).and_then(|open| {
+                open.load_plots(&settings)?;
+                open.load_each_value(&settings)
+            });
             match points.map(|mut all| all.swap_remove(0)) {
                 Err(errors) if errors.is_skip() => {
                     console.print_stderr(&describe_skip(file, &errors));
@@ -53,7 +56,7 @@ impl ValidateArgs {
                     console.print_stderr(&describe_warnings(&loaded));
                     warnings.extend(unusual_values(&loaded, &testbed.runner.catalog));
                     warnings.extend(zone_warnings(&loaded));
-                    if named.contains(file) && loaded.scenario.template.is_none() {
+                    if found.is_named && loaded.scenario.template.is_none() {
                         warnings.extend(testbed.trial_warnings(&loaded));
                         hosts.push(HostTable::of(&loaded.scenario));
                     }
@@ -98,13 +101,13 @@ impl ValidateArgs {
 fn print_completed(
     testbed: &Testbed,
     console: &Console,
-    files: &[PathBuf],
-    settings: &[String],
+    files: &[FoundFile],
+    settings: &[Setting],
 ) -> Result<Exit, CommandError> {
     let [file] = files else {
         return Err(CommandError::usage("--print needs exactly one scenario"));
     };
-    let points = testbed.load_each_value(file, settings)?;
+    let points = file.open(testbed, settings)?.load_each_value(settings)?;
     let document = &points[0].document;
     let mut scenario = document.value().clone();
     let differs =

@@ -117,7 +117,7 @@ impl JobsFlag {
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ReachedFlag {
     /// Exits with 5 if no seed reached one of a protocol's milestones, `ctx.reached` calls, message
-    /// kinds or operations. If you use shards, pass this to `merge`.
+    /// kinds or operations. Shards leave this to `merge`.
     #[arg(id = "require-reached", long)]
     pub is_required: bool,
 }

@@ -114,7 +114,7 @@ impl RunFlags {
         files: &[PathBuf],
         usual: FileKind,
     ) -> Result<Vec<NamedRun>, CommandError> {
-        let Selection { paths, settings } = self.overrides.select(files);
+        let Selection { paths, settings } = self.overrides.select(files)?;
         let [path] = &paths[..] else {
             return Err(CommandError::usage("name exactly one failure file or scenario"));
         };

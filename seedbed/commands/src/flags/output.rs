@@ -13,6 +13,7 @@ use seedbed_scenarios::format::Nanos;
 use seedbed_scenarios::run::SeriesOptions;
 
 use super::{DESTINATIONS, OUTPUT};
+use crate::junit::is_report;
 use crate::{CommandError, Console, Format};
 
 /// A sweep would replace these entries of a folder, or mix its results with them.
@@ -71,6 +72,14 @@ impl OutputFlags {
             }
         }
         Ok(())
+    }
+
+    /// Like [`OutputFlags::claim_files`], but a resumed sweep may complete its earlier report.
+    pub fn claim_resumed_report(&self, junit: &JunitFlag) -> Result<(), CommandError> {
+        if junit.file.as_deref().is_some_and(is_report) {
+            return Ok(());
+        }
+        self.claim_files(&junit.file)
     }
 
     /// Whether `file` has the place of a result in the folder `--out`.

@@ -4,9 +4,9 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use seedbed_scenarios::format::nearest_path;
 use seedbed_scenarios::format::programs::PROJECT_PLACEHOLDER;
-use seedbed_scenarios::harness::testbed::{GENERATED, generated_name};
+use seedbed_scenarios::format::{Errors, Setting, nearest_path};
+use seedbed_scenarios::harness::testbed::GENERATED;
 use seedbed_scenarios::load::library::ROOT;
 use serde_json::json;
 
@@ -50,8 +50,8 @@ pub struct SetFlag {
 pub struct Selection {
     /// Files, folders or built-in names. There is at least one.
     pub paths: Vec<PathBuf>,
-    /// The overrides, in the form `path=value`.
-    pub settings: Vec<String>,
+    /// The overrides.
+    pub settings: Vec<Setting>,
 }
 
 /// The path of a file, from the working directory if it lies there. A failure then replays in any
@@ -118,7 +118,7 @@ impl ScenarioOverrides {
             return Ok(());
         }
         let quickstart = Path::new(ROOT).join(name).join("quickstart.json");
-        let Ok(loaded) = testbed.load(&quickstart, &[]) else { return Ok(()) };
+        let Ok(loaded) = testbed.load(&quickstart) else { return Ok(()) };
         let service = &catalog.protocols[&loaded.scenario.protocol.0[0]].service;
         let similar = catalog.protocols.iter().filter(|(_, entry)| entry.service == *service);
         let names: Vec<&str> = similar.map(|(name, _)| name.as_str()).collect();
@@ -129,19 +129,27 @@ impl ScenarioOverrides {
     }
 
     /// Applies the overrides to these arguments. Without any, selects the generated scenarios.
-    pub fn select(&self, paths: &[PathBuf]) -> Selection {
+    pub fn select(&self, paths: &[PathBuf]) -> Result<Selection, Errors> {
         let mut selection = Selection { paths: paths.to_vec(), settings: Vec::new() };
         if let Some(protocol) = &self.protocol {
-            selection.settings.push(format!("protocol={protocol:?}"));
+            selection.settings.push(Setting::of_protocol(protocol));
             if paths.is_empty() {
                 selection.paths.push(GENERATED.into());
-                selection.settings.push(generated_name(protocol));
+                let name = format!("{protocol}/generated");
+                selection.settings.push(Setting::new("name", name.into())?);
             }
         }
         if let Some(program) = self.program() {
-            selection.settings.push(format!("params.command={}", json!([program])));
+            selection.settings.push(Setting::new("params.command", json!([program]))?);
         }
-        selection.settings.extend(self.set.settings.iter().cloned());
-        selection
+        selection.settings.extend(self.set.parse()?);
+        Ok(selection)
+    }
+}
+
+impl SetFlag {
+    /// The settings, in their order.
+    pub fn parse(&self) -> Result<Vec<Setting>, Errors> {
+        Setting::parse_all(&self.settings)
     }
 }

@@ -1,17 +1,13 @@
 //! The name, the verdict and the commands of each unit. The terminal, JUnit and GitHub all show
 //! these, for `sweep` and `merge` alike.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::Path;
 use std::time::Duration;
 
-use seedbed_scenarios::sweep::{
-    Job, MergeOutcome, SweepOutcome, SweepPlan, UnitInfo, UnitVerdict, UnmetCriterion,
-};
+use seedbed_scenarios::sweep::{SweepReport, UnitInfo, UnitVerdict, UnmetCriterion};
 
 use crate::Console;
-use crate::text::{replay_command, run_command};
+use crate::pasteable::{NamedSeed, failure_command};
 
 /// The result of one unit, ready to be shown.
 #[derive(Debug)]
@@ -28,25 +24,22 @@ pub struct UnitReport {
 }
 
 impl UnitReport {
-    /// One report for each unit of a sweep. A seed without a failure file gets a `run` command.
-    pub fn of_sweep(
-        console: &Console,
-        plan: &SweepPlan,
-        outcome: &SweepOutcome,
-    ) -> Vec<UnitReport> {
-        let files = outcome.written.iter().map(|written| (written.job, &*written.path));
-        let run = |unit: usize, seed| run_command(console, &plan.units[unit], seed);
-        let mut reports = reports_of(console, &outcome.verdicts, files, &run);
-        for (report, seconds) in reports.iter_mut().zip(&outcome.seconds) {
-            report.time = Some(Duration::from_secs_f64(*seconds));
+    /// One report for each unit of a sweep.
+    pub fn all_of(console: &Console, sweep: &SweepReport) -> Vec<UnitReport> {
+        let mut reports = Vec::new();
+        for (unit, name) in unit_names(&sweep.verdicts).into_iter().enumerate() {
+            let verdict = sweep.verdicts[unit].clone();
+            let command_of =
+                |finding: &UnmetCriterion| seed_command(console, sweep, unit, finding.seed?);
+            reports.push(UnitReport {
+                name,
+                commands: verdict.findings.iter().map(command_of).collect(),
+                verdict,
+                time: sweep.execution.seconds.get(unit).copied().map(Duration::from_secs_f64),
+                omitted: Vec::new(),
+            });
         }
         reports
-    }
-
-    /// One report for each unit of merged shards, whose scenario files are not known.
-    pub fn of_merge(console: &Console, merged: &MergeOutcome) -> Vec<UnitReport> {
-        let files = merged.failures.iter().map(|(job, path)| (*job, path.as_path()));
-        reports_of(console, &merged.verdicts, files, &|_, _| None)
     }
 
     /// Leaves out the finding about the failures with this signature.
@@ -63,29 +56,20 @@ impl UnitReport {
     }
 }
 
-fn reports_of<'a>(
+/// The command that shows a seed of a unit: the replay of its failure file, or else a new run.
+pub fn seed_command(
     console: &Console,
-    verdicts: &[UnitVerdict],
-    files: impl Iterator<Item = (Job, &'a Path)>,
-    run: &dyn Fn(usize, u64) -> Option<String>,
-) -> Vec<UnitReport> {
-    let files = BTreeMap::from_iter(files.map(|(job, path)| ((job.unit, job.seed), path)));
-    let mut reports = Vec::new();
-    for (unit, (name, verdict)) in unit_names(verdicts).into_iter().zip(verdicts).enumerate() {
-        let command = |seed: u64| match files.get(&(unit, seed)) {
-            Some(path) => Some(replay_command(console, path)),
-            None => run(unit, seed),
-        };
-        let commands = verdict.findings.iter().map(|finding| command(finding.seed?)).collect();
-        reports.push(UnitReport {
-            name,
-            verdict: verdict.clone(),
-            commands,
-            time: None,
-            omitted: Vec::new(),
-        });
+    sweep: &SweepReport,
+    unit: usize,
+    seed: u64,
+) -> Option<String> {
+    let mut files = sweep.failures.iter();
+    if let Some(written) = files.find(|one| one.job.unit == unit && one.job.seed == seed) {
+        return Some(failure_command(console, "replay", &written.path, &written.report.failure));
     }
-    reports
+    let UnitInfo { scenario, protocol, point, .. } = &sweep.verdicts[unit].unit;
+    let source = sweep.header.sources.get(scenario)?;
+    Some(NamedSeed { source, protocol, point, seed }.command(console, "run"))
 }
 
 /// The scenario's name, and the protocol and the settings in which units of that name differ.

@@ -6,19 +6,19 @@ use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use seedbed_reports::results::{ExampleRun, Results};
-use seedbed_reports::sweep::{FailureLinks, RunLink, ShownRun, page};
+use seedbed_reports::sweep::{FailureLinks, PageLinks, RunLink, ShownRun, page};
 use seedbed_reports::{plot_panels_as_svg, plots};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::Catalog;
-use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RUN_PANICKED;
-use seedbed_scenarios::sweep::Overview;
+use seedbed_scenarios::sweep::{Regression, SweepReport};
 
+use super::regressions;
+use super::seed_pages::{SeedPages, page_command};
 use crate::files::read_results;
-use crate::seed_pages::{SeedPages, page_command};
-use crate::sweep_verdict::SweepProblems;
-use crate::text::{permissions, shell_path};
+use crate::pasteable::permissions;
+use crate::text::shell_path;
 use crate::{CommandError, Console};
 
 /// The characters that are escaped in a segment of a URL.
@@ -26,25 +26,22 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// Writes `index.html` beside the saved results in `out`, and prints its path. If the results are
 /// complete, also draws a study's picture. An error is reported, but does not change the verdict.
-pub fn write_index(
+pub(crate) fn write_index(
     console: &Console,
     out: &OutputFolder,
-    overview: Overview<'_>,
-    problems: &SweepProblems,
-    is_complete: bool,
+    report: &SweepReport,
     seed_pages: Option<SeedPages<'_>>,
 ) {
     let file = out.file("index.html");
-    let written = read_results(&[out.to_path_buf()]).and_then(|mut results| {
-        results.sources[0].problems = problems.for_page();
-        if is_complete {
+    // The report has only histograms, so that its memory stays flat. The plots need exact values.
+    let written = read_results(&[out.to_path_buf()]).and_then(|results| {
+        if report.is_complete() {
             draw_study(console, out, &results);
         }
         if let Some(seed_pages) = seed_pages {
             seed_pages.write(console, out, &results);
         }
-        let units = seed_pages.map_or(&[][..], |pages| pages.units);
-        Ok(file.write(draw(console, &file, &results, &[Some(overview)], &[], units)?)?)
+        Ok(file.write(draw(console, &file, &results, &[Some(report)], &[])?)?)
     });
     match written {
         Ok(()) => console.print_aside(&format!("page of the sweep: {}\n", shell_path(&file))),
@@ -85,15 +82,13 @@ fn draw_study(console: &Console, out: &OutputFolder, results: &Results) {
     }
 }
 
-/// The page of `results`, with links that start at `file`. `units` are those of the sweep, if it
-/// has just run. See [`page`] for the other arguments.
+/// The page of `results`, with links that start at `file`. See [`page`] for the arguments.
 pub fn draw(
     console: &Console,
     file: &Path,
     results: &Results,
-    overviews: &[Option<Overview<'_>>],
+    reports: &[Option<&SweepReport>],
     wanted: &[String],
-    units: &[Unit],
 ) -> Result<String, CommandError> {
     let folder = file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
     let folder = fs::create_dir_all(folder).and_then(|()| folder.canonicalize());
@@ -101,12 +96,20 @@ pub fn draw(
     let links = |failure: &Path| links_of(&console.program, &folder, failure);
     let find_run = |shown: &ShownRun<'_>| {
         let pages = results.sources[shown.group.source].file.with_file_name(ExampleRun::FOLDER);
-        Some(match pages.join(shown.run.page_name()).canonicalize() {
-            Ok(page) => RunLink::Page(relative_url(&folder, &page)),
-            Err(_) => RunLink::Command(page_command(console, units, shown)),
-        })
+        match pages.join(shown.run.page_name()).canonicalize() {
+            Ok(page) => Some(RunLink::Page(relative_url(&folder, &page))),
+            Err(_) => {
+                page_command(console, reports[shown.group.source]?, shown).map(RunLink::Command)
+            }
+        }
     };
-    Ok(page(results, overviews, wanted, &links, &find_run))
+    let regression_command = |entry: &Regression| regressions::command_of(console, entry);
+    Ok(page(
+        results,
+        reports,
+        wanted,
+        PageLinks { failure: &links, run: &find_run, regression: &regression_command },
+    ))
 }
 
 fn links_of(program: &str, folder: &Path, path: &Path) -> Option<FailureLinks> {

@@ -1,4 +1,4 @@
-//! Decides whether a share of a sweep's runs is above a limit, or only looks so by chance.
+//! Decides whether a sample contradicts a limit, or only looks so by chance.
 
 /// A share is clearly above its limit if a protocol that is exactly at the limit would show so high
 /// a count in fewer than this part of its sweeps.
@@ -11,6 +11,9 @@ const SIGNIFICANCE: f64 = 0.01;
 pub(super) fn is_clearly_above(count: u64, runs: u64, limit: f64) -> bool {
     if count as f64 <= runs as f64 * limit {
         return false;
+    }
+    if limit == 0.0 {
+        return true;
     }
     // The chance of each count, in multiples of the chance of `count`. Ratios of neighbours need
     // only basic arithmetic, so every machine gets the same answer.
@@ -26,6 +29,44 @@ pub(super) fn is_clearly_above(count: u64, runs: u64, limit: f64) -> bool {
         below += chance;
     }
     at_least / (at_least + below) < SIGNIFICANCE
+}
+
+/// The values that Student's t exceeds with a chance of [`SIGNIFICANCE`], by degrees of freedom.
+const CRITICAL_T: [(u64, f64); 11] = [
+    (1, 31.821),
+    (2, 6.965),
+    (3, 4.541),
+    (4, 3.747),
+    (5, 3.365),
+    (7, 2.998),
+    (10, 2.764),
+    (15, 2.602),
+    (30, 2.457),
+    (60, 2.390),
+    (120, 2.358),
+];
+
+/// Whether the mean of `values` is clearly more than `limit`. This is a one-sided t-test.
+///
+/// The values of one run are not independent, so the test counts the `runs` that they come from.
+pub(super) fn is_mean_clearly_above(values: &[f64], runs: u64, limit: f64) -> bool {
+    let freedom = runs.saturating_sub(1);
+    let Some((_, critical)) = CRITICAL_T.iter().rfind(|(least, _)| *least <= freedom) else {
+        return false;
+    };
+    let count = values.len() as f64;
+    let mean = values.iter().sum::<f64>() / count;
+    let squares: f64 = values.iter().map(|value| (value - mean) * (value - mean)).sum();
+    let standard_error = (squares / (count - 1.0) / runs as f64).sqrt();
+    mean - limit > critical * standard_error
+}
+
+#[test]
+fn a_mean_is_clear_only_if_it_exceeds_its_limit_by_more_than_its_scatter() {
+    // The standard error is 1, and four degrees of freedom ask for 3.747 of those.
+    let values = [7.0, 9.0, 10.0, 11.0, 13.0];
+    assert!(is_mean_clearly_above(&values, 5, 6.25) && !is_mean_clearly_above(&values, 5, 6.26));
+    assert!(!is_mean_clearly_above(&values, 1, 0.0), "one run shows no scatter");
 }
 
 #[test]

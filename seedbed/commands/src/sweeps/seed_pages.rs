@@ -2,7 +2,6 @@
 //! is cheap, and otherwise a command that writes the page.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
@@ -12,12 +11,12 @@ use seedbed_reports::sweep::{ShownRun, shown_runs};
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::failure::explain::{Effort, explain_with};
 use seedbed_scenarios::load::Unit;
-use seedbed_scenarios::sweep::Spread;
+use seedbed_scenarios::sweep::{Spread, SweepReport};
 use seedbed_scenarios::util::threads::parallel_for;
 
 use crate::pages::{save_pages, trace_outline};
+use crate::pasteable::NamedSeed;
 use crate::signals::STOP;
-use crate::text::{seed_arguments, shell_word};
 use crate::{Console, Testbed};
 
 /// An event on a page costs about a hundred times as much as one in a sweep. With one such event
@@ -32,7 +31,7 @@ pub struct SeedPages<'a> {
     pub testbed: &'a Testbed,
     pub units: &'a [Unit],
     pub jobs: usize,
-    /// The events of the whole sweep, or 0 if there is no time for any page.
+    /// The events of the whole sweep.
     pub sweep_events: u64,
 }
 
@@ -70,17 +69,17 @@ fn unit_of<'a>(units: &'a [Unit], runs: &Spread) -> Option<&'a Unit> {
     })
 }
 
-/// The command that writes the page of a run. Results do not record their scenario's file, so
-/// without the `units` of the sweep, the command has a placeholder for it.
-pub fn page_command(console: &Console, units: &[Unit], shown: &ShownRun<'_>) -> String {
-    let (runs, seed) = (&shown.group.spread, shown.run.seed);
-    let unit = unit_of(units, runs);
-    let file = unit.and_then(|unit| unit.source.as_deref()).unwrap_or(Path::new("SCENARIO"));
-    let mut arguments = seed_arguments(console, file, &runs.protocol, &runs.point, seed);
-    if unit.is_some_and(|unit| unit.scenario.protocol.is_list()) {
-        arguments += &format!(" --protocol {}", shell_word(&runs.protocol));
-    }
-    format!("{} report {arguments} --html seed-{seed}.html", console.program)
+/// The command that writes the page of a run. `None` if the results do not name its scenario file.
+pub fn page_command(
+    console: &Console,
+    report: &SweepReport,
+    shown: &ShownRun<'_>,
+) -> Option<String> {
+    let Spread { scenario, protocol, point, .. } = &shown.group.spread;
+    let source = report.header.sources.get(scenario)?;
+    let seed = shown.run.seed;
+    let command = NamedSeed { source, protocol, point, seed }.command(console, "report");
+    Some(format!("{command} --html seed-{seed}.html"))
 }
 
 /// Returns `None` unless the seed gives the same run again.

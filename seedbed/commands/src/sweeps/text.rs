@@ -1,31 +1,27 @@
 //! The output of `sweep` and `merge`.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
 use seedbed_reports::align_columns;
 use seedbed_reports::results::Results;
 use seedbed_scenarios::format::Expect;
-use seedbed_scenarios::format::units::Probability;
-use seedbed_scenarios::harness::outcome::{is_unexpected, representative};
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    MergeOutcome, Overview, Summary, SweepEnd, SweepOutcome, SweepPlan, UnitTally, UnitVerdict,
-    UnmetCriterion, WrittenFailure, describe_result,
+    Summary, SweepEnd, SweepPlan, SweepReport, UnitTally, UnitVerdict, WrittenFailure,
+    describe_result,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
 use serde_json::Value;
 
-use super::sweep_measures::describe_measures;
+use super::coverage::{coverage, uncovered_table};
+use super::measures::describe_measures;
+use super::unit_report::{UnitReport, seed_command, unit_names};
 use crate::pages::has_page;
+use crate::pasteable::failure_command;
 use crate::progress::seeds_per_second;
-use crate::text::{
-    FailureBlock, failure_command, indented, push_field, push_wrapped, run_command, seconds,
-    shell_path, wrap_list,
-};
+use crate::text::{FailureBlock, indented, push_field, push_wrapped, seconds, shell_path};
 use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
-use crate::unit_report::{UnitReport, unit_names};
 use crate::{Console, Exit, assertions};
 
 /// The message of an expected violation is abridged to this length.
@@ -33,63 +29,52 @@ const EXAMPLE_CHARS_MAX: usize = 200;
 /// How many failures are shown.
 pub const FAILURES_MAX: usize = 10;
 
-/// The exit code for a sweep's findings.
-pub fn exit_of(verdicts: &[UnitVerdict], summary: &Summary) -> Exit {
-    let findings = verdicts.iter().flat_map(|verdict| &verdict.findings);
-    let exits = findings.map(|finding| match finding.is_violation {
-        true => Exit::Violated,
-        false => Exit::Unknown,
-    });
-    let none = if summary.seeds == 0 { Exit::NothingRan } else { Exit::Success };
-    exits.fold(none, Exit::or)
-}
-
 /// Formats the result of a sweep: failures grouped by signature, one line per scenario, and counts.
 pub fn describe(
     console: &Console,
     plan: &SweepPlan,
-    outcome: &SweepOutcome,
+    sweep: &SweepReport,
     results: &Results,
     is_verbose: bool,
 ) -> String {
-    let names = unit_names(&outcome.verdicts);
-    let summary = &outcome.summary;
+    let names = unit_names(&sweep.verdicts);
+    let summary = &sweep.summary;
     let checks = summary.checks.to_report();
     let evidence = if is_verbose {
         describe_all_checks(checks.as_ref()) + &unreached_line(summary, !plan.shard.is_whole())
     } else {
         describe_checks(checks.as_ref())
     };
-    failure_blocks(console, plan, outcome, is_verbose)
-        + &scenario_lines(console, plan, outcome, true)
-        + &service_tables(&outcome.tallies, &names)
-        + &assertions::tables(&outcome.verdicts, &names, is_verbose)
+    failure_blocks(console, plan, sweep, is_verbose)
+        + &scenario_lines(console, plan, sweep, true)
+        + &service_tables(&sweep.tallies, &names)
+        + &assertions::tables(&sweep.verdicts, &names, is_verbose)
         + &describe_measures(results, &names, is_verbose)
-        + &verdict_counts(summary, &outcome.verdicts)
+        + &verdict_counts(summary, &sweep.verdicts)
         + &evidence
-        + &coverage(plan, outcome, is_verbose)
-        + &no_progress_hint(console, plan, outcome)
-        + &uncovered_table(plan, outcome)
+        + &coverage(plan, sweep, is_verbose)
+        + &no_progress_hint(console, sweep)
+        + &uncovered_table(plan, sweep)
 }
 
 /// Like [`describe`], without the measures, invariants and milestones of the protocol.
 pub fn describe_without_protocol(
     console: &Console,
     plan: &SweepPlan,
-    outcome: &SweepOutcome,
+    sweep: &SweepReport,
     is_verbose: bool,
 ) -> String {
-    let names = unit_names(&outcome.verdicts);
-    let mut text = failure_blocks(console, plan, outcome, is_verbose)
-        + &scenario_lines(console, plan, outcome, true)
-        + &service_tables(&outcome.tallies, &names)
-        + &assertions::tables(&outcome.verdicts, &names, is_verbose)
-        + &verdict_counts(&outcome.summary, &outcome.verdicts);
-    if let Some(checks) = outcome.summary.checks.to_report() {
+    let names = unit_names(&sweep.verdicts);
+    let mut text = failure_blocks(console, plan, sweep, is_verbose)
+        + &scenario_lines(console, plan, sweep, true)
+        + &service_tables(&sweep.tallies, &names)
+        + &assertions::tables(&sweep.verdicts, &names, is_verbose)
+        + &verdict_counts(&sweep.summary, &sweep.verdicts);
+    if let Some(checks) = sweep.summary.checks.to_report() {
         let checks = if is_verbose { checks } else { checks.without_optional() };
         push_wrapped(&mut text, "skipped", &checks.describe_skipped().join("\n"));
     }
-    text + &coverage(plan, outcome, is_verbose) + &uncovered_table(plan, outcome)
+    text + &coverage(plan, sweep, is_verbose) + &uncovered_table(plan, sweep)
 }
 
 /// Whether failures are the answer of a sweep: a scenario has failed, or all are expected to.
@@ -98,7 +83,7 @@ pub fn is_about_failures(verdicts: &[UnitVerdict]) -> bool {
 }
 
 fn is_violated(verdict: &UnitVerdict) -> bool {
-    verdict.findings.iter().any(|finding| finding.is_violation)
+    verdict.exit() == Exit::Violated
 }
 
 /// Like [`describe`], for a study or a failure. Omits whatever went as expected, so that the
@@ -106,15 +91,15 @@ fn is_violated(verdict: &UnitVerdict) -> bool {
 pub fn describe_briefly(
     console: &Console,
     plan: &SweepPlan,
-    outcome: &SweepOutcome,
+    sweep: &SweepReport,
     is_study: bool,
 ) -> String {
-    let SweepOutcome { verdicts, tallies, summary, .. } = outcome;
-    let mut text = failure_blocks(console, plan, outcome, false);
+    let SweepReport { verdicts, summary, .. } = sweep;
+    let mut text = failure_blocks(console, plan, sweep, false);
     if verdicts.iter().any(|verdict| verdict.as_expected != Some(true) || verdict.shown.is_some()) {
-        text += &scenario_lines(console, plan, outcome, false);
+        text += &scenario_lines(console, plan, sweep, false);
     } else {
-        for warning in (Overview { tallies, verdicts }).describe_warnings() {
+        for warning in sweep.overview().describe_warnings() {
             let _ = writeln!(text, "warning: {}", plain(&warning));
         }
     }
@@ -125,18 +110,20 @@ pub fn describe_briefly(
     if is_study {
         text += &describe_checks(summary.checks.to_report().as_ref());
     }
-    text + &no_progress_hint(console, plan, outcome) + &uncovered_table(plan, outcome)
+    text + &no_progress_hint(console, sweep) + &uncovered_table(plan, sweep)
 }
 
 /// The table says where a question made no progress. One run is enough to find out why.
-fn no_progress_hint(console: &Console, plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let units = plan.units.iter().zip(&outcome.verdicts);
-    let mut commands =
-        units.filter(|(_, verdict)| verdict.findings.is_empty()).filter_map(|(unit, verdict)| {
-            run_command(console, unit, verdict.no_progress.first.as_ref()?.seed)
-        });
-    let hint = |command| format!("to see why a run made no progress: {command}\n");
-    commands.next().map(hint).unwrap_or_default()
+fn no_progress_hint(console: &Console, sweep: &SweepReport) -> String {
+    for (unit, verdict) in sweep.verdicts.iter().enumerate() {
+        if let Some(run) = &verdict.no_progress.first
+            && verdict.findings.is_empty()
+            && let Some(command) = seed_command(console, sweep, unit, run.seed)
+        {
+            return format!("to see why a run made no progress: {command}\n");
+        }
+    }
+    String::new()
 }
 
 fn service_tables(tallies: &[UnitTally], names: &[String]) -> String {
@@ -149,27 +136,24 @@ fn service_tables(tallies: &[UnitTally], names: &[String]) -> String {
 }
 
 /// The shortest unexpected failure of each signature, with the number of its seeds.
-pub fn shown_failures<'a>(
-    plan: &'a SweepPlan,
-    outcome: &'a SweepOutcome,
-) -> impl Iterator<Item = (u64, &'a WrittenFailure)> {
-    outcome.summary.signatures.iter().filter_map(|signature| {
-        let written = representative(plan, outcome, &signature.signature)?;
-        is_unexpected(plan, written).then_some((signature.seeds, written))
+pub fn shown_failures(sweep: &SweepReport) -> impl Iterator<Item = (u64, &WrittenFailure)> {
+    sweep.summary.signatures.iter().filter_map(|signature| {
+        let written = sweep.representative(&signature.signature)?;
+        sweep.is_unexpected(written).then_some((signature.seeds, written))
     })
 }
 
 fn failure_blocks(
     console: &Console,
     plan: &SweepPlan,
-    outcome: &SweepOutcome,
+    sweep: &SweepReport,
     is_verbose: bool,
 ) -> String {
     let mut text = String::new();
-    let names = unit_names(&outcome.verdicts);
-    let mut failures = shown_failures(plan, outcome);
+    let names = unit_names(&sweep.verdicts);
+    let mut failures = shown_failures(sweep);
     for (seeds, WrittenFailure { job, report, path, .. }) in failures.by_ref().take(FAILURES_MAX) {
-        let (name, frequency) = (&names[job.unit], Some((seeds, outcome.summary.seeds)));
+        let (name, frequency) = (&names[job.unit], Some((seeds, sweep.summary.seeds)));
         text += &FailureBlock { report, name, path, frequency, is_verbose }.describe(console);
         if is_verbose && plan.units[job.unit].criteria.is_generated {
             push_field(&mut text, "generated", &summarize_generated(&report.failure.scenario));
@@ -211,47 +195,32 @@ fn unreached_line(summary: &Summary, is_shard: bool) -> String {
     format!("  not reached in {owner}: {milestones}, {kinds} ({note})\n")
 }
 
-/// Prints the exemptions that `--require-reached` grants, and returns its findings.
-pub fn require_reached(console: &Console, summary: &Summary) -> Vec<UnmetCriterion> {
-    for (protocol, unreached) in &summary.unreached {
+/// Prints the findings of `--require-reached`, and the exemptions that it has granted.
+pub fn print_unreached(console: &Console, report: &SweepReport) {
+    let circumstances = &report.header.circumstances;
+    if !circumstances.requires_reached {
+        return;
+    }
+    if !circumstances.shard.is_whole() {
+        let hint =
+            "hint: a shard has only some of the seeds, so `merge` checks --require-reached\n";
+        return console.print_stderr(hint);
+    }
+    for (protocol, unreached) in &report.summary.unreached {
         for exemption in unreached.iter().flat_map(|unreached| &unreached.exempt) {
             console.print_stderr(&format!("note: `{protocol}` exempts {exemption}\n"));
         }
     }
-    summary.require_reached()
-}
-
-/// Prints the findings of `--require-reached`, and returns their exit code.
-pub fn report_unreached(console: &Console, findings: &[UnmetCriterion]) -> Exit {
-    if findings.is_empty() {
-        return Exit::Success;
-    }
-    for finding in findings {
+    let findings = report.unreached();
+    for finding in &findings {
         console.print_stderr(&format!("error: {}\n", finding.text));
     }
-    console.print_stderr(
-        "help: add seeds, faults or options, or list the names under `unreachable` in each \
-         scenario, or in `Protocol::exemptions`\n",
-    );
-    Exit::Unknown
-}
-
-/// The seeds that a sweep has not run because it stopped early.
-fn uncovered_table(plan: &SweepPlan, outcome: &SweepOutcome) -> String {
-    let mut rows = Vec::new();
-    let names = unit_names(&outcome.verdicts);
-    for ((name, count), verdict) in names.into_iter().zip(&plan.counts).zip(&outcome.verdicts) {
-        let wanted = if plan.total.is_some() {
-            *count
-        } else {
-            plan.shard.count_of(verdict.unit.criteria.own_seeds())
-        };
-        if verdict.runs < wanted {
-            let missing = format!("{} of {wanted} seeds did not run", wanted - verdict.runs);
-            rows.push(vec![name, missing]);
-        }
+    if !findings.is_empty() {
+        console.print_stderr(
+            "help: add seeds, faults or options, or list the names under `unreachable` in each \
+             scenario, or in `Protocol::exemptions`\n",
+        );
     }
-    titled("not covered", rows)
 }
 
 fn verdict_counts(summary: &Summary, verdicts: &[UnitVerdict]) -> String {
@@ -262,16 +231,14 @@ fn verdict_counts(summary: &Summary, verdicts: &[UnitVerdict]) -> String {
     format!("{}: {pass} pass, {fail} fail{remark}, {unknown} unknown\n", count_of(*seeds, "seed"))
 }
 
-/// Formats merged shards. Only the names of their scenarios are available.
-pub fn describe_merged(console: &Console, merged: &MergeOutcome, results: &Results) -> String {
+/// Formats merged shards, whose scenario files are not loaded.
+pub fn describe_merged(console: &Console, merged: &SweepReport, results: &Results) -> String {
     let names = unit_names(&merged.verdicts);
     let rows: Vec<Vec<String>> = names.iter().map(|name| vec![name.clone()]).collect();
-    let mut text = verdict_lines(console, &rows, &UnitReport::of_merge(console, merged), &|_| None);
+    let mut text = verdict_lines(console, &rows, &UnitReport::all_of(console, merged), &|_| None);
     text += &service_tables(&merged.tallies, &names);
     text += &assertions::tables(&merged.verdicts, &names, false);
-    if results.sources[0].study.is_none()
-        && exit_of(&merged.verdicts, &merged.summary) != Exit::Violated
-    {
+    if results.sources[0].study.is_none() && !merged.verdicts.iter().any(is_violated) {
         text += &describe_measures(results, &names, false);
     }
     for signature in &merged.summary.signatures {
@@ -323,18 +290,18 @@ fn verdict_lines(
 fn scenario_lines(
     console: &Console,
     plan: &SweepPlan,
-    outcome: &SweepOutcome,
+    sweep: &SweepReport,
     is_complete: bool,
 ) -> String {
-    let each_ran_once = is_complete && outcome.verdicts.iter().all(|verdict| verdict.runs == 1);
+    let each_ran_once = is_complete && sweep.verdicts.iter().all(|verdict| verdict.runs == 1);
     let mut rows = Vec::new();
     if each_ran_once {
         let head = ["", "virtual time", "real time", "hosts", "messages", "bytes", "operations"];
         rows.push(head.map(str::to_owned).to_vec());
     }
-    let mut reports = UnitReport::of_sweep(console, plan, outcome);
+    let mut reports = UnitReport::all_of(console, sweep);
     // The blocks above describe these failures already.
-    for (_, written) in shown_failures(plan, outcome).take(FAILURES_MAX) {
+    for (_, written) in shown_failures(sweep).take(FAILURES_MAX) {
         reports[written.job.unit].omit_failure(&written.report.failure.signature);
     }
     if !is_complete {
@@ -349,7 +316,7 @@ fn scenario_lines(
         }
     }
     for (index, unit) in plan.units.iter().enumerate() {
-        let (name, totals) = (reports[index].name.clone(), &outcome.tallies[index].totals);
+        let (name, totals) = (reports[index].name.clone(), &sweep.tallies[index].totals);
         rows.push(match each_ran_once {
             false => {
                 vec![name]
@@ -357,7 +324,7 @@ fn scenario_lines(
             true => vec![
                 name,
                 seconds(totals.virtual_time_ns),
-                format!("{:.3}s", outcome.seconds[index]),
+                format!("{:.3}s", sweep.execution.seconds[index]),
                 unit.scenario.nodes.count().to_string(),
                 totals.messages.to_string(),
                 totals.bytes.to_string(),
@@ -377,7 +344,7 @@ fn scenario_lines(
             !expected.matches(&failure.property, &failure.message)
         };
         // Prefer the expected violation. If it is missing, another failure may be the reason.
-        let examples = outcome.written.iter().filter(|written| written.job.unit == index);
+        let examples = sweep.failures.iter().filter(|written| written.job.unit == index);
         let example = examples.min_by_key(is_other)?;
         let key_words = expected.message_contains.as_deref().unwrap_or_default();
         Some(describe_example(console, example, key_words))
@@ -390,7 +357,7 @@ fn describe_example(console: &Console, example: &WrittenFailure, key_words: &str
     let message = abridge_message(&failure.message, key_words);
     let headline =
         format!("for example, seed {} violates {}: {message}", failure.seed, failure.property);
-    let explain = failure_command(console, "explain", &example.path);
+    let explain = failure_command(console, "explain", &example.path, failure);
     if has_page(&example.report) {
         let page = shell_path(&example.path.with_extension("html"));
         format!("{headline}\nsee {page}, or {explain}")
@@ -406,123 +373,9 @@ fn abridge_message(message: &str, key_words: &str) -> String {
     abridge_around(&plain(line), EXAMPLE_CHARS_MAX, is_wanted)
 }
 
-/// The seeds in which a fault took effect, or which reached a milestone.
-struct Share {
-    name: String,
-    seeds: u64,
-    of: u64,
-    note: String,
-    /// Whether the share is so low that it qualifies the verdict.
-    is_low: bool,
-}
-
-impl Share {
-    fn to_row(&self) -> Vec<String> {
-        let Share { name, seeds, of, note, .. } = self;
-        let percent = 100.0 * *seeds as f64 / (*of).max(1) as f64;
-        vec![
-            name.clone(),
-            format!("{seeds} of {of} seeds"),
-            format!("{percent:>5.1} %"),
-            note.clone(),
-        ]
-    }
-}
-
-/// The tables of faults and milestones. Without `is_verbose`, they have only the low shares.
-fn coverage(plan: &SweepPlan, outcome: &SweepOutcome, is_verbose: bool) -> String {
-    let faults = fault_shares(plan, outcome);
-    let milestones = milestone_shares(plan, outcome);
-    let is_shown = |share: &&Share| is_verbose || share.is_low;
-    let mut text = String::new();
-    if !faults.iter().chain(&milestones).all(|share| is_shown(&share)) {
-        let effective = faults.iter().filter(|share| share.seeds > 0);
-        push_wrapped(&mut text, "faults", &wrap_list(effective.map(|share| share.name.clone())));
-        push_field(&mut text, "details", "-v adds the share of seeds for each fault and milestone");
-    }
-    for (title, shares) in
-        [("faults took effect in", faults), ("milestones reached in", milestones)]
-    {
-        text += &titled(title, shares.iter().filter(is_shown).map(Share::to_row).collect());
-    }
-    text
-}
-
-/// For each fault kind, the number of seeds in which it took effect. Kinds that never took effect
-/// are listed too, because the sweep did not test them.
-fn fault_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
-    let summary = &outcome.summary;
-    let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
-    let results = outcome.verdicts.iter().zip(&outcome.tallies);
-    for (unit, (verdict, tally)) in plan.units.iter().zip(results) {
-        if unit.criteria.is_generated {
-            for kind in tally.faults.keys() {
-                *runs.entry(kind).or_default() += verdict.runs;
-            }
-            continue;
-        }
-        for kind in unit.scenario.fault_kinds() {
-            *runs.entry(kind.key()).or_default() += verdict.runs;
-        }
-        if !unit.scenario.buggify.is_off() {
-            for place in summary.faults.keys().filter(|kind| kind.starts_with("buggify:")) {
-                *runs.entry(place).or_default() += verdict.runs;
-            }
-        }
-    }
-    let rows = runs.into_iter().map(|(kind, of)| {
-        let tally = summary.faults.get(kind).copied().unwrap_or_default();
-        let times = tally.times as f64 / of.max(1) as f64;
-        let note = format!("{times:.1} per seed");
-        Share { name: kind.to_owned(), seeds: tally.seeds, of, note, is_low: tally.seeds == 0 }
-    });
-    rows.collect()
-}
-
-/// For each required milestone, the number of seeds that reached it.
-fn milestone_shares(plan: &SweepPlan, outcome: &SweepOutcome) -> Vec<Share> {
-    let mut reached: BTreeMap<&str, (u64, Probability, Probability)> = BTreeMap::new();
-    for (unit, verdict) in plan.units.iter().zip(&outcome.verdicts) {
-        for (name, wanted) in &unit.criteria.sometimes {
-            let (of, least, most) = reached.entry(name).or_insert((0, *wanted, *wanted));
-            *of += verdict.runs;
-            (*least, *most) = ((*least).min(*wanted), (*most).max(*wanted));
-        }
-    }
-    let rows = reached.into_iter().map(|(name, (of, least, most))| {
-        let seeds = outcome.summary.sometimes.get(name).copied().unwrap_or(0);
-        let is_low = (seeds as f64) < least.ratio() * of as f64;
-        let [least, most] = [least, most].map(|chance| format!("{:.0}", chance.ratio() * 100.0));
-        let wanted = if least == most { least } else { format!("{least} to {most}") };
-        let mut criteria = plan.units.iter().map(|unit| &unit.criteria);
-        let has_exempt_runs = criteria.any(|criteria| {
-            criteria.sometimes.contains_key(name)
-                && (criteria.planted || criteria.expects_violation())
-        });
-        let scope = if is_low && has_exempt_runs { " where no violation is expected" } else { "" };
-        Share {
-            name: name.to_owned(),
-            seeds,
-            of,
-            note: format!("required {wanted} %{scope}"),
-            is_low: is_low && !has_exempt_runs,
-        }
-    });
-    rows.collect()
-}
-
-/// Formats a table with a title. Returns an empty string if the table is empty.
-fn titled(title: &str, rows: Vec<Vec<String>>) -> String {
-    if rows.is_empty() {
-        return String::new();
-    }
-    let lines = align_columns(&rows).into_iter().map(|line| format!("    {line}\n"));
-    format!("  {title}\n{}", lines.collect::<String>())
-}
-
 /// The closing message for stderr. It gives the sweep's speed and says how to continue.
-pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
-    let host = &outcome.summary.host;
+pub fn ending(out: Option<&Path>, sweep: &SweepReport) -> String {
+    let host = &sweep.summary.host;
     let speed = format!(
         "{:.1} s, {}, {:.0} events/s, {}\n",
         host.wall_s,
@@ -530,7 +383,7 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
         host.events_per_s,
         count_of(host.jobs, "job")
     );
-    let (why, how) = match outcome.ended {
+    let (why, how) = match sweep.header.circumstances.ended {
         SweepEnd::Complete => return speed,
         SweepEnd::TimeUp => ("time limit reached", "with --resume"),
         // With the same --fail-fast limit, a resumed sweep would stop immediately.
@@ -544,7 +397,7 @@ pub fn ending(out: Option<&Path>, outcome: &SweepOutcome) -> String {
         format!(": partial results are in {out}; to continue, repeat the command {how}")
     });
     let mut text = format!("{speed}{why}{}\n", next.unwrap_or_default());
-    for RunRecord { scenario, seed, message, .. } in &outcome.interrupted {
+    for RunRecord { scenario, seed, message, .. } in &sweep.execution.interrupted {
         let message = message.as_deref().unwrap_or_default();
         text += &indented(&format!("{scenario} seed {seed}: {message}"), 2);
     }

@@ -1,0 +1,38 @@
+//! What a command needs to run a seed of a unit again.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::format::imports::name_of;
+
+/// The file of a scenario. Results record it, so that `merge` and `report` can print commands too.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnitSource {
+    /// The path as the user has given it.
+    pub file: String,
+    /// Whether the file lists several protocols, so that a command must choose one.
+    pub has_protocol_list: bool,
+    /// What the command line must allow.
+    pub permissions: Permissions,
+}
+
+/// The consent that a scenario needs from the command line.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Permissions {
+    /// For `--allow-read`.
+    pub folders: BTreeSet<String>,
+    /// For `--allow-env`.
+    pub variables: BTreeSet<String>,
+    /// For `--allow-run`.
+    pub programs: BTreeSet<String>,
+}
+
+impl Permissions {
+    /// Adds the variables and secrets that a scenario imports.
+    pub fn add_imports_of(&mut self, scenario: &Value) {
+        let keys = scenario["imports"].as_object().into_iter().flat_map(|imports| imports.keys());
+        self.variables.extend(keys.map(|key| name_of(key).to_owned()));
+    }
+}

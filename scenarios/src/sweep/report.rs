@@ -1,0 +1,275 @@
+//! The one result of a sweep.
+//!
+//! The exit code, the terminal, the JSON, JUnit, the page and the panic of a test only present a
+//! [`SweepReport`], so they cannot disagree. Its verdict follows from the header and the rows of
+//! the results, and so it is the same whether the runs were just made, resumed, merged or read.
+//!
+//! ```text
+//! header: the criteria of each scenario --+
+//! rows -----------------------> tallies --+--> a verdict for each unit --+
+//! header: the circumstances ------------------> problems ----------------+--> exit code
+//! ```
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+
+use super::circumstances::{Problem, SweepEnd};
+use super::exit_codes::Exit;
+use super::failures::WrittenFailure;
+use super::header::Header;
+use super::overview::Overview;
+use super::plan::{Job, UnitInfo};
+use super::regression::Regression;
+use super::store::{Locator, PartStore, StoreError, peek_header, read_rows, replace_header};
+use super::summary::Summary;
+use super::tally::{Tally, UnitTally};
+use super::verdict::{UnitVerdict, UnmetCriterion, evaluate_all};
+use crate::failure::difference::EventDifference;
+use crate::output::OutputFolder;
+use crate::run::{RunDigest, RunRecord, Verdict};
+use crate::util::canonical;
+
+/// The result of a sweep. Its size does not grow with the number of passing runs, unless the
+/// scenario names measures.
+#[derive(Debug)]
+pub struct SweepReport {
+    /// What was asked for, and the circumstances.
+    pub header: Header,
+    /// The counters of each unit, in the order of the plan.
+    pub tallies: Vec<UnitTally>,
+    /// The verdict of each unit, in the same order.
+    pub verdicts: Vec<UnitVerdict>,
+    /// The sums over all units.
+    pub summary: Summary,
+    /// The failure files. Within each signature, the shortest run comes first.
+    pub failures: Vec<WrittenFailure>,
+    /// The details that only the process which made the runs can know.
+    pub execution: Execution,
+    /// The folder with the results, and the header that they have there.
+    saved: Option<(OutputFolder, Header)>,
+}
+
+/// Details for the user who watches a sweep. None of them decides the verdict.
+#[derive(Debug, Default)]
+pub struct Execution {
+    /// The thread time of each unit, in seconds. Resumed runs do not count.
+    pub seconds: Vec<f64>,
+    /// The runs behind [`Problem::NonDeterministic`].
+    pub broken: Vec<DigestMismatch>,
+    /// The digest of every run, if requested.
+    pub digests: Option<Vec<(Job, RunDigest)>>,
+    /// The number of runs that the check of determinism had no time to repeat.
+    pub unrepeated: u64,
+    /// The runs that the end of the sweep has interrupted. They count as not run.
+    pub interrupted: Vec<RunRecord>,
+    /// The run behind [`SweepEnd::FatalRun`].
+    pub fatal_run: Option<RunRecord>,
+    /// The entries of the record that the new failures went into.
+    pub recorded: Vec<PathBuf>,
+    /// The errors behind [`Problem::Unwritten`].
+    pub write_errors: Vec<String>,
+    /// Whether the results or a failure file could not be written.
+    pub has_lost_files: bool,
+}
+
+/// A run that gave a different digest when it was repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DigestMismatch {
+    /// The index of the unit in the plan.
+    pub unit: usize,
+    /// The seed.
+    pub seed: u64,
+    /// The two digests.
+    pub digests: (RunDigest, RunDigest),
+    /// The first event that differed, if it could be found.
+    pub difference: Option<EventDifference>,
+}
+
+impl SweepReport {
+    /// Judges the runs that `tally` has counted.
+    pub(super) fn new(header: Header, units: &[UnitInfo], tally: Tally) -> SweepReport {
+        let verdicts = evaluate_all(&header, units, &tally);
+        let summary = Summary::new(&tally, &verdicts);
+        SweepReport {
+            header,
+            tallies: tally.units,
+            verdicts,
+            summary,
+            failures: Vec::new(),
+            execution: Execution::default(),
+            saved: None,
+        }
+    }
+
+    /// Rebuilds the report from a results file, without its failure files.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or invalid.
+    pub fn read(file: &Path) -> Result<SweepReport, StoreError> {
+        let header = peek_header(file)?;
+        let (units, seeds) = header.plan().ok_or_else(|| StoreError::without_plan(file))?;
+        let locator = Locator::new(&units, &seeds);
+        let mut tally = Tally::new(&units);
+        read_rows(file, |row| {
+            let job = locator.find(&row).ok_or("this run is not part of the sweep")?;
+            tally.add(&units[job.unit].criteria, job, &row);
+            Ok(())
+        })?;
+        Ok(SweepReport::new(header, &units, tally))
+    }
+
+    /// The exit code of the sweep: the worst that any unit or any problem causes.
+    #[must_use]
+    pub fn exit(&self) -> Exit {
+        let of_units = self.verdicts.iter().map(UnitVerdict::exit);
+        let of_problems = self.problems().into_iter().map(Problem::exit);
+        of_units.chain(of_problems).fold(Exit::Success, Exit::or)
+    }
+
+    /// The exit code in the terms of a single run.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self.exit() {
+            Exit::Success => Verdict::Pass,
+            Exit::Violated | Exit::Nondeterministic => Verdict::Fail,
+            _ => Verdict::Unknown,
+        }
+    }
+
+    /// All that keeps the sweep from passing, apart from the verdicts of its units.
+    #[must_use]
+    pub fn problems(&self) -> BTreeSet<Problem> {
+        let circumstances = &self.header.circumstances;
+        let mut problems = circumstances.problems.clone();
+        problems.extend(circumstances.regressions.iter().filter_map(Regression::problem));
+        if self.header.invalid_files.is_some() {
+            problems.insert(Problem::InvalidFiles);
+        }
+        if circumstances.ended == SweepEnd::Interrupted {
+            problems.insert(Problem::Interrupted);
+        }
+        if self.missing_runs() > 0 {
+            problems.insert(Problem::RunsMissing);
+        }
+        if self.summary.seeds == 0 {
+            problems.insert(Problem::NothingRan);
+        }
+        if !self.unreached().is_empty() {
+            problems.insert(Problem::Unreached);
+        }
+        problems
+    }
+
+    /// The number of planned runs that are absent, although the sweep had no reason to end early.
+    #[must_use]
+    pub fn missing_runs(&self) -> u64 {
+        let circumstances = &self.header.circumstances;
+        let Some(seeds) = &self.header.seeds else { return 0 };
+        if circumstances.ended != SweepEnd::Complete {
+            return 0;
+        }
+        let mut missing = 0_u64;
+        for (index, verdict) in self.verdicts.iter().enumerate() {
+            let planned = seeds.count(index, verdict.unit.criteria.own_seeds()).unwrap_or(0);
+            let own = circumstances.shard.count_of(planned);
+            missing = missing.saturating_add(own.saturating_sub(verdict.runs));
+        }
+        missing
+    }
+
+    /// Whether all seeds of all shards have run.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        let circumstances = &self.header.circumstances;
+        circumstances.shard.is_whole()
+            && circumstances.ended == SweepEnd::Complete
+            && self.missing_runs() == 0
+    }
+
+    /// The findings of `--require-reached`. A shard leaves them to `merge`.
+    #[must_use]
+    pub fn unreached(&self) -> Vec<UnmetCriterion> {
+        let circumstances = &self.header.circumstances;
+        if circumstances.requires_reached && circumstances.shard.is_whole() {
+            self.summary.require_reached()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// The counters and the verdicts of all units.
+    #[must_use]
+    pub fn overview(&self) -> Overview<'_> {
+        Overview { tallies: &self.tallies, verdicts: &self.verdicts }
+    }
+
+    /// Whether the scenario neither expects this failure nor lists it as known.
+    #[must_use]
+    pub fn is_unexpected(&self, written: &WrittenFailure) -> bool {
+        !self.verdicts[written.job.unit].unit.criteria.tolerates(&written.report.failure.signature)
+    }
+
+    /// The shortest failure with this signature. It prefers unexpected failures to expected ones.
+    #[must_use]
+    pub fn representative(&self, signature: &str) -> Option<&WrittenFailure> {
+        let mut same = self.failures.iter().filter(|one| one.report.failure.signature == signature);
+        same.clone().find(|written| self.is_unexpected(written)).or(same.next())
+    }
+
+    /// Adds a problem that has come up after the runs. [`SweepReport::save_changes`] stores it.
+    pub fn add_problem(&mut self, problem: Problem) {
+        self.header.circumstances.problems.insert(problem);
+    }
+
+    /// Explains the runs that were not deterministic: a file of their programs has changed.
+    pub fn blame_changed_input(&mut self) {
+        if self.header.circumstances.problems.remove(&Problem::NonDeterministic) {
+            self.add_problem(Problem::ChangedInput);
+        }
+    }
+
+    /// Notes that a file could not be written.
+    pub fn add_write_error(&mut self, error: impl Display) {
+        self.execution.write_errors.push(error.to_string());
+        self.add_problem(Problem::Unwritten);
+    }
+
+    /// The text of `summary.json` and of `--format json`.
+    #[must_use]
+    pub fn to_json_text(&self) -> String {
+        let mut json = json!(self.summary);
+        json["verdict"] = json!(self.verdict());
+        json["exit_code"] = json!(self.exit() as u8);
+        json["problems"] = json!(self.problems());
+        json["regressions"] = json!(self.header.circumstances.regressions);
+        json["campaign"] = json!(self.header.circumstances.campaign);
+        format!("{:#}\n", canonical::sorted(&json))
+    }
+
+    /// Writes `results.jsonl` with the rows of `store`, and `summary.json`.
+    pub(super) fn save(&mut self, store: PartStore, out: &OutputFolder) -> Result<(), StoreError> {
+        store.finish(&self.header)?;
+        self.save_summary(out)
+    }
+
+    /// Brings the saved results up to date, if the circumstances have changed since.
+    pub fn save_changes(&mut self) {
+        let Some((out, _)) = self.saved.take_if(|(_, header)| *header != self.header) else {
+            return;
+        };
+        if let Err(error) =
+            replace_header(&out, &self.header).and_then(|()| self.save_summary(&out))
+        {
+            self.add_write_error(error);
+        }
+    }
+
+    fn save_summary(&mut self, out: &OutputFolder) -> Result<(), StoreError> {
+        out.file("summary.json").write(self.to_json_text())?;
+        self.saved = Some((out.clone(), self.header.clone()));
+        Ok(())
+    }
+}

@@ -1,0 +1,101 @@
+//! The commands that the output suggests. Each is complete, with the permissions that it needs.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use seedbed_scenarios::failure::Failure;
+use seedbed_scenarios::format::Catalog;
+use seedbed_scenarios::harness::testbed::GENERATED;
+use seedbed_scenarios::load::library::is_built_in;
+use seedbed_scenarios::load::{Permissions, Point, UnitSource};
+use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
+use serde_json::Value;
+
+use crate::Console;
+use crate::text::{shell_path, shell_word};
+
+/// One seed of a unit, as a command line names it.
+pub(crate) struct NamedSeed<'a> {
+    pub source: &'a UnitSource,
+    pub protocol: &'a str,
+    pub point: &'a Point,
+    pub seed: u64,
+}
+
+impl NamedSeed<'_> {
+    /// The command `name` with this seed, such as `seedbed run raft/storm --seed 3`.
+    pub fn command(&self, console: &Console, name: &str) -> String {
+        let NamedSeed { source, protocol, seed, .. } = *self;
+        let mut words = vec![console.program.clone(), name.to_owned()];
+        let mut point = self.point.clone();
+        if source.file == GENERATED {
+            point.retain(|path, _| path != "name" && path != "protocol");
+            words.push(format!("--protocol {}", shell_word(protocol)));
+        } else if source.has_protocol_list {
+            point.remove("protocol");
+            words.push(format!("{} --protocol {}", shell_word(&source.file), shell_word(protocol)));
+        } else {
+            words.push(shell_word(&source.file));
+        }
+        for (path, value) in &point {
+            words.push(format!("--set {}", shell_word(&format!("{path}={value}"))));
+        }
+        format!("{} --seed {seed}{}", words.join(" "), options_for(&source.permissions))
+    }
+}
+
+/// The command `name` on a failure file.
+pub fn failure_command(console: &Console, name: &str, path: &Path, failure: &Failure) -> String {
+    format!("{} {name} {}{}", console.program, shell_path(path), permissions(failure))
+}
+
+/// The command that replays a failure file. It reads the file to learn the permissions.
+pub fn replay_command(console: &Console, path: &Path) -> Option<String> {
+    let failure = Failure::read(path, &Catalog::default()).ok()?;
+    Some(failure_command(console, "replay", path, &failure))
+}
+
+/// The options that a command needs to repeat a failure, each after a space.
+pub fn permissions(failure: &Failure) -> String {
+    options_for(&permissions_of(failure))
+}
+
+pub(crate) fn permissions_of(failure: &Failure) -> Permissions {
+    let mut needed = Permissions { folders: input_paths(&failure.scenario), ..Default::default() };
+    needed.add_imports_of(&failure.scenario);
+    if let Some(external) = &failure.external {
+        needed.programs.extend(external.programs.iter().cloned());
+    }
+    needed
+}
+
+/// The `--allow-read` options for a scenario's inputs. A copy of the scenario needs them if it is
+/// in another folder.
+pub fn allow_inputs(scenario: &Value) -> String {
+    options_for(&Permissions { folders: input_paths(scenario), ..Default::default() })
+}
+
+fn input_paths(scenario: &Value) -> BTreeSet<String> {
+    let inputs = scenario["inputs"].as_array().into_iter().flatten();
+    let paths = inputs.filter_map(|input| input["files"].as_str());
+    paths.filter(|path| !is_built_in(Path::new(path))).map(str::to_owned).collect()
+}
+
+/// The options that grant these permissions, each after a space.
+pub(crate) fn options_for(permissions: &Permissions) -> String {
+    let mut options = String::new();
+    for folder in &permissions.folders {
+        options += &format!(" --allow-read {}", shell_word(folder));
+    }
+    if !permissions.variables.is_empty() {
+        let names = Vec::from_iter(permissions.variables.iter().map(|name| shell_word(name)));
+        options += &format!(" --allow-env {}", names.join(","));
+    }
+    if permissions.programs.len() > LISTED_PROGRAMS_MAX {
+        return options + " --trust";
+    }
+    for program in &permissions.programs {
+        options += &format!(" --allow-run {}", shell_word(program));
+    }
+    options
+}

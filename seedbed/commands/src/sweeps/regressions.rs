@@ -1,0 +1,50 @@
+//! Shows the entries of `seedbed-regressions`.
+
+use std::path::Path;
+
+use seedbed_scenarios::sweep::{Problem, Regression, RegressionStatus};
+
+use crate::junit::{TestResult, TestStatus};
+use crate::pasteable::{options_for, replay_command};
+use crate::text::{indented, shell_word};
+use crate::{CommandError, Console, Exit};
+
+/// Prints the state of an entry, and the command that shows its failure.
+pub(crate) fn print_regression(console: &Console, entry: &Regression) {
+    if entry.status == RegressionStatus::Invalid {
+        console.report(CommandError::new(Exit::BadFile, entry.message.trim_end()));
+        return;
+    }
+    console.print_stderr(&format!("{entry}\n"));
+    if let Some(command) = command_of(console, entry) {
+        console.print_stderr(&indented(&command, 2));
+    }
+}
+
+/// The command that shows why an entry keeps the sweep from passing. `None` for other entries.
+pub(super) fn command_of(console: &Console, entry: &Regression) -> Option<String> {
+    entry.problem()?;
+    if !entry.is_scenario {
+        return replay_command(console, Path::new(&entry.file));
+    }
+    let seed = entry.failing_run?.seed;
+    let options = options_for(&entry.permissions);
+    Some(format!("{} run {} --seed {seed}{options}", console.program, shell_word(&entry.file)))
+}
+
+pub(super) fn test_of(console: &Console, entry: &Regression) -> TestResult {
+    let status = match entry.problem() {
+        Some(Problem::RegressionFails) => TestStatus::Violated,
+        Some(_) => TestStatus::Unknown,
+        None if entry.status == RegressionStatus::NotTried => TestStatus::NotJudged,
+        None => TestStatus::AsExpected,
+    };
+    // A report shows only the first line of a finding at once.
+    let mut parts = vec![entry.headline(), entry.message.clone()];
+    parts.retain(|part| !part.is_empty());
+    TestResult {
+        replay: command_of(console, entry).unwrap_or_default(),
+        evidence: entry.notes.join("\n"),
+        ..TestResult::new(&entry.file, status, parts.join("; "))
+    }
+}
