@@ -126,6 +126,7 @@ fn test_programs(shell: &Shell) -> Result<()> {
         "programs::inspection::gdb_stops_a_node_at_the_moment",
         "programs::labs::a_power_failure_loses_what_was_not_synced",
         "programs::masking::three_secrets_show_in_no_output_result_page_or_record",
+        "programs::pasting::the_commands_of_each_front_end_run",
         "programs::servers::a_correct_server_survives_a_power_failure_of_the_leader",
         "programs::servers::each_planted_bug_violates_its_property",
         "programs::workloads::a_passing_test_leaves_statistics_and_logs",

@@ -10,6 +10,7 @@ mod docs;
 mod export;
 mod library;
 mod mutations;
+mod pasting;
 mod play_server;
 mod programs;
 mod serve;

@@ -1,6 +1,8 @@
 //! End-to-end tests of the command line: output, files and exit codes.
 
+mod agreement;
 mod campaigns;
+mod ci_parsers;
 mod ci_reports;
 mod codes;
 mod determinism;
@@ -9,6 +11,7 @@ mod golden;
 mod hosts;
 mod losses;
 mod one_run;
+mod opened_once;
 mod outputs;
 mod plots;
 mod replays;

@@ -45,6 +45,14 @@ fn a_power_failure_loses_what_was_not_synced() {
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
+fn the_commands_of_a_grading_run() {
+    let folder = folder_with_solution();
+    edit(&folder, "my-kv/raft.py", "import lab\n", "import lab\nprint('hello')\n");
+    crate::pasting::paste_all(&folder, &grade("raft", "initial-election"), "out", &["replay"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
 fn a_stray_print_is_quoted() {
     let folder = folder_with_solution();
     edit(&folder, "my-kv/raft.py", "import lab\n", "import lab\nprint('hello')\n");

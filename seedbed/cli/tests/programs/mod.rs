@@ -14,6 +14,7 @@ mod inspection;
 mod labs;
 mod masking;
 mod misbehaviour;
+mod pasting;
 mod races;
 mod replay;
 mod reports;
