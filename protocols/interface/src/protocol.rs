@@ -330,6 +330,8 @@ pub trait AnyService: Sync {
     fn default_options(&self) -> Json;
     /// The kinds that a healthy system may refuse for ever.
     fn refusable_operations(&self) -> &'static [&'static str];
+    /// The kinds that a protocol need not support.
+    fn optional_operations(&self) -> &'static [&'static str];
     /// The outcomes of each kind that a history invokes.
     fn tally_operations(
         &self,

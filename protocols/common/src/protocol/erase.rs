@@ -403,6 +403,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::REFUSABLE_OPERATIONS
     }
 
+    fn optional_operations(&self) -> &'static [&'static str] {
+        S::OPTIONAL_OPERATIONS
+    }
+
     fn tally_operations(
         &self,
         history: &mut dyn Iterator<Item = &ClientRecord<Value, Value>>,

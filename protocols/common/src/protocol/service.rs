@@ -107,6 +107,9 @@ pub trait TestableService: Service + Sized {
     /// The kinds of operation that a healthy system may refuse for ever, as serde names the
     /// variants of `Op`. The check `operations-resume` ignores them.
     const REFUSABLE_OPERATIONS: &'static [&'static str] = &[];
+    /// The kinds of operation that a protocol need not support. Generated scenarios try them
+    /// anyway, and pass if they never succeed. A written scenario that sends one needs it to work.
+    const OPTIONAL_OPERATIONS: &'static [&'static str] = &[];
     /// Whether the final operations read back the data of the workloads. If they do not, a fault of
     /// a host after the workloads gets a warning, unless that host answers a final operation.
     const FINAL_OPERATIONS_READ_DATA: bool = true;

@@ -24,6 +24,10 @@ impl WorkloadSuccesses {
         if !scenario.expects_work() {
             return successes;
         }
+        let mut may_refuse = world.service.refusable_operations().to_vec();
+        if scenario.template.is_some() {
+            may_refuse.extend(world.service.optional_operations());
+        }
         let mut clients = 0..0;
         for (index, count) in world.finals.client_counts().enumerate() {
             clients = clients.end..clients.end + count as usize;
@@ -33,7 +37,6 @@ impl WorkloadSuccesses {
             };
             let tallies =
                 world.service.tally_operations(&mut world.records().iter().filter(is_own));
-            let may_refuse = world.service.refusable_operations();
             let kinds = tallies.iter().map(|tally| {
                 (tally.kind.to_owned(), tally.ok > 0 || may_refuse.contains(&tally.kind))
             });
