@@ -12,9 +12,35 @@ use super::tally::UnitTally;
 use super::verdict::UnmetCriterion;
 use crate::format::{Band, Statistic, measure_name};
 use crate::load::Criteria;
-use crate::run::{describe_miss, describe_no_value};
+use crate::run::{RunRecord, describe_miss, describe_no_value};
 use crate::util::quantile::percentile;
 use crate::util::text::{count_of, format_measure};
+
+/// What one run has shown about one value of a measure.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Observation {
+    seed: u64,
+    /// `None` if its interval never finished, which could then have had any length.
+    value: Option<f64>,
+    /// Whether clients gave up, so that the true value could be any higher.
+    is_timed_out: bool,
+}
+
+impl Observation {
+    pub(super) fn all_in(record: &RunRecord, measure: &str) -> Vec<Observation> {
+        let is_timed_out = record.timed_out.iter().any(|name| name == measure);
+        let observe = |value| Observation { seed: record.seed, value, is_timed_out };
+        record.values(measure).into_iter().map(observe).collect()
+    }
+
+    fn least(&self) -> f64 {
+        self.value.unwrap_or(0.0)
+    }
+
+    fn most(&self) -> f64 {
+        self.value.filter(|_| !self.is_timed_out).unwrap_or(f64::INFINITY)
+    }
+}
 
 /// The side on which a statistic has left its band.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,7 +54,7 @@ struct Miss {
     side: Side,
     /// The end of the band on that side.
     limit: f64,
-    /// All values, in ascending order. Those that never finished are as harmless as they can be.
+    /// All values, in ascending order. Those that are uncertain are as harmless as they can be.
     sorted: Vec<f64>,
 }
 
@@ -86,16 +112,15 @@ pub(super) fn describe_missing_values(criteria: &Criteria, tally: &UnitTally) ->
     missing.filter_map(describe_no_value).map(|message| format!("warning: {message}")).collect()
 }
 
-/// Each of the `values` has its seed, and is infinite if its interval never finished. Such an
-/// interval could have had any length, so the bound must hold whatever that length is.
+/// Where a value is uncertain, the bound must hold whatever that value really is.
 fn check_bound(
     name: &str,
-    values: &[(f64, u64)],
+    values: &[Observation],
     statistic: Statistic,
     band: Band,
 ) -> Option<UnmetCriterion> {
-    let low = sorted_assuming(values, 0.0);
-    let high = sorted_assuming(values, f64::INFINITY);
+    let low = sorted_by(values, Observation::least);
+    let high = sorted_by(values, Observation::most);
     let (title, lowest) = statistic_of(statistic, &low);
     let (_, highest) = statistic_of(statistic, &high);
     let miss = match band {
@@ -107,12 +132,9 @@ fn check_bound(
             Miss { side: Side::TooLow, limit: least.0, sorted: high }
         }
         _ => {
-            let unfinished = values.iter().filter(|(value, _)| value.is_infinite()).count();
-            return Some(UnmetCriterion::unknown(format!(
-                "the {title} of `{}` is unknown, because {} never finished",
-                measure_name(name),
-                count_of(unfinished as u64, "case")
-            )));
+            let (name, cause) = (measure_name(name), describe_uncertainty(values));
+            let text = format!("the {title} of `{name}` is unknown, because {cause}");
+            return Some(UnmetCriterion::unknown(text));
         }
     };
 
@@ -123,7 +145,7 @@ fn check_bound(
         let side = if miss.side == Side::TooHigh { "highest" } else { "lowest" };
         text += &format!("; seed {seed} has the {side} value, {}", format_measure(name, value));
     }
-    let runs = BTreeSet::from_iter(values.iter().map(|(_, seed)| seed)).len() as u64;
+    let runs = BTreeSet::from_iter(values.iter().map(|one| one.seed)).len() as u64;
     let finding = if miss.is_clear(statistic, runs) {
         UnmetCriterion::violated(text)
     } else {
@@ -133,10 +155,18 @@ fn check_bound(
     Some(UnmetCriterion { seed: extreme.map(|(_, seed)| seed), ..finding })
 }
 
+fn describe_uncertainty(values: &[Observation]) -> String {
+    let unfinished = values.iter().filter(|one| one.value.is_none()).count() as u64;
+    if unfinished > 0 {
+        return format!("{} never finished", count_of(unfinished, "case"));
+    }
+    let runs = count_of(values.iter().filter(|one| one.is_timed_out).count() as u64, "run");
+    format!("clients gave up in {runs}; raise their `timeout` above the bound, or set `retries`")
+}
+
 /// The mean needs sorted values too, or its sum would depend on the order in which runs finish.
-fn sorted_assuming(values: &[(f64, u64)], unfinished: f64) -> Vec<f64> {
-    let or_assumed = |(value, _): &(f64, u64)| if value.is_finite() { *value } else { unfinished };
-    let mut sorted: Vec<f64> = values.iter().map(or_assumed).collect();
+fn sorted_by(values: &[Observation], assume: fn(&Observation) -> f64) -> Vec<f64> {
+    let mut sorted: Vec<f64> = values.iter().map(assume).collect();
     sorted.sort_by(f64::total_cmp);
     sorted
 }
@@ -151,8 +181,8 @@ impl Side {
     }
 
     /// The finished value that is furthest on this side, and its seed. The lowest seed wins a tie.
-    fn extreme_of(self, values: &[(f64, u64)]) -> Option<(f64, u64)> {
-        let finished = values.iter().copied().filter(|(value, _)| value.is_finite());
+    fn extreme_of(self, values: &[Observation]) -> Option<(f64, u64)> {
+        let finished = values.iter().filter_map(|one| Some((one.value?, one.seed)));
         finished.max_by(|(one, one_seed), (other, other_seed)| {
             (self.sign() * one).total_cmp(&(self.sign() * other)).then(other_seed.cmp(one_seed))
         })

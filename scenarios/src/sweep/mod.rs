@@ -74,6 +74,7 @@ mod workers;
 pub use assertions::{
     AssertionStatus, AssertionSummary, AssertionTally, OutcomeCounts, count_statuses,
 };
+pub use bounds::Observation;
 pub use checks::{CheckTally, SkippedCheck};
 pub use circumstances::{Circumstances, Problem, SweepEnd};
 pub use description::{Description, in_words};

@@ -5,6 +5,7 @@ use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use super::assertions::AssertionTally;
+use super::bounds::Observation;
 use super::checks::CheckTally;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
@@ -77,9 +78,8 @@ pub struct UnitTally {
     pub services: VecMap<String, Activity>,
     /// The histograms.
     pub spread: Spread,
-    /// The values of each measure that is judged, each with its seed. An unfinished run has an
-    /// infinite value.
-    pub values: VecMap<String, Vec<(f64, u64)>>,
+    /// The values of each measure that is judged.
+    pub values: VecMap<String, Vec<Observation>>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
     /// The failing runs by signature.
@@ -310,9 +310,8 @@ impl UnitTally {
         }
         // The measures of a run that was cut short are incomplete.
         for measure in criteria.measures.iter().filter(|_| !record.is_cut_short()) {
-            for value in record.values(&measure.name) {
-                let values = self.values.entry(measure.name.clone()).or_default();
-                values.push((value.unwrap_or(f64::INFINITY), record.seed));
+            for observation in Observation::all_in(record, &measure.name) {
+                self.values.entry(measure.name.clone()).or_default().push(observation);
             }
         }
     }

@@ -192,9 +192,13 @@ impl Demand {
         latencies(&self.after_start_up(class))
     }
 
-    /// The number of operations without an answer, if they are enough to decide this quantile.
-    pub(super) fn unanswered_in(&self, class: OperationClass, thousandths: u64) -> Option<u64> {
-        let timings = self.after_start_up(class);
+    /// The number of operations without an answer, if the measure is a quantile that they decide.
+    pub(super) fn unanswered_in(&self, measure: ClientMeasure) -> Option<u64> {
+        let (timings, thousandths) = match measure {
+            ClientMeasure::Latency(class, thousandths) => (self.after_start_up(class), thousandths),
+            ClientMeasure::ServiceTime(thousandths) => (self.requests.clone(), thousandths),
+            _ => return None,
+        };
         let lacks_answer = |timing: &&Timing| {
             matches!(timing.ending, OperationEnd::Unanswered | OperationEnd::Unsent)
         };

@@ -45,6 +45,8 @@ pub(super) struct Measurements {
     /// Invariant: no value is infinite. `unfinished` names such measures instead.
     pub(super) measures: VecMap<String, f64>,
     pub(super) unfinished: Vec<String>,
+    /// The scenario's measures that only show how long the clients were willing to wait.
+    pub(super) timed_out: Vec<String>,
     pub(super) occurrences: VecMap<String, Vec<Option<f64>>>,
 }
 
@@ -77,7 +79,18 @@ impl Measurements {
             unfinished.clear();
         }
         measures.retain(|_, number| !number.is_infinite());
-        Measurements { messages, operations, demand, measures, unfinished, occurrences }
+        let timed_out = run.scenario.measures.iter().filter(|one| is_timed_out(one, &demand));
+        let timed_out = timed_out.map(|measure| measure.name.clone()).collect();
+        Measurements { messages, operations, demand, measures, unfinished, timed_out, occurrences }
+    }
+}
+
+fn is_timed_out(measure: &Measure, demand: &Demand) -> bool {
+    let describe =
+        |name: &str, demand: &Demand| StandardMeasure::find(name)?.describe_timeouts(demand);
+    match &measure.part {
+        Some(part) => describe(&part.of, &demand.part(part)).is_some(),
+        None => describe(&measure.name, demand).is_some(),
     }
 }
 

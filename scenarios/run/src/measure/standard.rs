@@ -262,8 +262,8 @@ impl StandardMeasure {
 
     /// Describes a latency that only shows how long the clients were willing to wait.
     pub(crate) fn describe_timeouts(&self, demand: &Demand) -> Option<String> {
-        let Source::Clients(Latency(class, thousandths)) = self.source else { return None };
-        let operations = count_of(demand.unanswered_in(class, thousandths)?, "operation");
+        let Source::Clients(measure) = self.source else { return None };
+        let operations = count_of(demand.unanswered_in(measure)?, "operation");
         let name = measure_name(self.key);
         Some(format!("{operations} got no answer, so `{name}` is only a lower bound"))
     }

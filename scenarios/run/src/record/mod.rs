@@ -100,6 +100,7 @@ fn record_of(run: &Run<'_>, measured: Measurements, conclusion: Conclusion) -> R
         milestones_after_heal: world.milestones().times().filter_map(after_heal).collect(),
         measures: measured.measures,
         unfinished: measured.unfinished,
+        timed_out: measured.timed_out,
         occurrences: measured.occurrences,
         messages: measured.messages,
         received: received_in(world),

@@ -70,6 +70,10 @@ pub struct RunRecord {
     /// job that never finished.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished: Vec<String>,
+    /// The latencies among the scenario's `measures` that clients have cut off by giving up. Their
+    /// true values may be any higher.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub timed_out: Vec<String>,
     /// All values of each measure that occurred several times, such as the time of each failover.
     /// `None` never finished. `measures` has the highest value.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]

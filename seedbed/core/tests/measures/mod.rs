@@ -214,3 +214,24 @@ fn a_bound_does_not_ignore_the_runs_that_never_converge() {
     // A few seeds are enough to exceed a maximum.
     run(folder.path(), "sweep a.json --seeds 20 --set measures[0].max.at_most=1ms", 100);
 }
+
+#[test]
+fn clients_that_give_up_cannot_meet_an_upper_bound_on_their_latency() {
+    let folder = tempfile::tempdir().unwrap();
+    let sweep = |name: &str, most: &str, code| {
+        let scenario = serde_json::json!({
+            "protocol": "kv", "end": { "heal_at": "10s" },
+            "workloads": [{ "kv": { "clients": 10, "rate": "10/s", "timeout": "500ms" } }],
+            "faults": [{ "pause": { "at": "2s", "select": "all", "for": "4s" } }],
+            "measures": [{ "name": name, "max": { "at_most": most } }],
+        });
+        fs::write(folder.path().join("paused.json"), scenario.to_string()).unwrap();
+        run(folder.path(), "sweep paused.json --seeds 2", code)
+    };
+    for name in ["latency_p99", "service_time_p99"] {
+        let text = sweep(name, "10s", 5);
+        assert!(text.contains("clients gave up in 2 runs"), "{text}");
+    }
+    sweep("latency_p99", "100ms", 100);
+    sweep("write_latency_p50", "10s", 0);
+}
