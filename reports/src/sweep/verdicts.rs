@@ -5,7 +5,7 @@ use std::path::Path;
 use maud::{Html, html};
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::sweep::{
-    CheckTally, FailureGroup, Overview, SweepReport, UnitInfo, UnitTally, UnitVerdict,
+    CheckTally, FailureGroup, Overview, Standing, SweepReport, UnitInfo, UnitTally, UnitVerdict,
     describe_result,
 };
 use seedbed_scenarios::util::text::abridge;
@@ -21,47 +21,25 @@ const OPEN_MAX: usize = 8;
 /// Messages are abridged to this many characters.
 const MESSAGE_MAX: usize = 400;
 
-/// The result of a scenario. The page uses the same terms as the output of `sweep`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Standing {
-    Violated,
-    Unknown,
-    Open,
-    Expected,
+const WORST_FIRST: [Standing; 4] =
+    [Standing::Violated, Standing::Unknown, Standing::Open, Standing::Expected];
+
+/// The units with this result.
+fn units_with(standing: Standing, overview: Overview<'_>) -> Vec<usize> {
+    let all = 0..overview.verdicts.len();
+    all.filter(|unit| overview.verdicts[*unit].standing() == standing).collect()
 }
 
-impl Standing {
-    const WORST_FIRST: [Standing; 4] =
-        [Standing::Violated, Standing::Unknown, Standing::Open, Standing::Expected];
-
-    fn of(verdict: &UnitVerdict) -> Standing {
-        match verdict.as_expected {
-            Some(true) => Standing::Expected,
-            Some(false) if verdict.findings.iter().any(|finding| finding.is_violation) => {
-                Standing::Violated
-            }
-            Some(false) => Standing::Unknown,
-            None => Standing::Open,
-        }
-    }
-
-    /// The units with this result.
-    fn units(self, overview: Overview<'_>) -> Vec<usize> {
-        let all = 0..overview.verdicts.len();
-        all.filter(|unit| Standing::of(&overview.verdicts[*unit]) == self).collect()
-    }
-
-    /// Formats the result of `subject`, which has these units.
-    fn state(self, subject: &str, verdicts: &[UnitVerdict]) -> Html {
-        let (class, sign) = match self {
-            Standing::Violated => ("bad", '✗'),
-            Standing::Unknown => ("open", '⚠'),
-            Standing::Open => ("open", '○'),
-            Standing::Expected => ("good", '✓'),
-        };
-        let doubt = if self == Standing::Unknown { " unknown" } else { "" };
-        html! { b class=(class) { (sign) " " (subject) (doubt) ": " (describe_result(verdicts)) } }
-    }
+/// Formats the result of `subject`, which has these units.
+fn state(standing: Standing, subject: &str, verdicts: &[UnitVerdict]) -> Html {
+    let (class, sign) = match standing {
+        Standing::Violated => ("bad", '✗'),
+        Standing::Unknown => ("open", '⚠'),
+        Standing::Open => ("open", '○'),
+        Standing::Expected => ("good", '✓'),
+    };
+    let doubt = if standing == Standing::Unknown { " unknown" } else { "" };
+    html! { b class=(class) { (sign) " " (subject) (doubt) ": " (describe_result(verdicts)) } }
 }
 
 fn cards(
@@ -135,8 +113,8 @@ pub(super) fn other_scenarios(overview: Overview<'_>) -> Html {
 pub(super) fn headline(source: &Source, report: &SweepReport, question: Option<&str>) -> Html {
     let overview = report.overview();
     let problems = report.problems();
-    let occurs = |standing: &Standing| !standing.units(overview).is_empty();
-    let worst = Standing::WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
+    let occurs = |standing: &Standing| !units_with(*standing, overview).is_empty();
+    let worst = WORST_FIRST.into_iter().find(occurs).unwrap_or(Standing::Open);
     let subject = match &source.criteria[..] {
         [(only, _)] => only.clone(),
         _ => count_of(overview.verdicts.len() as u64, "scenario"),
@@ -149,7 +127,7 @@ pub(super) fn headline(source: &Source, report: &SweepReport, question: Option<&
         lines.push(html! { b class=(class) { (sign) " Not passed: " (problem) } });
     }
     let position = if worst == Standing::Violated { 0 } else { lines.len() };
-    lines.insert(position, worst.state(&subject, overview.verdicts));
+    lines.insert(position, state(worst, &subject, overview.verdicts));
     let has_failed = worst == Standing::Violated || problems.iter().any(|one| one.is_error());
     if let Some(question) = question.filter(|_| !has_failed) {
         lines.insert(0, html! { (question) });
@@ -241,12 +219,12 @@ fn card(unit: &UnitInfo, group: &FailureGroup, links: Option<&FailureLinks>) -> 
 
 /// Lists the scenarios with one result, if there are any. More than `open_max` are collapsed.
 fn scenarios(overview: Overview<'_>, standing: Standing, open_max: usize) -> Html {
-    let units = standing.units(overview);
+    let units = units_with(standing, overview);
     if units.is_empty() {
         return Html::default();
     }
     let verdicts = Vec::from_iter(units.iter().map(|unit| overview.verdicts[*unit].clone()));
-    let summary = standing.state(&count_of(units.len() as u64, "scenario"), &verdicts);
+    let summary = state(standing, &count_of(units.len() as u64, "scenario"), &verdicts);
     let list = rows(&units, |unit| scenario(overview, *unit));
     fold(summary, units.len() <= open_max, &list)
 }

@@ -15,7 +15,7 @@ use crate::format::{
     Catalog, FORMAT_VERSION, LoadedInputs, StoredKind, decode_text, migrate, read_regular,
     stated_version,
 };
-use crate::load::Unit;
+use crate::load::{Permissions, Unit};
 use crate::run::programs::ExternalInputs;
 use crate::run::{Recording, RunDigest, RunOutput, RunRecord, TOO_SLOW, TraceWindow};
 use crate::util::canonical::{self, hex};
@@ -288,6 +288,17 @@ fn tail(digests: &[u64]) -> Vec<RunDigest> {
 }
 
 impl Failure {
+    /// What a command must allow to repeat this run.
+    #[must_use]
+    pub fn permissions(&self) -> Permissions {
+        let mut needed = Permissions::of_inputs(&self.scenario);
+        needed.add_imports_of(&self.scenario);
+        if let Some(external) = &self.external {
+            needed.programs.extend(external.programs.iter().cloned());
+        }
+        needed
+    }
+
     /// The name of its scenario.
     #[must_use]
     pub fn scenario_name(&self) -> &str {
@@ -345,7 +356,12 @@ impl Failure {
     /// Fails if the file is unreadable or invalid.
     pub fn read(path: &Path, catalog: &Catalog) -> Result<Failure, String> {
         let bytes = read_regular(path).map_err(|error| format!("cannot read it: {error}"))?;
-        Failure::parse(&decode_text(&bytes).map_err(|error| error.to_string())?, catalog)
+        Failure::decode(&bytes, catalog)
+    }
+
+    /// Like [`Failure::read`], for a file that has been read.
+    pub(crate) fn decode(bytes: &[u8], catalog: &Catalog) -> Result<Failure, String> {
+        Failure::parse(&decode_text(bytes).map_err(|error| error.to_string())?, catalog)
     }
 
     /// Parses a failure file. Checks the version first, then the checksum, then every field. Only

@@ -11,6 +11,7 @@ pub mod inspect;
 pub mod machine;
 mod open_scenario;
 pub mod outcome;
+mod reusing_runner;
 mod sweep;
 pub mod testbed;
 pub mod testing;
@@ -18,6 +19,6 @@ pub mod text;
 
 pub use crate::harness::error::CommandError;
 pub use crate::harness::open_scenario::OpenScenario;
-pub use crate::harness::sweep::{RecordUse, Sweep};
+pub use crate::harness::sweep::{RegressionUse, Sweep};
 pub use crate::harness::testbed::Testbed;
 pub use crate::sweep::Exit;

@@ -1,29 +1,38 @@
 //! A sweep as a value. Every command and every test that runs many seeds fills in a [`Sweep`], runs
 //! it, and then only presents the report.
+//!
+//! Besides its own seeds, a sweep tries the *regressions*: the failures of earlier sweeps, which
+//! users keep in the folder `seedbed-regressions`. A *campaign* is a sweep with a name, from which
+//! it derives fresh seeds. Only a campaign adds its failures to that folder.
+//!
+//! Under a time limit, each step takes its share of the time that is left when it begins. A
+//! campaign of 10 minutes whose regressions need 2 of their 5 thus runs seeds for 7.2 of the other 8.
 
 use std::io;
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value;
 
 use crate::failure::Build;
 use crate::format::{Errors, Study};
-use crate::harness::campaign::CampaignRecord;
+use crate::harness::campaign::{CampaignRecord, RetriedEntries};
+use crate::harness::reusing_runner::ReusingRunner;
 use crate::harness::{CommandError, Exit, Testbed};
-use crate::load::{Reachable, Runner, Unit};
-use crate::run::{RunOptions, RunOutput, TraceLevel};
+use crate::run::RunOutput;
 use crate::sweep::{
     Header, Problem, SweepEnd, SweepObserver, SweepOptions, SweepPlan, SweepReport, SweepSettings,
-    TimeLimit, determinism, header_of, run_plan,
+    determinism, header_of, run_plan,
 };
 
-/// The share of the time that the recorded failures may use, so that fresh seeds get their turn.
-const RECORD_SHARE: f64 = 0.5;
-/// The share of the remaining time that a campaign keeps for shrinking its new failures.
-const SHRINKING_SHARE: f64 = 0.1;
-/// A check of determinism repeats each run, so the first runs get a little less than half the time.
-const FIRST_RUNS_SHARE: f64 = 0.45;
+/// The share of the time that the regressions may use, so that fresh seeds get their turn.
+const REGRESSIONS_SHARE: f64 = 0.5;
+/// The share that the seeds of a campaign get. The rest is for shrinking its new failures.
+const CAMPAIGN_SHARE: f64 = 0.9;
+/// The share that the seeds get if each must then be repeated, which takes as long again.
+const REPEATED_SHARE: f64 = 0.45;
+
+/// Starts this program again.
+type SecondProcess = fn(&Testbed) -> io::Result<Command>;
 
 /// All that a sweep is asked to do.
 #[derive(Debug)]
@@ -42,26 +51,26 @@ pub struct Sweep<'a> {
     pub invalid_files: Vec<Errors>,
     /// Whether each milestone, message kind and operation must be reached.
     pub requires_reached: bool,
-    /// The entries of `seedbed-regressions` that are tried first.
-    pub record: RecordUse,
-    /// The name of the campaign. Only a sweep with a name changes the record.
+    /// The regressions that are tried first.
+    pub regressions: RegressionUse,
+    /// The name of the campaign, if the sweep is one.
     pub campaign: Option<String>,
-    /// Starts this program again, to repeat every run in a second process.
-    pub second_process: Option<fn(&Testbed) -> io::Result<Command>>,
+    /// If set, the sweep checks determinism by repeating every run in this process.
+    pub second_process: Option<SecondProcess>,
     /// A run of the only unit that the caller has already made. It counts as the run of its seed.
     pub finished_run: Option<Box<RunOutput>>,
 }
 
-/// What a sweep does with the entries of `seedbed-regressions`.
+/// Which regressions a sweep tries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RecordUse {
+pub enum RegressionUse {
     /// It tries none.
     Ignored,
     /// It tries all, as a command does.
     All,
     /// It tries those of its only unit, as a test does.
     Own,
-    /// Like `Own`, but runs no fresh seed if an entry already fails the test.
+    /// Like `Own`, but runs no fresh seed if one of them already fails the test.
     OwnOrStop,
 }
 
@@ -76,7 +85,7 @@ impl<'a> Sweep<'a> {
             study: None,
             invalid_files: Vec::new(),
             requires_reached: false,
-            record: RecordUse::Ignored,
+            regressions: RegressionUse::Ignored,
             campaign: None,
             second_process: None,
             finished_run: None,
@@ -88,78 +97,83 @@ impl<'a> Sweep<'a> {
         // Hashing an unoptimised executable takes longer than most tests, and only files need it.
         let writes_files = self.options.failures.is_some();
         let build = if writes_files { self.testbed.build()? } else { Build::default() };
-        let mut header = self.header(&build);
-        let mut options = self.options.clone();
 
-        // 1. Try the failures of earlier sweeps.
-        let record = self.open_record();
-        let mut record_errors = Vec::new();
-        if let Some(record) = &record {
-            let limit = options.limit.share(RECORD_SHARE);
-            let retried = record.retry_entries(&self.plan.unit_infos(), limit, observer)?;
-            let has_failed = retried.regressions.iter().any(|entry| entry.problem().is_some());
-            if has_failed && self.record == RecordUse::OwnOrStop {
-                options.fail_fast = Some(0);
+        // 1. Try the regressions.
+        let folder = self.regressions_folder();
+        let retried = match &folder {
+            Some(folder) => {
+                let limit = self.options.limit.share(REGRESSIONS_SHARE);
+                folder.retry_entries(&self.plan.unit_infos(), limit, observer)?
             }
-            header.circumstances.regressions = retried.regressions;
-            record_errors = retried.write_errors;
-        }
+            None => RetriedEntries::default(),
+        };
 
-        // 2. Run the seeds. From here on, the results are on the disk.
-        let shrinking_share = if self.campaign.is_some() { SHRINKING_SHARE } else { 0.0 };
-        let running = options.limit.share(1.0 - shrinking_share);
-        options.keeps_digests = self.second_process.is_some();
-        options.limit = running.share(if options.keeps_digests { FIRST_RUNS_SHARE } else { 1.0 });
-        let finished = Mutex::new(self.finished_run.as_deref().cloned());
-        let runner = ReusingRunner { testbed: self.testbed, finished };
+        // 2. Run the seeds. After this step, the results are on the disk.
+        let options = self.options_for_seeds(&retried);
+        let mut header = self.header(&build);
+        header.circumstances.regressions = retried.regressions;
+        let runner = ReusingRunner::new(self.testbed, self.finished_run.as_deref().cloned());
         let mut report = run_plan(&self.plan, &header, &build, &runner, &options, observer)?;
-
-        // 3. Record the new failures for later sweeps.
-        for error in record_errors {
+        for error in retried.write_errors {
             report.add_write_error(error);
         }
-        if let Some(record) = &record {
-            record.add_failures(&mut report, observer);
+
+        // 3. A campaign keeps its new failures for later sweeps.
+        if let Some(folder) = &folder {
+            folder.add_failures(&mut report, observer);
         }
 
-        // 4. Repeat the runs.
-        if let Some(command) = self.second_process
+        // 4. Repeat the runs, unless the user wants to stop.
+        if let Some(second_process) = self.second_process
             && report.header.circumstances.ended != SweepEnd::Interrupted
         {
-            self.check_determinism(&mut report, command, running)?;
+            self.check_determinism(&mut report, second_process)?;
         }
         report.save_changes();
         Ok(report)
     }
 
-    /// The record as this sweep sees it. `None` if it ignores the record.
-    pub fn open_record(&self) -> Option<CampaignRecord<'_>> {
-        let is_campaign = self.campaign.is_some();
-        match self.record {
-            RecordUse::Ignored => None,
-            RecordUse::All => Some(CampaignRecord::of_command(
-                self.testbed,
-                &self.plan.units,
-                &self.options,
-                is_campaign,
-            )),
-            RecordUse::Own | RecordUse::OwnOrStop => Some(CampaignRecord::of_test(
-                self.testbed,
-                &self.plan.units[0],
-                &self.options,
-                is_campaign,
-            )),
+    /// Shrinks the regressions that have failed in a campaign. That takes time, so it is a step of
+    /// its own, which a command takes after it has shown the report.
+    pub fn shrink_regressions(&self, report: &mut SweepReport) {
+        if self.campaign.is_some()
+            && let Some(folder) = self.regressions_folder()
+        {
+            folder.shrink_entries(report, self.options.limit);
         }
     }
 
-    /// Shrinks the entries that have failed in a campaign. That takes time, so it is a step of its
-    /// own, which a command takes after it has shown the report.
-    pub fn shrink_entries(&self, report: &mut SweepReport) {
-        if self.campaign.is_some()
-            && let Some(record) = self.open_record()
-        {
-            record.shrink_entries(report, self.options.limit);
+    /// `seedbed-regressions` as this sweep sees it. `None` if it ignores the folder.
+    pub fn regressions_folder(&self) -> Option<CampaignRecord<'_>> {
+        let Sweep { testbed, plan, options, .. } = self;
+        let is_campaign = self.campaign.is_some();
+        match self.regressions {
+            RegressionUse::Ignored => None,
+            RegressionUse::All => {
+                Some(CampaignRecord::of_command(testbed, &plan.units, options, is_campaign))
+            }
+            RegressionUse::Own | RegressionUse::OwnOrStop => {
+                Some(CampaignRecord::of_test(testbed, &plan.units[0], options, is_campaign))
+            }
         }
+    }
+
+    /// The options of step 2, which must leave time for the later ones.
+    fn options_for_seeds(&self, retried: &RetriedEntries) -> SweepOptions<'a> {
+        let mut options = self.options.clone();
+        if self.campaign.is_some() {
+            options.limit = options.limit.share(CAMPAIGN_SHARE);
+        }
+        if self.second_process.is_some() {
+            options.limit = options.limit.share(REPEATED_SHARE);
+            options.keeps_digests = true;
+        }
+        let has_failed = retried.regressions.iter().any(|entry| entry.problem().is_some());
+        if has_failed && self.regressions == RegressionUse::OwnOrStop {
+            // No further failure is needed, so no seed begins.
+            options.fail_fast = Some(0);
+        }
+        options
     }
 
     /// The first line of the results, as far as it is known before any run.
@@ -175,52 +189,39 @@ impl<'a> Sweep<'a> {
         }
         header.circumstances.campaign.clone_from(&self.campaign);
         header.circumstances.requires_reached = self.requires_reached;
+        // The results are saved before that check, and must not pass if it is then killed.
+        if self.second_process.is_some() {
+            header.circumstances.problems.insert(Problem::NotRepeated);
+        }
         header
     }
 
+    /// Repeats every run in a second process, and compares the digests. The sweep can pass only if
+    /// all were repeated.
     fn check_determinism(
         &self,
         report: &mut SweepReport,
-        command: fn(&Testbed) -> io::Result<Command>,
-        limit: TimeLimit<'_>,
+        second_process: SecondProcess,
     ) -> Result<(), CommandError> {
+        // Ending a little late is better than ending without a verdict, so the time begins anew.
+        let limit = self.options.limit.restarted();
         let digests = report.execution.digests.take().unwrap_or_default();
-        let start = || command(self.testbed);
+        let start = || second_process(self.testbed);
         let jobs = self.options.jobs;
         let repetition =
             determinism::check(&self.plan, &digests, self.testbed, jobs, limit, &start)
                 .map_err(|error| CommandError::new(Exit::Internal, error))?;
+
         report.execution.unrepeated = repetition.omitted as u64;
+        if repetition.omitted == 0 {
+            report.header.circumstances.problems.remove(&Problem::NotRepeated);
+        } else if limit.is_stopped() {
+            report.add_problem(Problem::Interrupted);
+        }
         if let Some(mismatch) = repetition.mismatch {
-            report.execution.broken.push(mismatch);
+            report.execution.mismatches.push(mismatch);
             report.add_problem(Problem::NonDeterministic);
         }
-        if repetition.omitted > 0 && limit.is_stopped() {
-            report.add_problem(Problem::Interrupted);
-        } else if repetition.omitted > 0 && repetition.omitted == digests.len() {
-            report.add_problem(Problem::NotRepeated);
-        }
         Ok(())
-    }
-}
-
-/// A testbed that answers the first request for one seed with a run that has already ended.
-struct ReusingRunner<'a> {
-    testbed: &'a Testbed,
-    finished: Mutex<Option<RunOutput>>,
-}
-
-impl Runner for ReusingRunner<'_> {
-    fn run(&self, unit: &Unit, seed: u64, options: &RunOptions) -> RunOutput {
-        let is_wanted = |output: &mut RunOutput| {
-            output.record.seed == seed && options.trace == TraceLevel::default()
-        };
-        let reused =
-            self.finished.lock().unwrap_or_else(PoisonError::into_inner).take_if(is_wanted);
-        reused.unwrap_or_else(|| self.testbed.run(unit, seed, options))
-    }
-
-    fn reachable(&self, protocol: &str) -> Option<Reachable> {
-        self.testbed.reachable(protocol)
     }
 }

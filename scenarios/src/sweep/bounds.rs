@@ -1,46 +1,33 @@
 //! Checks the bounds of `measures` and the shares of `sometimes` on the seeds that have run.
 //!
-//! A few seeds give only a rough statistic, so a miss can be bad luck. A bound holds if the measured
-//! value is within it, fails if the sample clearly contradicts it, and is otherwise unknown. Take a
-//! median of at most 10 ms, and runs that all need 199 ms. If the bound were true, each run would
-//! exceed it with a chance of a half at most. So six such runs leave it unknown, and seven refute it.
+//! A *bound* confines one statistic of a measure to a *band*. In this one, the statistic is the
+//! median, and the band is everything up to 10 ms:
+//!
+//! ```json
+//! { "name": "failover_time", "p50": { "at_most": "10ms" } }
+//! ```
+//!
+//! A few seeds give only a rough statistic, so a miss can be bad luck. A bound therefore
+//!
+//! - **holds** if the measured statistic is within the band,
+//! - **fails** if a system that just meets it would give so bad a sample in under 1 % of its sweeps,
+//! - and is otherwise **unknown**.
+//!
+//! Suppose that every run needs 199 ms. If the bound above were true, each run would exceed 10 ms
+//! with a chance of a half at most. Six in a row then have a chance of 1/64, which leaves the bound
+//! unknown. Seven have a chance of 1/128, which refutes it.
 
 use std::collections::BTreeSet;
 
+use super::finding::UnmetCriterion;
+use super::observation::{Observation, describe_uncertainty};
 use super::significance::{is_clearly_above, is_mean_clearly_above};
 use super::tally::UnitTally;
-use super::verdict::UnmetCriterion;
 use crate::format::{Band, Statistic, measure_name};
 use crate::load::Criteria;
-use crate::run::{RunRecord, describe_miss, describe_no_value};
+use crate::run::{describe_miss, describe_no_value};
 use crate::util::quantile::percentile;
 use crate::util::text::{count_of, format_measure};
-
-/// What one run has shown about one value of a measure.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Observation {
-    seed: u64,
-    /// `None` if its interval never finished, which could then have had any length.
-    value: Option<f64>,
-    /// Whether clients gave up, so that the true value could be any higher.
-    is_timed_out: bool,
-}
-
-impl Observation {
-    pub(super) fn all_in(record: &RunRecord, measure: &str) -> Vec<Observation> {
-        let is_timed_out = record.timed_out.iter().any(|name| name == measure);
-        let observe = |value| Observation { seed: record.seed, value, is_timed_out };
-        record.values(measure).into_iter().map(observe).collect()
-    }
-
-    fn least(&self) -> f64 {
-        self.value.unwrap_or(0.0)
-    }
-
-    fn most(&self) -> f64 {
-        self.value.filter(|_| !self.is_timed_out).unwrap_or(f64::INFINITY)
-    }
-}
 
 /// The side on which a statistic has left its band.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,8 +36,19 @@ enum Side {
     TooLow,
 }
 
+/// Where a measured statistic lies.
+enum Position {
+    /// Within its band, whatever the uncertain values really are.
+    Inside,
+    /// Outside its band, whatever they are.
+    Outside(Miss),
+    /// It depends on them.
+    Uncertain,
+}
+
 /// A statistic outside its band.
 struct Miss {
+    statistic: Statistic,
     side: Side,
     /// The end of the band on that side.
     limit: f64,
@@ -58,6 +56,7 @@ struct Miss {
     sorted: Vec<f64>,
 }
 
+/// Returns a finding for each bound that does not hold.
 pub(super) fn check_measures(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetCriterion> {
     let mut findings = Vec::new();
     for measure in &criteria.measures {
@@ -94,7 +93,8 @@ pub(super) fn check_sometimes(criteria: &Criteria, tally: &UnitTally) -> Vec<Unm
     let mut findings = Vec::new();
     for (name, wanted) in &criteria.sometimes {
         let reached = tally.reached(name);
-        if is_clearly_above(tally.runs - reached, tally.runs, 1.0 - wanted.ratio()) {
+        let (missed, allowed_miss_share) = (tally.runs - reached, 1.0 - wanted.ratio());
+        if is_clearly_above(missed, tally.runs, allowed_miss_share) {
             findings.push(UnmetCriterion::violated(format!(
                 "`{name}` was reached in {reached} of {} ({:.1} %), expected at least {:.1} %",
                 count_of(tally.runs, "seed"),
@@ -112,41 +112,35 @@ pub(super) fn describe_missing_values(criteria: &Criteria, tally: &UnitTally) ->
     missing.filter_map(describe_no_value).map(|message| format!("warning: {message}")).collect()
 }
 
-/// Where a value is uncertain, the bound must hold whatever that value really is.
+/// Judges one bound. `None` if it holds.
 fn check_bound(
     name: &str,
     values: &[Observation],
     statistic: Statistic,
     band: Band,
 ) -> Option<UnmetCriterion> {
-    let low = sorted_by(values, Observation::least);
-    let high = sorted_by(values, Observation::most);
-    let (title, lowest) = statistic_of(statistic, &low);
-    let (_, highest) = statistic_of(statistic, &high);
-    let miss = match band {
-        _ if band.contains(lowest) && band.contains(highest) => return None,
-        Band::AtMost(most) | Band::Between((_, most)) if lowest > most.0 => {
-            Miss { side: Side::TooHigh, limit: most.0, sorted: low }
-        }
-        Band::AtLeast(least) | Band::Between((least, _)) if highest < least.0 => {
-            Miss { side: Side::TooLow, limit: least.0, sorted: high }
-        }
-        _ => {
+    let title = title_of(statistic);
+    let miss = match locate(values, statistic, band) {
+        Position::Inside => return None,
+        Position::Outside(miss) => miss,
+        Position::Uncertain => {
             let (name, cause) = (measure_name(name), describe_uncertainty(values));
             let text = format!("the {title} of `{name}` is unknown, because {cause}");
             return Some(UnmetCriterion::unknown(text));
         }
     };
 
-    let (_, measured) = statistic_of(statistic, &miss.sorted);
+    // Name the run that shows the miss best.
+    let measured = value_of(statistic, &miss.sorted);
     let mut text = format!("the {title} of {}", describe_miss(name, measured, band));
     let extreme = miss.side.extreme_of(values);
     if let Some((value, seed)) = extreme {
         let side = if miss.side == Side::TooHigh { "highest" } else { "lowest" };
         text += &format!("; seed {seed} has the {side} value, {}", format_measure(name, value));
     }
+
     let runs = BTreeSet::from_iter(values.iter().map(|one| one.seed)).len() as u64;
-    let finding = if miss.is_clear(statistic, runs) {
+    let finding = if miss.is_clear(runs) {
         UnmetCriterion::violated(text)
     } else {
         let seeds = count_of(runs, "seed");
@@ -155,13 +149,23 @@ fn check_bound(
     Some(UnmetCriterion { seed: extreme.map(|(_, seed)| seed), ..finding })
 }
 
-fn describe_uncertainty(values: &[Observation]) -> String {
-    let unfinished = values.iter().filter(|one| one.value.is_none()).count() as u64;
-    if unfinished > 0 {
-        return format!("{} never finished", count_of(unfinished, "case"));
+/// Takes the statistic twice: with all uncertain values as low as they can be, and as high. The
+/// truth lies between these two.
+fn locate(values: &[Observation], statistic: Statistic, band: Band) -> Position {
+    let low_values = sorted_by(values, Observation::least);
+    let high_values = sorted_by(values, Observation::most);
+    let (low, high) = (value_of(statistic, &low_values), value_of(statistic, &high_values));
+    let outside = |side, limit, sorted| Position::Outside(Miss { statistic, side, limit, sorted });
+    match band {
+        _ if band.contains(low) && band.contains(high) => Position::Inside,
+        Band::AtMost(ceiling) | Band::Between((_, ceiling)) if low > ceiling.0 => {
+            outside(Side::TooHigh, ceiling.0, low_values)
+        }
+        Band::AtLeast(floor) | Band::Between((floor, _)) if high < floor.0 => {
+            outside(Side::TooLow, floor.0, high_values)
+        }
+        _ => Position::Uncertain,
     }
-    let runs = count_of(values.iter().filter(|one| one.is_timed_out).count() as u64, "run");
-    format!("clients gave up in {runs}; raise their `timeout` above the bound, or set `retries`")
 }
 
 /// The mean needs sorted values too, or its sum would depend on the order in which runs finish.
@@ -191,30 +195,45 @@ impl Side {
 
 impl Miss {
     /// Whether so many `runs` would hardly miss the bound like this if it were true.
-    fn is_clear(&self, statistic: Statistic, runs: u64) -> bool {
+    fn is_clear(&self, runs: u64) -> bool {
         let values = Vec::from_iter(self.sorted.iter().map(|value| self.side.sign() * value));
         let limit = self.side.sign() * self.limit;
-        // The share of the values that may lie beyond the limit if the bound is true.
-        let allowed = match (statistic, self.side) {
+
+        // A bound on a percentile allows a certain share of the values to lie beyond its limit.
+        let allowed_share = match (self.statistic, self.side) {
             (Statistic::Mean, _) => return is_mean_clearly_above(&values, runs, limit),
+            // A single value above the limit refutes it.
             (Statistic::Max, Side::TooHigh) => return true,
             (Statistic::P50, _) => 0.5,
             (Statistic::P99, Side::TooHigh) => 0.01,
-            (Statistic::P99 | Statistic::Max, Side::TooLow) => 0.99,
+            (Statistic::P99, Side::TooLow) => 0.99,
+            // No sample can prove that a value never occurs, so "one run in a hundred" must do.
+            (Statistic::Max, Side::TooLow) => 0.99,
         };
-        // The values of one run are not independent, so together they count as one.
-        let beyond = values.iter().filter(|value| **value > limit).count() as u64;
-        is_clearly_above(beyond * runs / values.len() as u64, runs, allowed)
+
+        // The values of one run are not independent, so the test counts runs. If 30 of 40 values
+        // from 10 runs lie beyond the limit, that counts as 7 runs, rounded in the bound's favour.
+        let values_beyond = values.iter().filter(|value| **value > limit).count() as u64;
+        let runs_beyond = values_beyond * runs / values.len() as u64;
+        is_clearly_above(runs_beyond, runs, allowed_share)
     }
 }
 
-/// A statistic's title, and its value.
-fn statistic_of(statistic: Statistic, sorted: &[f64]) -> (&'static str, f64) {
+fn value_of(statistic: Statistic, sorted: &[f64]) -> f64 {
     let rank = |percent: u64| percentile(sorted, percent).expect("a judged measure has values");
     match statistic {
-        Statistic::Mean => ("mean", sorted.iter().sum::<f64>() / sorted.len() as f64),
-        Statistic::P50 => ("median", rank(50)),
-        Statistic::P99 => ("99th percentile", rank(99)),
-        Statistic::Max => ("maximum", rank(100)),
+        Statistic::Mean => sorted.iter().sum::<f64>() / sorted.len() as f64,
+        Statistic::P50 => rank(50),
+        Statistic::P99 => rank(99),
+        Statistic::Max => rank(100),
+    }
+}
+
+fn title_of(statistic: Statistic) -> &'static str {
+    match statistic {
+        Statistic::Mean => "mean",
+        Statistic::P50 => "median",
+        Statistic::P99 => "99th percentile",
+        Statistic::Max => "maximum",
     }
 }

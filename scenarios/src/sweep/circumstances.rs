@@ -22,8 +22,11 @@ pub struct Circumstances {
     pub shard: Shard,
     /// The state of each entry of `seedbed-regressions`.
     pub regressions: Vec<Regression>,
-    /// Why it ended. A sweep that was killed has not recorded that, so it just lacks runs.
+    /// Why it ended.
     pub ended: SweepEnd,
+    /// The shards that an unfinished merge has so far. A later merge may bring the others.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub merged: Vec<ShardEnd>,
     /// The problems that neither the runs nor the fields above show.
     pub problems: BTreeSet<Problem>,
 }
@@ -42,6 +45,41 @@ impl Circumstances {
         // The merge has read the results, so the file that a shard could not write is another one.
         self.problems.extend(other.problems.iter().filter(|one| **one != Problem::Unwritten));
         self.add_regressions(&other.regressions);
+        if other.merged.is_empty() {
+            self.merged.push(ShardEnd { shard: other.shard, ended: other.ended });
+        }
+        self.merged.extend(&other.merged);
+    }
+
+    /// The shards that a merge lacks, or that were cut off. Empty if one complete set has ended as
+    /// planned.
+    #[must_use]
+    pub fn unfinished_shards(&self) -> Vec<Shard> {
+        let is_finished = |shard: &Shard| {
+            self.merged.iter().any(|one| one.shard == *shard && one.ended.is_planned())
+        };
+        let lacking = |one: &ShardEnd| {
+            Vec::from_iter(
+                one.shard.siblings().filter(|shard| !is_finished(shard)).take(SHARDS_MAX),
+            )
+        };
+        self.merged.iter().map(lacking).min_by_key(Vec::len).unwrap_or_default()
+    }
+
+    /// Gives a merge the end that a single sweep would have had. `lacks_runs` is `None` if the sweep
+    /// had no fixed number of seeds.
+    pub(super) fn conclude_merge(&mut self, lacks_runs: Option<bool>) {
+        let ran_out_of_time = self.merged.iter().any(|one| one.ended == SweepEnd::TimeUp);
+        let has_all_shards = self.unfinished_shards().is_empty();
+        self.ended = match lacks_runs {
+            Some(false) => SweepEnd::Complete,
+            Some(true) if has_all_shards && ran_out_of_time => SweepEnd::TimeUp,
+            None if has_all_shards => SweepEnd::TimeUp,
+            Some(true) | None => SweepEnd::Unfinished,
+        };
+        if self.ended != SweepEnd::Unfinished {
+            self.merged.clear();
+        }
     }
 
     /// Adds the states of entries, unless a worse one is known.
@@ -55,6 +93,16 @@ impl Circumstances {
         }
         self.regressions.sort_by(|one, other| one.file.cmp(&other.file));
     }
+}
+
+/// A message names at most this many missing shards.
+const SHARDS_MAX: usize = 20;
+
+/// One of the shards in a merge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardEnd {
+    shard: Shard,
+    ended: SweepEnd,
 }
 
 /// The reason why a sweep ended.
@@ -74,6 +122,16 @@ pub enum SweepEnd {
     WriteError,
     /// The user pressed Ctrl-C.
     Interrupted,
+    /// It is still running or was killed, or it is a merge that lacks a part.
+    Unfinished,
+}
+
+impl SweepEnd {
+    /// Whether the sweep has run all that it was asked to.
+    #[must_use]
+    pub fn is_planned(self) -> bool {
+        matches!(self, SweepEnd::Complete | SweepEnd::TimeUp)
+    }
 }
 
 /// A reason why a sweep does not pass, even if each scenario behaves as expected.
@@ -102,7 +160,7 @@ pub enum Problem {
     NothingRan,
     /// `--require-reached` is not met.
     Unreached,
-    /// `--check-determinism` had no time for any run.
+    /// `--check-determinism` has not repeated every run.
     NotRepeated,
     /// A seed gave two different runs, but a file of its programs changed in between.
     ChangedInput,

@@ -1,22 +1,34 @@
-//! Runs the seeds of a plan, and saves their results.
+//! Runs the seeds of a plan, judges them, and saves the results.
+//!
+//! Rows are appended to `results.part.jsonl` as runs end, so a sweep that is killed loses none. Only
+//! when all have ended is that file sorted into `results.jsonl`.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::sync::Arc;
 
 use super::circumstances::{Problem, SweepEnd};
 use super::failures::remove_displaced;
 use super::header::Header;
+use super::job_runner::JobRunner;
 use super::observer::SweepObserver;
 use super::options::SweepOptions;
-use super::plan::{Job, SweepPlan, UnitInfo};
-use super::program_files::require_unchanged_program;
-use super::report::SweepReport;
+use super::plan::{Job, SweepPlan};
+use super::report::{Execution, SweepReport};
+use super::resume::open_results;
+use super::state::SweepState;
 use super::stopwatch::Stopwatch;
-use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
+use super::store::{PartStore, StoreError};
 use super::summary::HostSummary;
-use super::workers::{SweepState, Work};
+use super::workers::Workers;
 use crate::failure::Build;
 use crate::load::Runner;
+
+/// Without `--series`, at most this many seeds of each unit record time series.
+const SERIES_SEEDS_MAX: u64 = 20;
+/// Many units share this number of runs with series, although each gets at least one. Writing and
+/// reading the series of a short run adds about a sixth to its time.
+const SERIES_RUNS_MAX: u64 = 60;
 
 /// Executes a plan, judges the runs, and writes the results.
 ///
@@ -31,147 +43,128 @@ pub fn run_plan(
     options: &SweepOptions<'_>,
     observer: &dyn SweepObserver,
 ) -> Result<SweepReport, StoreError> {
+    // The header lists all that each protocol can reach, so that `merge` needs no protocol.
     let mut units = plan.unit_infos();
     for unit in &mut units {
         unit.reachable = runner.reachable(&unit.protocol).map(Arc::new);
     }
     let mut header = header.with_reachable(&units);
+
+    // 1. Open the folders now, or a failure could be found and then have no place to go.
     if let Some(folder) = &options.failures {
-        // A failure must not get lost because its folder is refused afterwards.
         folder.check()?;
         folder.remove_abandoned_drafts();
     }
-
-    // Count the runs that an earlier command has finished.
-    let mut state = SweepState::new(&units);
-    state.tally.is_exact = header.study.is_some();
+    let mut state = SweepState::new(&header, &units);
     state.digests = options.keeps_digests.then(Vec::new);
-    let resumed_failures = resume(plan, &units, &mut header, options, &mut state)?;
-    let resumed_runs = state.tally.runs();
-    let resumed_events = state.tally.events;
+    let earlier_failures = match &options.out {
+        Some(out) => open_results(out, options.resume, plan, &mut header, &mut state)?,
+        None => BTreeSet::new(),
+    };
+    let (earlier_runs, earlier_events) = (state.tally.runs(), state.tally.events);
 
-    // Make the other runs.
+    // 2. Make the runs that the folder did not have.
     observer.begins(plan);
     let stopwatch = Stopwatch::start();
-    let mut work = Work::new(plan, runner, build, options, observer, state);
-    work.has_own_plots =
-        header.study.as_ref().is_some_and(|study| !study.plots.measures.is_empty());
-    let state = work.run_all()?;
-    let new_runs = state.tally.runs() - resumed_runs;
-    let new_events = state.tally.events - resumed_events;
+    let seeds_with_series = count_seeds_with_series(plan, &header, options);
+    let job_runner = JobRunner::new(plan, runner, build, options, observer, seeds_with_series);
+    let state = Workers::new(plan, options, observer, job_runner, state).run_all()?;
+    let new_runs = state.tally.runs() - earlier_runs;
+    let new_events = state.tally.events - earlier_events;
 
-    // Judge all of them.
-    header.circumstances.ended = ending(plan, &state, options);
-    if !state.broken.is_empty() {
+    // 3. Judge the earlier and the new runs together.
+    header.circumstances.ended = why_ended(plan, &state, options);
+    if !state.mismatches.is_empty() {
         header.circumstances.problems.insert(Problem::NonDeterministic);
     }
     let mut report = SweepReport::new(header, &units, state.tally);
     report.summary.host = HostSummary::new(stopwatch.seconds(), new_runs, new_events, options.jobs);
-    report.execution.seconds = state.seconds;
-    report.execution.broken = state.broken;
-    report.execution.digests = state.digests;
-    report.execution.interrupted = state.interrupted.into_values().collect();
-    report.execution.fatal_run = state.fatal_run;
-
-    // Save the failures first, because they matter most.
-    let mut saved = match state.error {
-        Some(error) => Err(StoreError::Stopped(Box::new(error))),
-        None => Ok(()),
+    report.execution = Execution {
+        seconds: state.seconds,
+        mismatches: state.mismatches,
+        digests: state.digests,
+        interrupted: state.interrupted.into_values().collect(),
+        fatal_run: state.fatal_run,
+        ..Execution::default()
     };
+
+    // 4. Save. The failures matter most, so they are written even after an error in the rows.
+    let mut error = state.write_error.map(|error| StoreError::Stopped(Box::new(error)));
     if let Some(folder) = &options.failures {
-        let (written, error) = state.failures.write(folder, plan, runner, build);
-        report.failures = written;
-        saved = saved.and_then(|()| match error {
-            Some(error) => Err(error.into()),
-            None => Ok(remove_displaced(folder, plan, &resumed_failures, &report.failures)?),
-        });
+        let (failures, failure_error) = state.failures.write(folder, plan, runner, build);
+        report.failures = failures;
+        error = error.or(failure_error.map(StoreError::from));
     }
-    if let Err(error) = saved.and_then(|()| save_results(&mut report, state.store, options)) {
+    let saved = match error {
+        // The part file stays as it is, so that `--resume` can finish the sweep.
+        Some(error) => Err(error),
+        None => finish_folders(&mut report, plan, options, state.store, &earlier_failures),
+    };
+    if let Err(error) = saved {
         report.add_write_error(error);
         report.execution.has_lost_files = true;
     }
     Ok(report)
 }
 
-/// Executes a plan as a sweep does, but only shows the runs to `watch`, and writes no file.
+/// Executes a plan as a sweep does, but only shows the runs to `observer`, and writes no file.
 ///
 /// # Errors
 /// Fails if a thread cannot be started.
 pub fn run_seeds(
     plan: &SweepPlan,
-    runs: &dyn Runner,
+    runner: &dyn Runner,
     options: &SweepOptions<'_>,
-    watch: &dyn SweepObserver,
-) -> std::io::Result<()> {
-    let collected = SweepState::new(&plan.unit_infos());
-    Work::new(plan, runs, &Build::default(), options, watch, collected).run_all().map(drop)
+    observer: &dyn SweepObserver,
+) -> io::Result<()> {
+    let build = Build::default();
+    let job_runner = JobRunner::new(plan, runner, &build, options, observer, 0);
+    let state = SweepState::of_units(&plan.unit_infos());
+    Workers::new(plan, options, observer, job_runner, state).run_all()?;
+    Ok(())
 }
 
-fn save_results(
-    report: &mut SweepReport,
-    store: Option<PartStore>,
-    options: &SweepOptions<'_>,
-) -> Result<(), StoreError> {
-    match (store, &options.out) {
-        (Some(store), Some(out)) => report.save(store, out),
-        _ => Ok(()),
+/// How many seeds of each unit record time series for the page. A sweep without a folder has no
+/// page, and a study that chooses its own plots shows none of them.
+fn count_seeds_with_series(plan: &SweepPlan, header: &Header, options: &SweepOptions<'_>) -> u64 {
+    let has_own_plots = header.study.as_ref().is_some_and(|study| !study.plots.measures.is_empty());
+    if options.out.is_none() || has_own_plots {
+        return 0;
     }
+    (SERIES_RUNS_MAX / plan.units.len() as u64).clamp(1, SERIES_SEEDS_MAX)
 }
 
-/// Opens the results folder. Returns the failing runs that it already contains.
-fn resume(
-    plan: &SweepPlan,
-    units: &[UnitInfo],
-    header: &mut Header,
-    options: &SweepOptions<'_>,
-    collected: &mut SweepState,
-) -> Result<BTreeSet<Job>, StoreError> {
-    let mut resumed = BTreeSet::new();
-    let Some(out) = &options.out else { return Ok(resumed) };
-    if holds_results(out) && !options.resume {
-        let folder = out.display();
-        return Err(StoreError::Refused(format!(
-            "`{folder}` already contains results: add --overwrite to replace them, or --resume \
-             if that sweep has not finished"
-        )));
-    }
-    for path in results_of(out) {
-        // Check the header first, because that gives a clearer error than a mismatched row.
-        let earlier = peek_header(&path)?;
-        header.circumstances.resume(&earlier.circumstances);
-        if let Some(what) = header.difference(&earlier) {
-            let folder = out.display();
-            return Err(StoreError::Refused(format!(
-                "`{folder}` cannot be resumed: it was made with {what}"
-            )));
-        }
-    }
-    require_unchanged_program(out)?;
-    let locator = Locator::new(units, &plan.seeds);
-    let store = PartStore::gather(out, header, &locator, results_of(out), |job, row| {
-        if row.signature.is_some() {
-            resumed.insert(job);
-        }
-        collected.resume(&units[job.unit].criteria, job, row)
-    })?;
-    store.publish_part()?;
-    collected.store = Some(store);
-    Ok(resumed)
-}
-
-fn ending(plan: &SweepPlan, collected: &SweepState, options: &SweepOptions<'_>) -> SweepEnd {
+/// The reason why the workers have stopped. If there are several, the first one here counts.
+fn why_ended(plan: &SweepPlan, state: &SweepState, options: &SweepOptions<'_>) -> SweepEnd {
     // The count can exceed this shard's total if the resumed results include other shards.
-    if plan.total.is_some_and(|total| collected.tally.runs() >= total) {
+    if plan.total.is_some_and(|total| state.tally.runs() >= total) {
         SweepEnd::Complete
     } else if options.limit.is_stopped() {
         SweepEnd::Interrupted
-    } else if collected.error.is_some() {
+    } else if state.write_error.is_some() {
         SweepEnd::WriteError
-    } else if options.has_failed_enough(collected.failed) {
+    } else if options.has_failed_enough(state.failed) {
         SweepEnd::FailFast
-    } else if collected.fatal_run.is_some() {
+    } else if state.fatal_run.is_some() {
         SweepEnd::FatalRun
     } else {
         SweepEnd::TimeUp
     }
+}
+
+/// Removes the earlier failure files that shorter failures have replaced, and writes the results.
+fn finish_folders(
+    report: &mut SweepReport,
+    plan: &SweepPlan,
+    options: &SweepOptions<'_>,
+    store: Option<PartStore>,
+    earlier_failures: &BTreeSet<Job>,
+) -> Result<(), StoreError> {
+    if let Some(folder) = &options.failures {
+        remove_displaced(folder, plan, earlier_failures, &report.failures)?;
+    }
+    if let (Some(store), Some(out)) = (store, &options.out) {
+        report.save(store, out)?;
+    }
+    Ok(())
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_with::skip_serializing_none;
 
-use super::circumstances::Circumstances;
+use super::circumstances::{Circumstances, SweepEnd};
 use super::description::Description;
 use super::grid::grid_points;
 use super::plan::{SweepPlan, UnitInfo};
@@ -109,7 +109,11 @@ pub fn header_of(plan: &SweepPlan, build: &Build, settings: &SweepSettings<'_>) 
     let source_of = |unit: &Unit| Some((unit.scenario.name.clone(), unit.source.clone()?));
     Header {
         sources: plan.units.iter().filter_map(source_of).collect(),
-        circumstances: Circumstances { shard: plan.shard, ..Circumstances::default() },
+        circumstances: Circumstances {
+            shard: plan.shard,
+            ended: SweepEnd::Unfinished,
+            ..Circumstances::default()
+        },
         kind: Some(StoredKind::Results),
         format_version: FORMAT_VERSION,
         build: Some(build.clone()),

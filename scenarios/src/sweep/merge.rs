@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::circumstances::Circumstances;
+use super::circumstances::{Circumstances, SweepEnd};
 use super::failures::{ShortestFailures, WrittenFailure, remove_page};
 use super::header::Header;
 use super::plan::{Job, UnitInfo};
 use super::program_files::require_same_program;
 use super::report::SweepReport;
 use super::seeds::Seeds;
+use super::state::SweepState;
 use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
-use super::workers::SweepState;
 use crate::failure::{Failure, FailureReport};
 use crate::format::Catalog;
 use crate::output::{OutputFile, OutputFolder};
@@ -43,26 +43,33 @@ pub fn merge(
             "`{folder}` is one of the shards: choose another folder for --out"
         )));
     }
+    let mut header = common_header(shards)?;
     let mut shards = shards.to_vec();
     if holds_results(out) {
         shards.push(out.to_path_buf());
+        let with_earlier = common_header(&shards)?;
+        // A complete set of shards has the current state of the record and of the flags.
+        if header.circumstances.unfinished_shards().is_empty() {
+            header.circumstances.resume(&with_earlier.circumstances);
+        } else {
+            header = with_earlier;
+        }
     }
-    let header = common_header(&shards)?;
     let (units, seeds) = header.plan().ok_or_else(|| StoreError::without_plan(&shards[0]))?;
-    let mut collected = SweepState::new(&units);
-    collected.tally.is_exact = header.study.is_some();
+    let mut state = SweepState::new(&header, &units);
     let locator = Locator::new(&units, &seeds);
     let files = shards.iter().flat_map(|folder| results_of(folder));
     let store = PartStore::gather(out, &header, &locator, files, |job, row| {
-        collected.resume(&units[job.unit].criteria, job, row)
+        state.count_if_new(&units[job.unit].criteria, job, row)
     })?;
-    let (failures, without_file) =
-        copy_failures(&shards, out, &units, collected.failures, catalog)?;
+    let (failures, without_file) = copy_failures(&shards, out, &units, state.failures, catalog)?;
     store.publish_part()?;
-    let mut report = SweepReport::new(header, &units, collected.tally);
+    let first_missing = first_missing(&units, &seeds, &state.settled);
+    let lacks_runs = header.planned_runs().map(|_| first_missing.is_some());
+    header.circumstances.conclude_merge(lacks_runs);
+    let mut report = SweepReport::new(header, &units, state.tally);
     report.failures = failures;
     report.save(store, out)?;
-    let first_missing = first_missing(&units, &seeds, &collected.known);
     Ok((report, MergeGaps { first_missing, without_file }))
 }
 
@@ -71,7 +78,8 @@ fn common_header(shards: &[PathBuf]) -> Result<Header, StoreError> {
     let no_results =
         |folder: &str| StoreError::Damaged(format!("`{folder}` contains no sweep results"));
     let mut common: Option<Header> = None;
-    let mut circumstances = Circumstances::default();
+    let mut circumstances =
+        Circumstances { ended: SweepEnd::Unfinished, ..Circumstances::default() };
     for folder in shards {
         let path = results_of(folder).next();
         let header = peek_header(&path.ok_or_else(|| no_results(&folder.to_string_lossy()))?)?;

@@ -9,21 +9,23 @@
 //!   grid.rs               the points of `--set` and `--vary`
 //!   seeds.rs, shard.rs    seed ranges and shards
 //! running
-//!   execute.rs            the entry point
-//!   workers.rs            worker threads and the watchdog
+//!   execute.rs, resume.rs   the entry point, and the runs of an earlier command
+//!   workers.rs            the threads, with job_runner.rs for one seed, and watchdog.rs
 //!   options.rs, observer.rs, time_limit.rs   what the caller chooses, and what it hears
 //!   determinism.rs, crash_points.rs   repetitions of a run: in another process, or with each crash
 //! counting
+//!   state.rs              all that the runs so far have given
 //!   tally.rs              running totals, with checks.rs, assertions.rs, services.rs and spread.rs
 //!   failures.rs           the shortest failures and their files
 //! judging
 //!   verdict.rs            the verdict of a unit over all its runs
-//!   bounds.rs             the bounds of `measures`, and the shares of `sometimes`
+//!   finding.rs            a reason not to pass, as in run_findings.rs and point_findings.rs
+//!   bounds.rs             the bounds of `measures` and the shares of `sometimes`, with observation.rs
 //!   significance.rs       whether a sample clearly contradicts a limit
 //!   remarks.rs            warnings, which change no verdict
 //!   unreached.rs          the milestones and message kinds that no run reached
 //!   circumstances.rs, regression.rs   all that decides the verdict apart from the runs
-//!   report.rs             the one result, with summary.rs, overview.rs and exit_codes.rs
+//!   report.rs             the one result, with summary.rs, overview.rs, result_text.rs, exit_codes.rs
 //! storing
 //!   store.rs              results.part.jsonl and results.jsonl
 //!   header.rs             the first line of those files
@@ -44,23 +46,31 @@ pub mod determinism;
 mod execute;
 mod exit_codes;
 mod failures;
+mod finding;
 mod grid;
 mod header;
+mod job_runner;
 mod merge;
+mod observation;
 mod observer;
 mod options;
 mod overview;
 mod plan;
+mod point_findings;
 mod program_files;
 mod regression;
 mod remarks;
 mod report;
+mod result_text;
+mod resume;
+mod run_findings;
 mod seeds;
 mod sentences;
 mod services;
 mod shard;
 mod significance;
 mod spread;
+mod state;
 mod stopwatch;
 mod store;
 mod summary;
@@ -69,23 +79,25 @@ mod time_limit;
 mod turns;
 mod unreached;
 mod verdict;
+mod watchdog;
 mod workers;
 
 pub use assertions::{
     AssertionStatus, AssertionSummary, AssertionTally, OutcomeCounts, count_statuses,
 };
-pub use bounds::Observation;
 pub use checks::{CheckTally, SkippedCheck};
-pub use circumstances::{Circumstances, Problem, SweepEnd};
+pub use circumstances::{Circumstances, Problem, ShardEnd, SweepEnd};
 pub use description::{Description, in_words};
 pub use execute::{run_plan, run_seeds};
 pub use exit_codes::Exit;
 pub use failures::{
     FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, unclaimed_path, write_failure,
 };
+pub use finding::UnmetCriterion;
 pub use grid::{grid_points, parse_vary};
 pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};
 pub use merge::{MergeGaps, holds_other_sweep, merge};
+pub use observation::Observation;
 pub use observer::{ActiveRun, Progress, SweepObserver};
 pub use options::SweepOptions;
 pub use overview::Overview;
@@ -93,6 +105,7 @@ pub use plan::{Job, SweepPlan, UnitInfo};
 pub use regression::{FailingRun, Regression, RegressionStatus};
 pub use remarks::workload_gaps;
 pub use report::{DigestMismatch, Execution, SweepReport};
+pub use result_text::describe_result;
 pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use services::service_table;
 pub use shard::Shard;
@@ -107,7 +120,7 @@ pub use tally::{
 };
 pub use time_limit::TimeLimit;
 pub use unreached::{Unreached, UnreachedList, unreached};
-pub use verdict::{UnitVerdict, UnmetCriterion, describe_result};
+pub use verdict::{Standing, UnitVerdict};
 
 #[cfg(test)]
 mod fakes;

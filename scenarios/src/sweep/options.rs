@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::time_limit::TimeLimit;
 use crate::output::OutputFolder;
-use crate::run::SeriesOptions;
+use crate::run::{RunRecord, SeriesOptions};
 
 /// Options of a sweep. They do not affect individual runs.
 #[derive(Clone, Debug)]
@@ -55,5 +55,9 @@ impl Default for SweepOptions<'_> {
 impl SweepOptions<'_> {
     pub(super) fn has_failed_enough(&self, failed: u64) -> bool {
         self.fail_fast.is_some_and(|enough| failed >= enough)
+    }
+
+    pub(super) fn is_fatal(&self, record: &RunRecord) -> bool {
+        record.property.as_deref().is_some_and(|name| self.fatal_properties.contains(&name))
     }
 }

@@ -41,7 +41,7 @@ pub struct Regression {
     pub failing_run: Option<FailingRun>,
     /// Whether the file is a scenario, and not a failure file.
     pub is_scenario: bool,
-    /// What a command must allow to run such a scenario.
+    /// What a command must allow to run it.
     pub permissions: Permissions,
     /// The first and the last commit in which a campaign has seen it.
     pub commits: Option<(String, String)>,

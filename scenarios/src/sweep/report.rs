@@ -9,6 +9,10 @@
 //! rows -----------------------> tallies --+--> a verdict for each unit --+
 //! header: the circumstances ------------------> problems ----------------+--> exit code
 //! ```
+//!
+//! The verdicts are final once the report exists. Only the circumstances can still change, because
+//! steps after the runs may fail too: [`SweepReport::add_problem`] notes that, and
+//! [`SweepReport::save_changes`] then brings the saved header up to date.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -19,6 +23,7 @@ use serde_json::json;
 use super::circumstances::{Problem, SweepEnd};
 use super::exit_codes::Exit;
 use super::failures::WrittenFailure;
+use super::finding::UnmetCriterion;
 use super::header::Header;
 use super::overview::Overview;
 use super::plan::{Job, UnitInfo};
@@ -26,14 +31,14 @@ use super::regression::Regression;
 use super::store::{Locator, PartStore, StoreError, peek_header, read_rows, replace_header};
 use super::summary::Summary;
 use super::tally::{Tally, UnitTally};
-use super::verdict::{UnitVerdict, UnmetCriterion, evaluate_all};
+use super::verdict::{UnitVerdict, evaluate_all};
 use crate::failure::difference::EventDifference;
 use crate::output::OutputFolder;
 use crate::run::{RunDigest, RunRecord, Verdict};
 use crate::util::canonical;
 
 /// The result of a sweep. Its size does not grow with the number of passing runs, unless the
-/// scenario names measures.
+/// scenario bounds a measure or asks a question.
 #[derive(Debug)]
 pub struct SweepReport {
     /// What was asked for, and the circumstances.
@@ -48,8 +53,16 @@ pub struct SweepReport {
     pub failures: Vec<WrittenFailure>,
     /// The details that only the process which made the runs can know.
     pub execution: Execution,
-    /// The folder with the results, and the header that they have there.
-    saved: Option<(OutputFolder, Header)>,
+    /// `None` if the sweep has no folder, or if writing to it has failed.
+    saved: Option<SavedResults>,
+}
+
+/// The state of the results on the disk.
+#[derive(Debug)]
+struct SavedResults {
+    folder: OutputFolder,
+    /// The header that they have there.
+    header: Header,
 }
 
 /// Details for the user who watches a sweep. None of them decides the verdict.
@@ -58,7 +71,7 @@ pub struct Execution {
     /// The thread time of each unit, in seconds. Resumed runs do not count.
     pub seconds: Vec<f64>,
     /// The runs behind [`Problem::NonDeterministic`].
-    pub broken: Vec<DigestMismatch>,
+    pub mismatches: Vec<DigestMismatch>,
     /// The digest of every run, if requested.
     pub digests: Option<Vec<(Job, RunDigest)>>,
     /// The number of runs that the check of determinism had no time to repeat.
@@ -139,7 +152,8 @@ impl SweepReport {
         }
     }
 
-    /// All that keeps the sweep from passing, apart from the verdicts of its units.
+    /// All that keeps the sweep from passing, apart from the verdicts of its units. The header
+    /// stores the problems that are events, and the others are derived here.
     #[must_use]
     pub fn problems(&self) -> BTreeSet<Problem> {
         let circumstances = &self.header.circumstances;
@@ -151,7 +165,10 @@ impl SweepReport {
         if circumstances.ended == SweepEnd::Interrupted {
             problems.insert(Problem::Interrupted);
         }
-        if self.missing_runs() > 0 {
+        // Without a fixed number of seeds, only its end shows whether a sweep has all its runs.
+        let is_cut_off =
+            circumstances.ended == SweepEnd::Unfinished && self.header.planned_runs().is_none();
+        if self.missing_runs() > 0 || is_cut_off {
             problems.insert(Problem::RunsMissing);
         }
         if self.summary.seeds == 0 {
@@ -168,11 +185,12 @@ impl SweepReport {
     pub fn missing_runs(&self) -> u64 {
         let circumstances = &self.header.circumstances;
         let Some(seeds) = &self.header.seeds else { return 0 };
-        if circumstances.ended != SweepEnd::Complete {
+        if !matches!(circumstances.ended, SweepEnd::Complete | SweepEnd::Unfinished) {
             return 0;
         }
         let mut missing = 0_u64;
         for (index, verdict) in self.verdicts.iter().enumerate() {
+            // A sweep that runs until its time is up plans no number of seeds.
             let planned = seeds.count(index, verdict.unit.criteria.own_seeds()).unwrap_or(0);
             let own = circumstances.shard.count_of(planned);
             missing = missing.saturating_add(own.saturating_sub(verdict.runs));
@@ -215,8 +233,12 @@ impl SweepReport {
     /// The shortest failure with this signature. It prefers unexpected failures to expected ones.
     #[must_use]
     pub fn representative(&self, signature: &str) -> Option<&WrittenFailure> {
-        let mut same = self.failures.iter().filter(|one| one.report.failure.signature == signature);
-        same.clone().find(|written| self.is_unexpected(written)).or(same.next())
+        // The failures of a signature are sorted by length, so the first match is the shortest.
+        let has_signature = |one: &&WrittenFailure| one.report.failure.signature == signature;
+        let shortest = self.failures.iter().find(has_signature);
+        let shortest_unexpected =
+            self.failures.iter().filter(has_signature).find(|one| self.is_unexpected(one));
+        shortest_unexpected.or(shortest)
     }
 
     /// Adds a problem that has come up after the runs. [`SweepReport::save_changes`] stores it.
@@ -255,21 +277,21 @@ impl SweepReport {
         self.save_summary(out)
     }
 
-    /// Brings the saved results up to date, if the circumstances have changed since.
+    /// Brings the saved results up to date, if the circumstances have changed since. After an error
+    /// it does nothing any more, so that the error is reported only once.
     pub fn save_changes(&mut self) {
-        let Some((out, _)) = self.saved.take_if(|(_, header)| *header != self.header) else {
-            return;
-        };
-        if let Err(error) =
-            replace_header(&out, &self.header).and_then(|()| self.save_summary(&out))
-        {
+        let is_outdated = |saved: &mut SavedResults| saved.header != self.header;
+        let Some(SavedResults { folder, .. }) = self.saved.take_if(is_outdated) else { return };
+        let result =
+            replace_header(&folder, &self.header).and_then(|()| self.save_summary(&folder));
+        if let Err(error) = result {
             self.add_write_error(error);
         }
     }
 
-    fn save_summary(&mut self, out: &OutputFolder) -> Result<(), StoreError> {
-        out.file("summary.json").write(self.to_json_text())?;
-        self.saved = Some((out.clone(), self.header.clone()));
+    fn save_summary(&mut self, folder: &OutputFolder) -> Result<(), StoreError> {
+        folder.file("summary.json").write(self.to_json_text())?;
+        self.saved = Some(SavedResults { folder: folder.clone(), header: self.header.clone() });
         Ok(())
     }
 }

@@ -116,6 +116,11 @@ impl Shard {
         self.parts == 1
     }
 
+    /// All shards of the same split, this one included.
+    pub(super) fn siblings(self) -> impl Iterator<Item = Shard> {
+        (1..=self.parts).map(move |part| Shard { part, ..self })
+    }
+
     /// How many of the first `count` positions are this shard's.
     #[must_use]
     pub fn count_of(self, count: u64) -> u64 {

@@ -12,7 +12,7 @@ use super::plan::UnitInfo;
 use super::spread::Spread;
 use super::tally::{FaultTally, Tally, UnitTally};
 use super::unreached::{Unreached, unreached};
-use super::verdict::UnitVerdict;
+use super::verdict::{Standing, UnitVerdict};
 use crate::format::{FORMAT_VERSION, StoredKind};
 use crate::load::{Convergence, Point};
 use crate::run::Warning;
@@ -146,7 +146,8 @@ impl Summary {
     pub fn new(tally: &Tally, verdicts: &[UnitVerdict]) -> Summary {
         let mut as_expected = VecMap::new();
         for verdict in verdicts {
-            if let Some(expected) = verdict.as_expected {
+            if verdict.standing() != Standing::Open {
+                let expected = verdict.standing() == Standing::Expected;
                 *as_expected.entry(verdict.unit.scenario.clone()).or_insert(true) &= expected;
             }
         }

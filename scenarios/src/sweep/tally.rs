@@ -5,13 +5,12 @@ use seedbed_sim::{VecMap, VecSet};
 use serde::{Deserialize, Serialize};
 
 use super::assertions::AssertionTally;
-use super::bounds::Observation;
 use super::checks::CheckTally;
+use super::observation::Observation;
 use super::plan::{Job, UnitInfo};
 use super::spread::Spread;
 use super::store::Row;
 use super::summary::SignatureSummary;
-use super::workers::NEVER_ENDS;
 use crate::format::Expect;
 use crate::load::Criteria;
 use crate::run::programs::NOT_ALLOWED;
@@ -22,6 +21,8 @@ use crate::run::{
 use crate::util::sample::{Precision, Sample};
 use crate::util::text::{abridge, abridge_values};
 
+/// The property of a run that the watchdog has given up on.
+pub(super) const NEVER_ENDS: &str = "never-ends";
 /// A summary quotes this many characters of a violation's message.
 const SENTENCE_CHARS_MAX: usize = 400;
 
@@ -48,8 +49,6 @@ pub struct UnitTally {
     /// The position and seed of the first run that found the expected violation. Only the first
     /// `within_seeds` seeds count.
     pub shown: Option<(u64, u64)>,
-    /// How many of the first `within_seeds` seeds found the expected violation.
-    pub shown_count: u64,
     /// The first unknown run that shows a defect: its scenario is invalid, or it never ends.
     pub first_defect: Option<UnknownRun>,
     /// The first run that panicked outside a handler.
@@ -78,7 +77,7 @@ pub struct UnitTally {
     pub services: VecMap<String, Activity>,
     /// The histograms.
     pub spread: Spread,
-    /// The values of each measure that is judged.
+    /// The scenario's measures that some run has taken. Only those with a bound keep their values.
     pub values: VecMap<String, Vec<Observation>>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
@@ -303,15 +302,19 @@ impl UnitTally {
             self.early += 1;
             let is_known = row.signature.as_deref().is_some_and(|name| criteria.is_known(name));
             if record.shows(expected) && !is_known {
-                self.shown_count += 1;
                 let here = (position, record.seed);
                 self.shown = Some(self.shown.map_or(here, |other| other.min(here)));
             }
         }
         // The measures of a run that was cut short are incomplete.
         for measure in criteria.measures.iter().filter(|_| !record.is_cut_short()) {
-            for observation in Observation::all_in(record, &measure.name) {
-                self.values.entry(measure.name.clone()).or_default().push(observation);
+            let observations = Observation::all_in(record, &measure.name);
+            if observations.is_empty() {
+                continue;
+            }
+            let values = self.values.entry(measure.name.clone()).or_default();
+            if measure.bounds().next().is_some() {
+                values.extend(observations);
             }
         }
     }

@@ -239,8 +239,8 @@ fn a_failing_run_that_differs_the_second_time_is_broken_and_named() {
     let plan = plan_of(vec![scenario("a", json!({}))], 1);
     let folder = Folder::new();
     let outcome = sweep(&plan, &fake, &options(&fake, &folder, 1)).unwrap();
-    let [broken] = outcome.execution.broken.as_slice() else {
-        panic!("{:?}", outcome.execution.broken)
+    let [broken] = outcome.execution.mismatches.as_slice() else {
+        panic!("{:?}", outcome.execution.mismatches)
     };
     let event = broken.difference.as_ref().map(|difference| difference.event);
     assert_eq!((broken.seed, event), (0, Some(5)));
@@ -276,7 +276,7 @@ fn an_expected_violation_stops_nothing() {
         (outcome.header.circumstances.ended, outcome.summary.seeds),
         (SweepEnd::Complete, 50)
     );
-    assert_eq!(outcome.verdicts[0].shown, Some((50, 0)));
+    assert_eq!(outcome.verdicts[0].shown_by, Some(0));
     assert!(outcome.summary.as_expected["bug"]);
 }
 
@@ -520,7 +520,7 @@ fn a_sweep_warns_only_of_a_fault_that_is_idle_in_every_seed() {
     let options = SweepOptions { out: None, ..options(&fake, &Folder::new(), 1) };
     let verdict = sweep(&plan, &fake, &options).unwrap().verdicts.remove(0);
     assert_eq!(verdict.warnings, ["warning: idle fault in every run; seed 0: always is idle"]);
-    assert_eq!(verdict.as_expected, Some(true));
+    assert_eq!(verdict.standing(), super::Standing::Expected);
 }
 
 #[test]

@@ -40,6 +40,12 @@ impl<'a> TimeLimit<'a> {
         TimeLimit::new(self.remaining().map(|left| left.mul_f64(share)), self.stop)
     }
 
+    /// A limit of the same length that begins now.
+    #[must_use]
+    pub fn restarted(&self) -> TimeLimit<'a> {
+        TimeLimit::new(self.length, self.stop)
+    }
+
     /// Whether more than a signal can end it.
     #[must_use]
     pub fn has_length(&self) -> bool {

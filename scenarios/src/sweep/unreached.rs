@@ -4,10 +4,11 @@ use seedbed_interface::{Exemption, ExemptionKind};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
+use super::finding::UnmetCriterion;
 use super::plan::UnitInfo;
 use super::summary::Summary;
 use super::tally::UnitTally;
-use super::verdict::{UnitVerdict, UnmetCriterion};
+use super::verdict::UnitVerdict;
 use crate::load::Reachable;
 use crate::run::{Received, add_received};
 

@@ -47,7 +47,7 @@ pub fn tables(verdicts: &[UnitVerdict], names: &[String], is_verbose: bool) -> S
 
 /// One test for each assertion of the unit `name`. None fails if the unit is as expected.
 pub fn tests(name: &str, verdict: &UnitVerdict) -> Vec<TestResult> {
-    let has_failed = verdict.findings.iter().any(|finding| finding.is_violation);
+    let has_failed = verdict.exit() == crate::Exit::Violated;
     let mut tests = Vec::new();
     for assertion in &verdict.assertions {
         let unmet = assertion.describe_unmet(verdict.runs);

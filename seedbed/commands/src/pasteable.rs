@@ -1,12 +1,9 @@
 //! The commands that the output suggests. Each is complete, with the permissions that it needs.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use seedbed_scenarios::failure::Failure;
-use seedbed_scenarios::format::Catalog;
 use seedbed_scenarios::harness::testbed::GENERATED;
-use seedbed_scenarios::load::library::is_built_in;
 use seedbed_scenarios::load::{Permissions, Point, UnitSource};
 use seedbed_scenarios::run::programs::LISTED_PROGRAMS_MAX;
 use serde_json::Value;
@@ -49,36 +46,15 @@ pub fn failure_command(console: &Console, name: &str, path: &Path, failure: &Fai
     format!("{} {name} {}{}", console.program, shell_path(path), permissions(failure))
 }
 
-/// The command that replays a failure file. It reads the file to learn the permissions.
-pub fn replay_command(console: &Console, path: &Path) -> Option<String> {
-    let failure = Failure::read(path, &Catalog::default()).ok()?;
-    Some(failure_command(console, "replay", path, &failure))
-}
-
 /// The options that a command needs to repeat a failure, each after a space.
 pub fn permissions(failure: &Failure) -> String {
-    options_for(&permissions_of(failure))
-}
-
-pub(crate) fn permissions_of(failure: &Failure) -> Permissions {
-    let mut needed = Permissions { folders: input_paths(&failure.scenario), ..Default::default() };
-    needed.add_imports_of(&failure.scenario);
-    if let Some(external) = &failure.external {
-        needed.programs.extend(external.programs.iter().cloned());
-    }
-    needed
+    options_for(&failure.permissions())
 }
 
 /// The `--allow-read` options for a scenario's inputs. A copy of the scenario needs them if it is
 /// in another folder.
 pub fn allow_inputs(scenario: &Value) -> String {
-    options_for(&Permissions { folders: input_paths(scenario), ..Default::default() })
-}
-
-fn input_paths(scenario: &Value) -> BTreeSet<String> {
-    let inputs = scenario["inputs"].as_array().into_iter().flatten();
-    let paths = inputs.filter_map(|input| input["files"].as_str());
-    paths.filter(|path| !is_built_in(Path::new(path))).map(str::to_owned).collect()
+    options_for(&Permissions::of_inputs(scenario))
 }
 
 /// The options that grant these permissions, each after a space.

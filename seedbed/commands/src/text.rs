@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::Console;
 use crate::pages::has_page;
-use crate::pasteable::{permissions, permissions_of};
+use crate::pasteable::permissions;
 
 /// The width to which text is wrapped.
 const COLUMNS: usize = 100;
@@ -129,7 +129,7 @@ impl<'a> FailureBlock<'a> {
 /// Names the variables that a replay needs.
 fn describe_imports(failure: &Failure) -> String {
     let mut text = String::new();
-    let imported = Vec::from_iter(permissions_of(failure).variables);
+    let imported = Vec::from_iter(failure.permissions().variables);
     if !imported.is_empty() {
         let note = format!(
             "seedbed has not stored {}, so a replay needs the same values.",

@@ -189,7 +189,7 @@ impl TestArgs {
         {
             report.add_problem(Problem::UpgradeUntested);
         }
-        let exit = presenter.show(&sweep, &mut report)?;
+        let exit = presenter.finish(&sweep, &mut report)?;
         if have_runs_passed && sweep.finished_run.is_none() {
             describe_pass(console, application, &unit, passed_run.as_deref(), &folder);
         }

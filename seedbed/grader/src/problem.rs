@@ -61,8 +61,13 @@ impl TestProblem {
     }
 
     pub fn unknown(seed: u64, why: &str) -> TestProblem {
+        TestProblem { seed: seed.to_string(), ..TestProblem::without_verdict(why) }
+    }
+
+    /// The runs together lack a verdict, and no single seed is to blame.
+    pub fn without_verdict(why: &str) -> TestProblem {
         let (property, message) = (NO_VERDICT.to_owned(), why.to_owned());
-        TestProblem { property, message, seed: seed.to_string(), ..TestProblem::default() }
+        TestProblem { property, message, ..TestProblem::default() }
     }
 
     pub fn is_unknown(&self) -> bool {

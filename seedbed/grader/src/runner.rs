@@ -185,7 +185,7 @@ impl Grader<'_> {
             // No code of the student runs outside a handler.
             (Grade::Unknown, TestProblem::internal_error(run.seed, &run.why))
         } else if let Some(broken) =
-            sweep.execution.broken.iter().find(|broken| broken.unit == unit)
+            sweep.execution.mismatches.iter().find(|broken| broken.unit == unit)
         {
             (Grade::Fail, TestProblem::nondeterministic(broken.seed))
         } else if let Some(written) = shortest {
@@ -194,6 +194,11 @@ impl Grader<'_> {
             (Grade::Unknown, TestProblem::unknown(run.seed, &run.why))
         } else if sweep.header.circumstances.ended == SweepEnd::TimeUp {
             (Grade::Unknown, TestProblem::out_of_time())
+        } else if let Some(finding) = sweep.verdicts[unit].findings.first()
+            && outcome.round == Round::Second
+        {
+            // Such a finding is about all runs together, which the first round does not have.
+            (Grade::Unknown, TestProblem::without_verdict(&finding.text))
         } else {
             // A sweep of generated scenarios tolerates rare runs without a verdict, but only beside
             // others that pass. The first seed was alone.

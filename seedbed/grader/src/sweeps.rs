@@ -42,6 +42,7 @@ pub struct Batch<'a> {
 }
 
 pub struct BatchOutcome {
+    pub round: Round,
     pub sweep: SweepReport,
     /// For each test, the fields that a server has hidden in any of its runs.
     pub hidden: Vec<BTreeSet<StateField>>,
@@ -78,6 +79,7 @@ impl Grader<'_> {
             self.console.print_stderr(&format!("warning: cannot save a failure: {error}\n"));
         }
         Ok(BatchOutcome {
+            round: batch.round,
             sweep,
             hidden: observer.hidden.into_inner().expect("no run has panicked"),
         })

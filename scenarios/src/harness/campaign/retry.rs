@@ -8,7 +8,7 @@ use super::CampaignRecord;
 use super::folder::{entry_paths, remove_abandoned_drafts};
 use crate::failure::replay::may_be_fixed;
 use crate::failure::{Failure, signature_of};
-use crate::format::{Expect, FileKind};
+use crate::format::{Expect, FileKind, read_regular};
 use crate::harness::files::read_failure;
 use crate::harness::outcome::describe_violation;
 use crate::harness::{CommandError, Exit};
@@ -136,9 +136,15 @@ impl SweepObserver for Witness<'_> {
 impl Retry<'_> {
     /// Returns `None` for an entry that belongs to another test.
     fn retry(&self, path: &Path) -> Result<Option<Regression>, CommandError> {
-        let is_scenario = FileKind::of_file(path) == Some(FileKind::Scenario);
-        let failure =
-            if is_scenario { None } else { Some(read_failure(path, self.record.catalog())?) };
+        // If the entry is unreadable or invalid, a second attempt gives the error.
+        let bytes = read_regular(path).unwrap_or_default();
+        let is_scenario = FileKind::of_content(path, &bytes) == Some(FileKind::Scenario);
+        let catalog = self.record.catalog();
+        let failure = if is_scenario {
+            None
+        } else {
+            Some(Failure::decode(&bytes, catalog).or_else(|_| read_failure(path, catalog))?)
+        };
         let result = match &failure {
             Some(failure) if self.record.includes(failure) => self.retry_failure(path, failure),
             None if self.record.test.is_none() => self.retry_scenario(path),
@@ -153,6 +159,7 @@ impl Retry<'_> {
         };
         regression.is_scenario = is_scenario;
         if let Some(failure) = failure {
+            regression.permissions = failure.permissions();
             regression.notes = failure.migration_notes;
             regression.commits = failure.campaign.map(|seen| (seen.first_commit, seen.last_commit));
         }

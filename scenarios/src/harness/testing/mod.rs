@@ -1,6 +1,7 @@
 //! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
 
 mod cargo_options;
+mod hunt;
 mod inspect;
 mod message;
 mod problems;
@@ -9,29 +10,27 @@ mod simulation;
 mod switches;
 mod watch;
 
-use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::Duration;
 
 pub use seedbed_interface::TestDefinition;
 use serde_json::{Value, json};
 
+use self::hunt::ViolationHunt;
 use self::problems::{DescribeFailure, TestFailure, describe_findings, describe_problems};
 use self::replay::print_uncaptured;
 pub use self::simulation::run_test;
-use self::watch::{TestWatch, run_watched};
+use self::watch::TestWatch;
 use crate::failure::{Failure, TraceFile};
 use crate::format::{Errors, Setting};
 use crate::harness::machine::{cores, entropy};
-use crate::harness::{CommandError, Exit, RecordUse, Sweep, Testbed};
+use crate::harness::{CommandError, Exit, RegressionUse, Sweep, Testbed};
 use crate::load::{Registry, Unit};
 use crate::output::OutputFolder;
 use crate::sweep::{
     SeedRange, Seeds, Shard, SweepOptions, SweepPlan, first_seed_of, workload_gaps,
 };
-use crate::util::threads::parallel_for;
 
 /// The variable that has the name of a campaign, as `--campaign` does.
 const CAMPAIGN: &str = "SEEDBED_CAMPAIGN";
@@ -140,11 +139,11 @@ impl TestSweep {
         let options =
             SweepOptions { failures: Some(folder.clone()), repeated_seeds: REPEATED, ..options() };
         let mut sweep = Sweep::new(&testbed, plan, options);
-        sweep.record = RecordUse::Own;
+        sweep.regressions = RegressionUse::Own;
         sweep.campaign = campaign;
         sweep.requires_reached = self.require_reached;
         let mut report = sweep.run(&TestWatch::default())?;
-        sweep.shrink_entries(&mut report);
+        sweep.shrink_regressions(&mut report);
 
         if report.exit() == Exit::Success {
             for gap in workload_gaps(&report.tallies[0]) {
@@ -173,19 +172,12 @@ impl TestSweep {
     pub fn expect_violation(&self, property: &str) -> Result<(), String> {
         // Fresh seeds could miss the bug.
         let (testbed, plan) = self.plan(None).map_err(|error| error.to_text())?;
-        let seeds: Vec<u64> = plan.jobs().map(|job| job.seed).collect();
-        let seen = Mutex::new((false, BTreeSet::new()));
-        parallel_for(cores(), seeds.len(), &|index| {
-            let record = run_watched(&testbed, &plan.units[0], seeds[index]).record;
-            let (is_found, others) = &mut *seen.lock().expect("no thread panics here");
-            *is_found |= record.violates(property);
-            others.extend(record.property.clone().filter(|other| record.violates(other)));
-            !*is_found
-        });
-        let (false, others) = seen.into_inner().unwrap_or_default() else { return Ok(()) };
+        let hunt = ViolationHunt::new(property);
+        let report = Sweep::new(&testbed, plan, options()).run(&hunt);
+        let count = report.map_err(|error| error.to_text())?.summary.seeds;
+        let Some(others) = hunt.others_if_missed() else { return Ok(()) };
         let others: String =
             others.iter().map(|other| format!("; some violate `{other}`")).collect();
-        let count = seeds.len();
         Err(format!(
             "none of {count} seeds violates `{property}`{others}; a rare bug needs more seeds"
         ))

@@ -51,7 +51,7 @@ pub(super) fn describe_problems(
             text += &describe_regression(sweep, entry, folder, describe)?;
         }
     }
-    text += &describe_mismatches(&sweep.plan, &report.execution.broken);
+    text += &describe_mismatches(&sweep.plan, &report.execution.mismatches);
     // A run that fails ends early, so much is unreached for that reason alone.
     if report.summary.fail == 0 {
         for finding in report.unreached() {

@@ -21,7 +21,7 @@ use crate::failure::shrink::{ShrinkOptions, shrink};
 use crate::failure::{Failure, FailureReport};
 use crate::harness::files::save_failure;
 use crate::harness::text::push_field;
-use crate::harness::{CommandError, Exit, RecordUse, Sweep, Testbed};
+use crate::harness::{CommandError, Exit, RegressionUse, Sweep, Testbed};
 use crate::load::{Registry, ScenarioLoader};
 use crate::output::OutputFolder;
 use crate::run::{RunOutput, RunRecord, TOO_SLOW, Warning};
@@ -97,13 +97,14 @@ fn run(test: &TestSweep, campaign: Option<String>) -> Result<(), TestFailure> {
     let options = SweepOptions { fail_fast: Some(1), repeated_seeds: REPEATED, ..options() };
     let mut sweep = Sweep::new(&testbed, plan, options);
     // A campaign also looks for new failures.
-    sweep.record = if campaign.is_some() { RecordUse::Own } else { RecordUse::OwnOrStop };
+    sweep.regressions =
+        if campaign.is_some() { RegressionUse::Own } else { RegressionUse::OwnOrStop };
     sweep.campaign = campaign;
     sweep.finished_run = Some(Box::new(first_run));
     let mut report = sweep.run(&TestWatch::default())?;
     warn_of_gaps(&report);
     if report.exit() == Exit::Success {
-        sweep.shrink_entries(&mut report);
+        sweep.shrink_regressions(&mut report);
         print_pass(&report);
         return Ok(());
     }
@@ -113,7 +114,7 @@ fn run(test: &TestSweep, campaign: Option<String>) -> Result<(), TestFailure> {
         None => describe_findings(&report),
     };
     let problems = describe_problems(&sweep, &report, &failure_folder(), &describe_file)?;
-    sweep.shrink_entries(&mut report);
+    sweep.shrink_regressions(&mut report);
     Err(TestFailure::Problems(problems + &seed_text))
 }
 
@@ -180,7 +181,7 @@ fn shrink_and_describe(
     let unit = &sweep.plan.units[0];
     let build = testbed.build()?;
     let (_, mut report) = trace_failure(testbed, unit, seed, &build);
-    let record = sweep.open_record().expect("a test uses the record");
+    let record = sweep.regressions_folder().expect("a test uses the record");
     match record.add(vec![&report.failure], &TestWatch::default()) {
         Ok(entries) => sweep_report.execution.recorded = entries,
         Err(error) => sweep_report.add_write_error(error.to_text()),

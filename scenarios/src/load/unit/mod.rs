@@ -96,7 +96,14 @@ pub fn plan_units(scenarios: Vec<ScenarioGrid>) -> Result<Vec<Unit>, String> {
 
 fn units_of(points: ScenarioGrid) -> Vec<Unit> {
     let Some((_, first, _)) = points.first() else { return Vec::new() };
-    let criteria = Arc::new(Criteria { is_question: points.len() > 1, ..Criteria::of(first) });
+    let of_points = Vec::from_iter(points.iter().map(|(_, scenario, _)| Criteria::of(scenario)));
+    let criteria = Arc::new(Criteria {
+        is_question: points.len() > 1,
+        // A bug that only some points plant shows in those points.
+        planted: of_points.iter().all(|criteria| criteria.planted),
+        bounds_each_run: of_points.iter().any(|criteria| criteria.bounds_each_run),
+        ..Criteria::of(first)
+    });
     // The variants of a study may have different protocols.
     let names = points.iter().flat_map(|(_, scenario, _)| scenario.protocol.0.clone());
     let protocols: VecSet<String> = names.collect();

@@ -123,3 +123,45 @@ fn a_study_that_varies_the_protocol_can_be_merged_resumed_and_reported() {
     lab.expect_words(0, "merge part-1 part-2 --out merged", "16 seeds: 16 pass");
     assert_eq!(lab.read("merged/results.jsonl"), lab.read("whole/results.jsonl"));
 }
+
+#[test]
+fn shards_with_a_time_limit_pass_together_and_not_alone() {
+    // With or without a number of seeds, the time ends these sweeps.
+    for seeds in ["", "--seeds 100000000"] {
+        let lab = lab();
+        for part in [1, 2] {
+            let line = format!("sweep fine.json {seeds} --for 300ms --shard {part}/2 --out {part}");
+            lab.expect(0, &line);
+        }
+        lab.expect(0, "merge 1 2 --out both");
+        lab.expect_words(5, "merge 1 --out stepwise", "missing or unfinished shards: 2/2");
+        lab.expect(0, "merge 2 --out stepwise");
+    }
+}
+
+#[test]
+fn a_killed_sweep_with_a_time_limit_does_not_pass() {
+    let lab = lab();
+    let mut sweep = lab.command("sweep fine.json --for 1h --out killed");
+    let mut child = sweep.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let part = lab.path("killed/results.part.jsonl");
+    while std::fs::read_to_string(&part).map_or(0, |text| text.lines().count()) < 5 {
+        std::thread::sleep(Duration::from_millis(2));
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+    lab.expect_words(5, "merge killed --out all", "some runs are missing");
+    lab.expect(0, "report killed/results.part.jsonl --html page.html");
+    assert!(lab.read("page.html").contains("Not passed"));
+}
+
+#[test]
+fn a_complete_set_of_shards_replaces_the_circumstances_of_an_earlier_merge() {
+    let lab = lab();
+    lab.write("seedbed-regressions/damaged.json", "{");
+    lab.expect(3, "sweep fine.json --seeds 2 --out shard");
+    lab.expect(3, "merge shard --out all");
+    std::fs::remove_file(lab.path("seedbed-regressions/damaged.json")).unwrap();
+    lab.expect(0, "sweep fine.json --seeds 2 --out shard --overwrite");
+    lab.expect(0, "merge shard --out all");
+}

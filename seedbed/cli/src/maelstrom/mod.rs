@@ -173,7 +173,7 @@ impl SweepOptions {
             is_verbose: self.verbose.is_set,
             hides_protocol: false,
         };
-        let exit = presenter.show(&sweep, &mut presenter.run(&sweep)?)?;
+        let exit = presenter.finish(&sweep, &mut presenter.run(&sweep)?)?;
         // Maelstrom's statistics need each run.
         let mut rows = Vec::new();
         read_rows(&folder.join("results.jsonl"), |row| {

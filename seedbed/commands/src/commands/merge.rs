@@ -140,7 +140,12 @@ fn print_gaps(console: &Console, report: &SweepReport, gaps: &MergeGaps) {
         let unit = &report.verdicts[job.unit].unit;
         format!("first: seed {} of {} ({})", job.seed, unit.scenario, unit.protocol)
     };
-    if let Some(first) = &gaps.first_missing {
+    let unfinished = report.header.circumstances.unfinished_shards();
+    if !unfinished.is_empty() {
+        let shards = Vec::from_iter(unfinished.iter().map(ToString::to_string));
+        console.print_stderr(&format!("missing or unfinished shards: {}\n", shards.join(", ")));
+    }
+    if let Some(first) = gaps.first_missing.as_ref().filter(|_| report.missing_runs() > 0) {
         console.print_stderr(&format!(
             "missing runs: {} ({}); finish that shard with --resume\n",
             report.missing_runs(),

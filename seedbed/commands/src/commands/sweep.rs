@@ -1,4 +1,6 @@
 //! `sweep`: runs many seeds.
+//!
+//! This file only turns the flags into a [`Sweep`]. The comments on the flags are also their help.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -100,18 +102,19 @@ impl SweepArgs {
             hides_protocol: false,
         };
         let mut report = presenter.run(&sweep)?;
-        let exit = presenter.show(&sweep, &mut report)?;
+        let exit = presenter.finish(&sweep, &mut report)?;
         if exit == Exit::Success && self.is_first_look(&sweep) {
             suggest_next_steps(testbed, console, &sweep.plan.units[0].scenario.name);
         }
         Ok(exit)
     }
 
-    /// Checks that the sweep may write its files.
+    /// Refuses to replace files that the user may still want. Nothing is created or deleted yet.
     fn check_outputs(&self, console: &Console) -> Result<(), CommandError> {
         self.verbose.check(console)?;
         match &self.output.out {
-            // The sweep examines earlier results itself, once their folder is locked.
+            // Earlier results are either resumed or refused. The sweep decides that itself, once
+            // their folder is locked.
             Some(out) if holds_results(out) && !self.output.overwrite => {
                 self.output.claim_resumed_report(&self.many.junit)
             }
@@ -131,6 +134,8 @@ impl SweepArgs {
     ) -> Result<Sweep<'a>, CommandError> {
         let choices = SweepChoices::begin(testbed, console, &self.many)?;
         let loaded = choices.load(self.overrides.select(&self.paths)?, &self.vary)?;
+        // A folder is what CI sweeps. Before a pass of that is trusted, a run with a planted bug
+        // must show that the checks of this build work.
         if loaded.has_folder {
             canary::check(testbed)?;
         }
@@ -195,12 +200,13 @@ impl SweepArgs {
     }
 }
 
-/// The seeds that failed in a results file.
+/// The seeds that failed in a results file, for `--rerun`.
 fn pick_failed(file: &Path, units: &[Unit]) -> Result<Seeds, CommandError> {
     let mut picked: BTreeMap<usize, BTreeSet<u64>> = BTreeMap::new();
     let mut unknown = BTreeSet::new();
     read_rows(file, |Row { record, point, signature }| {
-        if signature.is_none() {
+        let has_failed = signature.is_some();
+        if !has_failed {
             return Ok(());
         }
         let place = units.iter().position(|unit| {
@@ -215,13 +221,12 @@ fn pick_failed(file: &Path, units: &[Unit]) -> Result<Seeds, CommandError> {
         }
         Ok(())
     })?;
-    let Some((name, protocol, point)) = unknown.first() else {
-        let picked = picked.into_iter().map(|(place, seeds)| (place, seeds.into_iter().collect()));
-        return Ok(Seeds::Picked(picked.collect()));
-    };
-    let message = format!(
-        "{} has failures of `{name}` ({protocol}, {point}), which is not part of this sweep",
-        file.display()
-    );
-    Err(CommandError::usage(message))
+    if let Some((name, protocol, point)) = unknown.first() {
+        return Err(CommandError::usage(format!(
+            "{} has failures of `{name}` ({protocol}, {point}), which is not part of this sweep",
+            file.display()
+        )));
+    }
+    let picked = picked.into_iter().map(|(place, seeds)| (place, seeds.into_iter().collect()));
+    Ok(Seeds::Picked(picked.collect()))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use seedbed_scenarios::OutputFolder;
 use seedbed_scenarios::format::VariedField;
-use seedbed_scenarios::harness::{RecordUse, Sweep};
+use seedbed_scenarios::harness::{RegressionUse, Sweep};
 use seedbed_scenarios::run::SeriesOptions;
 use seedbed_scenarios::sweep::{
     SeedRange, Seeds, Shard, SweepOptions, SweepPlan, TimeLimit, discard_results, read_header,
@@ -120,7 +120,7 @@ impl<'a> SweepChoices<'a> {
             set: loaded.set,
             study: loaded.study,
             invalid_files: loaded.invalid,
-            record: RecordUse::All,
+            regressions: RegressionUse::All,
             campaign: self.flags.campaign.name().map(str::to_owned),
             ..Sweep::new(self.testbed, plan, options)
         })

@@ -5,7 +5,7 @@ use std::slice;
 
 use seedbed_scenarios::format::{Errors, Expect};
 use seedbed_scenarios::sweep::{
-    DigestMismatch, Problem, SweepReport, UnmetCriterion, describe_result,
+    DigestMismatch, Problem, Standing, SweepReport, UnmetCriterion, describe_result,
 };
 
 use super::github::{self, SummaryRow};
@@ -25,7 +25,7 @@ pub(super) fn report_to_ci(
 ) -> Result<(), CommandError> {
     let mut units = UnitReport::all_of(console, report);
     if report.problems().contains(&Problem::NonDeterministic) {
-        for DigestMismatch { unit, seed, .. } in &report.execution.broken {
+        for DigestMismatch { unit, seed, .. } in &report.execution.mismatches {
             let finding = UnmetCriterion::violated(format!("seed {seed} is non-deterministic"));
             units[*unit].verdict.findings.insert(0, finding);
             units[*unit].commands.insert(0, None);
@@ -38,9 +38,9 @@ pub(super) fn report_to_ci(
     let mut rows =
         Vec::from_iter(unmet.map(|test| SummaryRow { test, runs: None, result: String::new() }));
     for (test, UnitReport { verdict, .. }) in of_units.iter().zip(&units) {
-        let result = match verdict.as_expected {
-            Some(_) => describe_result(slice::from_ref(verdict)),
-            None => "not judged here".to_owned(),
+        let result = match verdict.standing() {
+            Standing::Open => "not judged here".to_owned(),
+            _ => describe_result(slice::from_ref(verdict)),
         };
         rows.push(SummaryRow { test, runs: Some(verdict.runs), result });
     }
@@ -57,21 +57,20 @@ pub(super) fn report_to_ci(
 /// The result of a unit.
 fn test_of(report: &UnitReport) -> TestResult {
     let verdict = &report.verdict;
-    let status = if verdict.findings.iter().any(|finding| finding.is_violation) {
-        TestStatus::Violated
-    } else if !verdict.findings.is_empty() {
-        TestStatus::Unknown
-    } else if verdict.as_expected.is_none() || verdict.no_progress.count > verdict.passed {
-        TestStatus::NotJudged
-    } else {
-        TestStatus::AsExpected
+    let status = match verdict.standing() {
+        Standing::Violated => TestStatus::Violated,
+        Standing::Unknown => TestStatus::Unknown,
+        Standing::Open => TestStatus::NotJudged,
+        // That is an answer to a question, but no test has passed there.
+        Standing::Expected if verdict.no_progress.count > verdict.passed => TestStatus::NotJudged,
+        Standing::Expected => TestStatus::AsExpected,
     };
     let findings: Vec<&str> =
         verdict.findings.iter().map(|finding| finding.text.as_str()).collect();
     let class = verdict.unit.scenario.clone();
     let mut evidence = String::new();
-    if let (Expect::Violation(expected), Some((_, seed))) =
-        (&verdict.unit.criteria.expect, verdict.shown)
+    if let (Expect::Violation(expected), Some(seed)) =
+        (&verdict.unit.criteria.expect, verdict.shown_by)
     {
         evidence = format!("seed {seed} violates `{}`, as expected\n", expected.property);
     }
@@ -111,7 +110,7 @@ fn tests_of_problems(
             Problem::RegressionFails
             | Problem::RegressionInvalid
             | Problem::RegressionUndecided => {}
-            Problem::NonDeterministic if !report.execution.broken.is_empty() => {}
+            Problem::NonDeterministic if !report.execution.mismatches.is_empty() => {}
             Problem::InvalidFiles if !invalid.is_empty() => {
                 tests.extend(invalid.iter().map(test_of_invalid));
             }

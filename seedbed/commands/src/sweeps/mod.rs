@@ -4,11 +4,13 @@
 //! module only presents the report.
 //!
 //! ```text
-//! request.rs, choices.rs       files and flags -> a sweep
+//! request.rs, grids.rs         files -> units
+//! choices.rs                   units and flags -> a sweep
 //! presenter.rs                 the order of the outputs
 //! text.rs                      the terminal, with measures.rs and coverage.rs
 //! ci.rs, github.rs             JUnit, annotations and the job summary
 //! page.rs, seed_pages.rs       index.html, and the pages that it leads to
+//! failure_pages.rs             the failures that get a page
 //! unit_report.rs, regressions.rs   the rows that several of these outputs share
 //! ```
 //!
@@ -17,7 +19,9 @@
 mod choices;
 mod ci;
 mod coverage;
+mod failure_pages;
 mod github;
+mod grids;
 mod measures;
 pub(crate) mod page;
 mod presenter;

@@ -1,27 +1,28 @@
-//! Shows the report of a sweep in every form that the command line asks for.
+//! Presents the report of a sweep in every form that the command line asks for.
 //!
 //! A CI job can be killed at any time, so the outputs come in the order of their worth: the results
-//! on the disk, the terminal, JUnit, the shrinking of new entries, and the pages last.
+//! on the disk, the terminal, the files for CI, the shrunk regressions, and the pages last.
+//!
+//! No output judges anything. But writing one can fail, and that adds a problem to the report. The
+//! report is therefore saved again after each such step, which costs nothing if it is unchanged.
 
 use std::mem;
 use std::path::Path;
 
 use seedbed_reports::results::Results;
-use seedbed_scenarios::OutputFile;
-use seedbed_scenarios::failure::FailureReport;
 use seedbed_scenarios::format::Errors;
 use seedbed_scenarios::harness::Sweep;
 use seedbed_scenarios::harness::outcome::describe_mismatches;
-use seedbed_scenarios::sweep::{Problem, SweepEnd, SweepReport, describe_result};
+use seedbed_scenarios::sweep::{Problem, SweepReport, describe_result};
 use seedbed_scenarios::util::text::count_of;
 
 use super::page::{describe_study, write_index};
 use super::seed_pages::SeedPages;
-use super::{ci, text};
+use super::{ci, failure_pages, text};
 use crate::filters::require_working_filters;
-use crate::pages::{DrawnPage, draw_pages, save_pages, write_pages};
+use crate::pages::save_pages;
 use crate::progress::Reporter;
-use crate::text::{WITH_DEFAULT_WORKLOAD, describe_defaults, shell_path};
+use crate::text::{WITH_DEFAULT_WORKLOAD, describe_defaults};
 use crate::{CommandError, Console, Exit, Format};
 
 /// The outputs of a command that sweeps.
@@ -48,32 +49,52 @@ impl Presenter<'_> {
         sweep.run(&Reporter::new(self.console, sweep.plan.total))
     }
 
-    /// Shows the report of a sweep that has just run, and returns its exit code.
-    pub fn show(&self, sweep: &Sweep<'_>, report: &mut SweepReport) -> Result<Exit, CommandError> {
-        let filters = report.execution.fatal_run.as_ref().map_or(Ok(()), require_working_filters);
-        if filters.is_err() {
+    /// Produces all outputs of a sweep that has just run, and returns its exit code.
+    pub fn finish(
+        &self,
+        sweep: &Sweep<'_>,
+        report: &mut SweepReport,
+    ) -> Result<Exit, CommandError> {
+        // 1. The results. A scenario may use commands of the user as filters, and if one of those
+        //    is broken, its error takes the place of a verdict.
+        let fatal_run = report.execution.fatal_run.as_ref();
+        let filter_error = fatal_run.and_then(|run| require_working_filters(run).err());
+        if filter_error.is_some() {
             report.add_problem(Problem::FilterFailed);
         }
         report.save_changes();
+        // If the results could not be written, pages would only repeat that error.
+        let has_pages = !report.execution.has_lost_files;
 
-        // The text of a failure quotes its explanation, which comes with its page.
-        let pages = self.draw_shown_failures(sweep, report);
-        if filters.is_ok() || report.summary.fail > 0 {
+        // 2. The terminal, which quotes from the pages of the failures that it shows. Those found
+        //    before a filter broke are still worth showing.
+        let early_pages = failure_pages::draw_early(self.console, sweep, report);
+        if filter_error.is_none() || report.summary.fail > 0 {
             self.print_results(sweep, report);
         }
-        if !report.execution.has_lost_files {
-            save_pages(self.console, pages);
+        if has_pages {
+            save_pages(self.console, early_pages);
         }
-        self.report_to_ci(report, &sweep.invalid_files);
-        filters?;
 
-        sweep.shrink_entries(report);
+        // 3. The files for CI, which even a sweep with a broken filter must leave.
+        self.report_to_ci(report, &sweep.invalid_files);
+        if let Some(error) = filter_error {
+            return Err(error);
+        }
+
+        // 4. The regressions of a campaign.
+        sweep.shrink_regressions(report);
         self.save_and_print_errors(report);
+
+        // 5. The errors of invalid files, which stand near the end so that the user sees them.
         if !sweep.invalid_files.is_empty() {
             self.console.report(CommandError::Scenarios(sweep.invalid_files.clone()));
         }
-        if !report.execution.has_lost_files {
-            self.write_other_pages(sweep, report);
+
+        // 6. The other pages.
+        if has_pages {
+            failure_pages::write_late(self.console, sweep, report);
+            self.write_index(sweep, report);
         }
         Ok(self.conclude(report))
     }
@@ -109,73 +130,63 @@ impl Presenter<'_> {
         report.exit()
     }
 
-    /// Draws the pages of the failures that the terminal shows, and those of external programs.
-    fn draw_shown_failures(&self, sweep: &Sweep<'_>, report: &SweepReport) -> Vec<DrawnPage> {
-        let shown = Vec::from_iter(text::shown_failures(report).take(text::FAILURES_MAX));
-        let mut failures = failures_with_pages(report);
-        failures.retain(|(path, failure)| {
-            let is_shown = shown.iter().any(|(_, written)| *written.path == ***path);
-            is_shown || failure.failure.external.is_some()
-        });
-        // An external program takes seconds to repeat, so the user hears of its failure first.
-        let slow = failures.iter().find(|(_, one)| one.failure.external.is_some());
-        if let Some((path, FailureReport { failure, .. })) = slow {
-            self.console.print_stderr(&format!(
-                "seed {}: {}\n  saved in {}; repeating it for the details\n",
-                failure.seed,
-                failure.message.lines().next().unwrap_or_default(),
-                shell_path(path)
-            ));
-        }
-        draw_pages(sweep.testbed, self.console, &failures, sweep.options.jobs)
-    }
-
+    /// Prints the table of a study, the results, and the notes on how the sweep went.
     fn print_results(&self, sweep: &Sweep<'_>, report: &SweepReport) {
-        let Presenter { console, is_verbose, .. } = *self;
-        let plan = &sweep.plan;
+        let console = self.console;
         let results = Results::of_sweep(report);
-        let is_study = sweep.study.is_some();
         // The table of a partial study would look like that of a complete one.
-        if is_study && (report.is_complete() || plan.total.is_none()) {
+        let has_all_runs = report.is_complete() || sweep.plan.total.is_none();
+        if sweep.study.is_some() && has_all_runs {
             console.print_aside(&describe_study(&results, &[]));
         }
 
-        let has_failures = text::is_about_failures(&report.verdicts);
         console.print(&match console.format {
             Format::Json => report.to_json_text(),
-            Format::Human if !is_verbose && (is_study || has_failures) => {
-                text::describe_briefly(console, plan, report, is_study)
-            }
-            Format::Human if self.hides_protocol => {
-                text::describe_without_protocol(console, plan, report, is_verbose)
-            }
-            Format::Human => text::describe(console, plan, report, &results, is_verbose),
+            Format::Human => self.describe(sweep, report, &results),
         });
+
+        // The defaults of a single scenario are worth a line, unless they would bury a failure.
         if let [only] = &report.header.scenarios[..]
-            && (is_verbose || !has_failures)
+            && (self.is_verbose || !text::is_about_failures(&report.verdicts))
         {
             console.print_aside(&describe_defaults(&only.description));
         }
-
         console.print_stderr(&text::ending(sweep.options.out.as_deref(), report));
-        if report.execution.unrepeated > 0 {
-            let runs = count_of(report.summary.seeds, "run");
-            let omitted = report.execution.unrepeated;
-            console
-                .print_stderr(&format!("warning: {omitted} of {runs} were not repeated in time\n"));
-        }
-        if report.problems().contains(&Problem::NonDeterministic) {
-            console.print_stderr(&describe_mismatches(plan, &report.execution.broken));
+        self.print_determinism(sweep, report);
+    }
+
+    /// The results for a human. A table or a failure must stay on the screen, so beside those the
+    /// text is brief.
+    fn describe(&self, sweep: &Sweep<'_>, report: &SweepReport, results: &Results) -> String {
+        let Presenter { console, is_verbose, .. } = *self;
+        let is_study = sweep.study.is_some();
+        let is_brief = !is_verbose && (is_study || text::is_about_failures(&report.verdicts));
+        if is_brief {
+            text::describe_briefly(console, &sweep.plan, report, is_study)
+        } else if self.hides_protocol {
+            text::describe_without_protocol(console, &sweep.plan, report, is_verbose)
+        } else {
+            text::describe(console, &sweep.plan, report, results, is_verbose)
         }
     }
 
-    /// Writes the page of the sweep, and the pages of failures that the terminal has not needed.
-    fn write_other_pages(&self, sweep: &Sweep<'_>, report: &SweepReport) {
-        let Sweep { testbed, plan, options, .. } = sweep;
-        let mut failures = failures_with_pages(report);
-        failures.retain(|(_, one)| one.failure.external.is_none() && one.excerpt.get().is_none());
-        write_pages(testbed, self.console, &failures, options.jobs);
+    /// Prints the details behind the problems that repeating the runs has found.
+    fn print_determinism(&self, sweep: &Sweep<'_>, report: &SweepReport) {
+        let unrepeated = report.execution.unrepeated;
+        if unrepeated > 0 {
+            let runs = count_of(report.summary.seeds, "run");
+            self.console
+                .print_stderr(&format!("{unrepeated} of {runs} were not repeated in time\n"));
+        }
+        if report.problems().contains(&Problem::NonDeterministic) {
+            let mismatches = &report.execution.mismatches;
+            self.console.print_stderr(&describe_mismatches(&sweep.plan, mismatches));
+        }
+    }
 
+    /// Writes the page of the sweep, if it has a folder.
+    fn write_index(&self, sweep: &Sweep<'_>, report: &SweepReport) {
+        let Sweep { testbed, plan, options, .. } = sweep;
         let Some(out) = &options.out else { return };
         // Each page of a seed repeats its run, which takes seconds for a sandboxed program.
         let has_time = report.is_complete()
@@ -189,18 +200,4 @@ impl Presenter<'_> {
         };
         write_index(self.console, out, report, has_time.then_some(seed_pages));
     }
-}
-
-/// The shortest failure of each signature.
-fn failures_with_pages(report: &SweepReport) -> Vec<(&OutputFile, &FailureReport)> {
-    let is_time_up = report.header.circumstances.ended == SweepEnd::TimeUp;
-    let mut failures = Vec::new();
-    for group in &report.summary.signatures {
-        let Some(written) = report.representative(&group.signature) else { continue };
-        // Without time, expected failures such as planted bugs get no page.
-        if !is_time_up || report.is_unexpected(written) {
-            failures.push((&written.path, &written.report));
-        }
-    }
-    failures
 }

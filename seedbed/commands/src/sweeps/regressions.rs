@@ -1,11 +1,9 @@
 //! Shows the entries of `seedbed-regressions`.
 
-use std::path::Path;
-
 use seedbed_scenarios::sweep::{Problem, Regression, RegressionStatus};
 
 use crate::junit::{TestResult, TestStatus};
-use crate::pasteable::{options_for, replay_command};
+use crate::pasteable::options_for;
 use crate::text::{indented, shell_word};
 use crate::{CommandError, Console, Exit};
 
@@ -23,13 +21,15 @@ pub(crate) fn print_regression(console: &Console, entry: &Regression) {
 
 /// The command that shows why an entry keeps the sweep from passing. `None` for other entries.
 pub(super) fn command_of(console: &Console, entry: &Regression) -> Option<String> {
-    entry.problem()?;
-    if !entry.is_scenario {
-        return replay_command(console, Path::new(&entry.file));
-    }
-    let seed = entry.failing_run?.seed;
+    let (program, file) = (&console.program, shell_word(&entry.file));
     let options = options_for(&entry.permissions);
-    Some(format!("{} run {} --seed {seed}{options}", console.program, shell_word(&entry.file)))
+    match entry.problem()? {
+        Problem::RegressionInvalid => None,
+        _ if entry.is_scenario => {
+            Some(format!("{program} run {file} --seed {}{options}", entry.failing_run?.seed))
+        }
+        _ => Some(format!("{program} replay {file}{options}")),
+    }
 }
 
 pub(super) fn test_of(console: &Console, entry: &Regression) -> TestResult {

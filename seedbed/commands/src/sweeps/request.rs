@@ -1,20 +1,26 @@
-//! Loads the scenarios of a sweep. Each file is parsed once, and then validated at every point.
+//! Turns the paths on a command line into the *units* of a sweep. A unit is one scenario with one
+//! protocol, at one *point*: one choice of the values that the sweep varies.
+//!
+//! ```text
+//! paths --find--> files --parse once--> documents --validate at each point--> grids --> units
+//! ```
+//!
+//! An invalid file does not keep the others from running, because one typo must not cost a night
+//! of CI. Its errors go into the report, so the sweep cannot pass. A mistake on the command line
+//! ends the command at once.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use seedbed_scenarios::format::{
-    Errors, LoadedScenario, Setting, Study, VariedField, share_defaults,
-};
+use seedbed_scenarios::format::{Errors, Setting, Study, VariedField};
 use seedbed_scenarios::harness::OpenScenario;
-use seedbed_scenarios::harness::testbed::{
-    describe_skip, describe_warnings, fixed_values, require_unique_name,
-};
-use seedbed_scenarios::load::{Point, ScenarioGrid, Unit, plan_units};
-use seedbed_scenarios::sweep::{TimeLimit, grid_points};
+use seedbed_scenarios::harness::testbed::fixed_values;
+use seedbed_scenarios::load::{ScenarioGrid, Unit, plan_units};
+use seedbed_scenarios::sweep::TimeLimit;
 use serde_json::Value;
 
+use super::grids::{GridLoader, apply_flags};
 use crate::files::{FoundFile, find_files, report_skipped};
 use crate::flags::Selection;
 use crate::{CommandError, Console, Exit, Testbed};
@@ -34,11 +40,26 @@ pub struct LoadedScenarios {
     pub has_folder: bool,
 }
 
-/// A file, or the reason why it cannot be parsed.
-type ParsedFile<'a> = (FoundFile, Result<OpenScenario<'a>, Errors>);
+/// A file that has been read.
+struct ParsedFile<'a> {
+    file: FoundFile,
+    /// Its document, or the reason why it cannot be parsed.
+    content: Result<OpenScenario<'a>, Errors>,
+}
+
+/// The files of a sweep after validation.
+#[derive(Default)]
+struct ValidatedFiles {
+    /// Each valid scenario at all of its points.
+    grids: Vec<ScenarioGrid>,
+    /// The file of each of those, by the scenario's name.
+    paths: BTreeMap<String, PathBuf>,
+    /// The errors of the other files.
+    invalid: Vec<Errors>,
+}
 
 impl LoadedScenarios {
-    /// Finds and loads the selected files. An invalid file does not keep the others from running.
+    /// Finds and loads the selected files. `vary` has the fields of `--vary`.
     pub fn load(
         testbed: &Testbed,
         console: &Console,
@@ -47,71 +68,47 @@ impl LoadedScenarios {
         limit: TimeLimit<'_>,
     ) -> Result<LoadedScenarios, CommandError> {
         let found = find_files(testbed, console, &paths)?;
-        let has_folder = found.iter().filter(|file| file.is_named).count() < paths.len();
-        let files = without_unnamed_studies(console, parse(testbed, found, &settings, vary))?;
+        // Each argument that is not a folder gives exactly one named file.
+        let named_files = found.iter().filter(|file| file.is_named).count();
+        let has_folder = named_files < paths.len();
 
-        // A single file may bring its own grid and its own plots.
-        let set = fixed_values(&settings);
-        let mut study = Study { vary: vary.to_vec(), ..Study::default() };
-        if let [(_, only)] = &files[..] {
-            let only = only.as_ref().map_err(Errors::clone)?;
-            study.vary = apply_flags(only.varied_fields()?, &set, vary);
-            study.plots = only.load_plots(&settings)?;
-        }
+        let parsed = parse(testbed, found, &settings, vary);
+        let parsed = without_unnamed_studies(console, parsed)?;
+        let study = study_of(&parsed, &settings, vary)?;
 
-        let mut loader = GridLoader {
-            console,
-            settings: &settings,
-            shared: &study.vary,
-            limit,
-            names: BTreeMap::new(),
-        };
-        let mut grids = Vec::new();
-        let mut invalid = Vec::new();
-        for (_, parsed) in files {
-            match parsed.map_err(CommandError::from).and_then(|open| loader.load(&open)) {
-                Ok(grid) => grids.extend(grid),
-                Err(CommandError::Scenarios(errors)) => invalid.extend(errors),
-                Err(other) => return Err(other),
-            }
-        }
-        if grids.is_empty() && invalid.is_empty() {
-            let message = "none of these scenarios applies to the protocol";
-            return Err(CommandError::new(Exit::NothingRan, message));
-        }
-        if grids.is_empty() || invalid.iter().any(Errors::is_command_line) {
-            return Err(CommandError::Scenarios(invalid));
-        }
+        let loader = GridLoader::new(console, &settings, &study.vary, limit);
+        let ValidatedFiles { grids, paths, invalid } = validate(parsed, loader)?;
 
         let mut units =
             plan_units(grids).map_err(|error| CommandError::new(Exit::BadFile, error))?;
+        // Only the command line can allow a scenario to start a program.
         testbed.require_consent(&units)?;
-        add_sources(testbed, &mut units, &loader.names);
-        let study = Some(study).filter(|study| *study != Study::default());
-        Ok(LoadedScenarios { units, invalid, set, study, has_folder })
+        add_sources(testbed, &mut units, &paths);
+
+        let study = (study != Study::default()).then_some(study);
+        Ok(LoadedScenarios { units, invalid, set: fixed_values(&settings), study, has_folder })
     }
 }
 
+/// Reads and parses each file. No later step opens it again.
 fn parse<'a>(
     testbed: &'a Testbed,
     files: Vec<FoundFile>,
     settings: &[Setting],
     vary: &[VariedField],
 ) -> Vec<ParsedFile<'a>> {
+    // The meaning of a file in an older format can depend on the fields that the flags will set, so
+    // the parser is told of the varied ones too. An invalid path gets its error at the first point.
     let mut planned = settings.to_vec();
     for field in vary {
-        // An invalid path gets its error when a point is loaded.
         planned.extend(Setting::new(&field.path, field.values.clone().into()));
     }
-    let with_content = |file: FoundFile| {
-        let parsed = file.open(testbed, &planned);
-        (file, parsed)
-    };
-    files.into_iter().map(with_content).collect()
+    let open = |file: FoundFile| ParsedFile { content: file.open(testbed, &planned), file };
+    files.into_iter().map(open).collect()
 }
 
-/// Leaves out the studies in folders, because they can take hours. A study that the user has named
-/// must be the only file, because a sweep has only one set of plots.
+/// A *study* is a scenario with `plots`. Those in folders are left out, because they can take hours.
+/// One that the user has named must be the only file, because a sweep has only one set of plots.
 fn without_unnamed_studies<'a>(
     console: &Console,
     all: Vec<ParsedFile<'a>>,
@@ -119,15 +116,15 @@ fn without_unnamed_studies<'a>(
     let mut files = Vec::new();
     let mut skipped = Vec::new();
     let mut named_study = None;
-    for (file, parsed) in all {
-        if parsed.as_ref().is_ok_and(OpenScenario::is_study) {
+    for ParsedFile { file, content } in all {
+        if content.as_ref().is_ok_and(OpenScenario::is_study) {
             if !file.is_named {
                 skipped.push(file.path);
                 continue;
             }
             named_study.get_or_insert(file.path.clone());
         }
-        files.push((file, parsed));
+        files.push(ParsedFile { file, content });
     }
     report_skipped(console, "because a study runs only if you name it", &skipped);
     if files.is_empty() {
@@ -143,106 +140,65 @@ fn without_unnamed_studies<'a>(
     Ok(files)
 }
 
-/// Loads one file after another at all of its points.
-struct GridLoader<'a> {
-    console: &'a Console,
-    settings: &'a [Setting],
-    /// The fields that all files vary.
-    shared: &'a [VariedField],
-    limit: TimeLimit<'a>,
-    /// The file of each scenario so far, by the name of its failure files.
-    names: BTreeMap<String, PathBuf>,
+/// The grid that all files share, and its plots. Only a single file can bring its own.
+fn study_of(
+    files: &[ParsedFile<'_>],
+    settings: &[Setting],
+    vary: &[VariedField],
+) -> Result<Study, CommandError> {
+    let mut study = Study { vary: vary.to_vec(), ..Study::default() };
+    if let [only] = files {
+        let scenario = only.content.as_ref().map_err(Errors::clone)?;
+        study.vary = apply_flags(scenario.varied_fields()?, &fixed_values(settings), vary);
+        study.plots = scenario.load_plots(settings)?;
+    }
+    Ok(study)
 }
 
-impl GridLoader<'_> {
-    /// Returns `None` for a scenario that does not apply to the chosen protocol.
-    fn load(&mut self, open: &OpenScenario<'_>) -> Result<Option<ScenarioGrid>, CommandError> {
-        let file = open.file.path();
-        let points = self.points_of(open)?;
-        let mut loaded = Vec::new();
-        for point in &points {
-            if self.limit.is_over() {
-                return Err(out_of_time(file, self.limit));
+/// Validates each file at all of its points. Fails if nothing is left to run, or if a flag is wrong.
+fn validate(
+    files: Vec<ParsedFile<'_>>,
+    mut loader: GridLoader<'_>,
+) -> Result<ValidatedFiles, CommandError> {
+    let mut result = ValidatedFiles::default();
+    for ParsedFile { content, .. } in files {
+        let scenario = match content {
+            Ok(scenario) => scenario,
+            Err(errors) => {
+                result.invalid.push(errors);
+                continue;
             }
-            match open.load_point(point, self.settings) {
-                Ok(scenario) => loaded.push(scenario),
-                // With several points, a skip would also drop those at which the scenario applies.
-                Err(errors) if errors.is_skip() && points.len() == 1 => {
-                    self.console.print_stderr(&describe_skip(file, &errors));
-                    return Ok(None);
-                }
-                Err(errors) => return Err(errors.into()),
+        };
+        match loader.load(&scenario) {
+            Ok(Some(grid)) => {
+                let (_point, first, _json) = &grid[0];
+                result.paths.insert(first.name.clone(), scenario.file.path().to_owned());
+                result.grids.push(grid);
             }
+            // The scenario does not apply to the chosen protocol, and the loader has said so.
+            Ok(None) => {}
+            Err(CommandError::Scenarios(errors)) => result.invalid.extend(errors),
+            Err(other) => return Err(other),
         }
-        require_unique_name(&loaded[0], file, &mut self.names)?;
-        share_defaults(&open.testbed.files, &mut loaded, &open.testbed.runner.catalog)?;
-        let warnings = BTreeSet::from_iter(loaded.iter().map(describe_warnings));
-        self.console.print_stderr(&String::from_iter(warnings));
-        Ok(Some(grid_of(&points, loaded)))
     }
 
-    /// The points at which a file runs: those of the flags, combined with its own.
-    fn points_of(&self, open: &OpenScenario<'_>) -> Result<Vec<Point>, CommandError> {
-        let set = fixed_values(self.settings);
-        let mut own = open.varied_fields()?;
-        own.retain(|field| !is_set(&set, field));
-        own.retain(|field| self.shared.iter().all(|other| other.path != field.path));
-        grid_points(&set, &[self.shared, &own].concat()).or_else(|problem| {
-            // The file may be to blame, and then the other files still run.
-            open.check_grid()?;
-            Err(CommandError::usage(problem))
-        })
+    if result.grids.is_empty() && result.invalid.is_empty() {
+        let message = "none of these scenarios applies to the protocol";
+        return Err(CommandError::new(Exit::NothingRan, message));
     }
+    if result.grids.is_empty() || result.invalid.iter().any(Errors::is_command_line) {
+        return Err(CommandError::Scenarios(result.invalid));
+    }
+    Ok(result)
 }
 
-/// Tells each unit its file, for the commands that repeat its seeds.
-fn add_sources(testbed: &Testbed, units: &mut [Unit], names: &BTreeMap<String, PathBuf>) {
+/// Tells each unit its file, for the commands that repeat its seeds. The units of one scenario are
+/// adjacent, and share that source.
+fn add_sources(testbed: &Testbed, units: &mut [Unit], paths: &BTreeMap<String, PathBuf>) {
     for units in units.chunk_by_mut(|one, next| one.scenario.name == next.scenario.name) {
-        let file = &names[&units[0].scenario.name.replace('/', "-")];
-        let source = Arc::new(testbed.source_of(file, units));
+        let source = Arc::new(testbed.source_of(&paths[&units[0].scenario.name], units));
         for unit in units {
             unit.source = Some(Arc::clone(&source));
         }
     }
-}
-
-fn out_of_time(file: &Path, limit: TimeLimit<'_>) -> CommandError {
-    let file = file.display();
-    if limit.is_stopped() {
-        return CommandError::new(Exit::Interrupted, format!("interrupted while loading {file}"));
-    }
-    let message =
-        format!("the time ran out while loading {file}: raise --for, or vary fewer values");
-    CommandError::new(Exit::NothingRan, message)
-}
-
-/// Lets `--set` and `--vary` replace the file's values of the paths that they name.
-fn apply_flags(
-    mut fields: Vec<VariedField>,
-    set: &[(String, Value)],
-    vary: &[VariedField],
-) -> Vec<VariedField> {
-    fields.retain(|field| !is_set(set, field));
-    let mut added = vary.to_vec();
-    for field in &mut fields {
-        let Some(index) = added.iter().position(|flag| flag.path == field.path) else { continue };
-        let values = added.remove(index).values;
-        // The file's labels stay if it has one for each of the new values.
-        let labels: Option<Vec<String>> =
-            values.iter().map(|value| field.label_of(value).cloned()).collect();
-        (field.values, field.labels) = (values, labels.unwrap_or_default());
-    }
-    [fields, added].concat()
-}
-
-fn is_set(set: &[(String, Value)], field: &VariedField) -> bool {
-    set.iter().any(|(path, _)| *path == field.path)
-}
-
-fn grid_of(points: &[Point], loaded: Vec<LoadedScenario>) -> ScenarioGrid {
-    let entry = |(point, loaded): (&Point, LoadedScenario)| {
-        let json = loaded.scenario.loaded_inputs.locate(loaded.document.value());
-        (point.clone(), loaded.scenario, json)
-    };
-    points.iter().zip(loaded).map(entry).collect()
 }

@@ -8,7 +8,7 @@ use seedbed_reports::results::Results;
 use seedbed_scenarios::format::Expect;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::{
-    Summary, SweepEnd, SweepPlan, SweepReport, UnitTally, UnitVerdict, WrittenFailure,
+    Standing, Summary, SweepEnd, SweepPlan, SweepReport, UnitTally, UnitVerdict, WrittenFailure,
     describe_result,
 };
 use seedbed_scenarios::util::text::{abridge_around, count_of};
@@ -22,7 +22,7 @@ use crate::pasteable::failure_command;
 use crate::progress::seeds_per_second;
 use crate::text::{FailureBlock, indented, push_field, push_wrapped, seconds, shell_path};
 use crate::text::{describe_all_checks, describe_checks, describe_services, plain};
-use crate::{Console, Exit, assertions};
+use crate::{Console, assertions};
 
 /// The message of an expected violation is abridged to this length.
 const EXAMPLE_CHARS_MAX: usize = 200;
@@ -79,11 +79,11 @@ pub fn describe_without_protocol(
 
 /// Whether failures are the answer of a sweep: a scenario has failed, or all are expected to.
 pub fn is_about_failures(verdicts: &[UnitVerdict]) -> bool {
-    verdicts.iter().any(is_violated) || verdicts.iter().all(|verdict| verdict.shown.is_some())
+    verdicts.iter().any(is_violated) || verdicts.iter().all(|verdict| verdict.shown_by.is_some())
 }
 
 fn is_violated(verdict: &UnitVerdict) -> bool {
-    verdict.exit() == Exit::Violated
+    verdict.standing() == Standing::Violated
 }
 
 /// Like [`describe`], for a study or a failure. Omits whatever went as expected, so that the
@@ -96,7 +96,10 @@ pub fn describe_briefly(
 ) -> String {
     let SweepReport { verdicts, summary, .. } = sweep;
     let mut text = failure_blocks(console, plan, sweep, false);
-    if verdicts.iter().any(|verdict| verdict.as_expected != Some(true) || verdict.shown.is_some()) {
+    if verdicts
+        .iter()
+        .any(|verdict| verdict.standing() != Standing::Expected || verdict.shown_by.is_some())
+    {
         text += &scenario_lines(console, plan, sweep, false);
     } else {
         for warning in sweep.overview().describe_warnings() {
@@ -104,7 +107,7 @@ pub fn describe_briefly(
         }
     }
     // The line of a scenario that is expected to fail has its counts already.
-    if verdicts.iter().any(|verdict| verdict.shown.is_none()) {
+    if verdicts.iter().any(|verdict| verdict.shown_by.is_none()) {
         text += &verdict_counts(summary, verdicts);
     }
     if is_study {
@@ -226,7 +229,7 @@ pub fn print_unreached(console: &Console, report: &SweepReport) {
 fn verdict_counts(summary: &Summary, verdicts: &[UnitVerdict]) -> String {
     let Summary { seeds, pass, fail, unknown, .. } = summary;
     let mut failing = verdicts.iter().filter(|verdict| verdict.failed > 0);
-    let is_expected = *fail > 0 && failing.all(|verdict| verdict.shown.is_some());
+    let is_expected = *fail > 0 && failing.all(|verdict| verdict.shown_by.is_some());
     let remark = if is_expected { " as expected" } else { "" };
     format!("{}: {pass} pass, {fail} fail{remark}, {unknown} unknown\n", count_of(*seeds, "seed"))
 }
@@ -264,12 +267,11 @@ fn verdict_lines(
     for (index, (line, report)) in lines.iter().zip(reports).enumerate() {
         let verdict = &report.verdict;
         let result = describe_result(std::slice::from_ref(verdict));
-        let word = match verdict.as_expected {
-            Some(true) if verdict.no_progress.count > 0 => result,
-            Some(true) => console.green(&result),
-            Some(false) if is_violated(verdict) => console.red(&result),
-            Some(false) => console.yellow(&format!("unknown: {result}")),
-            None => result,
+        let word = match verdict.standing() {
+            Standing::Violated => console.red(&result),
+            Standing::Unknown => console.yellow(&format!("unknown: {result}")),
+            Standing::Expected if verdict.no_progress.count == 0 => console.green(&result),
+            Standing::Expected | Standing::Open => result,
         };
         let _ = writeln!(text, "{line:width$}  {word}");
         for (finding, command) in report.findings() {
@@ -390,7 +392,7 @@ pub fn ending(out: Option<&Path>, sweep: &SweepReport) -> String {
         SweepEnd::FailFast => ("stopped by --fail-fast", "with --resume and without --fail-fast"),
         SweepEnd::FatalRun => ("stopped, because a run could not start", "with --resume"),
         SweepEnd::WriteError => ("stopped, because a file could not be written", "with --resume"),
-        SweepEnd::Interrupted => ("interrupted", "with --resume"),
+        SweepEnd::Interrupted | SweepEnd::Unfinished => ("interrupted", "with --resume"),
     };
     let next = out.map(|out| {
         let out = shell_path(out);

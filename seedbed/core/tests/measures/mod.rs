@@ -235,3 +235,28 @@ fn clients_that_give_up_cannot_meet_an_upper_bound_on_their_latency() {
     sweep("latency_p99", "100ms", 100);
     sweep("write_latency_p50", "10s", 0);
 }
+
+#[test]
+fn a_question_shows_its_table_but_does_not_pass_without_a_test() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = serde_json::json!({
+        "protocol": "kv", "end": { "heal_at": "1s" }, "checks": ["linearizable"],
+        "workloads": [{ "kv": { "clients": 1, "rate": "10/s", "mix": { "get": 1 } } }],
+    });
+    fs::write(folder.path().join("gets.json"), scenario.to_string()).unwrap();
+    let text = run(folder.path(), "sweep gets.json --seeds 1 --vary nodes=3,5", 5);
+    assert!(text.contains("latency_p50"), "{text}");
+}
+
+#[test]
+fn a_bug_at_one_point_does_not_excuse_another() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = serde_json::json!({
+        "protocol": "raft", "nodes": 3, "end": { "heal_at": "1s" },
+        "sometimes": { "restarted": "100%" },
+    });
+    fs::write(folder.path().join("calm.json"), scenario.to_string()).unwrap();
+    for bugs in ["chunks-not-kept,null", "null,chunks-not-kept"] {
+        run(folder.path(), &format!("sweep calm.json --seeds 1 --vary params.bug={bugs}"), 100);
+    }
+}
