@@ -35,7 +35,7 @@ pub fn describe_mismatches(plan: &SweepPlan, all: &[DigestMismatch]) -> String {
     let point =
         if unit.point.is_empty() { String::new() } else { format!(" {}", json!(unit.point)) };
     format!(
-        "error: non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
+        "non-deterministic: {name} ({protocol}{point}) seed {seed} had digest {one}, then \
          {other}; {place}\n{others}  help: {help}\n"
     )
 }

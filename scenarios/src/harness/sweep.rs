@@ -5,8 +5,15 @@
 //! users keep in the folder `seedbed-regressions`. A *campaign* is a sweep with a name, from which
 //! it derives fresh seeds. Only a campaign adds its failures to that folder.
 //!
-//! Under a time limit, each step takes its share of the time that is left when it begins. A
-//! campaign of 10 minutes whose regressions need 2 of their 5 thus runs seeds for 7.2 of the other 8.
+//! Under a time limit, each step gets a share of the time that is left when it begins:
+//!
+//! | step | share | in a campaign of 10 minutes |
+//! |---|---|---|
+//! | try the regressions | at most half | may take 5 minutes, and takes 2 |
+//! | run the seeds | 90 % in a campaign, otherwise all | 90 % of the other 8 minutes |
+//! | shrink new failures | the rest | 48 seconds |
+//!
+//! A check of determinism leaves the seeds only 45 % of their share, because each runs twice.
 
 use std::io;
 use std::process::Command;
@@ -20,8 +27,8 @@ use crate::harness::reusing_runner::ReusingRunner;
 use crate::harness::{CommandError, Exit, Testbed};
 use crate::run::RunOutput;
 use crate::sweep::{
-    Header, Problem, SweepEnd, SweepObserver, SweepOptions, SweepPlan, SweepReport, SweepSettings,
-    determinism, header_of, run_plan,
+    Executor, Header, Problem, SweepEnd, SweepObserver, SweepOptions, SweepPlan, SweepReport,
+    SweepSettings, determinism, header_of,
 };
 
 /// The share of the time that the regressions may use, so that fresh seeds get their turn.
@@ -55,13 +62,13 @@ pub struct Sweep<'a> {
     pub regressions: RegressionUse,
     /// The name of the campaign, if the sweep is one.
     pub campaign: Option<String>,
-    /// If set, the sweep checks determinism by repeating every run in this process.
+    /// If set, the sweep checks determinism: it repeats every run in a process that this starts.
     pub second_process: Option<SecondProcess>,
     /// A run of the only unit that the caller has already made. It counts as the run of its seed.
     pub finished_run: Option<Box<RunOutput>>,
 }
 
-/// Which regressions a sweep tries.
+/// Which regressions a sweep tries. `Own` and `OwnOrStop` are for tests, whose plans have one unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RegressionUse {
     /// It tries none.
@@ -113,7 +120,14 @@ impl<'a> Sweep<'a> {
         let mut header = self.header(&build);
         header.circumstances.regressions = retried.regressions;
         let runner = ReusingRunner::new(self.testbed, self.finished_run.as_deref().cloned());
-        let mut report = run_plan(&self.plan, &header, &build, &runner, &options, observer)?;
+        let executor = Executor {
+            plan: &self.plan,
+            build: &build,
+            runner: &runner,
+            options: &options,
+            observer,
+        };
+        let mut report = executor.execute(&header)?;
         for error in retried.write_errors {
             report.add_write_error(error);
         }
@@ -170,8 +184,7 @@ impl<'a> Sweep<'a> {
         }
         let has_failed = retried.regressions.iter().any(|entry| entry.problem().is_some());
         if has_failed && self.regressions == RegressionUse::OwnOrStop {
-            // No further failure is needed, so no seed begins.
-            options.fail_fast = Some(0);
+            options.run_no_seed();
         }
         options
     }
@@ -189,7 +202,7 @@ impl<'a> Sweep<'a> {
         }
         header.circumstances.campaign.clone_from(&self.campaign);
         header.circumstances.requires_reached = self.requires_reached;
-        // The results are saved before that check, and must not pass if it is then killed.
+        // The results are saved before the runs are repeated, and must not pass until they are.
         if self.second_process.is_some() {
             header.circumstances.problems.insert(Problem::NotRepeated);
         }

@@ -10,16 +10,21 @@
 //! A few seeds give only a rough statistic, so a miss can be bad luck. A bound therefore
 //!
 //! - **holds** if the measured statistic is within the band,
-//! - **fails** if a system that just meets it would give so bad a sample in under 1 % of its sweeps,
+//! - **fails** if a system that just meets it would give so bad a sample in under 1 % of its
+//!   sweeps,
 //! - and is otherwise **unknown**.
 //!
 //! Suppose that every run needs 199 ms. If the bound above were true, each run would exceed 10 ms
 //! with a chance of a half at most. Six in a row then have a chance of 1/64, which leaves the bound
 //! unknown. Seven have a chance of 1/128, which refutes it.
+//!
+//! A bound is also unknown if it depends on an *uncertain* value. A failover that had not ended
+//! with its run could have taken any time, and so could an operation whose client gave up after 1
+//! s.
 
 use std::collections::BTreeSet;
 
-use super::finding::UnmetCriterion;
+use super::finding::Finding;
 use super::observation::{Observation, describe_uncertainty};
 use super::significance::{is_clearly_above, is_mean_clearly_above};
 use super::tally::UnitTally;
@@ -57,7 +62,7 @@ struct Miss {
 }
 
 /// Returns a finding for each bound that does not hold.
-pub(super) fn check_measures(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetCriterion> {
+pub(super) fn check_measures(criteria: &Criteria, tally: &UnitTally) -> Vec<Finding> {
     let mut findings = Vec::new();
     for measure in &criteria.measures {
         let name = &measure.name;
@@ -68,14 +73,15 @@ pub(super) fn check_measures(criteria: &Criteria, tally: &UnitTally) -> Vec<Unme
         } else if measure.bounds().next().is_some() {
             // Without a bound, "did not happen" is a result like any other.
             let text = format!("no run measured `{}`", measure_name(name));
-            findings.push(UnmetCriterion::unknown(text));
+            findings.push(Finding::unknown(text));
         }
     }
     findings
 }
 
-/// No other run could lower a maximum, so its bound counts even if some runs lack their figures.
-pub(super) fn check_maxima(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetCriterion> {
+/// Judges only the upper bounds on a maximum. Those count even if some runs lack their figures,
+/// because no further value could lower a maximum.
+pub(super) fn check_maxima(criteria: &Criteria, tally: &UnitTally) -> Vec<Finding> {
     let mut findings = Vec::new();
     for measure in &criteria.measures {
         if let Some(Band::AtMost(most) | Band::Between((_, most))) = measure.max
@@ -87,15 +93,16 @@ pub(super) fn check_maxima(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetC
     findings
 }
 
-/// A share only guards against a scenario that has stopped reaching its milestone. A few unlucky
-/// seeds must not raise that alarm, so the share holds unless the sample clearly contradicts it.
-pub(super) fn check_sometimes(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetCriterion> {
+/// Returns a finding for each share that the sample clearly contradicts. A share only guards
+/// against a scenario that has stopped reaching its milestone, and a few unlucky seeds must not
+/// raise that alarm.
+pub(super) fn check_sometimes(criteria: &Criteria, tally: &UnitTally) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, wanted) in &criteria.sometimes {
         let reached = tally.reached(name);
         let (missed, allowed_miss_share) = (tally.runs - reached, 1.0 - wanted.ratio());
         if is_clearly_above(missed, tally.runs, allowed_miss_share) {
-            findings.push(UnmetCriterion::violated(format!(
+            findings.push(Finding::violated(format!(
                 "`{name}` was reached in {reached} of {} ({:.1} %), expected at least {:.1} %",
                 count_of(tally.runs, "seed"),
                 reached as f64 * 100.0 / tally.runs as f64,
@@ -118,7 +125,7 @@ fn check_bound(
     values: &[Observation],
     statistic: Statistic,
     band: Band,
-) -> Option<UnmetCriterion> {
+) -> Option<Finding> {
     let title = title_of(statistic);
     let miss = match locate(values, statistic, band) {
         Position::Inside => return None,
@@ -126,11 +133,11 @@ fn check_bound(
         Position::Uncertain => {
             let (name, cause) = (measure_name(name), describe_uncertainty(values));
             let text = format!("the {title} of `{name}` is unknown, because {cause}");
-            return Some(UnmetCriterion::unknown(text));
+            return Some(Finding::unknown(text));
         }
     };
 
-    // Name the run that shows the miss best.
+    // Describe the miss, with the run that shows it best.
     let measured = value_of(statistic, &miss.sorted);
     let mut text = format!("the {title} of {}", describe_miss(name, measured, band));
     let extreme = miss.side.extreme_of(values);
@@ -140,13 +147,13 @@ fn check_bound(
     }
 
     let runs = BTreeSet::from_iter(values.iter().map(|one| one.seed)).len() as u64;
-    let finding = if miss.is_clear(runs) {
-        UnmetCriterion::violated(text)
+    let finding = if miss.is_significant(runs) {
+        Finding::violated(text)
     } else {
         let seeds = count_of(runs, "seed");
-        UnmetCriterion::unknown(format!("{text}; with only {seeds}, that may be chance"))
+        Finding::unknown(format!("{text}; with only {seeds}, that may be chance"))
     };
-    Some(UnmetCriterion { seed: extreme.map(|(_, seed)| seed), ..finding })
+    Some(Finding { seed: extreme.map(|(_, seed)| seed), ..finding })
 }
 
 /// Takes the statistic twice: with all uncertain values as low as they can be, and as high. The
@@ -155,20 +162,31 @@ fn locate(values: &[Observation], statistic: Statistic, band: Band) -> Position 
     let low_values = sorted_by(values, Observation::least);
     let high_values = sorted_by(values, Observation::most);
     let (low, high) = (value_of(statistic, &low_values), value_of(statistic, &high_values));
-    let outside = |side, limit, sorted| Position::Outside(Miss { statistic, side, limit, sorted });
-    match band {
-        _ if band.contains(low) && band.contains(high) => Position::Inside,
-        Band::AtMost(ceiling) | Band::Between((_, ceiling)) if low > ceiling.0 => {
-            outside(Side::TooHigh, ceiling.0, low_values)
-        }
-        Band::AtLeast(floor) | Band::Between((floor, _)) if high < floor.0 => {
-            outside(Side::TooLow, floor.0, high_values)
-        }
-        _ => Position::Uncertain,
+    let (floor, ceiling) = limits_of(band);
+    if low > ceiling {
+        let side = Side::TooHigh;
+        Position::Outside(Miss { statistic, side, limit: ceiling, sorted: low_values })
+    } else if high < floor {
+        let side = Side::TooLow;
+        Position::Outside(Miss { statistic, side, limit: floor, sorted: high_values })
+    } else if floor <= low && high <= ceiling {
+        Position::Inside
+    } else {
+        Position::Uncertain
     }
 }
 
-/// The mean needs sorted values too, or its sum would depend on the order in which runs finish.
+/// The lowest and the highest value in a band.
+fn limits_of(band: Band) -> (f64, f64) {
+    match band {
+        Band::AtLeast(floor) => (floor.0, f64::INFINITY),
+        Band::AtMost(ceiling) => (f64::NEG_INFINITY, ceiling.0),
+        Band::Between((floor, ceiling)) => (floor.0, ceiling.0),
+    }
+}
+
+/// The values in ascending order, each as `assume` takes it. The mean needs that order too, or its
+/// sum would depend on the order in which runs finish.
 fn sorted_by(values: &[Observation], assume: fn(&Observation) -> f64) -> Vec<f64> {
     let mut sorted: Vec<f64> = values.iter().map(assume).collect();
     sorted.sort_by(f64::total_cmp);
@@ -195,7 +213,7 @@ impl Side {
 
 impl Miss {
     /// Whether so many `runs` would hardly miss the bound like this if it were true.
-    fn is_clear(&self, runs: u64) -> bool {
+    fn is_significant(&self, runs: u64) -> bool {
         let values = Vec::from_iter(self.sorted.iter().map(|value| self.side.sign() * value));
         let limit = self.side.sign() * self.limit;
 

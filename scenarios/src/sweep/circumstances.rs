@@ -66,8 +66,8 @@ impl Circumstances {
         self.merged.iter().map(lacking).min_by_key(Vec::len).unwrap_or_default()
     }
 
-    /// Gives a merge the end that a single sweep would have had. `lacks_runs` is `None` if the sweep
-    /// had no fixed number of seeds.
+    /// Gives a merge the end that a single sweep would have had. `lacks_runs` is `None` if the
+    /// sweep had no fixed number of seeds.
     pub(super) fn conclude_merge(&mut self, lacks_runs: Option<bool>) {
         let ran_out_of_time = self.merged.iter().any(|one| one.ended == SweepEnd::TimeUp);
         let has_all_shards = self.unfinished_shards().is_empty();

@@ -191,3 +191,14 @@ impl SweepObserver for NoObserver {
 
     fn stuck(&self, _: &SweepPlan, _: &ActiveRun) {}
 }
+
+pub(super) fn run_plan(
+    plan: &SweepPlan,
+    header: &Header,
+    build: &Build,
+    runner: &dyn Runner,
+    options: &SweepOptions<'_>,
+    observer: &dyn SweepObserver,
+) -> Result<SweepReport, StoreError> {
+    Executor { plan, build, runner, options, observer }.execute(header)
+}

@@ -1,8 +1,8 @@
 //! A reason why a unit of a sweep does not pass.
 
-/// An unmet criterion.
+/// A demand of a scenario that its runs have not met.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnmetCriterion {
+pub struct Finding {
     /// A one-line description.
     pub text: String,
     /// True for a violation, false for missing evidence.
@@ -13,20 +13,20 @@ pub struct UnmetCriterion {
     pub signature: Option<String>,
 }
 
-impl UnmetCriterion {
+impl Finding {
     /// A criterion that the runs have violated.
     #[must_use]
-    pub fn violated(text: String) -> UnmetCriterion {
-        UnmetCriterion { text, is_violation: true, seed: None, signature: None }
+    pub fn violated(text: String) -> Finding {
+        Finding { text, is_violation: true, seed: None, signature: None }
     }
 
     /// A criterion for which the runs lack the evidence.
     #[must_use]
-    pub fn unknown(text: String) -> UnmetCriterion {
-        UnmetCriterion { text, is_violation: false, seed: None, signature: None }
+    pub fn unknown(text: String) -> Finding {
+        Finding { text, is_violation: false, seed: None, signature: None }
     }
 
-    pub(super) fn of_seed(self, seed: u64) -> UnmetCriterion {
-        UnmetCriterion { seed: Some(seed), ..self }
+    pub(super) fn of_seed(self, seed: u64) -> Finding {
+        Finding { seed: Some(seed), ..self }
     }
 }

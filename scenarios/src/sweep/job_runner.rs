@@ -7,7 +7,8 @@
 //! - A few runs that pass are repeated as a sample, because a protocol that is not deterministic
 //!   would otherwise go unnoticed until its first failure could not be replayed.
 //!
-//! Either repeat must give the digest of the first run. If it does not, the job has a *mismatch*.
+//! Either repeat must give the digest of the first run. If it does not, the job has a *mismatch*,
+//! and two more runs then look for the first event that differs.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,11 +16,11 @@ use std::sync::{Mutex, PoisonError};
 
 use seedbed_interface::filter::FILTER_FAILED;
 
+use super::execution::DigestMismatch;
 use super::failures::trace_failure;
 use super::observer::SweepObserver;
 use super::options::SweepOptions;
 use super::plan::{Job, SweepPlan};
-use super::report::DigestMismatch;
 use super::stopwatch::Stopwatch;
 use super::watchdog::Watchdog;
 use crate::failure::difference::EventLog;
@@ -90,13 +91,16 @@ impl<'a> JobRunner<'a> {
         self.is_dismissed.load(Ordering::Relaxed)
     }
 
-    /// Makes the run of a job, and repeats it if need be. Each run gets a timeout of its own.
+    /// Makes the run of a job, and repeats it if need be. A repeat gets a new timeout.
     pub(super) fn run(&self, job: Job, watchdog: &Watchdog<'_>) -> JobEnd {
         let unit = &self.plan.units[job.unit];
+        // The run sets this flag while it checks its history, so that the watchdog can name the
+        // cause if it takes too long.
+        let is_checking = watchdog.restart_timeout(job);
         let run_options = RunOptions {
             series: self.series_of(job),
             interrupt: Some(watchdog.interrupt()),
-            is_checking: watchdog.restart_timeout(job),
+            is_checking,
             ..RunOptions::default()
         };
         let stopwatch = Stopwatch::start();
@@ -115,7 +119,7 @@ impl<'a> JobRunner<'a> {
         }
 
         let mut run = FinishedRun { record, seconds, failure: None, mismatch: None };
-        if run.record.is_kept() && !unit.criteria.accepts_no_progress(&run.record) {
+        if needs_failure_file(unit, &run.record) {
             self.announce(unit, &run.record);
             self.repeat_failure(job, &mut run, watchdog);
         } else if self.is_in_sample(job, !programs.is_empty()) {
@@ -160,10 +164,11 @@ impl<'a> JobRunner<'a> {
         if job.position < self.options.repeated_seeds {
             return true;
         }
-        // External programs may use randomness that seedbed cannot intercept, so one run of theirs
-        // is always repeated. It is the second, so that a failure of the first two is not delayed.
-        let second_or_only = self.plan.job(job.unit, 1).or(self.plan.job(job.unit, 0));
-        has_programs && second_or_only == Some(job) && self.observer.wants_repeated_runs()
+        // External programs may use randomness that seedbed cannot intercept, so each unit with one
+        // repeats a run. It is the second, because a repeat of the first would delay that seed.
+        let first = self.plan.job(job.unit, 0);
+        let sampled = self.plan.job(job.unit, 1).or(first);
+        has_programs && sampled == Some(job) && self.observer.wants_repeated_runs()
     }
 
     /// Repeats a run of the sample. A run that was cut short proves nothing, because a signal or a
@@ -204,4 +209,10 @@ impl<'a> JobRunner<'a> {
         let digests = (first_digest, second.record.digest);
         DigestMismatch { unit: job.unit, seed: job.seed, digests, difference }
     }
+}
+
+/// A run gets a failure file if it has failed or was too slow. In a sweep that varies a field, a
+/// run that makes no progress is a part of the answer, and gets none.
+fn needs_failure_file(unit: &Unit, record: &RunRecord) -> bool {
+    record.is_kept() && !unit.criteria.accepts_no_progress(record)
 }

@@ -1,7 +1,7 @@
 //! Runs many seeds of many scenarios in parallel, and stores and checks the results.
 //!
-//! [`run_plan`] makes the runs, and [`merge`] and [`SweepReport::read`] take them from files. All
-//! three give a [`SweepReport`].
+//! An [`Executor`] makes the runs, and [`merge`] and [`SweepReport::read`] take them from files.
+//! All three give a [`SweepReport`].
 //!
 //! ```text
 //! what to run
@@ -12,6 +12,7 @@
 //!   execute.rs, resume.rs   the entry point, and the runs of an earlier command
 //!   workers.rs            the threads, with job_runner.rs for one seed, and watchdog.rs
 //!   options.rs, observer.rs, time_limit.rs   what the caller chooses, and what it hears
+//!   series_sample.rs      the runs that record time series
 //!   determinism.rs, crash_points.rs   repetitions of a run: in another process, or with each crash
 //! counting
 //!   state.rs              all that the runs so far have given
@@ -20,14 +21,16 @@
 //! judging
 //!   verdict.rs            the verdict of a unit over all its runs
 //!   finding.rs            a reason not to pass, as in run_findings.rs and point_findings.rs
-//!   bounds.rs             the bounds of `measures` and the shares of `sometimes`, with observation.rs
+//!   bounds.rs             `measures` and `sometimes`, with observation.rs
 //!   significance.rs       whether a sample clearly contradicts a limit
 //!   remarks.rs            warnings, which change no verdict
 //!   unreached.rs          the milestones and message kinds that no run reached
 //!   circumstances.rs, regression.rs   all that decides the verdict apart from the runs
-//!   report.rs             the one result, with summary.rs, overview.rs, result_text.rs, exit_codes.rs
+//!   report.rs             the one result, with summary.rs, execution.rs and exit_codes.rs
+//!   overview.rs, result_text.rs   that result in words
 //! storing
 //!   store.rs              results.part.jsonl and results.jsonl
+//!   saved.rs              later changes to those files
 //!   header.rs             the first line of those files
 //!   description.rs, sentences.rs   a scenario in words, for that line
 //!   merge.rs              merging of shards
@@ -44,6 +47,7 @@ pub mod crash_points;
 mod description;
 pub mod determinism;
 mod execute;
+mod execution;
 mod exit_codes;
 mod failures;
 mod finding;
@@ -64,8 +68,10 @@ mod report;
 mod result_text;
 mod resume;
 mod run_findings;
+mod saved;
 mod seeds;
 mod sentences;
+mod series_sample;
 mod services;
 mod shard;
 mod significance;
@@ -88,12 +94,13 @@ pub use assertions::{
 pub use checks::{CheckTally, SkippedCheck};
 pub use circumstances::{Circumstances, Problem, ShardEnd, SweepEnd};
 pub use description::{Description, in_words};
-pub use execute::{run_plan, run_seeds};
+pub use execute::{Executor, run_seeds};
+pub use execution::{DigestMismatch, Execution};
 pub use exit_codes::Exit;
 pub use failures::{
     FAILURES_PER_SIGNATURE, WrittenFailure, trace_failure, unclaimed_path, write_failure,
 };
-pub use finding::UnmetCriterion;
+pub use finding::Finding;
 pub use grid::{grid_points, parse_vary};
 pub use header::{GridSettings, Header, PlannedScenario, SweepSettings, header_of};
 pub use merge::{MergeGaps, holds_other_sweep, merge};
@@ -104,7 +111,7 @@ pub use overview::Overview;
 pub use plan::{Job, SweepPlan, UnitInfo};
 pub use regression::{FailingRun, Regression, RegressionStatus};
 pub use remarks::workload_gaps;
-pub use report::{DigestMismatch, Execution, SweepReport};
+pub use report::SweepReport;
 pub use result_text::describe_result;
 pub use seeds::{SeedRange, Seeds, first_seed_of};
 pub use services::service_table;

@@ -53,6 +53,11 @@ impl Default for SweepOptions<'_> {
 }
 
 impl SweepOptions<'_> {
+    /// Ends the sweep before its first seed, as one that has already failed enough.
+    pub(crate) fn run_no_seed(&mut self) {
+        self.fail_fast = Some(0);
+    }
+
     pub(super) fn has_failed_enough(&self, failed: u64) -> bool {
         self.fail_fast.is_some_and(|enough| failed >= enough)
     }

@@ -71,7 +71,8 @@ impl Overview<'_> {
         lines
     }
 
-    /// A question accepts runs that have tested nothing, but its figures include them.
+    /// Generated scenarios may have a few runs that test nothing. A question's figures include
+    /// them.
     fn describe_untested_runs(&self, all: &str) -> Option<String> {
         let units = self.tallies.iter().zip(self.verdicts);
         let accepted = units.filter(|(_, verdict)| {

@@ -1,21 +1,18 @@
 //! Stage 3 of a verdict: the findings that take all points of a scenario together.
 //!
-//! In a question, a point at which nothing works is a part of the answer. It is different if nothing
-//! works at any point. A sweep without `--vary` has a single point.
+//! In a question, a point at which nothing works is a part of the answer. It is different if
+//! nothing works at any point. A sweep without `--vary` has a single point.
 
 use serde_json::json;
 
-use super::finding::UnmetCriterion;
+use super::finding::Finding;
 use super::plan::UnitInfo;
 use super::run_findings::describe_no_progress;
 use super::tally::UnitTally;
 use crate::run::WorkloadSuccesses;
 
 /// Returns at most one finding for each unit, in the order of the units.
-pub(super) fn check_points(
-    units: &[UnitInfo],
-    tallies: &[UnitTally],
-) -> Vec<Option<UnmetCriterion>> {
+pub(super) fn check_points(units: &[UnitInfo], tallies: &[UnitTally]) -> Vec<Option<Finding>> {
     let all: Vec<(&UnitInfo, &UnitTally)> = units.iter().zip(tallies).collect();
     let mut findings = Vec::new();
     for scenario in all.chunk_by(|(one, _), (next, _)| one.scenario == next.scenario) {
@@ -48,14 +45,14 @@ fn check_successes(
     unit: &UnitInfo,
     tally: &UnitTally,
     never_succeeded: &[String],
-) -> Option<UnmetCriterion> {
+) -> Option<Finding> {
     let criteria = &unit.criteria;
     let mut kinds = tally.workloads.kinds_without_success();
     kinds.retain(|kind| never_succeeded.contains(kind) && !criteria.unreachable.contains(kind));
     if kinds.is_empty() || tally.pass == 0 || criteria.expects_violation() {
         return None;
     }
-    Some(UnmetCriterion::unknown(format!(
+    Some(Finding::unknown(format!(
         "no `{}` has succeeded in any seed; if that is expected, add \"unreachable\": {}",
         kinds.join("` or `"),
         json!(kinds)

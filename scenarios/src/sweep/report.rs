@@ -10,31 +10,35 @@
 //! header: the circumstances ------------------> problems ----------------+--> exit code
 //! ```
 //!
+//! So two things can keep a sweep from passing. A *finding* belongs to one unit, such as a seed
+//! that has failed. A *problem* belongs to the whole sweep, such as a regression that is back.
+//!
 //! The verdicts are final once the report exists. Only the circumstances can still change, because
 //! steps after the runs may fail too: [`SweepReport::add_problem`] notes that, and
 //! [`SweepReport::save_changes`] then brings the saved header up to date.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde_json::json;
 
 use super::circumstances::{Problem, SweepEnd};
+use super::execution::Execution;
 use super::exit_codes::Exit;
 use super::failures::WrittenFailure;
-use super::finding::UnmetCriterion;
+use super::finding::Finding;
 use super::header::Header;
 use super::overview::Overview;
-use super::plan::{Job, UnitInfo};
+use super::plan::UnitInfo;
 use super::regression::Regression;
-use super::store::{Locator, PartStore, StoreError, peek_header, read_rows, replace_header};
+use super::saved::SavedResults;
+use super::store::{Locator, PartStore, StoreError, peek_header, read_rows};
 use super::summary::Summary;
 use super::tally::{Tally, UnitTally};
 use super::verdict::{UnitVerdict, evaluate_all};
-use crate::failure::difference::EventDifference;
 use crate::output::OutputFolder;
-use crate::run::{RunDigest, RunRecord, Verdict};
+use crate::run::Verdict;
 use crate::util::canonical;
 
 /// The result of a sweep. Its size does not grow with the number of passing runs, unless the
@@ -55,50 +59,6 @@ pub struct SweepReport {
     pub execution: Execution,
     /// `None` if the sweep has no folder, or if writing to it has failed.
     saved: Option<SavedResults>,
-}
-
-/// The state of the results on the disk.
-#[derive(Debug)]
-struct SavedResults {
-    folder: OutputFolder,
-    /// The header that they have there.
-    header: Header,
-}
-
-/// Details for the user who watches a sweep. None of them decides the verdict.
-#[derive(Debug, Default)]
-pub struct Execution {
-    /// The thread time of each unit, in seconds. Resumed runs do not count.
-    pub seconds: Vec<f64>,
-    /// The runs behind [`Problem::NonDeterministic`].
-    pub mismatches: Vec<DigestMismatch>,
-    /// The digest of every run, if requested.
-    pub digests: Option<Vec<(Job, RunDigest)>>,
-    /// The number of runs that the check of determinism had no time to repeat.
-    pub unrepeated: u64,
-    /// The runs that the end of the sweep has interrupted. They count as not run.
-    pub interrupted: Vec<RunRecord>,
-    /// The run behind [`SweepEnd::FatalRun`].
-    pub fatal_run: Option<RunRecord>,
-    /// The entries of the record that the new failures went into.
-    pub recorded: Vec<PathBuf>,
-    /// The errors behind [`Problem::Unwritten`].
-    pub write_errors: Vec<String>,
-    /// Whether the results or a failure file could not be written.
-    pub has_lost_files: bool,
-}
-
-/// A run that gave a different digest when it was repeated.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DigestMismatch {
-    /// The index of the unit in the plan.
-    pub unit: usize,
-    /// The seed.
-    pub seed: u64,
-    /// The two digests.
-    pub digests: (RunDigest, RunDigest),
-    /// The first event that differed, if it could be found.
-    pub difference: Option<EventDifference>,
 }
 
 impl SweepReport {
@@ -142,7 +102,7 @@ impl SweepReport {
         of_units.chain(of_problems).fold(Exit::Success, Exit::or)
     }
 
-    /// The exit code in the terms of a single run.
+    /// The result of the whole sweep as pass, fail or unknown. It follows from the exit code.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self.exit() {
@@ -209,7 +169,7 @@ impl SweepReport {
 
     /// The findings of `--require-reached`. A shard leaves them to `merge`.
     #[must_use]
-    pub fn unreached(&self) -> Vec<UnmetCriterion> {
+    pub fn unreached(&self) -> Vec<Finding> {
         let circumstances = &self.header.circumstances;
         if circumstances.requires_reached && circumstances.shard.is_whole() {
             self.summary.require_reached()
@@ -227,7 +187,8 @@ impl SweepReport {
     /// Whether the scenario neither expects this failure nor lists it as known.
     #[must_use]
     pub fn is_unexpected(&self, written: &WrittenFailure) -> bool {
-        !self.verdicts[written.job.unit].unit.criteria.tolerates(&written.report.failure.signature)
+        let criteria = &self.verdicts[written.job.unit].unit.criteria;
+        !criteria.tolerates(&written.report.failure.signature)
     }
 
     /// The shortest failure with this signature. It prefers unexpected failures to expected ones.
@@ -246,7 +207,8 @@ impl SweepReport {
         self.header.circumstances.problems.insert(problem);
     }
 
-    /// Explains the runs that were not deterministic: a file of their programs has changed.
+    /// Replaces the problem `NonDeterministic` with `ChangedInput`. The caller has found that a
+    /// file of the programs changed between two runs, which explains why they differ.
     pub fn blame_changed_input(&mut self) {
         if self.header.circumstances.problems.remove(&Problem::NonDeterministic) {
             self.add_problem(Problem::ChangedInput);
@@ -273,25 +235,20 @@ impl SweepReport {
 
     /// Writes `results.jsonl` with the rows of `store`, and `summary.json`.
     pub(super) fn save(&mut self, store: PartStore, out: &OutputFolder) -> Result<(), StoreError> {
-        store.finish(&self.header)?;
-        self.save_summary(out)
-    }
-
-    /// Brings the saved results up to date, if the circumstances have changed since. After an error
-    /// it does nothing any more, so that the error is reported only once.
-    pub fn save_changes(&mut self) {
-        let is_outdated = |saved: &mut SavedResults| saved.header != self.header;
-        let Some(SavedResults { folder, .. }) = self.saved.take_if(is_outdated) else { return };
-        let result =
-            replace_header(&folder, &self.header).and_then(|()| self.save_summary(&folder));
-        if let Err(error) = result {
-            self.add_write_error(error);
-        }
-    }
-
-    fn save_summary(&mut self, folder: &OutputFolder) -> Result<(), StoreError> {
-        folder.file("summary.json").write(self.to_json_text())?;
-        self.saved = Some(SavedResults { folder: folder.clone(), header: self.header.clone() });
+        self.saved = Some(SavedResults::create(out, store, &self.header, &self.to_json_text())?);
         Ok(())
+    }
+
+    /// Brings the saved results up to date, if the circumstances have changed since.
+    pub fn save_changes(&mut self) {
+        let Some(mut saved) = self.saved.take() else { return };
+        if !saved.has_header(&self.header)
+            && let Err(error) = saved.update(&self.header, &self.to_json_text())
+        {
+            // Give up on the folder, so that the error is reported only once.
+            self.add_write_error(error);
+            return;
+        }
+        self.saved = Some(saved);
     }
 }

@@ -35,7 +35,7 @@ pub fn describe_result(verdicts: &[UnitVerdict]) -> String {
     } else if verdicts.iter().any(|unit| unit.standing() == Standing::Open) {
         let remark = if failed > 0 { ", in scenarios that expect failures" } else { "" };
         format!("{counted}{remark}; not judged yet")
-    } else if verdicts.iter().all(|unit| unit.shown_by.is_some()) && failed > 0 {
+    } else if verdicts.iter().all(|unit| unit.expected_violation_seed.is_some()) && failed > 0 {
         format!("expected to fail, and {failed} of {seeds} did")
     } else if failed > 0 {
         format!("{counted}, as expected")

@@ -1,23 +1,21 @@
 //! Opens the folder for the results of a sweep, and takes over the runs that it already has.
 
-use std::collections::BTreeSet;
-
 use super::header::Header;
-use super::plan::{Job, SweepPlan};
+use super::plan::SweepPlan;
 use super::program_files::require_unchanged_program;
 use super::state::SweepState;
 use super::store::{Locator, PartStore, StoreError, holds_results, peek_header, results_of};
 use crate::output::OutputFolder;
 
 /// Gives `state` its file in `out`. If the folder has results, and the sweep `may_resume` them,
-/// `state` counts their runs and `header` takes over their circumstances. Returns the failing ones.
+/// `state` counts their runs and `header` takes over their circumstances.
 pub(super) fn open_results(
     out: &OutputFolder,
     may_resume: bool,
     plan: &SweepPlan,
     header: &mut Header,
     state: &mut SweepState,
-) -> Result<BTreeSet<Job>, StoreError> {
+) -> Result<(), StoreError> {
     let folder = out.display();
     if holds_results(out) && !may_resume {
         return Err(StoreError::Refused(format!(
@@ -40,14 +38,13 @@ pub(super) fn open_results(
     // Copy the earlier rows into a new part file, without duplicates.
     let units = plan.unit_infos();
     let locator = Locator::new(&units, &plan.seeds);
-    let mut failing = BTreeSet::new();
     let store = PartStore::gather(out, header, &locator, results_of(out), |job, row| {
         if row.signature.is_some() {
-            failing.insert(job);
+            state.resumed_failures.insert(job);
         }
         state.count_if_new(&units[job.unit].criteria, job, row)
     })?;
     store.publish_part()?;
     state.store = Some(store);
-    Ok(failing)
+    Ok(())
 }

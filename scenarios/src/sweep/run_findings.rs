@@ -10,7 +10,7 @@
 
 use std::cmp::Reverse;
 
-use super::finding::UnmetCriterion;
+use super::finding::Finding;
 use super::significance::is_clearly_above;
 use super::tally::{FailureGroup, UnitTally, UnknownRun, UnknownRuns, first_sentence};
 use crate::format::{Expect, ExpectedViolation};
@@ -33,7 +33,7 @@ const UNTESTED: UnknownKind = UnknownKind { name: "tested nothing", tolerated_sh
 /// What the single runs of a unit have shown.
 #[derive(Default)]
 pub(super) struct RunFindings {
-    pub(super) findings: Vec<UnmetCriterion>,
+    pub(super) findings: Vec<Finding>,
     /// A warning for each kind of unknown run that does not keep the unit from passing.
     pub(super) tolerated: Vec<String>,
 }
@@ -72,7 +72,7 @@ impl RunFindings {
         self.add(share.describe(example), share.is_rare);
     }
 
-    fn add(&mut self, finding: UnmetCriterion, is_tolerated: bool) {
+    fn add(&mut self, finding: Finding, is_tolerated: bool) {
         if is_tolerated {
             let first_line = finding.text.lines().next().unwrap_or_default();
             self.tolerated.push(format!("warning: {first_line}"));
@@ -82,8 +82,8 @@ impl RunFindings {
     }
 }
 
-/// How common one kind of unknown run is. Only among generated scenarios can it be rare or frequent,
-/// because every run of a written one needs a verdict.
+/// How common one kind of unknown run is. Only among generated scenarios can it be rare or
+/// frequent, because every run of a written one needs a verdict.
 struct Share {
     kind: &'static UnknownKind,
     count: u64,
@@ -107,19 +107,19 @@ impl Share {
         Share { kind, count: runs.count, is_frequent, is_rare }
     }
 
-    fn describe(&self, UnknownRun { seed, why, .. }: &UnknownRun) -> UnmetCriterion {
+    fn describe(&self, UnknownRun { seed, why, .. }: &UnknownRun) -> Finding {
         let UnknownKind { name, tolerated_share } = self.kind;
         let verb = if self.count == 1 { "is" } else { "are" };
         let mut text = format!("{} {verb} unknown ({name})", count_of(self.count, "run"));
         if self.is_frequent {
             text += &format!(", which is clearly more than {} %", tolerated_share * 100.0);
         }
-        UnmetCriterion::unknown(format!("{text}; seed {seed}: {why}")).of_seed(*seed)
+        Finding::unknown(format!("{text}; seed {seed}: {why}")).of_seed(*seed)
     }
 }
 
 /// Each kind of failure that is not known is a finding, the most frequent first.
-fn check_failures(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetCriterion> {
+fn check_failures(criteria: &Criteria, tally: &UnitTally) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut groups = Vec::from_iter(tally.failures.values());
     groups.retain(|group| !group.is_too_slow() && !criteria.is_known(&group.signature));
@@ -128,11 +128,11 @@ fn check_failures(criteria: &Criteria, tally: &UnitTally) -> Vec<UnmetCriterion>
         let verb = if *runs == 1 { "violates" } else { "violate" };
         let (runs, sentence) = (count_of(*runs, "run"), first_sentence(property, message));
         let text = format!("{runs} {verb} `{property}`; seed {seed}: {sentence}");
-        let finding = UnmetCriterion::violated(text).of_seed(*seed);
-        findings.push(UnmetCriterion { signature: Some(signature.clone()), ..finding });
+        let finding = Finding::violated(text).of_seed(*seed);
+        findings.push(Finding { signature: Some(signature.clone()), ..finding });
     }
     if findings.is_empty() && tally.fail > 0 && tally.fail == tally.runs {
-        findings.push(UnmetCriterion::unknown("every run ended at a known failure".to_owned()));
+        findings.push(Finding::unknown("every run ended at a known failure".to_owned()));
     }
     findings
 }
@@ -142,12 +142,12 @@ fn check_violation(
     expected: &ExpectedViolation,
     tally: &UnitTally,
     is_whole: bool,
-) -> Vec<UnmetCriterion> {
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some(UnknownRun { seed, why, .. }) = &tally.first_panic
         && expected.property != RUN_PANICKED
     {
-        findings.push(UnmetCriterion::violated(format!("seed {seed}: {why}")).of_seed(*seed));
+        findings.push(Finding::violated(format!("seed {seed}: {why}")).of_seed(*seed));
     }
     if is_whole && tally.shown.is_none() {
         findings.push(check_missing_violation(expected, tally));
@@ -155,7 +155,7 @@ fn check_violation(
     findings
 }
 
-fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> UnmetCriterion {
+fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> Finding {
     let property = match &expected.message_contains {
         Some(text) => format!("`{}` with the message `{text}`", expected.property),
         None => format!("`{}`", expected.property),
@@ -164,27 +164,22 @@ fn check_missing_violation(expected: &ExpectedViolation, tally: &UnitTally) -> U
     let ran = tally.early;
     let stalled = tally.no_progress.first.as_ref().filter(|_| tally.has_stalled_runs);
     if let Some(UnknownRun { seed, why, .. }) = tally.cut_short.first.as_ref().or(stalled) {
-        UnmetCriterion::unknown(format!(
-            "{property} was not violated; seed {seed} is unknown: {why}"
-        ))
+        Finding::unknown(format!("{property} was not violated; seed {seed} is unknown: {why}"))
     } else if ran >= expected.within_seeds {
-        UnmetCriterion::violated(format!(
+        Finding::violated(format!(
             "expected-violation-missing: {property} was not violated within {seeds}"
         ))
     } else {
-        UnmetCriterion::unknown(format!(
+        Finding::unknown(format!(
             "{property} should be violated within {seeds}, but only {ran} ran"
         ))
     }
 }
 
 /// A finding about the runs without progress, if there are any.
-pub(super) fn describe_no_progress(
-    consequence: &str,
-    runs: &UnknownRuns,
-) -> Option<UnmetCriterion> {
+pub(super) fn describe_no_progress(consequence: &str, runs: &UnknownRuns) -> Option<Finding> {
     let UnknownRun { seed, why, .. } = runs.first.as_ref()?;
     let runs = count_of(runs.count, "run");
     let text = format!("{consequence}: {runs} made no progress; seed {seed}: {why}");
-    Some(UnmetCriterion::unknown(text).of_seed(*seed))
+    Some(Finding::unknown(text).of_seed(*seed))
 }

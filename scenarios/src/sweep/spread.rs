@@ -190,7 +190,7 @@ mod tests {
     use super::*;
     use crate::load::{Runner, plan_units};
     use crate::run::Series;
-    use crate::sweep::fakes::{Fake, Folder, NoObserver, at_points, build};
+    use crate::sweep::fakes::{Fake, Folder, NoObserver, at_points, build, run_plan};
     use crate::sweep::*;
     use crate::util::canonical;
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::execution::DigestMismatch;
 use super::failures::ShortestFailures;
 use super::header::Header;
 use super::plan::{Job, UnitInfo};
-use super::report::DigestMismatch;
 use super::store::{PartStore, Row, StoreError};
 use super::tally::{NEVER_ENDS, Tally};
 use crate::failure::FailureReport;
@@ -19,6 +19,8 @@ pub(super) struct SweepState {
     /// How many seconds the runs of each unit took.
     pub(super) seconds: Vec<f64>,
     pub(super) failures: ShortestFailures,
+    /// The failing runs of an earlier command.
+    pub(super) resumed_failures: BTreeSet<Job>,
     /// The number of unexpected failures, for `--fail-fast`.
     pub(super) failed: u64,
     /// The runs that were resumed, merged or given up. No worker may count them again.
@@ -52,7 +54,8 @@ impl SweepState {
         SweepState { tally, seconds, ..SweepState::default() }
     }
 
-    /// Counts a run that no worker has finished. Returns false, and counts nothing, for a duplicate.
+    /// Counts a run that no worker has finished. Returns false, and counts nothing, for a
+    /// duplicate.
     pub(super) fn count_if_new(&mut self, criteria: &Criteria, job: Job, row: &Row) -> bool {
         let is_new = self.settled.insert(job);
         if is_new {

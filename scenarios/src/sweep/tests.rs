@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::fakes::{Fake, Folder, NoObserver, UNTESTED, at_points, build, scenario};
+use super::fakes::{Fake, Folder, NoObserver, UNTESTED, at_points, build, run_plan, scenario};
 use super::*;
 use crate::failure::Build;
 use crate::load::{Point, ScenarioGrid, plan_units};
@@ -276,7 +276,7 @@ fn an_expected_violation_stops_nothing() {
         (outcome.header.circumstances.ended, outcome.summary.seeds),
         (SweepEnd::Complete, 50)
     );
-    assert_eq!(outcome.verdicts[0].shown_by, Some(0));
+    assert_eq!(outcome.verdicts[0].expected_violation_seed, Some(0));
     assert!(outcome.summary.as_expected["bug"]);
 }
 

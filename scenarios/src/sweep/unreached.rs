@@ -4,7 +4,7 @@ use seedbed_interface::{Exemption, ExemptionKind};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
-use super::finding::UnmetCriterion;
+use super::finding::Finding;
 use super::plan::UnitInfo;
 use super::summary::Summary;
 use super::tally::UnitTally;
@@ -194,10 +194,10 @@ impl Summary {
     /// Checks `--require-reached`. Returns no findings if the sweep reached everything required.
     /// For a sharded sweep, call this on the merged summary.
     #[must_use]
-    pub fn require_reached(&self) -> Vec<UnmetCriterion> {
+    pub fn require_reached(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (protocol, unreached) in &self.unreached {
-            let mut add = |text| findings.push(UnmetCriterion::unknown(text));
+            let mut add = |text| findings.push(Finding::unknown(text));
             let Some(unreached) = unreached else {
                 add(format!("no run of `{protocol}` has recorded what it reached: sweep it again"));
                 continue;

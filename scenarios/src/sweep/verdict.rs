@@ -4,27 +4,33 @@
 //! tries. It passes only if all that its scenario asks for was tested, and held. Anything else is a
 //! *finding*, which is either a violation (exit code 100) or a lack of evidence (exit code 5).
 //!
-//! A sweep with several points is a *question*. The findings come from three stages, each of which
-//! sees more than the one before:
+//! A sweep with several points, as with `--vary nodes=3,5`, is a *question*. There, a point at
+//! which the system makes no progress is a part of the answer, and not a finding.
+//!
+//! The findings come from three stages, each of which sees more than the one before:
 //!
 //! | stage | looks at | finds, for example | in |
 //! |---|---|---|---|
-//! | 1 | single runs | a failure, or a run without a verdict | `run_findings.rs` |
-//! | 2 | all runs of a unit | a missed bound, or an assertion that no run reached | `bounds.rs` |
-//! | 3 | all points of a scenario | an operation that succeeded nowhere | `point_findings.rs` |
+//! | 1 | single runs | a failure, or a run without a verdict | `check_runs` |
+//! | 2 | all runs of a unit | a missed bound | `check_all_runs` |
+//! | 3 | all points of a scenario | an operation that succeeded nowhere | `check_across_units` |
 //!
 //! Stages 2 and 3 need a *whole* sweep, because a part of the runs proves nothing about all of
 //! them. A shard leaves them to `merge`.
 //!
-//! The order matters. A run that has failed lacks the rest of its figures, so a later stage holds
-//! back findings that would only be a consequence of an earlier one.
+//! A unit that does not pass gets no further findings that would only be consequences of its first:
+//!
+//! | if stage 1 or 2 has found | it holds back |
+//! |---|---|
+//! | anything, and some runs ended early | all of stage 2, except for upper bounds on a maximum |
+//! | anything | stage 3 |
 
 use super::assertions::AssertionSummary;
 use super::bounds::{check_maxima, check_measures, check_sometimes, describe_missing_values};
 use super::checks::CheckTally;
-use super::circumstances::{Circumstances, SweepEnd};
+use super::circumstances::SweepEnd;
 use super::exit_codes::Exit;
-use super::finding::UnmetCriterion;
+use super::finding::Finding;
 use super::header::Header;
 use super::plan::UnitInfo;
 use super::point_findings::check_points;
@@ -52,11 +58,11 @@ pub struct UnitVerdict {
     /// The assertions in hosted code, the worst first.
     pub assertions: Vec<AssertionSummary>,
     /// The reasons why the unit does not pass.
-    pub findings: Vec<UnmetCriterion>,
+    pub findings: Vec<Finding>,
     /// One line for each known bug, and for each kind of warning. They do not affect the result.
     pub warnings: Vec<String>,
     /// The first seed that has shown the violation which the scenario expects, if any.
-    pub shown_by: Option<u64>,
+    pub expected_violation_seed: Option<u64>,
     /// Whether enough has run for a unit without findings to pass.
     is_judged: bool,
 }
@@ -89,7 +95,8 @@ impl UnitVerdict {
         }
     }
 
-    /// The exit code of a sweep with only this unit.
+    /// The exit code of a sweep with only this unit. An open unit does not fail its shard, because
+    /// `merge` will judge it.
     #[must_use]
     pub fn exit(&self) -> Exit {
         match self.standing() {
@@ -106,33 +113,26 @@ pub(super) fn evaluate_all(header: &Header, units: &[UnitInfo], tally: &Tally) -
     let is_whole = is_whole(header, tally);
 
     let mut verdicts = Vec::new();
-    for (index, (unit, tally)) in units.iter().zip(&tally.units).enumerate() {
-        let mut verdict = evaluate(unit, tally, is_whole);
-        // Under a time limit, slow scenarios can use up the time before another one has begun.
-        let was_left_out = is_whole && tally.runs == 0 && header.plans_runs_of(index);
-        if was_left_out && verdict.findings.is_empty() {
-            verdict.findings.push(UnmetCriterion::unknown("none of its seeds has run".to_owned()));
-        }
-        verdicts.push(verdict);
+    for (unit, tally) in units.iter().zip(&tally.units) {
+        verdicts.push(evaluate(unit, tally, is_whole));
     }
-
-    // Stage 3 only speaks up for a unit that would otherwise pass.
     if is_whole {
-        for (verdict, finding) in verdicts.iter_mut().zip(check_points(units, &tally.units)) {
-            if verdict.findings.is_empty() {
-                verdict.findings.extend(finding);
-            }
-        }
+        check_across_units(&mut verdicts, header, units, &tally.units);
     }
     verdicts
 }
 
-/// Whether the runs stand for the whole sweep. Those of a shard do not, and neither do those before
-/// an early end such as `--fail-fast`, after which the sweep does not pass anyway.
+/// Whether the runs stand for the whole sweep, so that stages 2 and 3 can judge them.
 fn is_whole(header: &Header, tally: &Tally) -> bool {
-    let Circumstances { shard, ended, .. } = header.circumstances;
-    // Unfinished results may still be enough to show a violation.
-    shard.is_whole() && (ended.is_planned() || ended == SweepEnd::Unfinished) && tally.runs() > 0
+    let is_fair_sample = match header.circumstances.ended {
+        // Unfinished results cannot pass, but the runs that they have may show a violation.
+        SweepEnd::Complete | SweepEnd::TimeUp | SweepEnd::Unfinished => true,
+        // These sweeps do not pass anyway, and their end may have depended on the results.
+        SweepEnd::FailFast | SweepEnd::FatalRun | SweepEnd::WriteError | SweepEnd::Interrupted => {
+            false
+        }
+    };
+    is_fair_sample && header.circumstances.shard.is_whole() && tally.runs() > 0
 }
 
 /// Takes one unit through stages 1 and 2.
@@ -151,17 +151,21 @@ fn evaluate(unit: &UnitInfo, tally: &UnitTally, is_whole: bool) -> UnitVerdict {
         assertions: tally.assertions.summarize(tally.runs),
         findings,
         warnings: [remarks_on_runs(criteria, tally, is_whole), tolerated].concat(),
-        shown_by: tally.shown.map(|(_position, seed)| seed),
+        expected_violation_seed: tally.shown.map(|(_position, seed)| seed),
         is_judged: tally.runs > 0 && !lacks_other_shards,
     };
     if is_whole && tally.runs > 0 {
-        check_together(&mut verdict, unit, tally);
+        check_all_runs(&mut verdict, unit, tally);
     }
     verdict
 }
 
-/// Stage 2: checks the bounds, the shares and the assertions, however few seeds have run.
-fn check_together(verdict: &mut UnitVerdict, unit: &UnitInfo, tally: &UnitTally) {
+/// Stage 2: checks three kinds of demand, however few seeds have run.
+///
+/// - A *bound* of `measures`, such as a median failover of at most 300 ms.
+/// - A *share* of `sometimes`, such as a new leader in 90 % of the seeds.
+/// - An *assertion* in hosted code that some run must reach, such as a `sometimes!`.
+fn check_all_runs(verdict: &mut UnitVerdict, unit: &UnitInfo, tally: &UnitTally) {
     let criteria = &*unit.criteria;
     if tally.pass > 0 {
         verdict.warnings.extend(describe_missing_values(criteria, tally));
@@ -190,7 +194,28 @@ fn check_together(verdict: &mut UnitVerdict, unit: &UnitInfo, tally: &UnitTally)
     // Runs that are meant to fail need not get as far as their assertions.
     if !criteria.expects_violation() {
         let unmet = verdict.assertions.iter().filter_map(|one| one.describe_unmet(tally.runs));
-        verdict.findings.extend(unmet.map(UnmetCriterion::unknown));
+        verdict.findings.extend(unmet.map(Finding::unknown));
+    }
+}
+
+/// Stage 3: gives a finding to the units that would otherwise pass without having shown anything.
+fn check_across_units(
+    verdicts: &mut [UnitVerdict],
+    header: &Header,
+    units: &[UnitInfo],
+    tallies: &[UnitTally],
+) {
+    let of_points = check_points(units, tallies);
+    for (index, (verdict, of_point)) in verdicts.iter_mut().zip(of_points).enumerate() {
+        if !verdict.findings.is_empty() {
+            continue;
+        }
+        // Under a time limit, slow scenarios can use up the time before another one has begun.
+        if verdict.runs == 0 && header.plans_runs_of(index) {
+            verdict.findings.push(Finding::unknown("none of its seeds has run".to_owned()));
+        } else {
+            verdict.findings.extend(of_point);
+        }
     }
 }
 
@@ -199,8 +224,8 @@ fn has_partial_runs(tally: &UnitTally) -> bool {
     tally.fail > 0 || tally.cut_short.count > 0 || tally.has_stalled_runs
 }
 
-/// The shares of `sometimes` describe a healthy system that gets its work done. Returns the reason
-/// why this unit is not meant to be one.
+/// The reason why the shares of `sometimes` are not judged, if there is one. They describe a
+/// healthy system that gets its work done.
 fn why_shares_do_not_apply(unit: &UnitInfo, tally: &UnitTally) -> Option<&'static str> {
     let criteria = &unit.criteria;
     if criteria.planted || point_plants_bug(&unit.point) || criteria.expects_violation() {

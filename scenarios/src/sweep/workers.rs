@@ -9,7 +9,12 @@
 //! ```
 //!
 //! Runs are independent, and only step 2 takes time. A worker holds one lock at most, and none
-//! during that step.
+//! during that step. The observer hears of a result under the lock of the state, so it must be
+//! quick.
+//!
+//! Two others put runs into the state, and mark them as *settled*: `--resume` before the workers
+//! begin, and the watchdog when it gives up on a run. A worker neither makes nor counts a settled
+//! run.
 
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
@@ -33,7 +38,7 @@ pub(super) struct Workers<'a> {
     observer: &'a dyn SweepObserver,
     job_runner: JobRunner<'a>,
     watchdog: Watchdog<'a>,
-    /// The jobs that no worker has taken yet.
+    /// The jobs that no worker has taken yet. The units take turns, so that none is left out.
     turns: Mutex<Turns>,
     /// The results so far.
     state: Mutex<SweepState>,
@@ -98,7 +103,7 @@ impl<'a> Workers<'a> {
     fn work(&self) {
         while !self.must_end() {
             let Some(job) = self.turns().next(self.plan) else { return };
-            // An earlier command may have made this run.
+            // An earlier command may have made this run. It takes no time, so its turn costs none.
             if self.state().settled.contains(&job) {
                 continue;
             }

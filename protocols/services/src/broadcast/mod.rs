@@ -124,7 +124,7 @@ impl TestableService for Broadcast {
     const IS_READ: Option<fn(&Self::Op) -> bool> = Some(|op| *op == BroadcastOp::Read);
     const EXAMPLES: &'static [&'static str] = &["#", "read"];
     const MAIN_MEASURES: &'static [&'static str] = &["spread_time_ns"];
-    const OPTIONAL_OPERATIONS: &'static [&'static str] = &["withdraw"];
+    const OPTIONAL_OPERATIONS: &'static [&'static str] = &["Withdraw"];
 
     compile_once!();
 

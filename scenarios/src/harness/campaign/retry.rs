@@ -39,7 +39,8 @@ pub struct RetriedEntries {
 
 impl CampaignRecord<'_> {
     /// Tries one entry after another. Each gets an equal share of the time that is left, and an
-    /// invalid one does not affect the others. The `units` of the sweep may list a failure as known.
+    /// invalid one does not affect the others. The `units` of the sweep may list a failure as
+    /// known.
     pub fn retry_entries(
         &self,
         units: &[UnitInfo],

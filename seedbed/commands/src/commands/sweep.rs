@@ -1,20 +1,26 @@
 //! `sweep`: runs many seeds.
 //!
-//! This file only turns the flags into a [`Sweep`]. The comments on the flags are also their help.
+//! The command turns its flags into a [`Sweep`], runs that, and presents its report. The comments
+//! on the flags are also their help.
+//!
+//! No earlier result is lost unless the user says so:
+//!
+//! | the folder of `--out` | no flag | `--resume` | `--overwrite` |
+//! |---|---|---|---|
+//! | is new, or has only unrelated files | is used | is used | is used |
+//! | has the results of a sweep | is refused | is continued, if of this sweep | is replaced |
+//! | has other files that a sweep writes | is refused | is refused | is replaced |
+//!
+//! The last row is checked first, in `check_outputs`. The second is left to the sweep, which must
+//! hold the folder's lock to read it. Nothing is deleted until `prepare` has accepted all else.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use seedbed_scenarios::format::{Nanos, VariedField};
 use seedbed_scenarios::harness::Sweep;
-use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::load::library::is_built_in;
-use seedbed_scenarios::sweep::{
-    Row, Seeds, Shard, SweepPlan, holds_results, parse_vary, read_rows,
-};
-use seedbed_scenarios::util::canonical;
-use serde_json::json;
+use seedbed_scenarios::sweep::{Shard, SweepPlan, holds_results, parse_vary};
 
 use super::determinism;
 use crate::flags::{
@@ -22,6 +28,7 @@ use crate::flags::{
     with_note,
 };
 use crate::next_steps::suggest_next_steps;
+use crate::sweeps::rerun::failed_seeds;
 use crate::sweeps::{Destination, Presenter, SweepChoices};
 use crate::{CommandError, Console, Exit, Testbed, canary};
 
@@ -79,15 +86,20 @@ pub struct SweepArgs {
     check_determinism: bool,
 }
 
-/// A shard and, for `--shard auto`, the name of the detected CI service.
-type ChosenShard = (Shard, Option<&'static str>);
+/// The value of `--shard`.
+#[derive(Clone, Copy, Debug)]
+struct ChosenShard {
+    shard: Shard,
+    /// For `auto`, the CI service or scheduler whose variables have named the shard.
+    detected_from: Option<&'static str>,
+}
 
 fn read_shard(text: &str) -> Result<ChosenShard, String> {
     if text != "auto" {
-        return Ok((Shard::parse(text)?, None));
+        return Ok(ChosenShard { shard: Shard::parse(text)?, detected_from: None });
     }
     let (shard, service) = Shard::of_environment(&|name: &str| std::env::var(name).ok())?;
-    Ok((shard, Some(service)))
+    Ok(ChosenShard { shard, detected_from: Some(service) })
 }
 
 impl SweepArgs {
@@ -109,21 +121,17 @@ impl SweepArgs {
         Ok(exit)
     }
 
-    /// Refuses to replace files that the user may still want. Nothing is created or deleted yet.
+    /// Refuses to replace files that the user may still want. To *claim* a path only checks that.
     fn check_outputs(&self, console: &Console) -> Result<(), CommandError> {
         self.verbose.check(console)?;
-        match &self.output.out {
-            // Earlier results are either resumed or refused. The sweep decides that itself, once
-            // their folder is locked.
-            Some(out) if holds_results(out) && !self.output.overwrite => {
-                self.output.claim_resumed_report(&self.many.junit)
-            }
-            Some(out) => {
-                self.output.claim_sweep_folder(out)?;
-                self.output.claim_files(&self.many.junit.file)
-            }
-            None => self.output.claim_files(&self.many.junit.file),
+        let (output, junit) = (&self.output, &self.many.junit);
+        let Some(out) = &output.out else { return output.claim_files(&junit.file) };
+        if holds_results(out) && !output.overwrite {
+            // If the sweep goes on to resume these results, it may complete their JUnit file too.
+            return output.claim_resumed_report(junit);
         }
+        output.claim_sweep_folder(out)?;
+        output.claim_files(&junit.file)
     }
 
     /// Loads the scenarios, chooses the seeds, and opens the folder for the results.
@@ -139,10 +147,10 @@ impl SweepArgs {
         if loaded.has_folder {
             canary::check(testbed)?;
         }
-        let seeds = match &self.rerun {
-            Some(file) => pick_failed(file, &loaded.units)?,
-            None if self.resume => choices.seeds(self.output.out.as_deref())?,
-            None => choices.seeds(None)?,
+        let seeds = match (&self.rerun, &self.output.out) {
+            (Some(results), _) => failed_seeds(results, &loaded.units)?,
+            (None, Some(out)) if self.resume => choices.resumed_seeds(out)?,
+            (None, _) => choices.seeds()?,
         };
 
         let mut sweep = choices.sweep(loaded, seeds, self.announce_shard(console))?;
@@ -164,7 +172,8 @@ impl SweepArgs {
         Ok(sweep)
     }
 
-    /// Whether the command line is as plain as the first command of the README.
+    /// Whether the command line is as plain as the first one of the README. A newcomer then gets
+    /// suggestions for what to try next.
     fn is_first_look(&self, sweep: &Sweep<'_>) -> bool {
         let units = &sweep.plan.units;
         let is_one_built_in = units.iter().all(|unit| unit.source == units[0].source)
@@ -177,18 +186,17 @@ impl SweepArgs {
 
     /// Returns the shard, and prints it if it was detected.
     fn announce_shard(&self, console: &Console) -> Shard {
-        let (shard, service) = self.shard.unwrap_or((Shard::WHOLE, None));
-        if let Some(service) = service {
+        let Some(ChosenShard { shard, detected_from }) = self.shard else { return Shard::WHOLE };
+        if let Some(service) = detected_from {
             console.print_stderr(&format!("shard {shard} (detected from {service})\n"));
         }
         shard
     }
 
-    /// Warns if runs are too long for the requested bin width.
+    /// Warns if runs are so long that their time series need wider bins than `--bin-width`.
     fn warn_of_wider_bins(&self, plan: &SweepPlan, console: &Console) {
-        let Some((series, chosen)) = self.series.options().zip(self.series.bin_width) else {
-            return;
-        };
+        let Some(series) = self.series.options() else { return };
+        let Some(chosen) = self.series.bin_width else { return };
         let widths = plan.units.iter().map(|unit| series.width_ns(&unit.scenario));
         let widest = Nanos(widths.max().unwrap_or(0));
         if widest > chosen {
@@ -198,35 +206,4 @@ impl SweepArgs {
             ));
         }
     }
-}
-
-/// The seeds that failed in a results file, for `--rerun`.
-fn pick_failed(file: &Path, units: &[Unit]) -> Result<Seeds, CommandError> {
-    let mut picked: BTreeMap<usize, BTreeSet<u64>> = BTreeMap::new();
-    let mut unknown = BTreeSet::new();
-    read_rows(file, |Row { record, point, signature }| {
-        let has_failed = signature.is_some();
-        if !has_failed {
-            return Ok(());
-        }
-        let place = units.iter().position(|unit| {
-            unit.scenario.name == record.scenario
-                && unit.protocol == record.protocol
-                && unit.point == point
-        });
-        if let Some(place) = place {
-            picked.entry(place).or_default().insert(record.seed);
-        } else {
-            unknown.insert((record.scenario, record.protocol, canonical::line(&json!(point))));
-        }
-        Ok(())
-    })?;
-    if let Some((name, protocol, point)) = unknown.first() {
-        return Err(CommandError::usage(format!(
-            "{} has failures of `{name}` ({protocol}, {point}), which is not part of this sweep",
-            file.display()
-        )));
-    }
-    let picked = picked.into_iter().map(|(place, seeds)| (place, seeds.into_iter().collect()));
-    Ok(Seeds::Picked(picked.collect()))
 }

@@ -77,17 +77,20 @@ impl<'a> SweepChoices<'a> {
         LoadedScenarios::load(self.testbed, self.console, selection, vary, self.loading)
     }
 
-    /// The seeds of `--seeds`, `--for` and `--campaign`. `resumed` is the folder of `--resume`.
-    pub fn seeds(&self, resumed: Option<&Path>) -> Result<Seeds, CommandError> {
-        let Some(range) = self.flags.seeds else {
-            let from = self.flags.first_seed();
-            let has_time_limit = self.flags.time_limit.get().is_some();
-            return Ok(if has_time_limit { Seeds::Rounds { from } } else { Seeds::Own { from } });
-        };
-        let chosen = self.flags.seeds_of(range)?;
-        // A resumed sweep keeps its random seeds.
-        if let SeedRange::Random(count) = range
-            && let Some(out) = resumed
+    /// The seeds of `--seeds`, `--for` and `--campaign`.
+    pub fn seeds(&self) -> Result<Seeds, CommandError> {
+        let from = self.flags.first_seed();
+        match self.flags.seeds {
+            Some(range) => self.flags.seeds_of(range),
+            None if self.flags.time_limit.get().is_some() => Ok(Seeds::Rounds { from }),
+            None => Ok(Seeds::Own { from }),
+        }
+    }
+
+    /// The seeds with which the sweep in `out` continues. It keeps those that it chose at random.
+    pub fn resumed_seeds(&self, out: &Path) -> Result<Seeds, CommandError> {
+        let chosen = self.seeds()?;
+        if let Some(SeedRange::Random(count)) = self.flags.seeds
             && let Some(seeds @ Seeds::Random { count: known, .. }) =
                 read_header(out)?.and_then(|header| header.seeds)
             && known == count
@@ -133,8 +136,12 @@ impl<'a> SweepChoices<'a> {
         destination: Destination,
     ) -> Result<Sweep<'a>, CommandError> {
         let loaded = self.load(Selection { paths, settings: Vec::new() }, &[])?;
-        let resumed = destination.resumes.then_some(&*destination.folder);
-        let mut sweep = self.sweep(loaded, self.seeds(resumed)?, Shard::WHOLE)?;
+        let seeds = if destination.resumes {
+            self.resumed_seeds(&destination.folder)
+        } else {
+            self.seeds()
+        };
+        let mut sweep = self.sweep(loaded, seeds?, Shard::WHOLE)?;
         sweep.options.series = Some(SeriesOptions::default());
         destination.prepare(&mut sweep.options)?;
         Ok(sweep)

@@ -5,7 +5,7 @@ use std::slice;
 
 use seedbed_scenarios::format::{Errors, Expect};
 use seedbed_scenarios::sweep::{
-    DigestMismatch, Problem, Standing, SweepReport, UnmetCriterion, describe_result,
+    DigestMismatch, Finding, Problem, Standing, SweepReport, describe_result,
 };
 
 use super::github::{self, SummaryRow};
@@ -26,7 +26,7 @@ pub(super) fn report_to_ci(
     let mut units = UnitReport::all_of(console, report);
     if report.problems().contains(&Problem::NonDeterministic) {
         for DigestMismatch { unit, seed, .. } in &report.execution.mismatches {
-            let finding = UnmetCriterion::violated(format!("seed {seed} is non-deterministic"));
+            let finding = Finding::violated(format!("seed {seed} is non-deterministic"));
             units[*unit].verdict.findings.insert(0, finding);
             units[*unit].commands.insert(0, None);
         }
@@ -70,7 +70,7 @@ fn test_of(report: &UnitReport) -> TestResult {
     let class = verdict.unit.scenario.clone();
     let mut evidence = String::new();
     if let (Expect::Violation(expected), Some(seed)) =
-        (&verdict.unit.criteria.expect, verdict.shown_by)
+        (&verdict.unit.criteria.expect, verdict.expected_violation_seed)
     {
         evidence = format!("seed {seed} violates `{}`, as expected\n", expected.property);
     }

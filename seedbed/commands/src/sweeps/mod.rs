@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! request.rs, grids.rs         files -> units
-//! choices.rs                   units and flags -> a sweep
+//! choices.rs                   units and flags -> a sweep, with rerun.rs
 //! presenter.rs                 the order of the outputs
 //! text.rs                      the terminal, with measures.rs and coverage.rs
 //! ci.rs, github.rs             JUnit, annotations and the job summary
@@ -27,6 +27,7 @@ pub(crate) mod page;
 mod presenter;
 mod regressions;
 mod request;
+pub(crate) mod rerun;
 pub(crate) mod seed_pages;
 pub(crate) mod text;
 mod unit_report;

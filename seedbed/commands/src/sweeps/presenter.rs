@@ -1,7 +1,8 @@
 //! Presents the report of a sweep in every form that the command line asks for.
 //!
 //! A CI job can be killed at any time, so the outputs come in the order of their worth: the results
-//! on the disk, the terminal, the files for CI, the shrunk regressions, and the pages last.
+//! on the disk, the terminal, the files for CI, the shrunk regressions, and the pages last. Only
+//! the pages of the failures that the terminal shows come earlier.
 //!
 //! No output judges anything. But writing one can fail, and that adds a problem to the report. The
 //! report is therefore saved again after each such step, which costs nothing if it is unchanged.
@@ -55,51 +56,52 @@ impl Presenter<'_> {
         sweep: &Sweep<'_>,
         report: &mut SweepReport,
     ) -> Result<Exit, CommandError> {
-        // 1. The results. A scenario may use commands of the user as filters, and if one of those
-        //    is broken, its error takes the place of a verdict.
-        let fatal_run = report.execution.fatal_run.as_ref();
-        let filter_error = fatal_run.and_then(|run| require_working_filters(run).err());
-        if filter_error.is_some() {
-            report.add_problem(Problem::FilterFailed);
-        }
-        report.save_changes();
-        // If the results could not be written, pages would only repeat that error.
-        let has_pages = !report.execution.has_lost_files;
-
-        // 2. The terminal, which quotes from the pages of the failures that it shows. Those found
-        //    before a filter broke are still worth showing.
-        let early_pages = failure_pages::draw_early(self.console, sweep, report);
-        if filter_error.is_none() || report.summary.fail > 0 {
-            self.print_results(sweep, report);
-        }
-        if has_pages {
-            save_pages(self.console, early_pages);
-        }
-
-        // 3. The files for CI, which even a sweep with a broken filter must leave.
-        self.report_to_ci(report, &sweep.invalid_files);
-        if let Some(error) = filter_error {
+        // A scenario may use commands of the user as filters. If one is broken, there is no
+        // verdict.
+        if let Some(run) = &report.execution.fatal_run
+            && let Err(error) = require_working_filters(run)
+        {
+            self.finish_without_verdict(sweep, report);
             return Err(error);
         }
 
-        // 4. The regressions of a campaign.
+        self.show_on_terminal(sweep, report);
+        self.report_to_ci(report, &sweep.invalid_files);
+
         sweep.shrink_regressions(report);
         self.save_and_print_errors(report);
 
-        // 5. The errors of invalid files, which stand near the end so that the user sees them.
+        // These errors stand near the end, so that the user sees them.
         if !sweep.invalid_files.is_empty() {
             self.console.report(CommandError::Scenarios(sweep.invalid_files.clone()));
         }
-
-        // 6. The other pages.
-        if has_pages {
-            failure_pages::write_late(self.console, sweep, report);
-            self.write_index(sweep, report);
-        }
+        self.write_remaining_pages(sweep, report);
         Ok(self.conclude(report))
     }
 
-    /// Prints what `--require-reached` has found, and writes JUnit and the summary for GitHub.
+    /// Ends a sweep with a broken filter. It still shows the failures that it found before, and
+    /// leaves its files for CI.
+    fn finish_without_verdict(&self, sweep: &Sweep<'_>, report: &mut SweepReport) {
+        report.add_problem(Problem::FilterFailed);
+        if report.summary.fail > 0 {
+            self.show_on_terminal(sweep, report);
+        }
+        self.report_to_ci(report, &sweep.invalid_files);
+    }
+
+    /// Saves the report, and prints it. The text of a failure quotes the explanation on its page,
+    /// so the pages of the failures that are shown must be drawn first.
+    fn show_on_terminal(&self, sweep: &Sweep<'_>, report: &mut SweepReport) {
+        report.save_changes();
+        let pages = failure_pages::draw_early(self.console, sweep, report);
+        self.print_results(sweep, report);
+        if can_write_pages(report) {
+            save_pages(self.console, pages);
+        }
+    }
+
+    /// Prints what `--require-reached` has found, writes JUnit and the summary for GitHub, and then
+    /// saves and prints any error in doing so.
     pub(crate) fn report_to_ci(&self, report: &mut SweepReport, invalid: &[Errors]) {
         text::print_unreached(self.console, report);
         if let Err(error) = ci::report_to_ci(self.console, report, invalid, self.junit) {
@@ -108,7 +110,8 @@ impl Presenter<'_> {
         self.save_and_print_errors(report);
     }
 
-    /// Stores any new problem, and prints the errors that have come up in writing files.
+    /// Stores any new problem, and prints the errors that have come up in writing files. It removes
+    /// those from the report, so that each is printed once.
     pub(crate) fn save_and_print_errors(&self, report: &mut SweepReport) {
         report.save_changes();
         for error in mem::take(&mut report.execution.write_errors) {
@@ -116,15 +119,13 @@ impl Presenter<'_> {
         }
     }
 
-    /// Prepares the last line of the output, and returns the exit code.
+    /// Adds the facts for the last line of the output, one by one, and returns the exit code.
     pub(crate) fn conclude(&self, report: &SweepReport) -> Exit {
         for problem in report.problems() {
             self.console.conclude(problem.to_string());
         }
         self.console.conclude(describe_result(&report.verdicts));
-        let scenarios = report.header.scenarios.iter();
-        let mut defaults = scenarios.flat_map(|scenario| &scenario.description.defaults);
-        if defaults.any(|(key, _)| key == "workloads") {
+        if uses_default_workload(report) {
             self.console.conclude(WITH_DEFAULT_WORKLOAD.to_owned());
         }
         report.exit()
@@ -178,18 +179,25 @@ impl Presenter<'_> {
             self.console
                 .print_stderr(&format!("{unrepeated} of {runs} were not repeated in time\n"));
         }
-        if report.problems().contains(&Problem::NonDeterministic) {
-            let mismatches = &report.execution.mismatches;
-            self.console.print_stderr(&describe_mismatches(&sweep.plan, mismatches));
+        // The mismatches are no error if a changed input has explained them.
+        let mismatches = &report.execution.mismatches;
+        if !mismatches.is_empty() && report.problems().contains(&Problem::NonDeterministic) {
+            let text = describe_mismatches(&sweep.plan, mismatches);
+            self.console.print_stderr(&format!("error: {text}"));
         }
     }
 
-    /// Writes the page of the sweep, if it has a folder.
-    fn write_index(&self, sweep: &Sweep<'_>, report: &SweepReport) {
+    /// Writes the pages of the failures that the terminal has not shown, and that of the sweep.
+    fn write_remaining_pages(&self, sweep: &Sweep<'_>, report: &SweepReport) {
+        if !can_write_pages(report) {
+            return;
+        }
+        failure_pages::write_late(self.console, sweep, report);
+
         let Sweep { testbed, plan, options, .. } = sweep;
         let Some(out) = &options.out else { return };
         // Each page of a seed repeats its run, which takes seconds for a sandboxed program.
-        let has_time = report.is_complete()
+        let draws_seed_pages = report.is_complete()
             && !options.limit.has_length()
             && !plan.units.iter().any(|unit| testbed.needs_sandbox(unit));
         let seed_pages = SeedPages {
@@ -198,6 +206,17 @@ impl Presenter<'_> {
             jobs: options.jobs,
             sweep_events: report.summary.events,
         };
-        write_index(self.console, out, report, has_time.then_some(seed_pages));
+        write_index(self.console, out, report, draws_seed_pages.then_some(seed_pages));
     }
+}
+
+/// If the results could not be written, the pages would only repeat that error.
+fn can_write_pages(report: &SweepReport) -> bool {
+    !report.execution.has_lost_files
+}
+
+/// Whether a scenario names no clients, so that seedbed has chosen some.
+fn uses_default_workload(report: &SweepReport) -> bool {
+    let scenarios = report.header.scenarios.iter();
+    scenarios.flat_map(|one| &one.description.defaults).any(|(field, _)| field == "workloads")
 }

@@ -34,9 +34,9 @@ pub struct LoadedScenarios {
     pub invalid: Vec<Errors>,
     /// The values of `--set`.
     pub set: Vec<(String, Value)>,
-    /// The grid that all files share. `None` if there is none, and no file has `plots`.
+    /// The varied fields that all files share, and the plots. `None` if there are neither.
     pub study: Option<Study>,
-    /// Whether an argument was a folder.
+    /// Whether a file was found in a folder, and not named itself.
     pub has_folder: bool,
 }
 
@@ -53,7 +53,7 @@ struct ValidatedFiles {
     /// Each valid scenario at all of its points.
     grids: Vec<ScenarioGrid>,
     /// The file of each of those, by the scenario's name.
-    paths: BTreeMap<String, PathBuf>,
+    file_of: BTreeMap<String, PathBuf>,
     /// The errors of the other files.
     invalid: Vec<Errors>,
 }
@@ -68,22 +68,20 @@ impl LoadedScenarios {
         limit: TimeLimit<'_>,
     ) -> Result<LoadedScenarios, CommandError> {
         let found = find_files(testbed, console, &paths)?;
-        // Each argument that is not a folder gives exactly one named file.
-        let named_files = found.iter().filter(|file| file.is_named).count();
-        let has_folder = named_files < paths.len();
+        let has_folder = found.iter().any(|file| !file.is_named);
 
         let parsed = parse(testbed, found, &settings, vary);
         let parsed = without_unnamed_studies(console, parsed)?;
         let study = study_of(&parsed, &settings, vary)?;
 
         let loader = GridLoader::new(console, &settings, &study.vary, limit);
-        let ValidatedFiles { grids, paths, invalid } = validate(parsed, loader)?;
+        let ValidatedFiles { grids, file_of, invalid } = validate(parsed, loader)?;
 
         let mut units =
             plan_units(grids).map_err(|error| CommandError::new(Exit::BadFile, error))?;
         // Only the command line can allow a scenario to start a program.
         testbed.require_consent(&units)?;
-        add_sources(testbed, &mut units, &paths);
+        add_sources(testbed, &mut units, &file_of);
 
         let study = (study != Study::default()).then_some(study);
         Ok(LoadedScenarios { units, invalid, set: fixed_values(&settings), study, has_folder })
@@ -101,13 +99,15 @@ fn parse<'a>(
     // the parser is told of the varied ones too. An invalid path gets its error at the first point.
     let mut planned = settings.to_vec();
     for field in vary {
-        planned.extend(Setting::new(&field.path, field.values.clone().into()));
+        if let Ok(setting) = Setting::new(&field.path, field.values.clone().into()) {
+            planned.push(setting);
+        }
     }
     let open = |file: FoundFile| ParsedFile { content: file.open(testbed, &planned), file };
     files.into_iter().map(open).collect()
 }
 
-/// A *study* is a scenario with `plots`. Those in folders are left out, because they can take hours.
+/// Leaves out the scenarios with `plots` that were only found in a folder, as they can take hours.
 /// One that the user has named must be the only file, because a sweep has only one set of plots.
 fn without_unnamed_studies<'a>(
     console: &Console,
@@ -155,7 +155,8 @@ fn study_of(
     Ok(study)
 }
 
-/// Validates each file at all of its points. Fails if nothing is left to run, or if a flag is wrong.
+/// Validates each file at all of its points. Fails if nothing is left to run, or if a flag is
+/// wrong.
 fn validate(
     files: Vec<ParsedFile<'_>>,
     mut loader: GridLoader<'_>,
@@ -171,8 +172,9 @@ fn validate(
         };
         match loader.load(&scenario) {
             Ok(Some(grid)) => {
+                // A grid has at least one point, and the loader has refused a name that is taken.
                 let (_point, first, _json) = &grid[0];
-                result.paths.insert(first.name.clone(), scenario.file.path().to_owned());
+                result.file_of.insert(first.name.clone(), scenario.file.path().to_owned());
                 result.grids.push(grid);
             }
             // The scenario does not apply to the chosen protocol, and the loader has said so.
@@ -194,9 +196,9 @@ fn validate(
 
 /// Tells each unit its file, for the commands that repeat its seeds. The units of one scenario are
 /// adjacent, and share that source.
-fn add_sources(testbed: &Testbed, units: &mut [Unit], paths: &BTreeMap<String, PathBuf>) {
+fn add_sources(testbed: &Testbed, units: &mut [Unit], file_of: &BTreeMap<String, PathBuf>) {
     for units in units.chunk_by_mut(|one, next| one.scenario.name == next.scenario.name) {
-        let source = Arc::new(testbed.source_of(&paths[&units[0].scenario.name], units));
+        let source = Arc::new(testbed.source_of(&file_of[&units[0].scenario.name], units));
         for unit in units {
             unit.source = Some(Arc::clone(&source));
         }

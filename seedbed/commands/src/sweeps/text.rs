@@ -79,7 +79,8 @@ pub fn describe_without_protocol(
 
 /// Whether failures are the answer of a sweep: a scenario has failed, or all are expected to.
 pub fn is_about_failures(verdicts: &[UnitVerdict]) -> bool {
-    verdicts.iter().any(is_violated) || verdicts.iter().all(|verdict| verdict.shown_by.is_some())
+    verdicts.iter().any(is_violated)
+        || verdicts.iter().all(|verdict| verdict.expected_violation_seed.is_some())
 }
 
 fn is_violated(verdict: &UnitVerdict) -> bool {
@@ -96,10 +97,9 @@ pub fn describe_briefly(
 ) -> String {
     let SweepReport { verdicts, summary, .. } = sweep;
     let mut text = failure_blocks(console, plan, sweep, false);
-    if verdicts
-        .iter()
-        .any(|verdict| verdict.standing() != Standing::Expected || verdict.shown_by.is_some())
-    {
+    if verdicts.iter().any(|verdict| {
+        verdict.standing() != Standing::Expected || verdict.expected_violation_seed.is_some()
+    }) {
         text += &scenario_lines(console, plan, sweep, false);
     } else {
         for warning in sweep.overview().describe_warnings() {
@@ -107,7 +107,7 @@ pub fn describe_briefly(
         }
     }
     // The line of a scenario that is expected to fail has its counts already.
-    if verdicts.iter().any(|verdict| verdict.shown_by.is_none()) {
+    if verdicts.iter().any(|verdict| verdict.expected_violation_seed.is_none()) {
         text += &verdict_counts(summary, verdicts);
     }
     if is_study {
@@ -229,7 +229,7 @@ pub fn print_unreached(console: &Console, report: &SweepReport) {
 fn verdict_counts(summary: &Summary, verdicts: &[UnitVerdict]) -> String {
     let Summary { seeds, pass, fail, unknown, .. } = summary;
     let mut failing = verdicts.iter().filter(|verdict| verdict.failed > 0);
-    let is_expected = *fail > 0 && failing.all(|verdict| verdict.shown_by.is_some());
+    let is_expected = *fail > 0 && failing.all(|verdict| verdict.expected_violation_seed.is_some());
     let remark = if is_expected { " as expected" } else { "" };
     format!("{}: {pass} pass, {fail} fail{remark}, {unknown} unknown\n", count_of(*seeds, "seed"))
 }

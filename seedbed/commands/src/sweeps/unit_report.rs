@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use seedbed_scenarios::sweep::{SweepReport, UnitInfo, UnitVerdict, UnmetCriterion};
+use seedbed_scenarios::sweep::{Finding, SweepReport, UnitInfo, UnitVerdict};
 
 use crate::Console;
 use crate::pasteable::{NamedSeed, failure_command};
@@ -29,8 +29,7 @@ impl UnitReport {
         let mut reports = Vec::new();
         for (unit, name) in unit_names(&sweep.verdicts).into_iter().enumerate() {
             let verdict = sweep.verdicts[unit].clone();
-            let command_of =
-                |finding: &UnmetCriterion| seed_command(console, sweep, unit, finding.seed?);
+            let command_of = |finding: &Finding| seed_command(console, sweep, unit, finding.seed?);
             reports.push(UnitReport {
                 name,
                 commands: verdict.findings.iter().map(command_of).collect(),
@@ -48,7 +47,7 @@ impl UnitReport {
     }
 
     /// Each finding with its command.
-    pub fn findings(&self) -> impl Iterator<Item = (&UnmetCriterion, Option<&str>)> {
+    pub fn findings(&self) -> impl Iterator<Item = (&Finding, Option<&str>)> {
         let all = self.verdict.findings.iter().zip(self.commands.iter().map(Option::as_deref));
         all.filter(|(finding, _)| {
             finding.signature.as_ref().is_none_or(|own| !self.omitted.contains(own))

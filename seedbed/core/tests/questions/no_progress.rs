@@ -82,13 +82,14 @@ fn a_point_without_a_success_cannot_meet_a_bound() {
 }
 
 #[test]
-fn a_fault_without_an_effect_is_only_a_warning_in_a_question() {
+fn a_question_whose_fault_had_no_effect_is_unknown() {
     let folder = folder_with(
         r#"{ "protocol": "raft", "seeds": 2, "end": { "heal_at": "2s" },
              "faults": [{ "crash": { "when": { "milestone": "quorum-lost" }, "select": "n1" } }],
              "vary": { "nodes": [3, 5] } }"#,
     );
-    assert!(run(folder.path(), "sweep a.json", 0).contains("warning: 4 of 4 runs tested nothing"));
+    let text = run(folder.path(), "sweep a.json", 5);
+    assert!(text.contains("| hosts |") && text.contains("(tested nothing)"), "{text}");
 }
 
 #[test]
