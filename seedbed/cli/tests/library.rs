@@ -251,6 +251,22 @@ fn a_preset_fills_only_what_the_scenario_leaves_open() {
     assert!(error.contains("`raft` has no preset `ectd`") && error.contains("`etcd`"), "{error}");
 }
 
+/// The bounds in these files must hold in a sweep of 20 seeds. Many seeds allow tighter ones.
+#[test]
+#[ignore = "slow: run `cargo xtask audit tests/commands`"]
+fn many_seeds_meet_the_figures_of_the_theory_and_of_the_real_systems() {
+    let folder = folder();
+    for (name, bounds) in [
+        ("gossip/direct-mail", r#"{"name":"rumor_residue","mean":{"between":[0.09,0.11]}}"#),
+        ("gossip/like-serf", r#"{"name":"spread_time","p50":{"between":["240ms","320ms"]}}"#),
+        ("gossip/like-serf", r#"{"name":"rumor_copies_per_host","mean":{"between":[7.9,8]}}"#),
+        ("kv/like-etcd", r#"{"name":"failover_time","p50":{"between":["1040ms","1400ms"]}}"#),
+        ("kv/like-etcd", r#"{"name":"failover_time","p99":{"at_least":"2s"}}"#),
+    ] {
+        seedbed(&folder, &format!("sweep {name} --seeds 200 --set measures=[{bounds}]"), 0);
+    }
+}
+
 #[test]
 #[ignore = "slow: run `cargo xtask audit tests/commands`"]
 fn a_plot_says_whose_bytes_it_shows() {
