@@ -68,9 +68,18 @@ pub(crate) fn paste_all(folder: &TestDir, line: &str, out: &str, wanted: &[&str]
     for command in commands {
         // Shrinking would take long, and refuses a command line before it begins.
         let limit = if command.starts_with("shrink") { " --for 1ms" } else { "" };
-        let overwrite = if command.starts_with("report") { " --overwrite" } else { "" };
-        let pasted = folder.run(&format!("{command}{limit}{overwrite}"));
+        let pasted = folder.run(&format!("{command}{limit}"));
         assert!(matches!(pasted.code, 0 | 100), "`{command}` after `{line}`: {pasted:#?}");
+    }
+}
+
+/// A command that is pasted a second time would refuse to replace its page.
+fn remove_pasted_pages(folder: &TestDir) {
+    for entry in fs::read_dir(folder.path(".")).unwrap() {
+        let path = entry.unwrap().path();
+        if path.extension() == Some("html".as_ref()) {
+            fs::remove_file(path).unwrap();
+        }
     }
 }
 
@@ -85,16 +94,19 @@ fn the_commands_of_a_sweep_a_merge_and_a_report_run() {
     );
     let bounded = r#"sweep "it's mine.json" --seeds 1 --set 'network.latency=2 ms'"#;
     paste_all(&folder, bounded, "bounded", &["run", "report"]);
+    remove_pasted_pages(&folder);
     paste_all(&folder, "merge bounded", "merged", &["run", "report"]);
+    remove_pasted_pages(&folder);
 
     let planted = "sweep kv/bugs/reads-own-state --set expect=pass --seeds 1 --campaign 1 -v";
     paste_all(&folder, planted, "planted", &["run", "replay", "explain", "inspect", "shrink"]);
 
     folder.run("report bounded --html pages/page.html");
-    let commands = commands_on_pages(&folder, "pages");
+    remove_pasted_pages(&folder);
+    let commands = BTreeSet::from_iter(commands_on_pages(&folder, "pages"));
     assert!(!commands.is_empty());
     for command in commands {
-        assert_eq!(folder.run(&format!("{command} --overwrite")).code, 0, "{command}");
+        assert_eq!(folder.run(&command).code, 0, "{command}");
     }
 }
 

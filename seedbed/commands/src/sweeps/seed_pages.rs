@@ -79,7 +79,8 @@ pub fn page_command(
     let source = report.header.sources.get(scenario)?;
     let seed = shown.run.seed;
     let command = NamedSeed { source, protocol, point, seed }.command(console, "report");
-    Some(format!("{command} --html seed-{seed}.html"))
+    // The name has the run's digest, so the commands on one page do not replace each other's files.
+    Some(format!("{command} --html {}", shown.run.page_name()))
 }
 
 /// Returns `None` unless the seed gives the same run again.
