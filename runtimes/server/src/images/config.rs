@@ -59,6 +59,9 @@ pub struct ImageHealthCheck {
     /// Failures do not count for this long after the start.
     #[serde(deserialize_with = "nanoseconds")]
     pub start_period: Option<Duration>,
+    /// It replaces `interval` during `start_period`.
+    #[serde(deserialize_with = "nanoseconds")]
+    pub start_interval: Option<Duration>,
     /// The container is unhealthy after this many failures in a row.
     #[serde(deserialize_with = "unless_empty")]
     pub retries: Option<u32>,

@@ -69,6 +69,23 @@ fn an_archive_of_docker_24_may_link_to_a_repeated_layer() {
 }
 
 #[test]
+fn a_layer_may_end_without_padding_but_not_within_a_file() {
+    let padded = [file("a", "first"), file("b", "hello")].concat();
+    let data_end = padded.len() - 512 + "hello".len();
+    for length in [data_end, data_end + 100] {
+        let fixture = Fixture::new();
+        fixture.write_image(&[padded[..length].to_vec()]);
+        assert_eq!(fixture.files("oci:layout"), ["a=first", "b=hello"]);
+    }
+    let within_header = padded.len() - 512 - 100;
+    for length in [data_end - 1, within_header] {
+        let fixture = Fixture::new();
+        fixture.write_image(&[padded[..length].to_vec()]);
+        fixture.assert_rejects("oci:layout", "layer 1");
+    }
+}
+
+#[test]
 fn an_archive_of_docker_25_may_have_several_platforms() {
     let fixture = Fixture::new();
     let entries = ["arm64", "amd64"].map(|architecture| add_platform(&fixture, architecture));
@@ -99,16 +116,21 @@ fn empty_values_in_the_configuration_are_not_set() {
     let (fixture, mut config) = (Fixture::new(), config_of(&[]));
     config["config"] = json!({
         "Entrypoint": null, "Cmd": ["run"], "Env": ["A=b=c"], "User": "", "WorkingDir": "/srv",
-        "Volumes": {"/data": {}}, "Healthcheck": {"Interval": 5, "Timeout": 0},
+        "Volumes": {"/data": {}},
+        "Healthcheck": {"Interval": 5, "Timeout": 0, "StartInterval": 2},
     });
     fixture.write_index(&[fixture.add_manifest(&config, &[])]);
-    let interval = Some(Duration::from_nanos(5));
+    let [interval, start_interval] = [5, 2].map(|nanos| Some(Duration::from_nanos(nanos)));
     let expected = ImageConfig {
         command: vec!["run".into()],
         environment: [("A".into(), "b=c".into())].into(),
         working_dir: Some("/srv".into()),
         volumes: vec!["/data".into()],
-        health_check: Some(ImageHealthCheck { interval, ..ImageHealthCheck::default() }),
+        health_check: Some(ImageHealthCheck {
+            interval,
+            start_interval,
+            ..ImageHealthCheck::default()
+        }),
         ..ImageConfig::default()
     };
     assert_eq!(fixture.unpack("oci:layout").unwrap().config, expected);

@@ -102,15 +102,26 @@ impl LayerFiles<'_> {
 fn apply(image: &Image, layer: &Layer, tree: &mut Tree, files: LayerFiles<'_>) -> io::Result<u64> {
     let allowance = Cell::new(HEADER_BYTES_MAX);
     let mut stream = LayerStream::new(image.store.member(&layer.member)?, &allowance)?;
-    let mut bytes = 0;
+    let (mut bytes, mut data_end, mut failure) = (0, 0, None);
     tree.begin_layer();
     for entry in Archive::new(&mut stream).entries()? {
-        let mut entry = entry?;
+        let mut entry = match entry {
+            Ok(entry) => entry,
+            Err(error) => {
+                failure = Some(error);
+                break;
+            }
+        };
         let name = entry.path()?.into_owned();
         allowance.set(entry.size());
         tree.apply(&name, &mut entry, files).map_err(within(format_args!("{name:?}")))?;
         bytes += entry.size().next_multiple_of(BLOCK_BYTES);
+        data_end = entry.raw_file_position() + entry.size();
         allowance.set(HEADER_BYTES_MAX);
+    }
+    // `umoci insert` omits the padding after the last file, and Docker accepts that.
+    if let Some(error) = failure.filter(|_| !stream.has_ended_in_padding(data_end)) {
+        return Err(error);
     }
     stream.verify(&layer.diff_id).and(Ok(bytes))
 }

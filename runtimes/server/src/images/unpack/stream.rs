@@ -13,11 +13,15 @@ use crate::images::invalid;
 use crate::images::oci::Digest;
 use crate::images::store::{self, GZIP_MAGIC, ZSTD_MAGIC};
 
+const TAR_BLOCK_BYTES: u64 = 512;
+
 pub(super) struct LayerStream<'a> {
     content: Box<dyn Read>,
     hasher: Sha256,
     /// The number of bytes that may still be read.
     allowance: &'a Cell<u64>,
+    position: u64,
+    has_ended: bool,
 }
 
 impl<'a> LayerStream<'a> {
@@ -32,7 +36,13 @@ impl<'a> LayerStream<'a> {
         } else {
             Box::new(stored)
         };
-        Ok(LayerStream { content, hasher: Sha256::new(), allowance })
+        Ok(LayerStream { content, hasher: Sha256::new(), allowance, position: 0, has_ended: false })
+    }
+
+    /// Whether the stream has ended between this end of an entry's data and the next header.
+    pub(super) fn has_ended_in_padding(&self, data_end: u64) -> bool {
+        let next_header = data_end.next_multiple_of(TAR_BLOCK_BYTES);
+        self.has_ended && (data_end..next_header).contains(&self.position)
     }
 
     /// Reads the padding after the last entry, and compares the digest.
@@ -49,6 +59,8 @@ impl Read for LayerStream<'_> {
             return invalid("a header or the padding is too long");
         };
         self.allowance.set(left);
+        self.position += count as u64;
+        self.has_ended |= count == 0 && !buffer.is_empty();
         self.hasher.update(&buffer[..count]);
         Ok(count)
     }
