@@ -46,6 +46,10 @@ pub struct Container {
     pub open_files: Option<u64>,
     /// Whether it has no limit of locked memory.
     pub has_unlimited_memlock: bool,
+    /// Whether set-user-ID and set-group-ID bits have no effect.
+    pub has_no_new_privileges: bool,
+    /// The first umask of its programs, instead of 022.
+    pub umask: Option<u32>,
 }
 
 /// The origin of the files of a [`Container`].
@@ -86,10 +90,33 @@ pub enum MountSource {
     Bind(PathBuf),
     /// Files that other hosts mount too; see [`SharedVolumes`](crate::SharedVolumes).
     Shared(SharedSource),
-    /// A folder in memory, which is empty at each start. It may have a size in bytes below 1 GiB.
-    Tmpfs(Option<u64>),
+    /// A folder in memory, which is empty at each start.
+    Tmpfs(TmpfsOptions),
     /// A file in memory, which has this text at each start.
-    Text(String),
+    Text(String, MountRights),
+}
+
+/// The settings of a [`MountSource::Tmpfs`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TmpfsOptions {
+    /// Its size in bytes, instead of 1 GiB.
+    pub size: Option<u64>,
+    /// Those of its top folder.
+    pub rights: MountRights,
+    /// Whether its files can be neither executed nor mapped as code.
+    pub is_noexec: bool,
+    /// Whether the set-user-ID and set-group-ID bits of its files have no effect.
+    pub is_nosuid: bool,
+}
+
+/// The permissions and the owner of a mount in memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MountRights {
+    /// The default is 0644 for a text, and 1777 for a tmpfs. As in Docker, a tmpfs with an owner
+    /// takes the mode of the image's folder that it hides.
+    pub mode: Option<u32>,
+    /// `USER` or `USER:GROUP`, by name or number. Without one, each user counts as the owner.
+    pub owner: Option<String>,
 }
 
 /// A shared volume, or a part of it.
@@ -125,6 +152,18 @@ pub struct FolderEntry {
     pub is_executable: bool,
 }
 
+impl MountSource {
+    /// The stated owner of a mount in memory.
+    pub fn owner(&self) -> Option<&str> {
+        match self {
+            MountSource::Tmpfs(TmpfsOptions { rights, .. }) | MountSource::Text(_, rights) => {
+                rights.owner.as_deref()
+            }
+            MountSource::Volume(_) | MountSource::Bind(_) | MountSource::Shared(_) => None,
+        }
+    }
+}
+
 impl Root {
     pub(crate) fn folder(&self) -> &Path {
         match self {
@@ -150,7 +189,7 @@ impl Container {
                 MountSource::Bind(source) if replaces_code || !is_in_project(source) => {
                     paths.push(source.display().to_string());
                 }
-                MountSource::Text(_) if replaces_code => paths.push(mount.target.clone()),
+                MountSource::Text(..) if replaces_code => paths.push(mount.target.clone()),
                 _ => {}
             }
         }
@@ -188,9 +227,19 @@ impl Container {
             let mut parents =
                 self.mounts.iter().filter_map(|mount| Path::new(&mount.target).parent());
             let is_folder = real.is_dir() || parents.any(|parent| parent.starts_with(&path));
-            FolderEntry { name, is_folder, is_executable: is_executable(&real) }
+            let is_executable = match self.rights_of_text(&path) {
+                Some(rights) => rights.mode.is_some_and(|mode| mode & 0o111 != 0),
+                None => is_executable(&real),
+            };
+            FolderEntry { name, is_folder, is_executable }
         };
         names.into_iter().filter_map(|name| name.into_string().ok()).map(describe).collect()
+    }
+
+    /// `None` unless a text is mounted at this path.
+    pub fn rights_of_text(&self, path: &Path) -> Option<&MountRights> {
+        let mount = self.mounts.iter().find(|mount| Path::new(&mount.target) == path)?;
+        if let MountSource::Text(_, rights) = &mount.source { Some(rights) } else { None }
     }
 
     /// Follows the links in an absolute path. None of them leads out of the container.

@@ -107,7 +107,7 @@ impl Container {
                 Path::new(&name_of_layer("shared", &shared.name)).join(&shared.part),
                 shared.bind.as_deref(),
             ),
-            MountSource::Tmpfs(_) | MountSource::Text(_) => return None,
+            MountSource::Tmpfs(_) | MountSource::Text(..) => return None,
         };
         if source.is_some_and(Path::is_file) {
             top.push(MOUNTED_FILE);

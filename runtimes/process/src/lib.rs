@@ -68,7 +68,10 @@ use linux as platform;
 #[cfg(not(has_runtime))]
 use unsupported as platform;
 
-pub use container::{Container, FolderEntry, Mount, MountSource, Root, SavedVolume, SharedSource};
+pub use container::{
+    Container, FolderEntry, Mount, MountRights, MountSource, Root, SavedVolume, SharedSource,
+    TmpfsOptions,
+};
 pub use layers::host_paths_behind;
 pub use log_tail::{LogTail, quote_line, trace_line};
 pub use masker::{Masker, Secret, StreamMasker};

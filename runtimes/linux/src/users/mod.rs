@@ -47,6 +47,11 @@ impl Credentials {
         }
     }
 
+    /// Does what `PR_SET_NO_NEW_PRIVS` does.
+    pub fn forbid_new_privileges(&mut self) {
+        self.capabilities.has_no_new_privileges = true;
+    }
+
     /// Whether a capability is in the effective set.
     pub fn has(&self, capability: Capability) -> bool {
         self.capabilities.effective & capability.bit() != 0

@@ -15,6 +15,7 @@ use nix::libc;
 use nix::sys::personality::{self, Persona};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::SigSet;
+use nix::sys::stat::{Mode, umask};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, execve, pipe2, read, setsid};
 use procfs_core::process::MMapPath;
 use seccompiler::{
@@ -120,6 +121,9 @@ fn become_program(
     if stdin.is_terminal() {
         // The first terminal that the leader of a session opens becomes its controlling terminal.
         File::open("/proc/self/fd/0").map_err(cannot("take its terminal"))?;
+    }
+    if let Some(mask) = launch.container.as_ref().and_then(|container| container.umask) {
+        umask(Mode::from_bits_truncate(mask));
     }
     kernel::reset_signals();
     SigSet::empty().thread_set_mask().map_err(cannot("unblock signals"))?;

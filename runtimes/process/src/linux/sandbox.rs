@@ -117,9 +117,10 @@ pub(super) fn mount_tmpfs(target: &Path) -> io::Result<()> {
     Ok(mount(Some("tmpfs"), target, Some("tmpfs"), MsFlags::empty(), options)?)
 }
 
-pub(super) fn shrink_tmpfs(target: &Path, bytes: u64) -> io::Result<()> {
-    let options = format!("size={}", bytes.clamp(1, 1 << 30));
-    Ok(mount(NONE, target, NONE, MsFlags::MS_REMOUNT, Some(options.as_str()))?)
+pub(super) fn remount_tmpfs(target: &Path, bytes: Option<u64>, flags: MsFlags) -> io::Result<()> {
+    // A size of 0 would mean no limit.
+    let options = bytes.map(|bytes| format!("size={}", bytes.max(1)));
+    Ok(mount(NONE, target, NONE, MsFlags::MS_REMOUNT | flags, options.as_deref())?)
 }
 
 pub(super) fn bind(source: &Path, target: &Path) -> io::Result<()> {

@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use seedbed_process::{Container, Mount, MountSource, Root};
+use seedbed_process::{Container, Mount, MountRights, MountSource, Root, TmpfsOptions};
 use seedbed_sim::CrashModel;
 use tempfile::TempDir;
 
@@ -106,7 +106,10 @@ fn this_machine_is_writable_and_never_changes() {
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn the_root_and_the_volumes_lose_only_unsynced_writes() {
-    let container = on_host(vec![volume("/data"), writable("/memory", MountSource::Tmpfs(None))]);
+    let container = on_host(vec![
+        volume("/data"),
+        writable("/memory", MountSource::Tmpfs(TmpfsOptions::default())),
+    ]);
     let script = "say /data/* /tmp/*synced /memory/*
         for folder in /data /tmp /memory; do echo >$folder/synced; done; sync
         for folder in /data /tmp; do echo >$folder/unsynced; done";
@@ -175,7 +178,10 @@ fn mounts_give_the_errors_of_linux() {
         volume("/one"),
         read_only(volume("/fixed")),
         read_only(bind("/app", project.path())),
-        read_only(writable("/run/secrets/key", MountSource::Text("text".to_owned()))),
+        read_only(writable(
+            "/run/secrets/key",
+            MountSource::Text("text".to_owned(), MountRights::default()),
+        )),
         bind("/file", project.path().join("file")),
     ]);
     container.is_read_only = true;
@@ -318,7 +324,7 @@ fn a_run_that_needs_the_raised_limit_is_unknown() {
 #[test]
 #[ignore = "needs user namespaces: see `seedbed doctor`"]
 fn proc_lists_the_mounts() {
-    let memory = read_only(writable("/data/memory", MountSource::Tmpfs(None)));
+    let memory = read_only(writable("/data/memory", MountSource::Tmpfs(TmpfsOptions::default())));
     let script = "say $(grep /data /proc/mounts); say $(df --output=fstype,target /data/memory)";
     let run = service(&on_host(vec![volume("/data"), memory]), script).run(1);
     let mounts = "/dev/root /data ext4 rw 0 0 tmpfs /data/memory tmpfs ro 0 0";

@@ -7,7 +7,7 @@ use seedbed_common::OptionsError;
 use seedbed_common::units::Size;
 use seedbed_format::imports::REFERENCE_START;
 use seedbed_format::programs::MOUNT_PREFIX;
-use seedbed_process::{Container, Mount, MountSource, Root};
+use seedbed_process::{Container, Mount, MountRights, MountSource, Root, TmpfsOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -56,6 +56,26 @@ impl From<RootName> for String {
     }
 }
 
+/// Permission bits, which a scenario writes as an octal text such as `"0755"`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(crate) struct Mode(u32);
+
+impl TryFrom<String> for Mode {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Mode, String> {
+        let bits = u32::from_str_radix(&text, 8).ok().filter(|bits| *bits <= 0o7777);
+        bits.map(Mode).ok_or_else(|| format!("invalid mode `{text}`: use `0000` to `7777`"))
+    }
+}
+
+impl From<Mode> for String {
+    fn from(Mode(bits): Mode) -> String {
+        format!("{bits:04o}")
+    }
+}
+
 /// One mount. Without `volume`, `bind`, `tmpfs` and `content`, it is an anonymous volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -69,19 +89,34 @@ pub(crate) struct MountParams {
     tmpfs: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     size: Option<Size>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    noexec: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    nosuid: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mode: Option<Mode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
     #[serde(default)]
     read_only: bool,
 }
 
 impl MountParams {
     fn sources(&self) -> impl Iterator<Item = MountSource> {
+        let rights = MountRights { mode: self.mode.map(|mode| mode.0), owner: self.owner.clone() };
+        let tmpfs = TmpfsOptions {
+            size: self.size.map(|size| size.0),
+            rights: rights.clone(),
+            is_noexec: self.noexec,
+            is_nosuid: self.nosuid,
+        };
         let sources = [
             self.volume.clone().map(MountSource::Volume),
             self.bind.clone().map(MountSource::Bind),
-            self.tmpfs.then_some(MountSource::Tmpfs(self.size.map(|size| size.0))),
-            self.content.clone().map(MountSource::Text),
+            self.tmpfs.then_some(MountSource::Tmpfs(tmpfs)),
+            self.content.clone().map(|text| MountSource::Text(text, rights)),
         ];
         sources.into_iter().flatten()
     }
@@ -103,12 +138,15 @@ impl ServiceParams {
         }
         for (index, mount) in self.mounts.iter().enumerate() {
             let target = &mount.target;
+            let has_rights = mount.mode.is_some() || mount.owner.is_some();
             let problem = if !target.starts_with('/') || mount.has_target("/") {
                 format!("invalid target `{target}`: use an absolute path other than `/`")
             } else if self.mounts[..index].iter().any(|other| other.has_target(target)) {
                 format!("two mounts have the target `{target}`; remove one")
-            } else if mount.size.is_some() && !mount.tmpfs {
-                "only a `tmpfs` can have a `size`".to_owned()
+            } else if (mount.size.is_some() || mount.noexec || mount.nosuid) && !mount.tmpfs {
+                "only a `tmpfs` can have `size`, `noexec` or `nosuid`".to_owned()
+            } else if has_rights && !mount.tmpfs && mount.content.is_none() {
+                "only a `tmpfs` or a `content` can have `mode` or `owner`".to_owned()
             } else if mount.sources().count() > 1 {
                 "set only one of `volume`, `bind`, `tmpfs` and `content`".to_owned()
             } else {
@@ -155,6 +193,8 @@ impl ServiceParams {
             setup: self.setup.clone(),
             open_files: self.nofile,
             has_unlimited_memlock: self.unlimited_memlock,
+            has_no_new_privileges: self.no_new_privileges,
+            umask: self.umask.map(|mask| mask.0),
         }
     }
 
@@ -190,7 +230,11 @@ pub fn find_test_commands(service: &Value) -> Result<Vec<String>, String> {
             }
             // Without this command, the test would pass and check less than it seems to.
             if !file.is_executable {
-                return Err(format!("the test command `{path}` is not executable: run `chmod +x`"));
+                let help = match container.rights_of_text(Path::new(&path)) {
+                    Some(_) => "give it `mode: \"0755\"`",
+                    None => "run `chmod +x`",
+                };
+                return Err(format!("the test command `{path}` is not executable: {help}"));
             }
             commands.push(path);
         }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::client::{ClientParams, LogPatterns};
-use super::files::{MountParams, RootName};
+use super::files::{Mode, MountParams, RootName};
 use crate::images::ImageError;
 
 pub(crate) type Services = BTreeMap<String, ServiceParams>;
@@ -30,12 +30,17 @@ options! {
         /// Whether it can write only to its mounts.
         pub(crate) read_only: bool = false,
         /// Each has a `target`, and perhaps `read_only` and one of `volume`, `bind`, `tmpfs` and
-        /// `content`.
+        /// `content`. The last two may have `mode` and `owner`, and a `tmpfs` also `size`, `noexec`
+        /// and `nosuid`.
         pub(crate) mounts: Vec<MountParams> = Vec::new(),
         /// The working directory; `/` by default.
         pub(crate) working_dir: Option<String> = None,
         /// `USER` or `USER:GROUP`, by name or number. The default is that of the image, or root.
         pub(crate) user: Option<String> = None,
+        /// Whether set-user-ID and set-group-ID bits have no effect.
+        pub(crate) no_new_privileges: bool = false,
+        /// The first umask of its programs, as an octal text; `"0022"` by default.
+        pub(crate) umask: Option<Mode> = None,
         /// Raises the soft limit of open files that its programs read.
         #[range("0..1048576", usual = "4096..1048576")]
         pub(crate) nofile: Option<u64> = None,
@@ -48,6 +53,9 @@ options! {
         pub(crate) healthcheck: Option<HealthCheck> = None,
         /// The first start waits until these services are `started`, `healthy` or `completed`.
         pub(crate) depends_on: BTreeMap<String, Dependency> = BTreeMap::new(),
+        /// Whether the run goes on without it if it turns unhealthy or exits before it has ever
+        /// been healthy, or if it fails as a job. Other services then no longer wait for it.
+        pub(crate) optional: bool = false,
         /// Whether the program starts again after an exit: `no`, `on-failure` or `always`.
         pub(crate) restart: RestartPolicy = RestartPolicy::No,
         /// The most restarts after exits.
@@ -173,6 +181,12 @@ impl ServiceParams {
     /// Whether the options leave open that the program is meant to end.
     pub(crate) fn may_be_job(&self) -> bool {
         self.job != Some(false) && self.restart != RestartPolicy::Always
+    }
+
+    /// Whether the run may go on without it. A part of the test is never optional.
+    pub(crate) fn is_optional(&self) -> bool {
+        let has_client = self.client != ClientParams::default();
+        self.optional && !self.driver && !has_client && self.test_commands.is_empty()
     }
 
     /// The programs that run before or beside the main one.

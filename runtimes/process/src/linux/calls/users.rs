@@ -17,7 +17,7 @@ use seedbed_linux::users::{Account, Capability, Credentials, write_numbers};
 use syscalls::Sysno;
 
 use super::files::Files;
-use crate::container::Root;
+use crate::container::{Mount, Root};
 use crate::linux::host::{Call, CallResult, Host, Outcome, Processes, SUCCESS, StepLog, Users};
 use crate::linux::native::capabilities;
 use crate::linux::tracee::Tracee;
@@ -128,8 +128,11 @@ pub fn start_users(files: &mut Files, host: &mut Host) -> Result<(), String> {
     let Some(name) = host.launch.user.clone() else { return Ok(()) };
     let root = host.launch.container.as_ref().map(|container| &container.root);
     let has_own_root = root.is_some_and(|root| *root != Root::Host);
+    let mounts = host.launch.container.iter().flat_map(|container| &container.mounts);
+    let owners = Vec::from_iter(mounts.filter_map(|mount| Some((mount, mount.source.owner()?))));
+    let has_named_owner = owners.iter().any(|(_, owner)| owner.contains(char::is_alphabetic));
     // The default user must not make every run depend on this machine's accounts.
-    let needs_files = has_own_root || name != "0";
+    let needs_files = has_own_root || name != "0" || has_named_owner;
     let [users, groups] = ["/etc/passwd", "/etc/group"].map(|path| {
         if needs_files {
             read_accounts(files, &host.processes, &mut host.log, path)
@@ -138,6 +141,10 @@ pub fn start_users(files: &mut Files, host: &mut Host) -> Result<(), String> {
         }
     });
     let account = Account::find(&name, &users, &groups)?;
+    for (Mount { target, .. }, owner) in owners {
+        let Account { owner, .. } = Account::find(owner, &users, &groups)?;
+        files.set_owner(&stat(target.as_str()).map_err(cannot("find a mount"))?, owner);
+    }
     // A home folder of this machine would show the settings of a real user.
     for (name, value) in &mut host.launch.environment {
         if has_own_root && name == "HOME" && value == HOME_FOLDER {
@@ -145,7 +152,11 @@ pub fn start_users(files: &mut Files, host: &mut Host) -> Result<(), String> {
         }
     }
     capabilities::let_children_ignore_modes().map_err(cannot("simulate users"))?;
-    host.users = Users::starting_as(&account);
+    let mut credentials = Credentials::new(&account);
+    if host.launch.container.as_ref().is_some_and(|container| container.has_no_new_privileges) {
+        credentials.forbid_new_privileges();
+    }
+    host.users = Users::starting_as(credentials);
     Ok(())
 }
 
@@ -172,7 +183,7 @@ fn read_accounts(
 pub fn execute_as_user(files: &mut Files, host: &mut Host, caller: Tracee, process: Tracee) {
     let Some(mut credentials) = host.users.credentials(caller) else { return };
     if let Ok(program) = stat(&process.proc_file("exe")) {
-        Rc::make_mut(&mut credentials).execute(files.rights_of(
+        Rc::make_mut(&mut credentials).execute(files.rights_of_program(
             &host.processes,
             &mut host.log,
             &program,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use nix::libc;
-use seedbed_linux::users::{Account, Credentials};
+use seedbed_linux::users::Credentials;
 use seedbed_sim::disk::FileOwner;
 
 use crate::linux::tracee::Tracee;
@@ -24,9 +24,9 @@ pub struct Users {
 }
 
 impl Users {
-    /// The users of a host whose program starts under this account.
-    pub fn starting_as(account: &Account) -> Users {
-        Users { first: Some(Rc::new(Credentials::new(account))), ..Users::default() }
+    /// The users of a host whose program starts with these credentials.
+    pub fn starting_as(credentials: Credentials) -> Users {
+        Users { first: Some(Rc::new(credentials)), ..Users::default() }
     }
 
     pub fn are_simulated(&self) -> bool {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use seedbed_linux::owners::{FileOwners, Ownership};
-use seedbed_process::{Container, Root};
+use seedbed_process::{Container, Mount, MountRights, MountSource, Root, TmpfsOptions};
 use seedbed_sim::CrashModel;
 use seedbed_sim::disk::FileOwner;
 
@@ -85,6 +85,27 @@ fn an_image_decides_what_its_user_may_do() {
     assert_eq!(as_user("70:71").run(1).lines(), ["/home/app old", denied, denied, denied]);
     assert_eq!(as_user("9:staff").run(1).lines(), ["/ old", denied, denied, removed]);
     assert!(obstacle_of(&as_user("ap")).contains("/etc/passwd lacks `ap`"));
+}
+
+#[test]
+#[ignore = "needs user namespaces: see `seedbed doctor`"]
+fn a_tmpfs_with_an_owner_takes_its_mode_from_the_image() {
+    let folder = folder_with(&["closed/file", "plain/file"]);
+    as_root(folder.path());
+    fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
+    let mut owners = FileOwners::default();
+    owners.insert(Path::new("/closed"), 0, Ownership { owner: FileOwner::ROOT, mode: 0o40751 });
+    let tmpfs = |target: &str, owner: Option<&str>| {
+        let rights = MountRights { mode: None, owner: owner.map(str::to_owned) };
+        let source = MountSource::Tmpfs(TmpfsOptions { rights, ..TmpfsOptions::default() });
+        Mount { target: target.to_owned(), source, is_read_only: false }
+    };
+    let root = Root::Image { folder: folder.path().to_owned(), digest: "test".to_owned() };
+    let mounts = vec![tmpfs("/closed", Some("0")), tmpfs("/new", Some("0")), tmpfs("/plain", None)];
+    let script = ": >/new/a; : >/plain/a; fails sh -c ': >/closed/a'";
+    let mut cluster = service_as("7", &Container { root, ..on_host(mounts) }, script);
+    cluster.spec.owners = Some(Arc::new(owners));
+    assert_eq!(cluster.run(1).lines(), ["Permission denied"]);
 }
 
 #[test]

@@ -96,7 +96,30 @@ impl Files {
         self.rights_at(processes, log, identity_of(file), file.st_mode)
     }
 
-    /// The same for the file with this real device, inode and mode.
+    /// The same for a program that starts. On a `nosuid` mount, it has no set-ID bits.
+    pub fn rights_of_program(
+        &mut self,
+        processes: &Processes,
+        log: &mut StepLog,
+        program: &FileStat,
+    ) -> FileRights {
+        let mut rights = self.rights_of(processes, log, program);
+        // The real kernel clears the set-ID bits of a mirror when the supervisor loads its content.
+        if let Some(status) = self.status_on_disk(processes, log, identity_of(program)) {
+            rights.mode = status.mode;
+        }
+        if self.container.nosuid_devices.contains(&program.st_dev) {
+            rights.mode &= !(libc::S_ISUID | libc::S_ISGID);
+        }
+        rights
+    }
+
+    /// Gives a file in memory its first owner.
+    pub fn set_owner(&mut self, file: &FileStat, owner: FileOwner) {
+        self.owners.insert(identity_of(file), Some(owner));
+    }
+
+    /// The rights of the file with this real device, inode and mode.
     fn rights_at(
         &mut self,
         processes: &Processes,

@@ -224,7 +224,7 @@ impl ContainerFiles {
     }
 
     /// Only an image has known owners. The user namespace hides those of real files.
-    fn ownership_in_image(
+    pub(super) fn ownership_in_image(
         &self,
         source: &Source,
         path: &Path,

@@ -58,6 +58,8 @@ pub struct ContainerFiles {
     pub bound_owners: BTreeMap<[u64; 2], Ownership>,
     /// The mirrors that only the supervisor may change.
     read_only_devices: BTreeSet<u64>,
+    /// The mounts on which set-user-ID and set-group-ID bits have no effect.
+    pub nosuid_devices: BTreeSet<u64>,
     /// Invariant: a mount precedes those that hide a part of it.
     mounts: Vec<MountPoint>,
 }

@@ -16,6 +16,8 @@ struct MountEntry {
     source: &'static str,
     kind: &'static str,
     access: &'static str,
+    /// The further options, each with its comma.
+    restrictions: String,
 }
 
 impl ContainerFiles {
@@ -29,10 +31,18 @@ impl ContainerFiles {
             } else {
                 ("/dev/root", "ext4")
             };
-            let is_read_only = self.read_only_devices.contains(&device)
-                || statvfs(path).ok()?.flags().contains(FsFlags::ST_RDONLY);
+            let flags = statvfs(path).ok()?.flags();
+            let is_read_only =
+                self.read_only_devices.contains(&device) || flags.contains(FsFlags::ST_RDONLY);
             let access = if is_read_only { "ro" } else { "rw" };
-            Some(MountEntry { path: path.to_owned(), device, source, kind, access })
+            let mut restrictions = String::new();
+            if self.nosuid_devices.contains(&device) {
+                restrictions += ",nosuid";
+            }
+            if kind == "tmpfs" && flags.contains(FsFlags::ST_NOEXEC) {
+                restrictions += ",noexec";
+            }
+            Some(MountEntry { path: path.to_owned(), device, source, kind, access, restrictions })
         };
         let standard = ["/", "/proc", "/dev", "/dev/shm"].map(Path::new);
         let own = self.mounts.iter().map(|mount| mount.path.as_path());
@@ -42,8 +52,9 @@ impl ContainerFiles {
     /// The text of `/proc/PID/mounts`.
     pub fn list_mounts(&self, disk: &Disk, table: &FileTable) -> String {
         let mut text = String::new();
-        for MountEntry { path, source, kind, access, .. } in self.mount_entries(disk, table) {
-            text += &format!("{source} {} {kind} {access} 0 0\n", escape(&path));
+        for entry in self.mount_entries(disk, table) {
+            let MountEntry { path, source, kind, access, restrictions, .. } = entry;
+            text += &format!("{source} {} {kind} {access}{restrictions} 0 0\n", escape(&path));
         }
         text
     }
@@ -53,10 +64,10 @@ impl ContainerFiles {
         let entries = self.mount_entries(disk, table);
         let mut text = String::new();
         for (index, entry) in entries.iter().enumerate() {
-            let MountEntry { path, device, source, kind, access } = entry;
+            let MountEntry { path, device, source, kind, access, restrictions } = entry;
             let parent = entries[..index].iter().rposition(|outer| path.starts_with(&outer.path));
             text += &format!(
-                "{} {} 0:{} / {} {access} - {kind} {source} {access}\n",
+                "{} {} 0:{} / {} {access}{restrictions} - {kind} {source} {access}\n",
                 index + 1,
                 parent.unwrap_or(0) + 1,
                 table.visible_device(*device),

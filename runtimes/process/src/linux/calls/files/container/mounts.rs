@@ -17,7 +17,7 @@ use seedbed_sim::disk::InstalledInode;
 use super::imports::IfMissing;
 use super::sources::{OpenMount, Source, SourceKind};
 use super::{MountPoint, OpenSources, as_path};
-use crate::container::{Container, Mount, MountSource, Root};
+use crate::container::{Container, Mount, MountRights, MountSource, Root, TmpfsOptions};
 use crate::layers::{MOUNTED_FILE, name_of_layer, name_of_root};
 use crate::linux::calls::files::{Files, identity_of, mirror};
 use crate::linux::host::{Host, StepLog};
@@ -28,6 +28,8 @@ use crate::wire::{DATA_FOLDER, HOME_FOLDER, Launch};
 
 /// A container shares these folders with the outer root.
 const SYSTEM_FOLDERS: [&str; 3] = ["proc", "seedbed", "sys"];
+/// A tmpfs may always have this size, and a larger one if the host has that much memory.
+const TMPFS_BYTES: u64 = 1 << 30;
 
 /// The real folder with which a layer starts.
 pub struct LayerSource {
@@ -43,6 +45,7 @@ pub struct TreeBuilder<'a> {
     pub tree: Vec<TreeEntry>,
     /// The first mount point of each layer, by its name.
     pub layers: BTreeMap<String, PathBuf>,
+    tmpfs_bytes_max: u64,
 }
 
 impl TreeBuilder<'_> {
@@ -120,20 +123,18 @@ impl TreeBuilder<'_> {
             return self.mount_shared(&mount, shared, source);
         }
         let original = source.as_ref().and_then(|source| source.find(Path::new("")));
-        let is_file = matches!(mount.source, MountSource::Text(_))
+        let is_file = matches!(mount.source, MountSource::Text(..))
             || original.as_ref().is_some_and(|original| original.kind() == libc::S_IFREG);
         let path = self.mount_point(&mount.target, !is_file)?;
         let mut real = None;
         match (&mount.source, source) {
             (MountSource::Shared(_), _) => unreachable!("handled above"),
-            (MountSource::Tmpfs(size), _) => {
-                self.mount_memory(&path)?;
-                if let Some(bytes) = size {
-                    sandbox::shrink_tmpfs(&path, *bytes)?;
-                }
-            }
-            (MountSource::Text(text), _) => {
+            (MountSource::Tmpfs(options), _) => self.mount_tmpfs(&path, options)?,
+            (MountSource::Text(text, rights), _) => {
                 fs::write(self.spare_path(), text)?;
+                if let Some(mode) = rights.mode {
+                    fs::set_permissions(self.spare_path(), Permissions::from_mode(mode))?;
+                }
                 bind(&self.spare_path(), &path)?;
             }
             (MountSource::Volume(name), _) => {
@@ -159,7 +160,7 @@ impl TreeBuilder<'_> {
             }
         }
         if mount.is_read_only
-            && matches!(mount.source, MountSource::Tmpfs(_) | MountSource::Text(_))
+            && matches!(mount.source, MountSource::Tmpfs(_) | MountSource::Text(..))
         {
             kernel::make_read_only(&path)?;
         }
@@ -192,6 +193,29 @@ impl TreeBuilder<'_> {
         let mut source = source.clone();
         source.binds_files = false;
         Some(LayerSource { source, path: path.to_owned() })
+    }
+
+    fn mount_tmpfs(&mut self, path: &Path, options: &TmpfsOptions) -> io::Result<()> {
+        let MountRights { mode, owner } = &options.rights;
+        let mode = mode.or_else(|| self.mode_in_image(path).filter(|_| owner.is_some()));
+        let device = self.mount_memory(path)?;
+        if let Some(mode) = mode {
+            fs::set_permissions(path, Permissions::from_mode(mode))?;
+        }
+        // The real kernel executes the programs, but the supervisor changes their user.
+        if options.is_nosuid {
+            self.files.container.nosuid_devices.insert(device);
+        }
+        let flags = if options.is_noexec { MsFlags::MS_NOEXEC } else { MsFlags::empty() };
+        let bytes = options.size.map(|bytes| bytes.min(self.tmpfs_bytes_max));
+        sandbox::remount_tmpfs(path, bytes, flags)
+    }
+
+    /// The permissions of the image's folder at this path. Other roots only stand in for an image.
+    fn mode_in_image(&self, path: &Path) -> Option<u32> {
+        let LayerSource { source, path } = self.source_of_volume(path)?;
+        let folder = source.find(&path)?;
+        Some(self.files.container.ownership_in_image(&source, &path, &folder)?.mode & 0o7777)
     }
 
     /// Returns the device.
@@ -293,8 +317,13 @@ pub fn enter_container(
     for (inode, origin) in &disk.origins {
         files.container.note_import(*inode, as_path(origin));
     }
-    let mut builder =
-        TreeBuilder { files, log: &mut host.log, tree: disk.tree, layers: BTreeMap::new() };
+    let mut builder = TreeBuilder {
+        files,
+        log: &mut host.log,
+        tree: disk.tree,
+        layers: BTreeMap::new(),
+        tmpfs_bytes_max: host.launch.memory_bytes.max(TMPFS_BYTES),
+    };
     builder.enter_root(&container, sources.root).map_err(cannot("build its root"))?;
     for open in mounts {
         let action = format!("mount `{}`", open.mount.target);
@@ -313,13 +342,14 @@ fn standard_mounts(launch: &Launch) -> Vec<OpenMount> {
         let mount = Mount { target, source, is_read_only: false };
         mounts.push(OpenMount { mount, source: None });
     };
+    let file_with = |text| MountSource::Text(text, MountRights::default());
     add(HOME_FOLDER.to_owned(), MountSource::Volume(HOME_FOLDER.to_owned()));
-    add("/.dockerenv".to_owned(), MountSource::Text(String::new()));
-    add("/etc/hostname".to_owned(), MountSource::Text(format!("{}\n", launch.host_name)));
+    add("/.dockerenv".to_owned(), file_with(String::new()));
+    add("/etc/hostname".to_owned(), file_with(format!("{}\n", launch.host_name)));
     for (name, text) in sandbox::resolver_files(launch) {
         // As in Docker, a root keeps its own order of sources.
         if name != "nsswitch.conf" {
-            add(format!("/etc/{name}"), MountSource::Text(text));
+            add(format!("/etc/{name}"), file_with(text));
         }
     }
     mounts

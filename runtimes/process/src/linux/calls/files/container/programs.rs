@@ -5,7 +5,7 @@ use std::path::{self, Path, PathBuf};
 
 use seedbed_format::programs::is_executable;
 
-use crate::container::Root;
+use crate::container::{Container, Root};
 use crate::linux::calls::files::Files;
 use crate::linux::host::Host;
 
@@ -31,8 +31,11 @@ pub fn find_program(files: &mut Files, host: &mut Host, name: &str) -> Result<St
         Some(Root::Folder(folder)) => format!("in `{}` or in a mount", folder.display()),
         Some(Root::Image { .. }) => "in its image or in a mount".to_owned(),
     };
+    let is_text = |container: &Container| container.rights_of_text(Path::new(name)).is_some();
     Err(if !name.contains('/') {
         format!("`{name}` does not exist {place}. Its PATH is {folders}")
+    } else if launch.container.as_ref().is_some_and(is_text) {
+        format!("`{name}` is not an executable file: give it `mode: \"0755\"`")
     } else if Path::new(name).exists() {
         format!("`{name}` is not an executable file: run `chmod +x` on its source")
     } else {
