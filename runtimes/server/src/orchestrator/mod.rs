@@ -288,7 +288,7 @@ impl Orchestrator {
     /// A service for which the phase waits.
     pub(crate) fn awaited_service(&self) -> Option<&str> {
         let with_task = self.tests.tasks.values().next().map(|task| task.command.service.as_str());
-        let is_down = |name: &&str| !self.service(name).driver && !self.services[*name].is_up;
+        let is_down = |name: &&str| !self.service(name).driver && self.services[*name].is_pending();
         let down = || self.unfinished().filter(is_down).min_by_key(|name| self.has_excuse(name));
         match self.phase {
             Phase::Starting | Phase::Recovering => down(),
@@ -304,7 +304,7 @@ impl Orchestrator {
 
     /// Whether another service is the more likely cause of this one's delay.
     fn has_excuse(&self, name: &str) -> bool {
-        let is_down = |other: &String| !self.services[other].is_up;
+        let is_down = |other: &String| self.services[other].is_pending();
         self.services[name].stage == Stage::Waiting
             || self.service(name).depends_on.keys().any(is_down)
     }
@@ -347,7 +347,7 @@ impl Orchestrator {
         if self.rollout.is_done() {
             return;
         }
-        if self.rollout.awaited.as_ref().is_some_and(|name| self.services[name].is_up) {
+        if self.rollout.awaited.as_ref().is_some_and(|name| !self.services[name].is_pending()) {
             self.rollout.finish_step(now);
         }
         while let Some(step) = self.rollout.take_due(now) {

@@ -25,7 +25,7 @@ pub(crate) enum Stage {
     Restarting {
         at: Duration,
     },
-    /// It has done its work, and never runs again.
+    /// It has done its work, or has failed and is optional. It never runs again.
     Completed,
     /// Its exit has violated an invariant.
     Failed,
@@ -66,6 +66,8 @@ pub(crate) struct ServiceState {
     /// Whether the options say that it is a job. It is then up only after an exit with 0.
     pub(crate) is_job: bool,
     has_completed: bool,
+    /// Whether it is optional, and has failed its first start.
+    pub(crate) has_failed_start: bool,
     /// Whether it has reported that the setup of the whole application is complete.
     pub(crate) has_reported_setup: bool,
     /// The restarts after its own exits.
@@ -105,9 +107,19 @@ impl ServiceState {
     pub(crate) fn satisfies(&self, dependency: Dependency) -> bool {
         match dependency {
             Dependency::Started => !matches!(self.stage, Stage::Waiting | Stage::Absent),
-            Dependency::Healthy => self.has_been_healthy,
-            Dependency::Completed => self.has_completed,
+            Dependency::Healthy => self.has_been_healthy || self.has_failed_start,
+            Dependency::Completed => self.has_completed || self.has_failed_start,
         }
+    }
+
+    /// Whether the run goes on without this optional service. That ends once it is healthy.
+    pub(crate) fn is_skipped(&self) -> bool {
+        self.has_failed_start && !self.has_been_healthy
+    }
+
+    /// Whether the run still has to wait for it to come up.
+    pub(crate) fn is_pending(&self) -> bool {
+        !self.is_up && !self.is_skipped()
     }
 
     pub(crate) fn has_listened(&self) -> bool {
@@ -191,6 +203,8 @@ impl ServiceState {
         self.is_up = has_done_work;
         self.has_completed |= has_done_work;
 
+        let has_succeeded = if self.is_job { self.has_completed } else { self.has_been_healthy };
+        let is_tolerated = params.is_optional() && !has_succeeded;
         // A fault may have failed the job of an upgrade, so an operator would run it again.
         let is_retried = self.is_deployed() && self.is_job && !is_success && follows_fault;
         if is_retried || self.allows_restart(params, is_success) {
@@ -201,9 +215,13 @@ impl ServiceState {
             // The attempts of a crash loop differ in length.
             self.watch_time = self.watch_time.max(uptime + uptime / 4 + STABLE_UPTIME);
             self.stage = Stage::Restarting { at: at + self.restart_delay };
+            // Docker counts an exit as unhealthy, but waits for the last attempt of a job.
+            self.has_failed_start |= is_tolerated && !self.is_job;
             return ExitVerdict::RestartsAfter(self.restart_delay);
         }
-        if has_done_work {
+        if has_done_work || is_tolerated {
+            self.has_failed_start |= !has_done_work;
+            self.is_up = true;
             self.stage = Stage::Completed;
             return ExitVerdict::Completed;
         }
