@@ -33,6 +33,8 @@ pub const UPGRADE_TESTED: &str = "upgrade-tested";
 pub const FAULTS_DONE: &str = "faults-done";
 /// The milestone of a run that starts from the disks of the first boot.
 pub const WARM_BOOT: &str = "warm-boot";
+/// The milestone of a run that goes on without an optional service.
+pub const OPTIONAL_FAILED: &str = "optional-failed";
 /// A healed run goes on until it reaches this milestone.
 const TEST_COMPLETE: &str = "test-complete";
 
@@ -210,6 +212,9 @@ fn test_milestones() -> Vec<Milestone<ServiceHost>> {
         }),
         milestone("services-up", "all services but the drivers are up", |run| {
             run.phase > Phase::Starting
+        }),
+        milestone(OPTIONAL_FAILED, "an optional service fails its first start", |run| {
+            run.services.values().any(|state| state.has_failed_start)
         }),
         milestone("setup-reported", "a program reports that setup is complete", |run| {
             run.is_setup_reported()

@@ -6,7 +6,9 @@ use seedbed_commands::Console;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::read_rows;
-use seedbed_server::{UPGRADE_TESTED, WARM_BOOT, describe_application, spared_volumes};
+use seedbed_server::{
+    OPTIONAL_FAILED, UPGRADE_TESTED, WARM_BOOT, describe_application, spared_volumes,
+};
 
 use crate::translate::Application;
 
@@ -25,6 +27,7 @@ struct Totals {
     good_answers: u64,
     tested_upgrades: u64,
     warm_boots: u64,
+    has_optional_failure: bool,
     /// The time from the start of the faults until the end, in nanoseconds.
     working_time: u64,
 }
@@ -43,6 +46,7 @@ impl Totals {
             if row.record.milestones.contains_key(UPGRADE_TESTED) {
                 totals.tested_upgrades += 1;
             }
+            totals.has_optional_failure |= row.record.milestones.contains_key(OPTIONAL_FAILED);
             Ok(())
         });
         totals
@@ -71,8 +75,14 @@ pub(crate) fn describe_pass(
     calm: Option<&RunRecord>,
     folder: &Path,
 ) {
-    let Totals { runs, good_answers: answers, tested_upgrades, warm_boots, working_time: time } =
-        Totals::read(folder);
+    let Totals {
+        runs,
+        good_answers: answers,
+        tested_upgrades,
+        warm_boots,
+        has_optional_failure,
+        working_time: time,
+    } = Totals::read(folder);
     if unit.scenario.faults.is_empty() {
         console.conclude("without faults".to_owned());
     } else {
@@ -96,6 +106,9 @@ pub(crate) fn describe_pass(
             "The runs had {percent} % as many successful answers per second as the run without \
              faults.\n"
         ));
+    }
+    if has_optional_failure {
+        console.conclude("a service with `required: false` failed to start".to_owned());
     }
     if let Some(workload) = &application.plan.workload {
         console.print_aside(&format!("Each history of `{}` passed its checks.\n", workload.name));

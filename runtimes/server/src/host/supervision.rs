@@ -304,12 +304,18 @@ impl ServiceHost {
             container.start_tasks(ctx, name, &mut orchestrator.tests);
         }
 
-        // `docker compose up` gives up here too.
-        if container.health.as_ref().is_some_and(HealthMonitor::is_unhealthy)
-            && !state.has_been_healthy
+        let has_failed_start = container.health.as_ref().is_some_and(HealthMonitor::is_unhealthy)
+            && !state.has_been_healthy;
+        if has_failed_start && self.service.is_optional() && !state.is_job {
+            if !state.has_failed_start {
+                ctx.note(|| "is unhealthy, but optional".to_owned());
+                orchestrator.update(name).has_failed_start = true;
+            }
+        } else if has_failed_start
             && !state.is_deployed()
             && is_awaited(orchestrator.params.services_of(state.version), name, Dependency::Healthy)
         {
+            // `docker compose up` gives up here too.
             let (host, problem) =
                 (ctx.me(), self.why_down(state, RunView::of(ctx).simulated_time()));
             let message = format!("{host} is unhealthy, so its dependents cannot start: {problem}");

@@ -52,7 +52,8 @@ impl Orchestrator {
     }
 
     pub(crate) fn completed_jobs(&self) -> BTreeMap<String, CompletedJob> {
-        let jobs = self.services.iter().filter(|(_, state)| state.stage == Stage::Completed);
+        let is_done = |job: &ServiceState| job.stage == Stage::Completed && !job.has_failed_start;
+        let jobs = self.services.iter().filter(|(_, state)| is_done(state));
         jobs.map(|(name, job)| (name.clone(), self.describe_job(name, job))).collect()
     }
 
@@ -72,7 +73,7 @@ impl Orchestrator {
     pub(super) fn is_skipped_job_pending(&self, name: &str, wanted: Dependency) -> bool {
         let job = self.first_boot.as_ref().and_then(|boot| boot.completed_jobs.get(name));
         let Some(job) = job.filter(|_| self.phase == Phase::Starting) else { return false };
-        let is_one_down = job.awaited.iter().any(|other| !self.services[other].is_up);
+        let is_one_down = job.awaited.iter().any(|other| self.services[other].is_pending());
         !self.are_dependencies_met(name) || (wanted == Dependency::Completed && is_one_down)
     }
 
