@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use seedbed_scenarios::format::Error;
-use seedbed_scenarios::format::names::nearest;
+use seedbed_scenarios::format::names::{nearest, suggest};
+use seedbed_scenarios::format::{Error, Errors};
 use serde_json::{Value, json};
 
+use super::service::{DEFAULT_MEMLOCK_BYTES, parse_no_new_privileges, read_soft_limit};
 use crate::read::{Node, Result};
 
 #[derive(Clone, Copy)]
@@ -19,28 +20,36 @@ pub(super) enum Treatment {
     Noted(&'static str),
     /// The result may depend on the key, but seedbed cannot honour it, for this reason.
     Rejected(&'static str),
+    /// The key is true by default, and seedbed cannot honour `false`, for this reason.
+    RejectedIfFalse(&'static str),
     /// The value decides.
     ByValue(fn(&Node) -> Treatment),
     /// The value has keys of its own.
     Nested(KeyTable),
 }
-use Treatment::{Accepted, ByValue, Nested, Noted, Rejected};
+use Treatment::{Accepted, ByValue, Nested, Noted, Rejected, RejectedIfFalse};
 
 /// Keys, separated by spaces, and their treatment.
 pub(super) type KeyTable = &'static [(&'static str, Treatment)];
 
 const ENGINE: Treatment = Noted("no container engine runs");
 const OUTSIDE: Treatment = Noted("the services reach only each other");
-const CPU: Treatment = Noted("computing takes no simulated time");
+const SWARM: Treatment = Noted("Compose does not use these settings of Swarm either");
+const CPU_SHARE: Treatment = Noted("services do not compete for cores");
+const MEMORY_SHARE: Treatment = Noted("services do not compete for memory");
+const OTHER_ENGINE: Treatment = Rejected("only Docker's default containers are simulated");
+const OTHER_NETWORK: Treatment = Rejected("only Docker's default networks are simulated");
 const PRIVILEGES: Treatment = Rejected("all services have the same fixed privileges");
 const KERNEL: Treatment = Rejected("the simulated kernel has fixed settings");
 const DEVICES: Treatment = Rejected("a simulated host has no further devices");
 const ADDRESSES: Treatment = Rejected("seedbed chooses the addresses; use the names of services");
 const EXTERNAL: Treatment = Rejected("only the parts that the file defines are simulated");
+const INNER_MOUNTS: Treatment = Rejected("a bind mount treats the mounts in it like its own files");
 const OWN_HOST: Treatment = Rejected("each service runs on a host of its own");
 
 pub(super) const TOP: KeyTable = &[
     ("version name include services networks volumes secrets configs models", Accepted),
+    ("jobs", ByValue(treat_jobs)),
     (
         "x-seedbed",
         Nested(&[
@@ -51,8 +60,9 @@ pub(super) const TOP: KeyTable = &[
 ];
 
 pub(super) const SERVICE: KeyTable = &[
-    ("image build command entrypoint environment env_file working_dir user", Accepted),
-    ("volumes tmpfs secrets configs read_only mem_limit", Accepted),
+    ("image build command entrypoint environment env_file working_dir user umask", Accepted),
+    ("volumes tmpfs secrets configs read_only mem_limit shm_size", Accepted),
+    ("cpus cpuset cpu_quota cpu_period", Accepted),
     ("networks links hostname container_name", Accepted),
     ("depends_on restart scale profiles extends labels label_file annotations", Accepted),
     (
@@ -62,15 +72,17 @@ pub(super) const SERVICE: KeyTable = &[
     ("x-seedbed", Nested(&[("root driver job setup client log", Accepted)])),
     ("deploy", Nested(DEPLOY)),
     ("ports expose", Noted("the services reach all ports of each other, and none is published")),
-    ("attach develop logging pull_policy pull_refresh_after platform runtime isolation", ENGINE),
-    ("cgroup cgroup_parent userns_mode tty", ENGINE),
-    ("cpus cpuset cpu_count cpu_percent cpu_shares cpu_quota cpu_period", CPU),
-    ("cpu_rt_period cpu_rt_runtime", CPU),
-    (
-        "mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj",
-        Noted("services do not compete for memory"),
-    ),
-    ("shm_size", Noted("/dev/shm holds 1 GiB")),
+    ("attach develop pull_policy pull_refresh_after", ENGINE),
+    ("isolation cpu_count cpu_percent", Noted("these settings are for Windows")),
+    ("logging", ByValue(treat_logging)),
+    ("platform", ByValue(|name| only(name, "linux linux/amd64 linux/x86_64 amd64", OTHER_ENGINE))),
+    ("runtime", ByValue(|name| only(name, "runc crun io.containerd.runc.v2", OTHER_ENGINE))),
+    ("cgroup", ByValue(|mode| only(mode, "private", OWN_HOST))),
+    ("userns_mode", ByValue(|mode| only(mode, "host", PRIVILEGES))),
+    ("cgroup_parent", Rejected("the limits of that group are not known")),
+    ("tty", Rejected("a service has no terminal, which changes how programs buffer and prompt")),
+    ("cpu_shares cpu_rt_period cpu_rt_runtime", CPU_SHARE),
+    ("mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj", MEMORY_SHARE),
     ("stop_signal stop_grace_period init stdin_open", Accepted),
     ("dns", ByValue(treat_dns)),
     ("extra_hosts", ByValue(treat_extra_hosts)),
@@ -93,38 +105,62 @@ pub(super) const SERVICE: KeyTable = &[
 
 const DEPLOY: KeyTable = &[
     ("replicas labels", Accepted),
-    ("mode endpoint_mode placement update_config rollback_config", ENGINE),
-    ("restart_policy", Nested(&[("condition max_attempts", Accepted), ("delay window", ENGINE)])),
+    ("mode endpoint_mode placement update_config rollback_config", SWARM),
+    ("restart_policy", Nested(&[("condition max_attempts", Accepted), ("delay window", SWARM)])),
     (
         "resources",
         Nested(&[
-            ("limits", Nested(&[("memory", Accepted), ("cpus", CPU), ("pids", KERNEL)])),
+            ("limits", Nested(&[("memory cpus", Accepted), ("pids", KERNEL)])),
             (
                 "reservations",
-                Nested(&[("cpus memory", ENGINE), ("devices generic_resources", DEVICES)]),
+                Nested(&[
+                    ("cpus", CPU_SHARE),
+                    ("memory", MEMORY_SHARE),
+                    ("devices generic_resources", DEVICES),
+                ]),
             ),
         ]),
     ),
 ];
 
+/// An entry of `depends_on`. Its `restart` applies only to `docker compose restart`.
+pub(super) const DEPENDENCY: KeyTable = &[("condition required restart", Accepted)];
+
+/// An entry of `env_file`.
+pub(super) const ENV_FILE: KeyTable = &[("path required format", Accepted)];
+
 /// The settings of a service for one of its networks.
 pub(super) const ATTACHMENT: KeyTable = &[
     ("aliases", Accepted),
-    ("priority gw_priority driver_opts", ENGINE),
+    ("priority gw_priority", Noted("a service has one address for all its networks")),
+    ("driver_opts", OTHER_NETWORK),
+    ("use_service_name_alias", RejectedIfFalse("the name of a service always resolves")),
     ("ipv4_address ipv6_address link_local_ips mac_address interface_name", ADDRESSES),
 ];
 
 pub(super) const NETWORK: KeyTable = &[
-    ("name labels", Accepted),
-    ("driver driver_opts attachable enable_ipv4", ENGINE),
+    ("name", ByValue(treat_network_name)),
+    ("labels", Accepted),
+    ("attachable", ENGINE),
+    ("driver", ByValue(|name| only(name, "bridge overlay", OTHER_NETWORK))),
+    ("driver_opts", ByValue(treat_network_options)),
+    ("enable_ipv4", RejectedIfFalse("each service has an IPv4 address")),
     ("external internal", OUTSIDE),
     ("ipam enable_ipv6", ADDRESSES),
 ];
 
 pub(super) const MOUNT: KeyTable = &[
     ("type source target read_only", Accepted),
-    ("consistency bind", ENGINE),
-    ("tmpfs", Nested(&[("size", Accepted), ("mode", Noted("each user can write to a tmpfs"))])),
+    ("consistency", ENGINE),
+    (
+        "bind",
+        Nested(&[
+            ("create_host_path", Accepted),
+            ("propagation selinux", ENGINE),
+            ("recursive", ByValue(|mode| only(mode, "enabled readonly", INNER_MOUNTS))),
+        ]),
+    ),
+    ("tmpfs", Nested(&[("size mode", Accepted)])),
     (
         "volume",
         Nested(&[
@@ -137,7 +173,7 @@ pub(super) const MOUNT: KeyTable = &[
 
 pub(super) const VOLUME: KeyTable = &[
     ("name labels", Accepted),
-    ("driver", ENGINE),
+    ("driver", ByValue(|name| only(name, "local", Rejected("each volume is on a local disk")))),
     ("external driver_opts", Rejected("the volume would lack any data that it has now")),
 ];
 
@@ -147,9 +183,52 @@ pub(super) const PROVIDED_FILE: KeyTable = &[
     ("external driver driver_opts template_driver", EXTERNAL),
 ];
 
-/// The use of a secret or a config.
-pub(super) const FILE_GRANT: KeyTable =
-    &[("source target", Accepted), ("uid gid mode", Noted("the service's user can read the file"))];
+/// The use of a secret or a config that has a `file`.
+pub(super) const FILE_GRANT: KeyTable = &[
+    ("source target", Accepted),
+    (
+        "uid gid mode",
+        Noted("Compose does not apply these to a secret or config with `file` either"),
+    ),
+];
+
+/// The use of one that has `content` or `environment`.
+pub(super) const TEXT_GRANT: KeyTable = &[("source target uid gid mode", Accepted)];
+
+/// The `usual` values, which spaces separate, describe what seedbed does anyway.
+fn only(value: &Node, usual: &str, otherwise: Treatment) -> Treatment {
+    let text = value.template().unwrap_or_default();
+    if usual.split(' ').any(|other| other == text) { ENGINE } else { otherwise }
+}
+
+fn treat_jobs(jobs: &Node) -> Treatment {
+    if jobs.entries().any(|(_, job)| !job.items_of("triggers.schedule").is_empty()) {
+        Rejected("scheduled jobs do not run; use a service that sleeps between its rounds")
+    } else {
+        Noted("a job without a schedule runs only on request")
+    }
+}
+
+/// Other drivers send the log to an address, which may be that of a service.
+fn treat_logging(logging: &Node) -> Treatment {
+    let elsewhere = Rejected("seedbed keeps the log, and sends it nowhere");
+    let treat_driver = |name| only(name, "json-file local journald none", elsewhere);
+    logging.get("driver").map_or(ENGINE, treat_driver)
+}
+
+/// Docker's own networks `host` and `none` are modes.
+fn treat_network_name(name: &Node) -> Treatment {
+    let is_mode = name.template().is_ok_and(|name| name == "host" || name == "none");
+    if is_mode { OTHER_NETWORK } else { Accepted }
+}
+
+/// These options concern only the machine around a network. `enable_icc`, for one, does not.
+fn treat_network_options(options: &Node) -> Treatment {
+    const OUTER: [&str; 4] =
+        ["bridge.name", "bridge.host_binding_ipv4", "bridge.enable_ip_masquerade", "driver.mtu"];
+    let is_outer = |name: &str| OUTER.contains(&name.trim_start_matches("com.docker.network."));
+    if options.entries().all(|(name, _)| is_outer(name)) { ENGINE } else { OTHER_NETWORK }
+}
 
 /// A public server knows no service, but a private one may be a service itself.
 fn treat_dns(servers: &Node) -> Treatment {
@@ -159,9 +238,10 @@ fn treat_dns(servers: &Node) -> Treatment {
     if servers.texts().is_ok_and(|all| all.iter().all(is_public)) { OUTSIDE } else { ADDRESSES }
 }
 
+/// Through the machine, a service could reach the published ports of the others.
 fn treat_extra_hosts(hosts: &Node) -> Treatment {
-    let is_outside = hosts.entries().all(|(_, address)| address.to_json() == "host-gateway");
-    if is_outside { OUTSIDE } else { ADDRESSES }
+    let is_machine = hosts.entries().all(|(_, address)| address.to_json() == "host-gateway");
+    if is_machine { Rejected("the services cannot reach this machine") } else { ADDRESSES }
 }
 
 fn treat_network_mode(mode: &Node) -> Treatment {
@@ -169,10 +249,17 @@ fn treat_network_mode(mode: &Node) -> Treatment {
 }
 
 fn treat_security_options(options: &Node) -> Treatment {
-    let is_in_effect = |option: &String| {
-        ["no-new-privileges", "unconfined", "disable"].iter().any(|word| option.contains(word))
-    };
-    if options.texts().is_ok_and(|all| all.iter().all(is_in_effect)) { ENGINE } else { PRIVILEGES }
+    const WITHOUT_PROFILE: [&str; 4] =
+        ["seccomp=unconfined", "apparmor=unconfined", "label=disable", "disable"];
+    let Ok(mut others) = options.texts() else { return PRIVILEGES };
+    others.retain(|option| parse_no_new_privileges(option).is_none());
+    if others.is_empty() {
+        Accepted
+    } else if others.iter().all(|other| WITHOUT_PROFILE.contains(&&*other.replace(':', "="))) {
+        Noted("seedbed applies no security profile")
+    } else {
+        PRIVILEGES
+    }
 }
 
 fn treat_added_capabilities(capabilities: &Node) -> Treatment {
@@ -186,19 +273,28 @@ fn treat_added_capabilities(capabilities: &Node) -> Treatment {
     if adds_nothing { Noted("root has these capabilities by default") } else { PRIVILEGES }
 }
 
-/// Files usually raise the limits. Only a low limit is meant to have an effect.
+/// Files usually lift a limit that a program could reach. Any other value is meant to stop it.
 fn treat_ulimits(limits: &Node) -> Treatment {
-    const HIGH: u32 = 4096;
-    let is_low =
-        |limit: &Node| limit.get("soft").unwrap_or(limit).count().is_ok_and(|soft| soft < HIGH);
-    let has_low = limits.entries().any(|(name, limit)| name != "core" && is_low(limit));
-    if has_low {
-        KERNEL
-    } else if limits.entries().all(|(name, _)| matches!(name, "nofile" | "memlock")) {
-        Accepted
-    } else {
-        Noted("seedbed raises only `nofile` and `memlock`")
+    /// A run is unknown if it needs more files or threads.
+    const HIGH: u64 = 4096;
+    const UNLIMITED: u64 = u64::MAX;
+    const STACK_BYTES: u64 = 8 << 20;
+
+    let mut treatment = Accepted;
+    for (name, limit) in limits.entries() {
+        match (name, read_soft_limit(limit)) {
+            ("nofile", Ok(HIGH..) | Err(_))
+            | ("memlock", Ok(DEFAULT_MEMLOCK_BYTES | UNLIMITED) | Err(_)) => {}
+            ("core", _)
+            | ("nproc", Ok(HIGH..))
+            | ("stack", Ok(STACK_BYTES))
+            | ("as" | "cpu" | "data" | "fsize" | "locks" | "rss" | "rttime", Ok(UNLIMITED)) => {
+                treatment = Noted("no run reaches a limit other than `nofile` and `memlock`");
+            }
+            _ => return KERNEL,
+        }
     }
+    treatment
 }
 
 const ERRORS_MAX: usize = 100;
@@ -209,7 +305,7 @@ pub(super) struct Diagnostics {
     pub errors: Vec<Error>,
     /// The keys without effect, by reason.
     pub noted: BTreeMap<&'static str, BTreeSet<String>>,
-    /// The rejected keys that the user allows seedbed to ignore.
+    /// The rejected or unknown keys that the user allows seedbed to ignore.
     pub ignorable: Vec<String>,
     /// The keys of `ignorable` that the files have.
     pub ignored: BTreeSet<String>,
@@ -253,9 +349,8 @@ impl Diagnostics {
                 key.strip_prefix("x-").is_some_and(|name| nearest(name, ["seedbed"]).is_none());
             if let Some((_, treatment)) = row {
                 self.treat(key, value, *treatment);
-            } else if !is_extension && self.errors.len() < ERRORS_MAX {
-                let valid = table.iter().flat_map(|(keys, _)| keys.split(' '));
-                self.keep::<()>(Err(value.unknown("key", key, valid)));
+            } else if !is_extension && !self.ignores(key) && self.errors.len() < ERRORS_MAX {
+                self.keep::<()>(Err(unknown_key(key, value, table)));
             }
         }
     }
@@ -265,6 +360,11 @@ impl Diagnostics {
         match treatment {
             Accepted => {}
             Nested(table) => self.classify(value, table),
+            RejectedIfFalse(reason) => {
+                if !value.is_null() && self.keep(value.revealed().flag()) == Some(false) {
+                    self.reject(value, key, reason);
+                }
+            }
             _ if unset.contains(&value.revealed().to_json()) => {}
             Noted(reason) => {
                 self.noted.entry(reason).or_default().insert(key.to_owned());
@@ -273,4 +373,14 @@ impl Diagnostics {
             ByValue(decide) => self.treat(key, value, decide(&value.revealed())),
         }
     }
+}
+
+/// A key without a similar one is more likely new in Compose than misspelt.
+fn unknown_key(key: &str, value: &Node, table: KeyTable) -> Errors {
+    let valid = Vec::from_iter(table.iter().flat_map(|(keys, _)| keys.split(' ')));
+    let mut help = suggest(key, valid.iter().copied()).unwrap_or_default();
+    if nearest(key, valid).is_none() {
+        help += &format!(". If the test does not depend on it, add `--ignore {key}`");
+    }
+    value.error_with_help(format!("unknown key `{key}`"), help)
 }

@@ -1,13 +1,17 @@
 //! Turns the merged Compose files into hosts, and those into a scenario.
 
+mod cores;
+mod dependencies;
 mod files;
 mod keys;
+mod modes;
 mod mounts;
 mod networks;
 mod roots;
 mod scenario;
 mod service;
 mod standalone;
+mod tmpfs;
 mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,10 +32,10 @@ use seedbed_scenarios::format::FileKind;
 use seedbed_scenarios::format::imports::{Import, ImportOrigin};
 use seedbed_scenarios::format::names::list_names;
 use seedbed_scenarios::format::{Errors, Size};
-use service::{Condition, Service};
+use service::Service;
 pub use standalone::read_service;
 
-use crate::read::{IMPORTS_MAX, Ledger, Node, Project, Resource, Result, Variables, definition};
+use crate::read::{IMPORTS_MAX, Ledger, Node, Project, Resource, Result, Variables};
 use crate::secrets::{describe_import, describe_origin};
 
 const REPLICAS_MAX: u32 = 100;
@@ -56,7 +60,7 @@ pub struct ProjectFlags {
     /// a folder, `oci:FOLDER:TAG`, `oci-archive:FILE` or `docker-archive:FILE`.
     #[arg(long, value_name = "ROOT")]
     pub root: Option<String>,
-    /// Ignores Compose keys that seedbed cannot honour, such as `cap_add,sysctls`.
+    /// Ignores Compose keys that seedbed does not know or cannot honour, such as `cap_add,sysctls`.
     #[arg(long, value_name = "KEYS", value_delimiter = ',')]
     pub ignore: Vec<String>,
     /// Stores the values of these variables in the results, so that a replay does not need them
@@ -86,6 +90,9 @@ pub(crate) struct Host {
 
     networks: Attachments,
     memory: Option<Size>,
+    cores: Option<u32>,
+    /// The hosts in its `depends_on` that have `required: false`.
+    optional_dependencies: BTreeSet<String>,
     node: Node,
 }
 
@@ -307,6 +314,7 @@ impl Translator<'_> {
             self.found.keep::<()>(Err(pair[1].node.error(message)));
         }
 
+        dependencies::mark_optional(&mut hosts);
         networks::reject_ambiguous_names(&hosts, self.found);
         for mount in hosts.iter_mut().flat_map(|host| &mut host.params.mounts) {
             mount.hide_imports();
@@ -320,14 +328,19 @@ impl Translator<'_> {
             return Err(node.error("faults use this name as a selector; rename the service"));
         }
         self.found.classify(node, keys::SERVICE);
-        let mounts = mounts::read_mounts(node, tree, self.found);
+        for file in node.items_of("env_file").iter().filter(|file| file.is_map()) {
+            self.found.classify(file, keys::ENV_FILE);
+        }
+        let root = self.roots.find(name, node)?;
+        let user = service::read_user(node, &root.config)?;
+        let mounts = mounts::read_mounts(node, user.as_deref(), tree, self.found);
         let networks = networks::read_attachments(name, node, tree, self.found)?;
-        let depends_on = self.read_dependencies(node)?;
+        let depends_on = dependencies::read(node, tree, self.replicas, self.found)?;
         let limit = node.get("mem_limit").or(node.get("deploy.resources.limits.memory"));
         let limit = limit.filter(|_| !self.found.ignores("mem_limit"));
         let memory = limit.map(Node::size).transpose()?.filter(|size| size.0 > 0);
-        let root = self.roots.find(name, node)?;
-        let params = Service::read(node, root, mounts, depends_on)?;
+        let cores = cores::read_cores(node, self.found)?;
+        let params = Service::read(node, root, mounts, depends_on.conditions)?;
         let (count, bytes) =
             (self.replicas[name].len(), node.imports().revealed_len(&params.to_json().to_string()));
         node.spend(Resource::Bytes, count * bytes)?;
@@ -349,40 +362,11 @@ impl Translator<'_> {
 
                 networks,
                 memory,
+                cores,
+                optional_dependencies: depends_on.optional.clone(),
                 node: node.clone(),
             });
         }
         Ok(hosts)
-    }
-
-    /// The hosts that a service waits for.
-    fn read_dependencies(&self, service: &Node) -> Result<BTreeMap<String, Condition>> {
-        const CONDITIONS: [(&str, Condition); 3] = [
-            ("service_started", Condition::Started),
-            ("service_healthy", Condition::Healthy),
-            ("service_completed_successfully", Condition::Completed),
-        ];
-        let mut entries = BTreeMap::new();
-        for link in service.items_of("links") {
-            entries.insert(link.text()?.split(':').take(1).collect::<String>(), link);
-        }
-        for (name, entry) in service.entries_of("depends_on") {
-            // `restart` applies only to the command `docker compose restart`.
-            entry.check_keys("condition required restart")?;
-            entries.insert(name.to_owned(), entry);
-        }
-        let mut dependencies = BTreeMap::new();
-        for (name, entry) in entries {
-            let condition = entry.read("condition", |name| name.choice(&CONDITIONS))?;
-            let replicas = self.replicas.get(name.as_str());
-            if replicas.is_none() && entry.read("required", Node::flag)? != Some(false) {
-                definition(&self.project.tree, "services", &entry.with_scalar(name.as_str()))?;
-                return Err(entry.error(format!("`{name}` is not enabled; add its `--profile`")));
-            }
-            for replica in replicas.into_iter().flatten() {
-                dependencies.insert(replica.clone(), condition.unwrap_or(Condition::Started));
-            }
-        }
-        Ok(dependencies)
     }
 }

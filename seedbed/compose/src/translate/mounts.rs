@@ -1,13 +1,14 @@
-//! `volumes`, `tmpfs`, `secrets` and `configs`.
+//! `volumes`, `tmpfs`, `shm_size`, `secrets` and `configs`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::format::Size;
 use seedbed_scenarios::format::imports::ImportOrigin;
 use serde::Serialize;
 
 use super::keys::{self, Diagnostics};
+use super::modes::Mode;
+use super::tmpfs::TmpfsOptions;
 use crate::read::{Node, Result, definition};
 use crate::secrets::value_of_file;
 
@@ -19,8 +20,8 @@ pub(crate) struct Mount {
     /// `None` for an anonymous volume.
     #[serde(flatten)]
     pub source: Option<MountSource>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    size: Option<Size>,
+    #[serde(flatten)]
+    options: Option<MountOptions>,
     #[serde(rename = "read_only")]
     pub is_read_only: bool,
     #[serde(skip)]
@@ -36,20 +37,38 @@ pub(crate) enum MountSource {
     Content(String),
 }
 
-/// The mounts of a service. A later one replaces an earlier one with the same target.
-pub(super) fn read_mounts(service: &Node, tree: &Node, found: &mut Diagnostics) -> Vec<Mount> {
+/// The further fields of a mount in memory.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+enum MountOptions {
+    Tmpfs(TmpfsOptions),
+    Content { mode: Mode, owner: String },
+}
+
+/// The mounts of a service that runs as `user`. A later one replaces an earlier one with the same
+/// target.
+pub(super) fn read_mounts(
+    service: &Node,
+    user: Option<&str>,
+    tree: &Node,
+    found: &mut Diagnostics,
+) -> Vec<Mount> {
     let mut results = Vec::new();
+    results.extend(service.get("shm_size").and_then(|size| read_shared_memory(size).transpose()));
     for volume in service.items_of("volumes") {
         let mount = long_form(&volume.revealed()).and_then(|long| read_volume(&long, tree, found));
         results.push(mount.map(|mount| Mount { node: volume.clone(), ..mount }));
     }
     for tmpfs in service.items_of("tmpfs") {
-        results.push(read_tmpfs(tmpfs));
+        results.push(read_tmpfs(tmpfs, found));
     }
     for (section, folder) in [("secrets", SECRETS_FOLDER), ("configs", "/")] {
         for grant in service.items_of(section) {
             let file = definition(tree, section, grant.get("source").unwrap_or(grant));
-            results.push(file.and_then(|file| read_grant(grant, file, folder, found)));
+            results.push(file.and_then(|file| {
+                let grant = Grant { service, user, node: grant, folder };
+                grant.read(file, found)
+            }));
         }
     }
     let mut by_target = BTreeMap::new();
@@ -90,9 +109,13 @@ fn long_form(volume: &Node) -> Result<Node> {
 fn read_volume(volume: &Node, tree: &Node, found: &mut Diagnostics) -> Result<Mount> {
     found.classify(volume, keys::MOUNT);
     let kind = volume.require("type")?;
+    let mut options = None;
     let source = match kind.text()?.as_str() {
-        "bind" => Some(MountSource::Bind(volume.require("source")?.file()?)),
-        "tmpfs" => Some(MountSource::Tmpfs(true)),
+        "bind" => Some(read_bind_source(volume)?),
+        "tmpfs" => {
+            options = Some(MountOptions::Tmpfs(TmpfsOptions::of_volume(volume)?));
+            Some(MountSource::Tmpfs(true))
+        }
         "volume" => volume.read("source", |name| {
             let defined = definition(tree, "volumes", name)?;
             found.classify(defined, keys::VOLUME);
@@ -101,54 +124,103 @@ fn read_volume(volume: &Node, tree: &Node, found: &mut Diagnostics) -> Result<Mo
         other => return Err(kind.unknown("type of mount", other, ["bind", "volume", "tmpfs"])),
     };
     let target = absolute("/", &volume.require("target")?.text()?);
-    let size = volume.read("tmpfs.size", Node::size)?.filter(|size| size.0 > 0);
     Ok(Mount {
         target,
         source,
-        size,
+        options,
         is_read_only: volume.is_true("read_only")?,
         node: volume.clone(),
     })
 }
 
-fn read_tmpfs(tmpfs: &Node) -> Result<Mount> {
-    let text = tmpfs.text()?;
-    let (target, options) = text.split_once(':').unwrap_or((&text, ""));
-    let size = options.split(',').find_map(|option| option.strip_prefix("size="));
-    let size = size.map(|size| tmpfs.with_scalar(size).size()).transpose()?;
-    Ok(Mount {
-        size: size.filter(|size| size.0 > 0),
-        target: absolute("/", target),
-        source: Some(MountSource::Tmpfs(true)),
-        is_read_only: options.split(',').any(|option| option == "ro"),
-        node: tmpfs.clone(),
-    })
+fn read_bind_source(volume: &Node) -> Result<MountSource> {
+    let source = volume.require("source")?;
+    let path = source.file()?;
+    if volume.read("bind.create_host_path", Node::flag)? == Some(false) && !path.exists() {
+        return Err(source.error("no such file or folder, and `create_host_path` is false"));
+    }
+    Ok(MountSource::Bind(path))
 }
 
-/// A secret or config that is a file stays outside of the scenario.
-fn read_grant(grant: &Node, file: &Node, folder: &str, found: &mut Diagnostics) -> Result<Mount> {
-    if grant.is_map() {
-        found.classify(grant, keys::FILE_GRANT);
+fn read_tmpfs(tmpfs: &Node, found: &mut Diagnostics) -> Result<Mount> {
+    let text = tmpfs.text()?;
+    let (target, options) = text.split_once(':').unwrap_or((&text, ""));
+    Ok(Mount::of_tmpfs(target, TmpfsOptions::parse(options, tmpfs, found)?, tmpfs))
+}
+
+/// `None` for a size of 0, which stands for the default.
+fn read_shared_memory(node: &Node) -> Result<Option<Mount>> {
+    let size = Some(node.size()?).filter(|size| size.0 > 0);
+    Ok(size.map(|size| Mount::of_tmpfs("/dev/shm", TmpfsOptions::of_shared_memory(size), node)))
+}
+
+/// The use of a secret or a config by a service.
+struct Grant<'a> {
+    service: &'a Node,
+    user: Option<&'a str>,
+    node: &'a Node,
+    /// A relative target starts here.
+    folder: &'a str,
+}
+
+impl Grant<'_> {
+    /// Compose mounts a `file`, which stays outside of the scenario. It copies any other content
+    /// into the container, where the mode decides who may change it.
+    fn read(&self, definition: &Node, found: &mut Diagnostics) -> Result<Mount> {
+        let (grant, file) = (self.node, definition.get("file"));
+        if grant.is_map() {
+            found.classify(grant, if file.is_some() { keys::FILE_GRANT } else { keys::TEXT_GRANT });
+        }
+        definition.charge_copy()?;
+        found.classify(definition, keys::PROVIDED_FILE);
+        let (source, options) = if let Some(path) = file {
+            if !path.file()?.exists() {
+                return Err(path.error("no such file"));
+            }
+            if self.folder == SECRETS_FOLDER {
+                import_secret(grant, path)?;
+            }
+            (MountSource::Bind(path.file()?), None)
+        } else {
+            let mode = grant.read("mode", Mode::read)?.unwrap_or(Mode(0o444));
+            let options = MountOptions::Content { mode, owner: self.read_owner()? };
+            (MountSource::Content(read_content(definition)?), Some(options))
+        };
+        let name = grant.get("target").or(grant.get("source")).unwrap_or(grant).text()?;
+        Ok(Mount {
+            target: absolute(self.folder, &name),
+            source: Some(source),
+            options,
+            is_read_only: file.is_some() || self.service.is_true("read_only")?,
+            node: grant.clone(),
+        })
     }
-    file.charge_copy()?;
-    found.classify(file, keys::PROVIDED_FILE);
-    let source = if let Some(path) = file.get("file") {
-        if !path.file()?.exists() {
-            return Err(path.error("no such file"));
+
+    /// With `uid` or `gid`, Compose copies the file as `docker cp --archive` does. The user of the
+    /// container then takes precedence over both numbers.
+    fn read_owner(&self) -> Result<String> {
+        let (uid, gid) = (self.read_id("uid")?, self.read_id("gid")?);
+        if let Some(user) = self.user.filter(|_| uid.is_some() || gid.is_some()) {
+            return Ok(user.to_owned());
         }
-        if folder == SECRETS_FOLDER {
-            import_secret(grant, path)?;
-        }
-        MountSource::Bind(path.file()?)
-    } else if let Some(name) = file.get("environment") {
-        let value = name.scope.variables.import(&name.text()?);
-        MountSource::Content(value.ok_or_else(|| name.error("this variable is not set"))?)
-    } else {
-        MountSource::Content(file.read("content", Node::template)?.unwrap_or_default())
+        Ok(format!("{}:{}", uid.as_deref().unwrap_or("0"), gid.as_deref().unwrap_or("0")))
+    }
+
+    /// A number, or the reference to a variable with one.
+    fn read_id(&self, key: &str) -> Result<Option<String>> {
+        let is_set = |id: &&Node| id.revealed().to_template_json() != "";
+        let Some(id) = self.node.get(key).filter(is_set) else { return Ok(None) };
+        id.revealed().count()?;
+        id.template().map(Some)
+    }
+}
+
+fn read_content(definition: &Node) -> Result<String> {
+    let Some(name) = definition.get("environment") else {
+        return Ok(definition.read("content", Node::template)?.unwrap_or_default());
     };
-    let name = grant.get("target").or(grant.get("source")).unwrap_or(grant).text()?;
-    let target = absolute(folder, &name);
-    Ok(Mount { target, source: Some(source), size: None, is_read_only: true, node: grant.clone() })
+    let value = name.scope.variables.import(&name.text()?);
+    value.ok_or_else(|| name.error("this variable is not set"))
 }
 
 /// Gives the file an entry in `imports`, so that a failure file has no cheap hash of it.
@@ -165,7 +237,18 @@ fn absolute(folder: &str, path: &str) -> String {
 }
 
 impl Mount {
-    /// Puts the references back into the source of a bind mount. No other part can have one.
+    fn of_tmpfs(target: &str, options: TmpfsOptions, node: &Node) -> Mount {
+        Mount {
+            target: absolute("/", target),
+            source: Some(MountSource::Tmpfs(true)),
+            is_read_only: options.is_read_only,
+            options: Some(MountOptions::Tmpfs(options)),
+            node: node.clone(),
+        }
+    }
+
+    /// Puts the references back into the source of a bind mount. A content and its owner still have
+    /// theirs, and no other part can have one.
     pub(super) fn hide_imports(&mut self) {
         let template = self.node.to_template_json().to_string();
         let mut imports = self.node.imports();
@@ -175,6 +258,7 @@ impl Mount {
             Some(MountSource::Bind(path)) if !is_in_target => {
                 *path = imports.hide(&template, &path.to_string_lossy()).into()
             }
+            Some(MountSource::Content(_)) if !is_in_target => {}
             _ => imports.expose(&template),
         }
     }

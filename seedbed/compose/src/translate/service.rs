@@ -10,6 +10,7 @@ use seedbed_server::images::ImageConfig;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::modes::Mode;
 use super::mounts::Mount;
 use super::roots::Root;
 use crate::read::{
@@ -18,7 +19,7 @@ use crate::read::{
 
 /// `fs.nr_open`
 const OPEN_FILES_MAX: u64 = 1 << 20;
-const DEFAULT_MEMLOCK_BYTES: u64 = 8 << 20;
+pub(super) const DEFAULT_MEMLOCK_BYTES: u64 = 8 << 20;
 
 /// An entry of `params.services` in the scenario.
 #[derive(Clone, Debug, Serialize)]
@@ -35,6 +36,9 @@ pub(crate) struct Service {
     pub log: Option<Value>,
     pub working_dir: Option<String>,
     pub user: Option<String>,
+    #[serde(rename = "no_new_privileges", skip_serializing_if = "Not::not")]
+    has_no_new_privileges: bool,
+    umask: Option<Mode>,
     stop_signal: Option<String>,
     stop_grace_period: Option<Nanos>,
     pub hostname: Option<String>,
@@ -51,6 +55,8 @@ pub(crate) struct Service {
     is_stdin_open: bool,
     #[serde(rename = "driver", skip_serializing_if = "Not::not")]
     pub is_driver: bool,
+    #[serde(rename = "optional", skip_serializing_if = "Not::not")]
+    pub is_optional: bool,
     #[serde(rename = "job")]
     pub is_job: Option<bool>,
 }
@@ -119,21 +125,43 @@ impl Service {
             log: node.get("x-seedbed.log").map(Node::to_template_json),
             stop_signal: text("stop_signal")?.or(image.stop_signal.clone()),
             stop_grace_period: node.read("stop_grace_period", Node::duration)?,
-            user: node
-                .read("user", Node::template)?
-                .filter(|user| !user.is_empty())
-                .or(image.user.clone()),
+            user: read_user(node, image)?,
+            has_no_new_privileges: read_no_new_privileges(node)?,
+            umask: node.read("umask", Mode::read_umask)?,
             hostname: text("hostname")?,
             nofile: limit("ulimits.nofile")?.map(|files| files.min(OPEN_FILES_MAX)),
             has_unlimited_memlock: limit("ulimits.memlock")? > Some(DEFAULT_MEMLOCK_BYTES),
             restart: read_restart(node)?,
             is_read_only: node.is_true("read_only")?,
+            // With `--ignore tty`, a program must still not see the end of its input.
             is_stdin_open: node.is_true("stdin_open")? || node.is_true("tty")?,
             has_init: node.is_true("init")?,
             is_driver,
+            is_optional: false,
             is_job: node.read("x-seedbed.job", Node::flag)?.or(has_ports.then_some(false)),
             root: root.name,
         })
+    }
+}
+
+pub(super) fn read_user(service: &Node, image: &ImageConfig) -> Result<Option<String>> {
+    let own = service.read("user", Node::template)?.filter(|user| !user.is_empty());
+    Ok(own.or(image.user.clone()))
+}
+
+/// The last such entry of `security_opt` counts.
+fn read_no_new_privileges(service: &Node) -> Result<bool> {
+    let options = service.read("security_opt", |options| options.revealed().texts())?;
+    let mut values = options.iter().flatten().filter_map(|option| parse_no_new_privileges(option));
+    Ok(values.next_back() == Some(true))
+}
+
+/// `None` for any other entry of `security_opt`.
+pub(super) fn parse_no_new_privileges(option: &str) -> Option<bool> {
+    match option.split_once(['=', ':']).unwrap_or((option, "true")) {
+        ("no-new-privileges", "true" | "True" | "TRUE" | "t" | "T" | "1") => Some(true),
+        ("no-new-privileges", "false" | "False" | "FALSE" | "f" | "F" | "0") => Some(false),
+        _ => None,
     }
 }
 
@@ -151,7 +179,7 @@ fn read_client(node: &Node) -> Result<Value> {
 }
 
 /// As in Linux, -1 is the highest value, and means no limit.
-fn read_soft_limit(limit: &Node) -> Result<u64> {
+pub(super) fn read_soft_limit(limit: &Node) -> Result<u64> {
     let soft = limit.get("soft").unwrap_or(limit);
     let number = soft.text()?.parse().map(i64::cast_unsigned);
     number.map_err(|_| soft.error("expected a whole number, or -1 for no limit"))
@@ -202,9 +230,6 @@ fn read_env_files(service: &Node, own: &Environment) -> Result<Environment> {
     }
     let variables = service.scope.variables.with_defaults(own, None);
     for entry in service.items_of("env_file") {
-        if entry.is_map() {
-            entry.check_keys("path required format")?;
-        }
         let file = entry.get("path").unwrap_or(entry).file()?;
         if entry.read("required", Node::flag)? != Some(false) || file.exists() {
             read_env_file(entry, &file, &variables, &mut defined)?;
@@ -262,7 +287,7 @@ fn read_health_check(service: &Node, image: &ImageConfig) -> Result<Option<Healt
         interval: time("interval", inherited.and_then(|check| check.interval))?,
         timeout: time("timeout", inherited.and_then(|check| check.timeout))?,
         start_period: time("start_period", inherited.and_then(|check| check.start_period))?,
-        start_interval: time("start_interval", None)?,
+        start_interval: time("start_interval", inherited.and_then(|check| check.start_interval))?,
         retries: retries.or(inherited.and_then(|check| check.retries)),
     }))
 }

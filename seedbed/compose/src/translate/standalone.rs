@@ -41,5 +41,8 @@ pub fn read_service(file: &Path, name: &str) -> Result<Command, CommandError> {
     if let Some((options, memory)) = process.as_object_mut().zip(host.memory) {
         options.insert("memory".to_owned(), json!(memory));
     }
+    if let Some((options, cores)) = process.as_object_mut().zip(host.cores) {
+        options.insert("cpus".to_owned(), json!(cores));
+    }
     Ok(standalone_command(&service, &process).map_err(|problem| node.error(problem))?)
 }
