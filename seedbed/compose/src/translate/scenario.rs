@@ -361,8 +361,9 @@ impl Application {
 fn host_settings(hosts: &[&Host]) -> Vec<Value> {
     let mut settings = vec![json!({ "select": "all", "disk": { "file_system": "ext4" } })];
     for host in hosts {
-        if let Some(memory) = host.memory {
-            let params = json!({ "process": { "memory": memory } });
+        if host.memory.is_some() || host.cores.is_some() {
+            let process = json!({ "memory": host.memory, "cpus": host.cores });
+            let params = json!({ "process": without_empty_fields(process) });
             settings.push(json!({ "select": host.selector(), "params": params }));
         }
     }
