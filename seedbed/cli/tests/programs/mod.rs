@@ -6,6 +6,7 @@
 mod applications;
 mod assertions;
 mod compose;
+mod compose_keys;
 mod crash_points;
 mod field_reports;
 mod first_boots;
