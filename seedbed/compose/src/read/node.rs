@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::budget::Resource;
 use super::imports::ImportTable;
+use super::scalars::print_fraction;
 use super::variables::Variables;
 
 pub(crate) type Result<T> = std::result::Result<T, Errors>;
@@ -60,7 +61,8 @@ impl Scope {
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub content: Content,
-    pub merge_rule: MergeRule,
+    /// Whether Compose would by now have rewritten this item of a list in its long form.
+    pub is_expanded: bool,
     pub path: KeyPath,
     /// The key of an entry, or the start of a list item.
     pub place: SourceSpan,
@@ -72,16 +74,6 @@ pub(crate) enum Content {
     Scalar(Value),
     List(Vec<Node>),
     Map(BTreeMap<String, Node>),
-}
-
-/// The effect of a value on that of an earlier file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MergeRule {
-    Merge,
-    /// The tag `!override`.
-    Override,
-    /// The tag `!reset`.
-    Reset,
 }
 
 impl Node {
@@ -112,7 +104,7 @@ impl Node {
     /// Another value at the same location.
     pub fn with(&self, content: Content) -> Node {
         let (path, place, scope) = (self.path.clone(), self.place.clone(), self.scope.clone());
-        Node { content, merge_rule: MergeRule::Merge, path, place, scope }
+        Node { content, is_expanded: false, path, place, scope }
     }
 
     /// Drop the result before you make an error, which needs the table too.
@@ -184,8 +176,7 @@ impl Node {
     /// The entries of a map. Any other value has none.
     pub fn entries(&self) -> impl Iterator<Item = (&str, &Node)> {
         let entries = if let Content::Map(entries) = &self.content { Some(entries) } else { None };
-        let all = entries.into_iter().flatten().map(|(key, value)| (key.as_str(), value));
-        all.filter(|(_, value)| value.merge_rule != MergeRule::Reset)
+        entries.into_iter().flatten().map(|(key, value)| (key.as_str(), value))
     }
 
     /// The entries of a map, to edit them. Null becomes an empty map.
@@ -202,7 +193,7 @@ impl Node {
     /// The value of a key, even if it is null.
     pub fn entry(&self, key: &str) -> Option<&Node> {
         let Content::Map(entries) = &self.content else { return None };
-        entries.get(key).filter(|value| value.merge_rule != MergeRule::Reset)
+        entries.get(key)
     }
 
     /// The value at a path such as `deploy.replicas`, unless it is null.
@@ -277,10 +268,10 @@ impl Node {
     pub fn template(&self) -> Result<String> {
         match &self.content {
             Content::Scalar(Value::String(text)) => Ok(text.clone()),
-            // Compose writes the number `1.0` as `1`.
-            Content::Scalar(value) if !value.is_null() => {
-                Ok(value.to_string().trim_end_matches(".0").to_owned())
+            Content::Scalar(Value::Number(number)) if number.is_f64() => {
+                Ok(print_fraction(number.as_f64().unwrap_or_default()))
             }
+            Content::Scalar(value) if !value.is_null() => Ok(value.to_string()),
             _ => Err(self.error("expected a string")),
         }
     }

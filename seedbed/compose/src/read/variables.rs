@@ -36,6 +36,8 @@ pub(crate) struct Ledger {
 pub(crate) struct Variables {
     /// An earlier layer wins. Invariant: the first is the shell.
     layers: Vec<Rc<Layer>>,
+    /// Once it is known, it replaces `COMPOSE_PROJECT_NAME` in all layers.
+    project_name: Option<String>,
     pub ledger: Rc<Ledger>,
 }
 
@@ -48,7 +50,8 @@ struct Layer {
 
 impl Variables {
     pub fn of_shell(values: Environment, ledger: Rc<Ledger>) -> Variables {
-        Variables { layers: Vec::new(), ledger }.with_defaults(values, Some(ImportOrigin::Shell))
+        Variables { layers: Vec::new(), project_name: None, ledger }
+            .with_defaults(values, Some(ImportOrigin::Shell))
     }
 
     /// Adds the variables that are not set yet.
@@ -58,17 +61,23 @@ impl Variables {
         extended
     }
 
+    pub fn with_project_name(&self, name: &str) -> Variables {
+        Variables { project_name: Some(name.to_owned()), ..self.clone() }
+    }
+
     /// The origin of the variables in `files`, which may refer to these variables.
     pub fn origin_of(&self, files: &[PathBuf]) -> ImportOrigin {
         let outer = self.layers.iter().rev().find_map(|layer| match &layer.origin {
             Some(ImportOrigin::EnvFiles(outer)) => Some(&outer[..]),
             _ => None,
         });
-        ImportOrigin::EnvFiles([outer.unwrap_or_default(), files].concat())
+        let outer = outer.filter(|outer| *outer != files).unwrap_or_default();
+        ImportOrigin::EnvFiles([outer, files].concat())
     }
 
     fn get(&self, name: &str) -> Option<&String> {
-        self.layers.iter().find_map(|layer| layer.values.get(name))
+        let project_name = self.project_name.as_ref().filter(|_| name == PROJECT_NAME);
+        project_name.or_else(|| self.layers.iter().find_map(|layer| layer.values.get(name)))
     }
 
     /// A variable that configures Compose itself.
@@ -78,13 +87,14 @@ impl Variables {
 
     /// The text that stands for a variable in the scenario.
     pub fn import(&self, name: &str) -> Option<String> {
+        if name == PROJECT_NAME {
+            return self.get(name).cloned();
+        }
         let layer = self.layers.iter().find(|layer| layer.values.contains_key(name))?;
         let value = &layer.values[name];
         Some(match &layer.origin {
-            Some(origin) if name != PROJECT_NAME => {
-                self.ledger.imports.borrow_mut().add(name, value, origin)
-            }
-            _ => value.clone(),
+            Some(origin) => self.ledger.imports.borrow_mut().add(name, value, origin),
+            None => value.clone(),
         })
     }
 
@@ -146,6 +156,42 @@ impl Variables {
         Ok(())
     }
 
+    /// Like [`Variables::read_file`], for a file whose variables all reach a service.
+    pub fn read_service_file(
+        &self,
+        source: &Arc<SourceText>,
+        defined: &mut Environment,
+    ) -> Result<()> {
+        self.read_file(source, defined)?;
+        let last_line = source.text.rsplit('\n').next().unwrap_or_default().trim_start();
+        let name = last_line.trim_start_matches("export ").trim();
+        if !name.is_empty() && name.chars().all(is_in_name) {
+            let start = source.text.len() - last_line.len();
+            let place = SourceSpan { source: source.clone(), span: start..start + 1 };
+            let message = "Docker Compose 5.5 misreads a name at the very end; add a line break";
+            return Err(Error::new(ErrorKind::Syntax, KeyPath::root(), message).at(place).into());
+        }
+        Ok(())
+    }
+
+    /// Adds the variables of an `env_file` with `format: raw` to `defined`.
+    pub fn read_raw_file(
+        &self,
+        text: &str,
+        defined: &mut Environment,
+    ) -> std::result::Result<(), String> {
+        for line in text.lines().map(str::trim_start).filter(|line| !line.starts_with('#')) {
+            if let Some((name, value)) = line.split_once('=') {
+                defined.insert(name.to_owned(), value.to_owned());
+            } else if let Some(value) = self.get(line) {
+                self.ledger.budget.spend(Resource::Bytes, value.len())?;
+                self.note_ingredient(line, line);
+                defined.insert(line.to_owned(), value.clone());
+            }
+        }
+        Ok(())
+    }
+
     /// A line such as `LOG_LEVEL=$TOKEN` must not hide from the user that `TOKEN` goes in.
     fn note_ingredient(&self, name: &str, used: &str) {
         let of_shell =
@@ -162,7 +208,8 @@ impl Variables {
         text: &'a str,
         defined: &mut Environment,
     ) -> std::result::Result<&'a str, String> {
-        let text = text.strip_prefix("export ").unwrap_or(text);
+        let exported = text.strip_prefix("export").filter(|rest| rest.starts_with([' ', '\t']));
+        let text = exported.unwrap_or(text);
         let (line, next_lines) = text.split_once('\n').unwrap_or((text, ""));
         if line.starts_with('#') {
             return Ok(next_lines);
@@ -170,8 +217,7 @@ impl Variables {
         self.ledger.budget.spend(Resource::Nodes, 1)?;
         let separator = line.find(['=', ':']);
         let name = line[..separator.unwrap_or(line.len())].trim().to_owned();
-        let is_valid = |letter: char| letter.is_alphanumeric() || "_.-[]".contains(letter);
-        if name.is_empty() || name.len() > NAME_CHARS_MAX || !name.chars().all(is_valid) {
+        if name.is_empty() || name.len() > NAME_CHARS_MAX || !name.chars().all(is_in_name) {
             return Err("expected `NAME=value`".to_owned());
         }
         let Some(separator) = separator else {
@@ -193,17 +239,23 @@ impl Variables {
         let lookup = |used: &str| {
             self.note_ingredient(&name, used);
             // The project's name is always stored, and so is each value that goes into it.
-            if let Some(value) = defined.get(used).filter(|_| name == PROJECT_NAME) {
-                let mut imports = self.ledger.imports.borrow_mut();
-                let reference = imports.add(used, value, &self.origin_of(&[]));
-                imports.expose(&reference);
+            let value = self.get(used).or(defined.get(used))?;
+            if name == PROJECT_NAME && used != PROJECT_NAME {
+                let origin = self.origin_of(&[]);
+                let add = || self.ledger.imports.borrow_mut().add(used, value, &origin);
+                let reference = self.import(used).unwrap_or_else(add);
+                self.ledger.imports.borrow_mut().expose(&reference);
             }
-            self.get(used).or(defined.get(used)).cloned()
+            Some(value.clone())
         };
         let value = self.substitute(&template, Some(&name), &lookup)?;
         defined.insert(name, value);
         Ok(rest)
     }
+}
+
+fn is_in_name(letter: char) -> bool {
+    letter.is_alphanumeric() || "_.-[]".contains(letter)
 }
 
 /// Quotes only a valid `${A:?message}`, because any other text after a `$` may be a password.
@@ -219,14 +271,6 @@ fn describe_substitution_error(error: &serde_saphyr::Error) -> String {
     }
 }
 
-/// The definitions of an `env_file` with `format: raw`.
-pub(crate) fn raw_definitions(text: &str) -> impl Iterator<Item = (String, String)> {
-    let lines = text.lines().map(str::trim_start).filter(|line| !line.starts_with('#'));
-    lines
-        .filter_map(|line| line.split_once('='))
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-}
-
 /// Splits a quoted value from the text after it. Each literal `$` of the value becomes `$$`.
 fn unquote(text: &str) -> Option<(String, &str)> {
     let mut letters = text.chars();
@@ -237,6 +281,17 @@ fn unquote(text: &str) -> Option<(String, &str)> {
             letter if letter == quote => break,
             '\\' => match (letters.next()?, quote) {
                 (letter, _) if letter == quote => value.push(quote),
+                ('a', '"') => value.push('\x07'),
+                ('b', '"') => value.push('\x08'),
+                ('f', '"') => value.push('\x0c'),
+                ('v', '"') => value.push('\x0b'),
+                ('0', '"') => match letters.as_str().split_at_checked(3).and_then(octal_letter) {
+                    Some((letter, rest)) => {
+                        value.push(letter);
+                        letters = rest.chars();
+                    }
+                    None => value.push('\\'),
+                },
                 ('n', '"') => value.push('\n'),
                 ('r', '"') => value.push('\r'),
                 ('t', '"') => value.push('\t'),
@@ -249,4 +304,9 @@ fn unquote(text: &str) -> Option<(String, &str)> {
     }
     let template = if quote == '\'' { value.replace('$', "$$") } else { value };
     Some((template, letters.as_str()))
+}
+
+fn octal_letter<'a>((digits, rest): (&str, &'a str)) -> Option<(char, &'a str)> {
+    let code = u8::from_str_radix(digits, 8).ok().filter(|_| !digits.starts_with('+'))?;
+    Some((code.into(), rest))
 }

@@ -13,9 +13,7 @@ use serde_json::Value;
 use super::modes::Mode;
 use super::mounts::Mount;
 use super::roots::Root;
-use crate::read::{
-    Content, Environment, Node, Resource, Result, Variables, raw_definitions, read_source, resolve,
-};
+use crate::read::{Content, Environment, Node, Resource, Result, Variables, read_source, resolve};
 
 /// `fs.nr_open`
 const OPEN_FILES_MAX: u64 = 1 << 20;
@@ -252,10 +250,9 @@ fn read_env_file(
 ) -> Result<()> {
     let source = read_source(file, &entry.scope, Some(entry), false)?;
     if entry.read("format", |format| format.choice(&[("raw", ())]))?.is_none() {
-        return variables.read_file(&source, defined);
+        return variables.read_service_file(&source, defined);
     }
-    defined.extend(raw_definitions(&source.text));
-    Ok(())
+    variables.read_raw_file(&source.text, defined).map_err(|problem| entry.error(problem))
 }
 
 /// Each setting that is absent or 0 comes from the image.
