@@ -264,8 +264,9 @@ pub(crate) fn list(names: &BTreeSet<String>) -> String {
 }
 
 fn list_replicas<'a>(tree: &'a Node, chosen: &[String]) -> Result<Replicas<'a>> {
-    let of_shell = tree.scope.variables.setting("COMPOSE_PROFILES").filter(|_| chosen.is_empty());
-    let of_shell = of_shell.into_iter().flat_map(|names| names.split(',')).map(str::trim);
+    // If no profile is chosen, the one with the empty name is active.
+    let of_shell = tree.scope.variables.setting("COMPOSE_PROFILES").unwrap_or_default();
+    let of_shell = of_shell.split(',').map(str::trim).filter(|_| chosen.is_empty());
     let active: Vec<&str> = chosen.iter().map(String::as_str).chain(of_shell).collect();
     let services = tree.require("services")?;
     let mut replicas = BTreeMap::new();
@@ -334,7 +335,7 @@ impl Translator<'_> {
         let root = self.roots.find(name, node)?;
         let user = service::read_user(node, &root.config)?;
         let mounts = mounts::read_mounts(node, user.as_deref(), tree, self.found);
-        let networks = networks::read_attachments(name, node, tree, self.found)?;
+        let networks = networks::read_attachments(name, node, tree, self.replicas, self.found)?;
         let depends_on = dependencies::read(node, tree, self.replicas, self.found)?;
         let limit = node.get("mem_limit").or(node.get("deploy.resources.limits.memory"));
         let limit = limit.filter(|_| !self.found.ignores("mem_limit"));
@@ -353,7 +354,8 @@ impl Translator<'_> {
             let mut networks = networks.clone();
             if node.get("container_name").is_none() {
                 for names in networks.values_mut() {
-                    names.insert(format!("{}-{name}-{number}", self.project.name));
+                    let Project { name: project, separator, .. } = self.project;
+                    names.insert(format!("{project}{separator}{name}{separator}{number}"));
                 }
             }
             hosts.push(Host {

@@ -96,12 +96,13 @@ fn long_form(volume: &Node) -> Result<Node> {
         _ => return Err(volume.error("expected `SOURCE:TARGET` or `SOURCE:TARGET:ro`")),
     };
     let has = |option| volume.with_scalar(options.split(',').any(|other| other == option));
+    let access = options.split(',').rfind(|option| ["ro", "rw"].contains(option));
     let is_bind = source.is_some_and(|source| source.starts_with(['.', '/', '~']));
     Ok(volume.with_entries([
         ("type", volume.with_scalar(if is_bind { "bind" } else { "volume" })),
         ("source", volume.with_scalar(source)),
         ("target", volume.with_scalar(target)),
-        ("read_only", has("ro")),
+        ("read_only", volume.with_scalar(access == Some("ro"))),
         ("volume", volume.with_entries([("nocopy", has("nocopy"))])),
     ]))
 }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Host;
 use super::keys::{self, Diagnostics};
+use super::{Host, Replicas};
 use crate::read::{Node, Resource, Result, definition};
 
 const NAME_BYTES_MAX: usize = 255;
@@ -15,12 +15,14 @@ pub(super) fn read_attachments(
     name: &str,
     service: &Node,
     tree: &Node,
+    replicas: &Replicas<'_>,
     found: &mut Diagnostics,
 ) -> Result<Attachments> {
     let mut names = BTreeSet::from([name.to_owned()]);
     names.extend(service.read("hostname", Node::text)?);
     names.extend(service.read("container_name", Node::text)?);
-    for link in tree.entries_of("services").flat_map(|(_, other)| other.items_of("links")) {
+    let enabled = tree.entries_of("services").filter(|(name, _)| replicas.contains_key(name));
+    for link in enabled.flat_map(|(_, other)| other.items_of("links")) {
         if let Some((target, alias)) = link.text()?.split_once(':')
             && target == name
         {

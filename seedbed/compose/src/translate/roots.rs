@@ -94,7 +94,7 @@ impl<'a> RootFinder<'a> {
         let is_built = service.get("build").is_some();
         let mut image = match service.read("image", |image| image.revealed().text())? {
             Some(image) => image,
-            None if is_built => format!("{}-{name}", self.project.name),
+            None if is_built => format!("{}{}{name}", self.project.name, self.project.separator),
             None => return Err(service.error("a service needs `image` or `build`")),
         };
         // Without a tag, `docker save` would export all tags.
