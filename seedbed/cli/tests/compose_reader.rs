@@ -1,26 +1,18 @@
 //! Translates Compose files, and runs nothing.
 #![cfg(unix)]
 
-use std::fs;
+mod docker;
+mod generated;
+mod merging;
+mod project;
 
-use seedbed_compose::{Application, ProjectFlags};
+use project::Project;
+use seedbed_compose::ProjectFlags;
 use serde_json::{Value, json};
 
 /// Reads a folder with these files. Returns the scenario and its `notes`, or the errors.
 fn read_with(files: &[(&str, &str)], flags: ProjectFlags) -> Result<Value, String> {
-    let folder = tempfile::tempdir().unwrap();
-    fs::create_dir(folder.path().join("sub")).unwrap();
-    for (name, text) in files {
-        fs::write(folder.path().join(name), text).unwrap();
-    }
-    let portable = |text: String| text.replace(folder.path().to_str().unwrap(), ".");
-    let flags = ProjectFlags { files: vec![folder.path().to_owned()], ..flags };
-    let shell = [("SET".to_owned(), "shell".to_owned())].into();
-    let application =
-        Application::read(&flags, shell, &[]).map_err(|error| portable(error.to_text()))?;
-    let mut scenario = application.scenario();
-    scenario["notes"] = application.notes.join("\n").into();
-    Ok(serde_json::from_str(&portable(scenario.to_string())).unwrap())
+    Project::new(files).read(flags)
 }
 
 fn on_host() -> ProjectFlags {
@@ -166,7 +158,7 @@ fn each_mistake_has_a_location_and_a_fix() {
         ("restart: allways", "did you mean `always`?"),
         ("depends_on: [b]", "unknown service `b`"),
         ("networks: [b]", "unknown network `b`"),
-        ("volumes: [b:/b]", "unknown volume `b`"),
+        ("volumes: [data:/b]", "unknown volume `data`"),
         ("volumes: [/run/docker.sock:/s]", "--ignore special-files"),
         ("healthcheck: {test: a, interval: 5}", "expected a duration"),
         ("user: ${WHO:?name a user}", "name a user"),
@@ -214,10 +206,8 @@ fn a_file_of_another_kind_is_not_quoted() {
         ("values.yaml", "password: hunter2", "values.yaml:1"),
         ("password", "hunter2", "expected keys"),
     ] {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(name), text).unwrap();
-        let flags = ProjectFlags { files: vec![folder.path().join(name)], ..on_host() };
-        let error = Application::read(&flags, [].into(), &[]).err().unwrap().to_text();
+        let flags = ProjectFlags { files: vec![name.into()], ..on_host() };
+        let error = read_with(&[(name, text)], flags).unwrap_err();
         assert!(error.contains(help) && !error.contains("hunter2"), "{error}");
     }
 }
@@ -307,14 +297,12 @@ fn one_budget_covers_all_files() {
 
 #[test]
 fn files_are_decoded_by_their_byte_order_mark_or_refused_with_the_cause() {
-    let folder = tempfile::tempdir().unwrap();
     let title_in = |encode: &dyn Fn(&str) -> Vec<u8>| {
         let compose = "services:\r\n  a: {command: a, environment: {T: '${T}'}}\r\n";
-        fs::write(folder.path().join("compose.yaml"), encode(compose)).unwrap();
-        fs::write(folder.path().join(".env"), encode("T=Café\r\n")).unwrap();
-        let flags = ProjectFlags { files: vec![folder.path().to_owned()], ..storing("T") };
-        let application = Application::read(&flags, [].into(), &[]);
-        application.map(|read| read.scenario().to_string()).map_err(|error| error.to_text())
+        let mut project = Project::default();
+        project.add("compose.yaml", encode(compose));
+        project.add(".env", encode("T=Café\r\n"));
+        project.read(storing("T")).map(|scenario| scenario.to_string())
     };
     let plain = title_in(&|text| text.into()).unwrap();
     assert_has(&plain, &["\"Café\""]);
