@@ -37,6 +37,7 @@ pub const CARGO_MUTANTS: Tool = program("cargo-mutants");
 pub const CHROMIUM: Tool = program("chromium");
 pub const CPYTHON_TESTS: Tool = file("cpython-tests", "/usr/lib/python3.11/test/test_os.py");
 pub const ANTITHESIS: Tool = file("antithesis", "antithesis");
+pub const DOCKER_COMPOSE: Tool = file("docker-compose", "bin/docker-compose");
 pub const DUCKDB: Tool = file("duckdb", "duckdb");
 pub const ESLINT: Tool = file("eslint", "node_modules/.bin/eslint");
 pub const ETCD: Tool = program("etcd");

@@ -5,6 +5,7 @@
 mod browser;
 pub mod checkers;
 mod common_servers;
+mod compose;
 pub mod crates;
 mod documents;
 mod inspection;
@@ -40,6 +41,7 @@ pub fn units() -> Result<Vec<Unit>> {
         linux::units(),
         servers::units()?,
         common_servers::units(),
+        compose::units(),
         native::units(),
         orders::units(),
         inspection::units(),
