@@ -19,7 +19,8 @@ pub(super) fn section(report: &SweepReport, links: PageLinks<'_>) -> Html {
         }
         @if !others.is_empty() {
             @let failures = count_of(others.len() as u64, "recorded failure");
-            (fold(format!("{failures} without effect on the verdict"), false, &rows(&others, card_of)))
+            @let summary = format!("{failures} without effect on the verdict");
+            (fold(summary, false, &rows(&others, card_of)))
         }
     }
 }

@@ -47,7 +47,11 @@ struct Case {
 }
 
 fn cases() -> impl Strategy<Value = Case> {
-    let runs = prop_oneof![3 => Just(Runs::Passing), 1 => Just(Runs::SomeFailing), 1 => Just(Runs::CutShort)];
+    let runs = prop_oneof![
+        3 => Just(Runs::Passing),
+        1 => Just(Runs::SomeFailing),
+        1 => Just(Runs::CutShort),
+    ];
     let demands = [
         Demand::Nothing,
         Demand::BoundThatHolds,
@@ -77,7 +81,10 @@ impl Case {
             Runs::SomeFailing => json!({ "params": { "say_99_in": 2 } }),
             Runs::CutShort => json!({ "limits": { "events": 5 } }),
         };
-        let bound = |statistic: &str, most: u64| json!([{ "name": "messages_sent", statistic: { "at_most": most } }]);
+        let bound = |statistic: &str, most: u64| {
+            let band = json!({ "at_most": most });
+            json!([{ "name": "messages_sent", statistic: band }])
+        };
         match self.demand {
             Demand::Nothing => {}
             Demand::BoundThatHolds => fields["measures"] = bound("p50", 1000),
@@ -184,7 +191,8 @@ proptest! {
 
         for out in ["resumed", "merged"] {
             prop_assert_eq!(&lab.read(&format!("{out}/results.jsonl")), &results);
-            prop_assert_eq!(summary_without_timings(&lab, out), summary_without_timings(&lab, "whole"));
+            let whole = summary_without_timings(&lab, "whole");
+            prop_assert_eq!(summary_without_timings(&lab, out), whole);
         }
     }
 }

@@ -18,7 +18,8 @@ fn the_commands_of_each_front_end_run() {
     folder.write(".env", "WORD=tulip-7Qx93");
     folder.write(
         "compose.yaml",
-        "services: {job: {command: sh -c 'exit 1', environment: [WORD], x-seedbed: {driver: true}}}",
+        "services: {job: {command: sh -c 'exit 1', environment: [WORD], \
+         x-seedbed: {driver: true}}}",
     );
     paste_all(&folder, "test --root host --seeds 1 --trust", "out", &all);
 }
