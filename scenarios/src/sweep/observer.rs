@@ -84,7 +84,7 @@ impl ActiveRun {
     #[must_use]
     pub fn advice(&self) -> &'static str {
         if self.is_checking {
-            "it is checking the history, which many unanswered operations make slow"
+            "it is checking the history, which takes less time with fewer operations"
         } else {
             "check the handlers for an infinite loop"
         }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_types, reason = "rates on stderr; no run sees them")]
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
@@ -11,7 +12,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use seedbed_scenarios::harness::outcome::describe_violation;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
-use seedbed_scenarios::sweep::{ActiveRun, Progress, Regression, SweepObserver, SweepPlan};
+use seedbed_scenarios::sweep::{ActiveRun, Job, Progress, Regression, SweepObserver, SweepPlan};
 use seedbed_scenarios::util::text::count_of;
 
 use crate::pasteable::NamedSeed;
@@ -40,12 +41,27 @@ pub struct Reporter<'a> {
     stopped_at: OnceLock<Instant>,
     release_note: Once,
     checking_note: Once,
+    checks: Mutex<CheckStarts>,
 }
 
 /// The time of the last progress line, and the number of finished runs at that time. In a resumed
 /// sweep, the count starts above 0.
 #[derive(Debug)]
 struct LastReport(Instant, Option<u64>);
+
+/// The runs that are checking their histories, each with its age in seconds when it began to.
+#[derive(Debug, Default)]
+struct CheckStarts(BTreeMap<Job, f64>);
+
+impl CheckStarts {
+    /// Takes note of the present runs, and returns one whose check has lasted for [`LONG_CHECK`].
+    fn find_long<'r>(&mut self, runs: &'r [ActiveRun]) -> Option<&'r ActiveRun> {
+        let mut checking = runs.iter().filter(|run| run.is_checking);
+        let start_of = |run: &ActiveRun| self.0.get(&run.job).copied().unwrap_or(run.seconds);
+        self.0 = checking.clone().map(|run| (run.job, start_of(run))).collect();
+        checking.find(|run| run.seconds - self.0[&run.job] >= LONG_CHECK.as_secs_f64())
+    }
+}
 
 impl<'a> Reporter<'a> {
     /// A reporter for a sweep of so many runs.
@@ -57,13 +73,14 @@ impl<'a> Reporter<'a> {
         let bar = new_bar(console, total, template);
         let lines = Mutex::new(LastReport(Instant::now(), None));
         let (release_note, checking_note) = (Once::new(), Once::new());
-        Reporter { console, bar, lines, stopped_at: OnceLock::new(), release_note, checking_note }
+        let (stopped_at, checks) = (OnceLock::new(), Mutex::default());
+        Reporter { console, bar, lines, stopped_at, release_note, checking_note, checks }
     }
 
     /// Says once why the sweep seems to stand still.
     fn mention_long_check(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
-        let is_long = |run: &&ActiveRun| run.is_checking && run.seconds >= LONG_CHECK.as_secs_f64();
-        if let Some(run) = runs.iter().find(is_long).filter(|_| self.console.progress) {
+        let long = self.checks.lock().unwrap_or_else(PoisonError::into_inner).find_long(runs);
+        if let Some(run) = long.filter(|_| self.console.progress) {
             let text = format!("note: {}: {}\n", describe(plan, run), run.advice());
             self.checking_note.call_once(|| self.bar.suspend(|| self.console.print_stderr(&text)));
         }
@@ -236,6 +253,19 @@ mod tests {
         assert!(!is_long_after(10, 500, Some(1000)));
         assert!(!is_long_after(1, 1, Some(1000)), "one slow seed is no estimate");
         assert!(is_long_after(60, 100, None) && !is_long_after(59, 100, None));
+    }
+
+    #[test]
+    fn a_check_is_long_only_by_its_own_time() {
+        let mut checks = CheckStarts::default();
+        let mut is_long_at = |seconds, is_checking| {
+            let job = Job { unit: 0, position: 0, seed: 0 };
+            checks.find_long(&[ActiveRun { job, seconds, is_checking }]).is_some()
+        };
+        assert!(!is_long_at(100.0, true), "the run has simulated until now");
+        assert!(!is_long_at(101.0, false));
+        assert!(!is_long_at(104.0, true), "another check has begun");
+        assert!(is_long_at(107.0, true));
     }
 
     #[test]
