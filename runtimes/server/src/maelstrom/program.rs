@@ -1,6 +1,6 @@
 //! Translates between a program's lines and the simulation.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use seedbed_process::{Process, ProcessSpec, quote_line};
@@ -14,9 +14,9 @@ use crate::maelstrom::host::{NodeContext, NodeTimer, SERVICES, reject_scenario};
 use crate::maelstrom::names::{NodeIds, SETUP_CLIENT, client_id, client_of};
 use crate::maelstrom::packet::{Envelope, NodePacket};
 use crate::maelstrom::params::{MaelstromParams, NemesisFault, WorkloadName};
-use crate::maelstrom::replies::{ReplyFields, read_body};
+use crate::maelstrom::replies::{Author, ReplyFields, read_body};
 use crate::maelstrom::requests::Request;
-use crate::maelstrom::service::{KEEPS_RUNNING, Misbehaviour, WELL_FORMED, answer_of};
+use crate::maelstrom::service::{KEEPS_RUNNING, Misbehaviour, WELL_FORMED};
 use crate::maelstrom::stores::SERVICE_IDS;
 
 /// The invariant that a program completes its setup.
@@ -33,7 +33,11 @@ const ENVIRONMENT_HINT: &str = "the program inherits no variables, so pass what 
 
 /// A line of a program's standard output.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct OutputLine<'a> {
+    /// A node may copy this from a message that it has received.
+    #[serde(default, rename = "id")]
+    _id: i64,
     src: String,
     dest: String,
     #[serde(borrow)]
@@ -80,6 +84,9 @@ pub(crate) struct ProgramHost {
     setup: Option<Setup>,
     #[serde(skip)]
     lines_received: u64,
+    /// For each client, the number of the latest request that this program has answered.
+    #[serde(skip)]
+    answered: BTreeMap<NodeId, u64>,
 }
 
 impl ProgramHost {
@@ -115,6 +122,7 @@ impl ProgramHost {
             fallback: next.filter(|_| params.tolerates.contains(&NemesisFault::Crashes)),
             setup: Some(Setup { requests, ..Setup::default() }),
             lines_received: 0,
+            answered: BTreeMap::new(),
         }
     }
 
@@ -190,12 +198,25 @@ impl ProgramHost {
     }
 
     pub(crate) fn on_packet(&mut self, ctx: &mut NodeContext<'_>, packet: &NodePacket) {
-        let Envelope { src, body, .. } = packet.envelope();
+        let Envelope { src, dest, body } = packet.envelope();
+        if matches!(packet, NodePacket::ServiceReply(_)) && client_of(dest).is_some() {
+            return self.relay_to_client(ctx, dest, body);
+        }
         let line = self.input_line(src, body);
         // Maelstrom sets up all nodes before any has a reason to talk to another.
         match &mut self.setup {
             Some(setup) if !setup.has_sent => setup.held.push(line),
             _ => self.deliver(ctx, &line),
+        }
+    }
+
+    /// A service replies to the `src` of a request, which is a client if a node has forwarded it.
+    fn relay_to_client(&mut self, ctx: &mut NodeContext<'_>, client: &str, body: &str) {
+        // Only a corrupted message can be invalid here.
+        let Ok(fields) = read_body(body) else { return };
+        if let Err(problem) = self.answer_client(ctx, client, fields) {
+            let problem = format!("made a service send a malformed reply: {problem}");
+            self.report(ctx, WELL_FORMED, &format!("{problem}\nbody: {}", quote_line(body)));
         }
     }
 
@@ -217,7 +238,7 @@ impl ProgramHost {
     /// Lets the program run, and routes its messages.
     pub(crate) fn step(&mut self, ctx: &mut NodeContext<'_>) {
         let progress = self.process.step(ctx, None, NodeTimer::WakeUp);
-        for line in progress.lines.iter().filter(|line| !line.is_empty()) {
+        for line in &progress.lines {
             if let Some(setup) = &mut self.setup {
                 setup.last_output = Some(line.clone());
             }
@@ -236,14 +257,23 @@ impl ProgramHost {
 
     /// Sends one line to its destination. An error continues a sentence about the program.
     fn route(&mut self, ctx: &mut NodeContext<'_>, line: &str) -> Result<(), String> {
+        if line.trim().is_empty() {
+            return Err("printed an empty line\nend each message with one newline".to_owned());
+        }
         let not_a_message = |error: serde_json::Error| {
             format!(
                 "printed a line that is not a message\n{error}. Standard output is only for JSON \
                  objects with `src`, `dest` and `body`; print all else to standard error"
             )
         };
-        let OutputLine { src, dest, body } = serde_json::from_str(line).map_err(not_a_message)?;
-        if dest == SETUP_CLIENT || client_of(&dest).is_some() {
+        let OutputLine { src, dest, body, .. } =
+            serde_json::from_str(line).map_err(not_a_message)?;
+        let is_client = |id: &str| id == SETUP_CLIENT || client_of(id).is_some();
+        let is_server = self.node_ids.host_of(&src).is_some() || SERVICE_IDS.contains(&&*src);
+        if !is_server && !is_client(&src) {
+            return Err("sent a message with an unknown `src`\nuse the `node_id` of `init`".into());
+        }
+        if is_client(&dest) {
             let fields = read_body(body.get()).map_err(not_a_message)?;
             let answered = self.answer_client(ctx, &dest, fields);
             return answered.map_err(|problem| format!("sent a malformed reply: {problem}"));
@@ -284,8 +314,21 @@ impl ProgramHost {
         }
         let id = OpId { client, number };
         let error = ctx.is_traced().then(|| (body.get("code").cloned(), body.get("text").cloned()));
-        let answer = answer_of(self.workload, body)?;
-        if let (Answer::Rejected | Answer::Unknown, Some((Some(code), text))) = (&answer, error) {
+        let answered = self.answered.entry(client).or_default();
+        let is_awaited = number > *answered;
+        *answered = number.max(*answered);
+        let fields = ReplyFields::new(body);
+        let answer = match fields.and_then(|all| all.into_answer(self.workload, Author::Node)) {
+            Ok(answer) => answer,
+            Err(problem) if is_awaited => return Err(problem),
+            // Maelstrom's clients validate only the reply for which they wait.
+            Err(_) => {
+                ctx.note(|| format!("sends {dest} a message that answers no open request"));
+                return Ok(());
+            }
+        };
+        if let (Answer::Rejected | Answer::Unknown, Some((code, text))) = (&answer, error) {
+            let code = code.map_or("without a code".to_owned(), |code| code.to_string());
             ctx.note(|| format!("answers {id} with error {code}: {}", text.unwrap_or_default()));
         }
         // Only a restart probe follows the hint. All other requests of a workload name one host.

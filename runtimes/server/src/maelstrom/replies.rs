@@ -117,6 +117,11 @@ pub(crate) fn micro_op_of(step: TxnStep) -> MicroOp<u64, u64> {
     }
 }
 
+/// The committed offset of a log. Nodes say that it has none with 0, with -1, or by omitting it.
+pub(crate) fn listed_offset(offsets: &BTreeMap<u64, i64>, key: u64) -> u64 {
+    offsets.get(&key).map_or(0, |offset| u64::try_from(*offset).unwrap_or(0))
+}
+
 /// Parses the body of a reply. An id with a number beyond 64 bits becomes its JSON text, because
 /// two such numbers could round to the same float.
 pub fn read_body(text: &str) -> serde_json::Result<Map<String, Value>> {
@@ -135,6 +140,15 @@ pub fn read_body(text: &str) -> serde_json::Result<Map<String, Value>> {
     Ok(body)
 }
 
+/// Who has written a reply.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Author {
+    /// Maelstrom's schemas allow a node no further field, not even one that is `null`.
+    Node,
+    /// The client program or the templates of a server, whose unused fields may be `null`.
+    ServerClient,
+}
+
 /// The fields of a reply that have not been read yet.
 pub(crate) struct ReplyFields {
     kind: String,
@@ -146,7 +160,9 @@ impl ReplyFields {
         let Some(Value::String(kind)) = fields.remove("type") else {
             return Err("the body needs a string `type`".to_owned());
         };
-        fields.remove("msg_id");
+        if fields.get("msg_id").is_some_and(|id| id.is_i64() || id.is_u64()) {
+            fields.remove("msg_id");
+        }
         fields.remove("in_reply_to");
         Ok(ReplyFields { kind, fields })
     }
@@ -162,29 +178,45 @@ impl ReplyFields {
         Ok(self.take::<Option<Vec<T>>>(name)?.unwrap_or_default())
     }
 
-    /// Rejects further fields, as Maelstrom does.
-    fn finish(&self) -> Result<(), String> {
-        match self.fields.iter().find(|(_, value)| !value.is_null()) {
+    /// Rejects further fields.
+    fn finish(&self, author: Author) -> Result<(), String> {
+        let is_wrong = |(name, value): &(&String, &Value)| match author {
+            Author::Node => true,
+            Author::ServerClient => *name != "msg_id" && !value.is_null(),
+        };
+        match self.fields.iter().find(is_wrong) {
+            Some((name, value)) if name == "msg_id" => {
+                Err(format!("`msg_id` is {value}: make it an integer, or leave it out"))
+            }
             Some((name, _)) => Err(format!("`{}` must not have the field `{name}`", self.kind)),
             None => Ok(()),
         }
     }
 
-    /// Checks that this is the reply without data to a request of the type `request`.
+    /// Checks that this is a node's reply to `init` or `topology`.
     pub(crate) fn expect_acknowledgement(&self, request: &str) -> Result<(), String> {
         if self.kind.strip_suffix("_ok") != Some(request) {
             return Err(format!("the reply to `{request}` must have the type `{request}_ok`"));
         }
-        self.finish()
+        // Maelstrom has no schema for `init_ok`.
+        if request == "init" { Ok(()) } else { self.finish(Author::Node) }
     }
 
     /// The answer that the client gets.
-    pub(crate) fn into_answer(mut self, workload: WorkloadName) -> Result<Answer<Reply>, String> {
+    pub(crate) fn into_answer(
+        mut self,
+        workload: WorkloadName,
+        author: Author,
+    ) -> Result<Answer<Reply>, String> {
         if self.kind != "error" {
             let reply = self.take_reply(workload)?;
-            return self.finish().map(|()| Answer::Done(reply));
+            return self.finish(author).map(|()| Answer::Done(reply));
         }
-        Ok(match (self.take("code")?, workload) {
+        // Maelstrom's library for Go leaves out the code 0, which stands for a timeout.
+        let Some(code) = self.fields.get("code").and_then(Value::as_i64) else {
+            return Ok(Answer::Unknown);
+        };
+        Ok(match (code, workload) {
             (KEY_DOES_NOT_EXIST, WorkloadName::LinKv) => Answer::Done(Reply::KeyMissing),
             (PRECONDITION_FAILED, WorkloadName::LinKv) => Answer::Done(Reply::NotSwapped),
             (code, _) if DEFINITE_CODES.contains(&code) => Answer::Rejected,
@@ -279,8 +311,41 @@ mod tests {
     use super::*;
 
     fn read(workload: WorkloadName, body: Value) -> Result<Answer<Reply>, String> {
+        fields(body).into_answer(workload, Author::Node)
+    }
+
+    fn fields(body: Value) -> ReplyFields {
         let Value::Object(fields) = body else { unreachable!("a test's body is an object") };
-        ReplyFields::new(fields)?.into_answer(workload)
+        ReplyFields::new(fields).unwrap()
+    }
+
+    #[test]
+    fn an_error_without_an_integer_code_is_indefinite() {
+        for body in [json!({ "type": "error" }), json!({ "type": "error", "code": "11" })] {
+            assert_eq!(read(WorkloadName::LinKv, body), Ok(Answer::Unknown));
+        }
+    }
+
+    #[test]
+    fn only_init_ok_may_have_further_fields() {
+        let check = |request: &str, kind: &str| {
+            fields(json!({ "type": kind, "node_id": "n1" })).expect_acknowledgement(request)
+        };
+        assert_eq!(check("init", "init_ok"), Ok(()));
+        assert!(check("init", "error").is_err());
+        assert!(check("topology", "topology_ok").is_err());
+    }
+
+    #[test]
+    fn only_the_client_of_a_server_may_add_fields_that_are_null() {
+        for name in ["value", "msg_id"] {
+            let answer = |author| {
+                let body = json!({ "type": "write_ok", name: null });
+                fields(body).into_answer(WorkloadName::LinKv, author)
+            };
+            assert!(answer(Author::Node).unwrap_err().contains(name));
+            assert!(answer(Author::ServerClient).is_ok());
+        }
     }
 
     #[test]

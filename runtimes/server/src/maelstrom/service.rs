@@ -7,10 +7,10 @@ use serde_json::{Map, Value};
 
 pub use crate::maelstrom::checks::{EACH_TYPE_TESTED, guarantees};
 pub use crate::maelstrom::params::WorkloadName;
+use crate::maelstrom::replies::{Author, Reply, ReplyFields};
 pub use crate::maelstrom::replies::{
     KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, TEMPORARILY_UNAVAILABLE, read_body,
 };
-use crate::maelstrom::replies::{Reply, ReplyFields};
 pub use crate::maelstrom::requests::Maelstrom;
 
 /// The invariant that a program prints only valid messages.
@@ -39,7 +39,7 @@ pub(crate) fn reported<N: Node<Service = Maelstrom>>(
     })
 }
 
-/// Turns the body of a reply into the answer for a client.
+/// Turns a reply from a server's client program or templates into the answer for a client.
 ///
 /// # Errors
 /// Names the field that is missing or invalid.
@@ -47,5 +47,5 @@ pub fn answer_of(
     workload: WorkloadName,
     body: Map<String, Value>,
 ) -> Result<Answer<Reply>, String> {
-    ReplyFields::new(body)?.into_answer(workload)
+    ReplyFields::new(body)?.into_answer(workload, Author::ServerClient)
 }

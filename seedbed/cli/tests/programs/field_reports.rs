@@ -5,13 +5,13 @@ use std::fs;
 use crate::command::TestDir;
 use crate::programs::{ECHO, HANDLER, assert_says, folder_with_node};
 
-const TEST: &str = "maelstrom test --bin ./node --time-limit 2 --rate 40 --seeds 2";
+pub(super) const TEST: &str = "maelstrom test --bin ./node --time-limit 2 --rate 40 --seeds 2";
 /// With this setting, only the requests after the heal reach a restarted node.
 const LATE_CRASH: &str = r#"--nemesis crash --set 'faults=[{"crash":
     {"select": "n1", "at": "1900ms", "lose": "nothing"}}]'"#;
 
 /// A folder with a node that runs `setup` at its start, and `handler` for each request of a client.
-fn node(setup: &str, handler: &str) -> TestDir {
+pub(super) fn node(setup: &str, handler: &str) -> TestDir {
     let folder = folder_with_node(HANDLER, &handler.replace('\n', "\n        "));
     let source = fs::read_to_string(folder.path("node")).unwrap();
     let source = source.replace(r#"== "echo""#, r#"!= "init""#);
@@ -54,7 +54,8 @@ fn a_log_must_not_reuse_an_offset_after_a_crash() {
     log.append([len(log), body['msg']])
 elif body['type'] == 'poll':
     reply['msgs'] = {key: logs.get(key, [])[at:at + 1] for key, at in body['offsets'].items()}
-elif body['type'] == 'list_committed_offsets': reply['offsets'] = {}
+elif body['type'] == 'commit_offsets': logs.setdefault('commits', {}).update(body['offsets'])
+else: reply['offsets'] = logs.get('commits', {})
 with open('new', 'w') as file: json.dump(logs, file)
 os.rename('new', 'logs')";
     let test = format!("{TEST} -w kafka --nodes n1 --concurrency 3 {LATE_CRASH}");

@@ -1,5 +1,7 @@
 //! The checkers of histories. Most translate the history for a checker of `seedbed-checkers`.
 
+mod commits;
+mod evidence;
 mod general;
 #[cfg(test)]
 mod tests;
@@ -12,6 +14,7 @@ use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
 
 use crate::maelstrom::params::WorkloadName;
 use crate::maelstrom::requests::{Maelstrom, Request, TxnStep};
+use evidence::as_sent;
 use translated::final_reads;
 
 type Records = [HistoryRecord<Maelstrom>];
@@ -77,13 +80,13 @@ fn is_write(request: &Request) -> bool {
 fn consistency_checks() -> Vec<CheckKind<Maelstrom>> {
     let mut checks = vec![
         CheckKind::new("nothing-lost", "final reads have all acknowledged values", |records| {
-            final_reads(records).nothing_lost()
+            as_sent(final_reads(records).nothing_lost(), records)
         }),
         CheckKind::new("replicas-equal", "all final reads have the same values", |records| {
-            final_reads(records).replicas_equal()
+            as_sent(final_reads(records).replicas_equal(), records)
         }),
         CheckKind::new("reads-sound", "reads have only values that were added", |records| {
-            final_reads(records).nothing_invented()
+            as_sent(final_reads(records).nothing_invented(), records)
         }),
         CheckKind::new("final-count", "final reads return the sum of the adds", translated::count),
         CheckKind::new(
@@ -101,10 +104,13 @@ fn consistency_checks() -> Vec<CheckKind<Maelstrom>> {
 }
 
 fn logs_consistent() -> CheckKind<Maelstrom> {
-    let (name, about) = ("logs-consistent", "polls lose, skip and reorder nothing");
+    let (name, about) =
+        ("logs-consistent", "polls lose, skip and reorder nothing, and commits last");
     let probes = CheckKind::from_calls(name, about, general::offsets_survive);
+    let commits = CheckKind::from_calls(name, about, commits::listed);
     CheckKind::new(name, about, move |records| {
-        translated::logs(records).merge((probes.checker)(records))
+        let messages = translated::logs(records).merge((probes.checker)(records));
+        messages.merge((commits.checker)(records))
     })
 }
 

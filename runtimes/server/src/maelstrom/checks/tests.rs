@@ -163,3 +163,68 @@ fn a_log_may_have_gaps_and_interleaved_producers_but_no_losses() {
         ]
     });
 }
+
+fn commit(client: u32, offset: u64) -> RequestAndReply {
+    RequestAndReply { client, ..acknowledged(Request::CommitOffsets([(0, offset)].into())) }
+}
+
+fn list(offset: Option<i64>) -> RequestAndReply {
+    let offsets = offset.map(|offset| (0, offset)).into_iter().collect();
+    at_the_end(Request::ListCommittedOffsets(vec![0]), Reply::CommittedOffsets(offsets))
+}
+
+/// Offsets 0 to 5 of a log are sent and polled, and then `rest` follows.
+fn full_log(rest: impl IntoIterator<Item = RequestAndReply>) -> Vec<RequestAndReply> {
+    let send = |offset| ok(Request::Send { key: 0, message: offset + 1 }, Reply::Offset(offset));
+    let messages = (0..6).map(|offset| (offset, offset + 1)).collect();
+    let poll = ok(Request::Poll([(0, 0)].into()), Reply::Messages([(0, messages)].into()));
+    (0..6).map(send).chain([poll]).chain(rest).collect()
+}
+
+#[test]
+fn only_the_last_list_must_have_a_committed_offset() {
+    for wrong in [None, Some(-1), Some(2)] {
+        tells_apart("logs-consistent", [Some(3), wrong], |last| {
+            let early = RequestAndReply { is_final: false, ..list(None) };
+            full_log([commit(0, 3), early, list(Some(1)), list(last)])
+        });
+    }
+}
+
+#[test]
+fn a_log_may_keep_the_highest_or_the_latest_commit() {
+    for correct in [4, 2] {
+        tells_apart("logs-consistent", [correct, 1], |listed| {
+            full_log([commit(1, 1), commit(0, 4), commit(1, 2), list(Some(listed))])
+        });
+    }
+}
+
+#[test]
+fn a_commit_counts_only_if_it_was_acknowledged_before_the_final_requests() {
+    let refusal = || RequestAndReply { reply: None, ..commit(0, 4) };
+    tells_apart("logs-consistent", [refusal(), commit(0, 4)], |second| {
+        full_log([commit(0, 2), second, list(Some(2))])
+    });
+    let late = full_log([commit(0, 2), list(Some(2)), commit(0, 4)]);
+    assert_eq!(judge("logs-consistent", late), Verdict::Pass);
+}
+
+#[test]
+fn a_log_may_list_the_next_offset_but_no_later_one() {
+    tells_apart("logs-consistent", [3, 4], |listed| full_log([commit(0, 2), list(Some(listed))]));
+}
+
+#[test]
+fn evidence_shows_the_requests_of_the_clients() {
+    let cas = ok(Request::Cas { key: 0, from: 2, to: 3 }, Reply::KeyMissing);
+    let write = acknowledged(Request::Write { key: 0, value: 1 });
+    let text = judge("linearizable", vec![write, cas]).to_string();
+    let line = text.lines().last().unwrap();
+    assert!(line.contains("cas key 0 from 2 to 3"), "{text}");
+    assert!(line.ends_with("key does not exist (this counts as a read of null)"), "{text}");
+
+    let read = at_the_end(Request::Read, Reply::Members(vec![]));
+    let text = judge("nothing-lost", vec![acknowledged(Request::Broadcast(7)), read]).to_string();
+    assert!(text.contains("broadcast 7"), "{text}");
+}

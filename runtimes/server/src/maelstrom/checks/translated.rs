@@ -14,6 +14,7 @@ use seedbed_services::final_reads::FinalReads;
 use seedbed_sim::{ClientRecord, HistoryEvent, OpId, Outcome};
 
 use super::Records;
+use super::evidence::{as_sent, as_sent_with_notes};
 use crate::maelstrom::replies::{CompletedStep, Reply, micro_op_of};
 use crate::maelstrom::requests::{Maelstrom, PROBE_MESSAGE, Request};
 
@@ -61,7 +62,7 @@ pub(super) fn unique_ids(records: &Records) -> Verdict {
         let id = |reply: &Reply| if let Reply::Id(id) = reply { Some(id.clone()) } else { None };
         (call.op == Request::Generate).then(|| ("generate", outcome_of(call, id)))
     });
-    seedbed_checkers_extra::unique_ids(&history).verdict
+    as_sent(seedbed_checkers_extra::unique_ids(&history).verdict, records)
 }
 
 pub(super) fn final_reads(records: &Records) -> FinalReads {
@@ -91,7 +92,8 @@ pub(super) fn count(records: &Records) -> Verdict {
     });
     let reads = history.iter().filter(|(_, operation)| operation.op == CounterOp::Read);
     let reads = reads.map(|(id, _)| id).collect();
-    seedbed_checkers_extra::final_reads(&history, 0, reads, 0, Budget::default()).verdict
+    let scan = seedbed_checkers_extra::final_reads(&history, 0, reads, 0, Budget::default());
+    as_sent(scan.verdict, records)
 }
 
 /// Unlike Maelstrom, this also checks the errors that say something about a key.
@@ -121,7 +123,16 @@ pub(super) fn registers(records: &Records) -> Verdict {
         });
         Some((KeyedOp { key, op }, outcome))
     });
-    linearizable(&Keyed::new(Register::new(Value::Nil)), &history, Budget::default())
+    let verdict = linearizable(&Keyed::new(Register::new(Value::Nil)), &history, Budget::default());
+    as_sent_with_notes(verdict, records, |evidence, request| {
+        let checked = history.operation(evidence.id);
+        let note = evidence.line.strip_prefix(&checked.to_string()).unwrap_or_default();
+        // The summary may quote this operation as the checker has seen it.
+        if matches!(request, Request::Cas { .. }) && checked.op.op == RegisterOp::Read {
+            return format!(" (this counts as a read of null){note}");
+        }
+        note.to_owned()
+    })
 }
 
 pub(super) fn transactions(level: IsolationLevel, records: &Records) -> Verdict {
@@ -149,11 +160,18 @@ pub(super) fn logs(records: &Records) -> Verdict {
         let has_polled = matches!(call.op, Request::Poll(_));
         Some((kafka_op(call, ignored)?, outcome_of(call, |_| Some(KafkaRet { has_polled }))))
     });
-    match seedbed_checkers_extra::kafka::check(&history, true).verdict {
+    let scan = seedbed_checkers_extra::kafka::check(&history, true);
+    match scan.verdict {
         // Maelstrom lets two producers get their offsets in any order. Only cycles between
         // transactions are checked after this clause, and this workload has none.
-        Verdict::Fail(explanation) if explanation.clause == "send-order" => Verdict::Pass,
-        verdict => verdict,
+        Verdict::Fail(explanation) if explanation.clause == "send-order" => {
+            if scan.report.unseen == 0 {
+                Verdict::Pass
+            } else {
+                Verdict::unknown("unseen: no poll returned some acknowledged messages".to_owned())
+            }
+        }
+        verdict => as_sent(verdict, records),
     }
 }
 

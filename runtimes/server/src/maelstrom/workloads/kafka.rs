@@ -6,7 +6,7 @@ use seedbed_sim::{ClientView, NodeId, Outcome, Rng};
 
 use super::keys::{FreshWrite, KeyPool};
 use super::{Generator, LastCall, own_node};
-use crate::maelstrom::replies::Reply;
+use crate::maelstrom::replies::{Reply, listed_offset};
 use crate::maelstrom::requests::{Offsets, PROBE_MESSAGE, Request};
 
 /// A consumer moves to the keys that are in use at one of this many requests.
@@ -16,6 +16,8 @@ const KEYS_PER_FINAL_POLL: usize = 8;
 /// It gives up on missing messages after this many polls in a row without a new one. A node on top
 /// of `seq-kv` needs several reads to catch up.
 const EMPTY_POLLS_MAX: u32 = 30;
+/// For the same reason, it asks this many times for committed offsets that are stale.
+const STALE_LISTS_MAX: u32 = 30;
 /// Each node gets a restart probe for at most this many logs.
 const PROBED_KEYS_MAX: usize = 10;
 
@@ -26,6 +28,36 @@ struct Consumer {
     /// The messages that were sent to the logs of the final polls, and have not been polled.
     missing: u64,
     empty_polls: u32,
+    /// The replies to `list_committed_offsets` for the logs of the final polls.
+    lists: u32,
+}
+
+/// The commits of all consumers. They tell when a final list of offsets is worth repeating.
+#[derive(Default)]
+struct Commits {
+    /// For each log, the last acknowledged offset of each client.
+    acknowledged: BTreeMap<u64, BTreeMap<u32, u64>>,
+    /// The latest commit of each client, until the generator learns its outcome.
+    pending: BTreeMap<u32, Offsets>,
+}
+
+impl Commits {
+    fn complete(&mut self, client: u32, outcome: &Outcome<Reply>) {
+        let offsets = self.pending.remove(&client).unwrap_or_default();
+        if matches!(outcome, Outcome::Ok(_)) {
+            for (key, offset) in offsets {
+                self.acknowledged.entry(key).or_default().insert(client, offset);
+            }
+        }
+    }
+
+    /// Whether `logs-consistent` could reject this offset as too low. The generator never learns
+    /// the outcome of a client's last request, so it allows for both.
+    fn may_be_stale(&self, key: u64, listed: u64) -> bool {
+        let lowest = self.acknowledged.get(&key).and_then(|offsets| offsets.values().min());
+        let pending = self.pending.values().filter_map(|offsets| offsets.get(&key));
+        pending.chain(lowest).any(|offset| listed < *offset)
+    }
 }
 
 impl Consumer {
@@ -59,13 +91,19 @@ impl Consumer {
 pub(super) struct KafkaClients {
     keys: KeyPool,
     consumers: BTreeMap<u32, Consumer>,
+    commits: Commits,
     /// `None` without `restart_probes`.
     probes_sent: Option<usize>,
 }
 
 impl KafkaClients {
     pub(super) fn new(keys: KeyPool, has_probes: bool) -> KafkaClients {
-        KafkaClients { keys, consumers: BTreeMap::new(), probes_sent: has_probes.then_some(0) }
+        KafkaClients {
+            keys,
+            consumers: BTreeMap::new(),
+            commits: Commits::default(),
+            probes_sent: has_probes.then_some(0),
+        }
     }
 
     /// An empty poll does not prove that a log is lost, but an offset that is used again does.
@@ -86,9 +124,11 @@ impl Generator for KafkaClients {
             Some((Request::Poll(_), Outcome::Ok(Reply::Messages(logs)))) => {
                 let processed = consumer.advance(logs);
                 if !processed.is_empty() {
+                    self.commits.pending.insert(client, processed.clone());
                     return Request::CommitOffsets(processed);
                 }
             }
+            Some((Request::CommitOffsets(_), outcome)) => self.commits.complete(client, outcome),
             Some((Request::ListCommittedOffsets(keys), Outcome::Ok(_))) => consumer.assign(keys),
             _ => {}
         }
@@ -102,7 +142,8 @@ impl Generator for KafkaClients {
         }
     }
 
-    /// The clients share the logs, and read each from its start to its end.
+    /// The clients share the logs. They ask for the committed offset of each, and read it from its
+    /// start to its end.
     fn next_final(
         &mut self,
         client: &ClientView<'_>,
@@ -110,6 +151,15 @@ impl Generator for KafkaClients {
     ) -> Option<(Request, NodeId)> {
         let node = own_node(client)?;
         let consumer = self.consumers.entry(client.number).or_default();
+        if let Some(Reply::CommittedOffsets(offsets)) = last {
+            let keys: Vec<u64> = consumer.positions.keys().copied().collect();
+            let is_stale =
+                |key: &u64| self.commits.may_be_stale(*key, listed_offset(offsets, *key));
+            consumer.lists += 1;
+            if keys.iter().any(is_stale) && consumer.lists < STALE_LISTS_MAX {
+                return Some((Request::ListCommittedOffsets(keys), node));
+            }
+        }
         if let Some(Reply::Messages(logs)) = last {
             let is_empty = consumer.advance(logs).is_empty();
             consumer.empty_polls = if is_empty { consumer.empty_polls + 1 } else { 0 };
