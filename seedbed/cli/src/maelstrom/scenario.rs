@@ -43,6 +43,30 @@ enum LatencyDistribution {
     Exponential,
 }
 
+/// A value of `--nemesis`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Nemesis {
+    /// Maelstrom's `kill -9`. Unlike a `crash`, it never loses a write that was not synced.
+    Kill,
+    Fault(RandomKind),
+}
+
+impl Nemesis {
+    const PARTITION: Nemesis = Nemesis::Fault(RandomKind::Partition);
+
+    fn kind(self) -> RandomKind {
+        match self {
+            Nemesis::Kill => RandomKind::Crash,
+            Nemesis::Fault(kind) => kind,
+        }
+    }
+
+    /// A program may exit after an error of its disk, and its host then restarts.
+    fn may_restart_node(self) -> bool {
+        FaultKind::from(self.kind()).traits().may_crash_host
+    }
+}
+
 /// A number of clients, either in all or for each node.
 #[derive(Clone, Copy, Debug)]
 struct Concurrency {
@@ -84,10 +108,10 @@ pub(super) struct TestOptions {
     /// The distribution of that latency.
     #[arg(long, value_enum, default_value = "constant", value_name = "NAME")]
     latency_dist: LatencyDistribution,
-    /// The faults, separated by commas: `partition`, or any kind that `list faults --about random`
-    /// shows, such as `pause`, `loss`, `crash` or `clock_step`.
+    /// The faults, separated by commas: `partition`, `kill`, `pause`, or any other kind that
+    /// `list faults --about random` shows, such as `loss`, `crash` or `clock_step`.
     #[arg(long, value_delimiter = ',', value_parser = read_nemesis, value_name = "FAULTS")]
-    nemesis: Vec<RandomKind>,
+    nemesis: Vec<Nemesis>,
     /// The mean duration of a fault, and the mean time between faults. A short test uses half of
     /// its time limit instead.
     #[arg(long, default_value = "10", value_parser = read_seconds, value_name = "SECONDS")]
@@ -166,14 +190,13 @@ fn read_availability(text: &str) -> Result<f64, String> {
     }
 }
 
-fn read_nemesis(text: &str) -> Result<RandomKind, String> {
+fn read_nemesis(text: &str) -> Result<Nemesis, String> {
     let name = text.trim().replace('-', "_");
-    serde_json::from_value(json!(name)).map_err(|error| error.to_string())
-}
-
-/// A program may exit after an error of its disk, and its host then restarts.
-fn may_restart_node(kind: &RandomKind) -> bool {
-    FaultKind::from(*kind).traits().may_crash_host
+    if name == "kill" {
+        return Ok(Nemesis::Kill);
+    }
+    let kind = serde_json::from_value(json!(name));
+    kind.map(Nemesis::Fault).map_err(|error| format!("{error}, or `kill`"))
 }
 
 impl TestOptions {
@@ -196,9 +219,9 @@ impl TestOptions {
             "unreachable": MESSAGE_KINDS,
             "seeds": DEFAULT_SEEDS,
         });
-        let mut kinds: BTreeSet<RandomKind> = self.nemesis.iter().copied().collect();
+        let mut kinds: BTreeSet<Nemesis> = self.nemesis.iter().copied().collect();
         if self.skips_partitions() {
-            kinds.remove(&RandomKind::Partition);
+            kinds.remove(&Nemesis::PARTITION);
         }
         if !kinds.is_empty() {
             scenario["faults"] = kinds.iter().map(|kind| self.fault(*kind, nodes)).collect();
@@ -212,7 +235,7 @@ impl TestOptions {
 
     /// Whether the options ask to partition a single node. Maelstrom accepts that.
     pub(super) fn skips_partitions(&self) -> bool {
-        self.count_nodes() == 1 && self.nemesis.contains(&RandomKind::Partition)
+        self.count_nodes() == 1 && self.nemesis.contains(&Nemesis::PARTITION)
     }
 
     /// The number in the lowest node id.
@@ -240,10 +263,10 @@ impl TestOptions {
             params["consistency_models"] = json!(self.consistency_models);
         }
         // A user who asks for such a fault expects the program to survive it.
-        let class_of = |kind: &RandomKind| match kind {
-            _ if may_restart_node(kind) => Some("crashes"),
+        let class_of = |nemesis: &Nemesis| match nemesis.kind() {
+            _ if nemesis.may_restart_node() => Some("crashes"),
             RandomKind::Duplicate => Some("duplicates"),
-            _ => kind.key().starts_with("clock").then_some("clocks"),
+            kind => kind.key().starts_with("clock").then_some("clocks"),
         };
         let tolerated: BTreeSet<&str> = self.nemesis.iter().filter_map(class_of).collect();
         if !tolerated.is_empty() {
@@ -309,7 +332,7 @@ impl TestOptions {
 
     /// A node may stay down until the heal, so only a later request shows what it has lost.
     fn has_restart_probes(&self) -> bool {
-        self.rate > 0.0 && self.nemesis.iter().any(may_restart_node)
+        self.rate > 0.0 && self.nemesis.iter().any(|nemesis| nemesis.may_restart_node())
     }
 
     /// The time after the heal. Clients that need longer extend the run.
@@ -327,7 +350,10 @@ impl TestOptions {
             return json!([]);
         }
         let mut checks = vec![json!("promised"), json!("each-type-succeeds")];
-        match self.availability {
+        // Maelstrom's checker wants every echo back, and a partition does not excuse a lost one.
+        let is_undisturbed = self.nemesis.iter().all(|nemesis| *nemesis == Nemesis::PARTITION);
+        let implied = (self.workload == "echo" && is_undisturbed).then_some(1.0);
+        match self.availability.or(implied) {
             Some(1.0) => checks.push(json!("totally-available")),
             Some(share) => checks.push(json!({ "success_share": { "at_least": share } })),
             None => {}
@@ -347,7 +373,8 @@ impl TestOptions {
     }
 
     /// Faults of one kind that take turns with calm periods, as under Jepsen's nemesis.
-    fn fault(&self, kind: RandomKind, nodes: u32) -> Value {
+    fn fault(&self, nemesis: Nemesis, nodes: u32) -> Value {
+        let kind = nemesis.kind();
         let mut kinds = vec![kind];
         if kind == RandomKind::Partition && nodes >= 4 {
             // One of Maelstrom's partitions is a ring of overlapping majorities.
@@ -357,7 +384,7 @@ impl TestOptions {
         // A short run must also have room for requests after a fault.
         let interval = self.nemesis_interval.0.min(limit / 2);
         let cycles = (limit / (2 * interval)).clamp(1, 5_000);
-        json!({ "random": {
+        let mut random = json!({
             "name": kind.key(),
             "kinds": kinds,
             "from": Nanos(limit / 20),
@@ -365,6 +392,11 @@ impl TestOptions {
             "times": [cycles, 2 * cycles],
             "for": [Nanos(interval / 5), Nanos(interval * 9 / 5)],
             "stable": Nanos(interval / 2),
-        }})
+        });
+        if nemesis == Nemesis::Kill {
+            random["name"] = json!("kill");
+            random["lose"] = json!(["nothing"]);
+        }
+        json!({ "random": random })
     }
 }

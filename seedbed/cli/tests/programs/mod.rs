@@ -13,6 +13,7 @@ mod first_boots;
 mod go_labs;
 mod inspection;
 mod labs;
+mod maelstrom_rules;
 mod masking;
 mod misbehaviour;
 mod pasting;
