@@ -119,6 +119,14 @@ pub(super) fn failure_name(file_stem: &str, seed: u64) -> String {
     format!("{file_stem}-{seed}.json")
 }
 
+/// Whether [`failure_name`] could have named this file. Others, such as a shrunk scenario, may lie
+/// beside those.
+pub(super) fn has_failure_name(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let seed = name.strip_suffix(".json").and_then(|stem| stem.rsplit('-').next());
+    seed.is_some_and(|seed| seed.parse::<u64>().is_ok())
+}
+
 /// Writes a failure file atomically.
 ///
 /// # Errors

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::circumstances::{Circumstances, SweepEnd};
-use super::failures::{ShortestFailures, WrittenFailure, remove_page};
+use super::failures::{ShortestFailures, WrittenFailure, has_failure_name, remove_page};
 use super::header::Header;
 use super::plan::{Job, UnitInfo};
 use super::program_files::require_same_program;
@@ -129,7 +129,7 @@ fn copy_failures(
     {
         let mut paths: Vec<PathBuf> =
             fs::read_dir(&folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
-        paths.retain(|path| path.extension().is_some_and(|ending| ending == "json"));
+        paths.retain(|path| has_failure_name(path));
         for path in paths {
             let failure = Failure::read(&path, catalog)
                 .map_err(|error| StoreError::Damaged(format!("{}: {error}", path.display())))?;

@@ -165,3 +165,13 @@ fn a_complete_set_of_shards_replaces_the_circumstances_of_an_earlier_merge() {
     lab.expect(0, "sweep fine.json --seeds 2 --out shard --overwrite");
     lab.expect(0, "merge shard --out all");
 }
+
+#[test]
+fn a_shrunk_scenario_among_the_failures_is_left_alone() {
+    let lab = lab();
+    lab.expect(100, "sweep fails.json --out shard");
+    let failure = crate::first_failure(&lab.path("shard/failures"));
+    lab.run(&format!("shrink shard/failures/{failure}"));
+    assert!(lab.path(&format!("shard/failures/{failure}")).with_extension("shrunk.json").exists());
+    lab.expect(100, "merge shard --out all");
+}
