@@ -6,6 +6,7 @@
 //! ```text
 //! read         trace -> graph of events and messages (`graph`)
 //! faults       which faults the failure needs, from runs without them
+//! portability  whether a program would have passed on ext4
 //! story        puts the explanation together, from these parts:
 //!   cited        the event and the client operations of the violation
 //!   evidence     the hosts, fields and items that the check has read
@@ -43,6 +44,7 @@ mod history;
 mod log;
 mod outline;
 mod phrases;
+mod portability;
 mod read;
 mod services;
 mod states;
@@ -100,7 +102,7 @@ pub struct Explanation {
     pub title: String,
     /// What the trace shows about the cause, in a few sentences. Empty if it shows nothing.
     pub how: String,
-    /// For an application: the services that are not up, and what the last power failure lost.
+    /// For programs: the services that are not up, and what power failures have lost.
     pub damage: Vec<String>,
     /// Whether the run has no violation, so that the steps only show how it begins.
     pub is_outline: bool,
@@ -311,12 +313,16 @@ impl TracedRun {
             false => Vec::new(),
         };
         let Story { mut explanation, lacks_evidence } = story::tell(&graph, point, &output.record);
+        let portability = options.clone().and_then(|options| {
+            portability::compare_with_ext4(loader, unit, &output, &graph, options)
+        });
         if let Some(options) = options.filter(|_| lacks_evidence && effort.allows_reruns(&output)) {
             let options = RunOptions { items_max: Some(LONG_ITEMS_MAX), ..options };
             // The run is the same, so only its states can differ.
             graph.events = TracedRun::new(loader, unit, output.record.seed, options).graph.events;
             explanation = story::tell(&graph, point, &output.record).explanation;
         }
+        explanation.damage.extend(portability);
         if effort == Effort::Thorough
             && let Some(line) = faults::test_without_any(loader, unit, &output, &graph, time_ns)
         {

@@ -89,6 +89,21 @@ fn a_correct_server_survives_a_power_failure_of_the_leader() {
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
+fn a_failure_says_if_ext4_would_have_kept_the_file() {
+    let without_sync_of_folder = |sync_of_file: &str| {
+        let server = SERVER.replace("os.fsync(os.open(\".\", os.O_RDONLY))", "");
+        let server = server.replace("os.sync()", sync_of_file);
+        run_with(|tiny| tiny["params"]["files"]["server.py"] = json!([server]))
+    };
+    let output = without_sync_of_folder("os.fsync(file)");
+    assert_says(&output, 100, &["ext4 would have kept the creation of numbers"]);
+    let output = without_sync_of_folder("pass");
+    assert_says(&output, 100, &[]);
+    assert!(!output.stdout.contains("ext4"), "{}", output.stdout);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
 fn a_trace_of_the_calls_names_the_file_of_a_write() {
     let folder = ready_folder();
     folder.write("tiny.json", scenario().to_string());
