@@ -129,7 +129,8 @@ pub struct SharedSource {
     pub bind: Option<PathBuf>,
     /// The mounted part, as a relative path.
     pub part: PathBuf,
-    /// Whether a power failure of one user hits the volume, and all other users.
+    /// Whether this host loses power together with the volume. Otherwise it outlives a power
+    /// failure of the other users, and its own changes are durable at once.
     pub shares_power: bool,
 }
 

@@ -40,7 +40,7 @@ pub use params::{BootMode, find_test_commands, standalone_command};
 pub use protocol::{FAULTS_DONE, OPTIONAL_FAILED, UPGRADE_TESTED, UPGRADED, WARM_BOOT};
 pub use seedbed_linux::exits::NOT_SIMULATED;
 pub use seedbed_process::{Command, Masker, Secret};
-pub use summary::{describe_application, describe_sharing, spared_volumes};
+pub use summary::{describe_application, describe_sharing};
 
 /// The `server` protocol, for the registry.
 pub fn protocols() -> Vec<&'static dyn seedbed_common::AnyProtocol> {

@@ -47,29 +47,16 @@ pub fn describe_application(params: &Value) -> Vec<String> {
     present.map(|(claim, names, remark)| format!("{claim}: {}.{remark}", list(names))).collect()
 }
 
-/// Says how power failures treat each shared volume. The result is empty if `params` is invalid.
+/// Says which services share each volume. The result is empty if `params` is invalid.
 pub fn describe_sharing(params: &Value) -> Vec<String> {
     let Ok(params) = ApplicationParams::deserialize(params) else { return Vec::new() };
     let mut sentences = Vec::new();
     for group in Sharing::of(&params).groups() {
-        let effect = if group.source.shares_power {
-            "a power failure hits them together"
-        } else {
-            "no power failure loses a write there, because a driver mounts it"
-        };
-        sentences.push(format!(
-            "{} share `{}`: {effect}",
-            list(&group.services),
-            group.source.name
-        ));
+        let mut sentence = format!("{} share `{}`", list(group.users()), group.source.name);
+        if group.services.len() > 1 {
+            sentence += &format!(": a power failure hits {} together", list(&group.services));
+        }
+        sentences.push(sentence);
     }
     sentences
-}
-
-/// The names of the shared volumes that no power failure reaches.
-pub fn spared_volumes(params: &Value) -> Vec<String> {
-    let Ok(params) = ApplicationParams::deserialize(params) else { return Vec::new() };
-    let sharing = Sharing::of(&params);
-    let spared = sharing.groups().filter(|group| !group.source.shares_power);
-    spared.map(|group| group.source.name.clone()).collect()
 }

@@ -6,9 +6,7 @@ use seedbed_commands::Console;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::RunRecord;
 use seedbed_scenarios::sweep::read_rows;
-use seedbed_server::{
-    OPTIONAL_FAILED, UPGRADE_TESTED, WARM_BOOT, describe_application, spared_volumes,
-};
+use seedbed_server::{OPTIONAL_FAILED, UPGRADE_TESTED, WARM_BOOT, describe_application};
 
 use crate::translate::Application;
 
@@ -85,10 +83,6 @@ pub(crate) fn describe_pass(
     } = Totals::read(folder);
     if unit.scenario.faults.is_empty() {
         console.conclude("without faults".to_owned());
-    } else {
-        for name in spared_volumes(&unit.json["params"]) {
-            console.conclude(format!("no write could be lost in `{name}`, which a driver mounts"));
-        }
     }
     for sentence in describe_application(&unit.json["params"]) {
         console.print_aside(&format!("{sentence}\n"));

@@ -61,6 +61,11 @@ impl Contents {
         (request, error.map_or(Ok(()), Err))
     }
 
+    /// Requests a sync that stores nothing, and cannot fail.
+    pub(crate) fn request_empty_sync(&mut self) -> SyncRequest {
+        self.journal.cover_nothing()
+    }
+
     /// The number of failed syncs of a file that a new handle need not report.
     pub(crate) fn reported_sync_failures(&self, file: InodeId) -> u32 {
         let failures = self.sync_failures.get(&file).copied().unwrap_or_default();
@@ -300,8 +305,7 @@ impl Contents {
 
         let Self { cache, durable, journal, fingerprint, store, fault_state, .. } = self;
         fingerprint.entry(OperationTag::Crash);
-        let is_in_order =
-            matches!(model, CrashModel::Strict | CrashModel::Ordered | CrashModel::Torn);
+        let may_keep_length = matches!(model, CrashModel::Reorder | CrashModel::Chosen { .. });
         let mut has_zeros = false;
         for (operation, fate) in journal.live().zip(fates) {
             let &Operation { file, ref change, .. } = operation;
@@ -315,7 +319,7 @@ impl Contents {
                     clear_rot(fault_state, file, change, survivors.len() as u64);
                 }
             } else if operation.is_paged
-                && !is_in_order
+                && may_keep_length
                 && durable.keep_length_of(operation, store, draw)
             {
                 fingerprint.entry(OperationTag::Truncate);

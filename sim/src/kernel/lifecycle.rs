@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::disk::{SyncRequest, SyncScope};
+use crate::disk::{CrashModel, SyncRequest, SyncScope};
 use crate::kernel::Kernel;
 use crate::kernel::erased_nodes::Event;
 use crate::kernel::events::InternalEvent;
@@ -175,6 +175,10 @@ impl Kernel {
         // Wait for the pause, the running step and the pending outputs.
         if !host.is_up || cold.pauses > 0 || cold.step.is_some() || !cold.outbox.is_empty() {
             return;
+        }
+        if host.machine.skips_final_sync {
+            host.machine.crash_disk(CrashModel::Process, None);
+            return self.finish_stopping(id);
         }
         // The final sync failed, and a retry could fail too. Treat unsynced writes as in a
         // power failure.

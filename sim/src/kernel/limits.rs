@@ -15,6 +15,7 @@ use crate::kernel::{Kernel, Stop};
 use crate::network::Connections;
 use crate::node::client::HistoryEvent;
 use crate::node::config::Limits;
+use crate::node::shared::Interrupt;
 use crate::util::limit::Limit;
 use crate::util::time::SimTime;
 
@@ -77,8 +78,6 @@ struct TrafficSamples {
 pub(crate) struct Watchdog {
     memory: MemoryCount,
     traffic: TrafficSamples,
-    /// Returns true once the caller wants the run to end.
-    interrupt: Option<Box<dyn Fn() -> bool>>,
     /// The event after which a debugger may stop.
     pub(super) breakpoint: Option<u64>,
 }
@@ -101,7 +100,7 @@ impl Watchdog {
         if events >= limits.events {
             return core.pending_stops.push(Stop::Limit(Limit::Events));
         }
-        if self.interrupt.as_ref().is_some_and(|is_interrupted| is_interrupted()) {
+        if core.shared.is_interrupted() {
             return core.pending_stops.push(Stop::Limit(Limit::Interrupt));
         }
         if events >= 2 * self.traffic.newer.events {
@@ -182,7 +181,7 @@ impl Kernel {
     /// Ends the run with [`Limit::Interrupt`] soon after `is_interrupted` returns true. The
     /// function has no other effect on the run.
     pub fn set_interrupt(&mut self, is_interrupted: Box<dyn Fn() -> bool>) {
-        self.watchdog.interrupt = Some(is_interrupted);
+        self.core.shared.interrupt = Some(Interrupt(is_interrupted));
     }
 
     /// The counters after a quarter to a half of the events so far. A comparison with the present

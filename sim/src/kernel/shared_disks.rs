@@ -18,16 +18,19 @@ pub(super) struct SharedDisks {
 struct DiskUsers {
     disk: SharedDisk,
     hosts: BTreeSet<NodeId>,
-    shares_power: bool,
+    /// Those of the hosts that have their own power.
+    survivors: BTreeSet<NodeId>,
 }
 
 impl SharedDisks {
     pub(super) fn add(&mut self, host: NodeId, disk: SharedDisk, shares_power: bool) {
         let entry = self.by_number.entry(disk.number);
-        entry
-            .or_insert(DiskUsers { disk, hosts: BTreeSet::new(), shares_power })
-            .hosts
-            .insert(host);
+        let users =
+            entry.or_insert(DiskUsers { disk, hosts: BTreeSet::new(), survivors: BTreeSet::new() });
+        users.hosts.insert(host);
+        if !shares_power {
+            users.survivors.insert(host);
+        }
     }
 
     fn of(&self, host: NodeId) -> impl Iterator<Item = &DiskUsers> {
@@ -40,6 +43,11 @@ impl SharedDisks {
 
     pub(super) fn has_user(&self, host: NodeId) -> bool {
         self.of(host).next().is_some()
+    }
+
+    /// One bit for each kind of change to the disks of a host since the last call.
+    pub(super) fn take_change_kinds(&self, host: NodeId) -> u64 {
+        self.of(host).fold(0, |kinds, users| kinds | users.disk.take_change_kinds())
     }
 
     /// The other users may wait for a lock of a host that goes down.
@@ -60,16 +68,18 @@ impl SharedDisks {
     ) -> BTreeSet<NodeId> {
         let mut neighbours = BTreeSet::new();
         let rng = &mut core.hosts[host.index()].machine.streams.device;
-        for users in self.of(host).filter(|users| users.shares_power) {
-            let more = users.disk.fail_power(model, &mut |bound| rng.below(bound));
+        for users in self.of(host).filter(|users| !users.survivors.contains(&host)) {
+            let has_survivor = !users.survivors.is_empty();
+            let more = users.disk.fail_power(model, has_survivor, &mut |bound| rng.below(bound));
             if loss.operations > 0 && more.operations > 0 {
                 loss.description += ", ";
             }
             loss.description += &more.description;
             loss.operations += more.operations;
             loss.bytes += more.bytes;
-            neighbours.extend(users.hosts.iter().copied().filter(|other| *other != host));
+            neighbours.extend(users.hosts.difference(&users.survivors).copied());
         }
+        neighbours.remove(&host);
         for &other in neighbours.iter().filter(|other| core.hosts[other.index()].is_up) {
             self.outages.entry(host).or_default().push(other);
         }

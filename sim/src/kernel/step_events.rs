@@ -22,7 +22,8 @@ pub enum StepEvent {
         to: Option<NodeId>,
     },
     /// It changes the disk. The number is a small hash of the operation and the letters of the
-    /// path, so writes to `log-1` and to `log-2` are of one kind.
+    /// path, so writes to `log-1` and to `log-2` are of one kind. A program's write that a power
+    /// failure could tear is also of a second kind.
     Disk(u32),
 }
 
@@ -70,6 +71,7 @@ impl Kernel {
         }
         events.extend(effects.iter_mut().filter_map(|effect| event_of(effect, id)));
         let mut changes = hosts[id.index()].machine.disk.take_change_kinds();
+        changes |= self.hosted.disks.take_change_kinds(id);
         while changes != 0 {
             events.push(StepEvent::Disk(changes.trailing_zeros()));
             changes &= changes - 1;

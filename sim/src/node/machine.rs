@@ -31,6 +31,8 @@ pub(crate) struct Machine {
     pub(crate) is_rebooting: bool,
     /// The latest value of `Runtime::set_recovering`.
     pub(crate) is_recovering: bool,
+    /// Whether this boot has called `Runtime::skip_final_sync`.
+    pub(crate) skips_final_sync: bool,
     /// The disk's fingerprint when it was last folded into the run's digest.
     pub(crate) disk_folded: u64,
     pub(crate) clocks: Clocks,
@@ -237,6 +239,7 @@ impl Machine {
         self.is_slow = false;
         self.is_rebooting = false;
         self.is_recovering = false;
+        self.skips_final_sync = false;
         self.disk.close_all();
         if let Some(side_channels) = &mut self.side_channels {
             side_channels.mount = None;
@@ -252,6 +255,7 @@ impl Machine {
             side_channels: None,
             is_rebooting: false,
             is_recovering: false,
+            skips_final_sync: false,
             disk_folded: 0,
             clocks: Clocks::default(),
             incarnation: 0,

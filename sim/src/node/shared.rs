@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::cell::{OnceCell, RefCell};
+use std::fmt;
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
@@ -67,14 +68,29 @@ pub(crate) struct Shared {
     pub(crate) marks_disk: bool,
     /// Whether any invariant watches the replies or deliveries of an embedded protocol.
     pub(crate) watches_inner: bool,
+    /// See [`set_interrupt`](crate::control::Kernel::set_interrupt).
+    pub(crate) interrupt: Option<Interrupt>,
     /// Created on first use, because most protocols have no addresses.
     address_book: OnceCell<Rc<RefCell<AddressBook>>>,
+}
+
+/// Returns true once the caller wants the run to end.
+pub(crate) struct Interrupt(pub(crate) Box<dyn Fn() -> bool>);
+
+impl fmt::Debug for Interrupt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Interrupt")
+    }
 }
 
 impl Shared {
     pub(crate) fn new(seed: u64, buggify: Buggify) -> Shared {
         let streams = Streams::new(seed);
         Shared { streams, buggify, ..Shared::default() }
+    }
+
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.interrupt.as_ref().is_some_and(|Interrupt(is_interrupted)| is_interrupted())
     }
 
     pub(crate) fn address_book(&self) -> &Rc<RefCell<AddressBook>> {

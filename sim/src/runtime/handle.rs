@@ -81,11 +81,25 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
     /// Declares that this host uses a disk, for the rest of the run. Its
     /// [`wake_timer`](crate::runtime::RuntimeSpec::wake_timer) fires if another user goes down.
     ///
-    /// With `shares_power`, a power failure of this host also hits the disk and its other users.
-    /// Those boot again with this host.
+    /// With `shares_power`, a power failure of this host also hits the disk, and the other users
+    /// that share its power. Those boot again with this host.
     pub fn share_disk(self, disk: SharedDisk, shares_power: bool) {
         let event = HostedEvent::SharesDisk { disk, shares_power };
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(event)));
+    }
+
+    /// Lets a graceful stop of this boot end without a sync, as that of a container does. A later
+    /// power failure can then still lose the program's writes.
+    pub fn skip_final_sync(self) {
+        self.ctx.machine.skips_final_sync = true;
+    }
+
+    /// Ends the run at once if its caller has interrupted it. The kernel looks only after many
+    /// events, which is too late if each is the step of a real program.
+    pub fn obey_interrupt(self) {
+        if self.ctx.shared.is_interrupted() {
+            Limit::Interrupt.raise();
+        }
     }
 
     /// Ends the run at once with the verdict *unknown*. A runtime calls this if hosted code needs

@@ -49,6 +49,18 @@ fn an_ordered_crash_keeps_a_prefix_of_the_operations() {
 }
 
 #[test]
+fn a_crash_that_loses_data_leaves_empty_files() {
+    let mut disk = with_durable("old", b"old");
+    disk.truncate("old", 0).unwrap();
+    disk.append("old", b"new").unwrap();
+    disk.append("key", b"secret").unwrap();
+    disk.append("unwritten", b"").unwrap();
+    crash_drawing(&mut disk, CrashModel::Data, &[]);
+    assert_eq!(["old", "key"].map(|path| disk.view().len(path).unwrap()), [0, 0]);
+    assert!(disk.read("unwritten").is_err());
+}
+
+#[test]
 fn a_torn_crash_cuts_the_next_write_at_a_sector_boundary() {
     let lengths: Vec<u64> = (0..=2)
         .map(|boundary| {

@@ -198,7 +198,9 @@ impl Reference {
         match model {
             CrashModel::Strict => Some(vec![self.durable()]),
             CrashModel::Process => unreachable!("a process crash has its own action"),
-            CrashModel::Chosen { .. } => unreachable!("`Reorder` has all its outcomes"),
+            CrashModel::Chosen { .. } | CrashModel::Data => {
+                unreachable!("`Reorder` has all their outcomes")
+            }
             CrashModel::Ordered => {
                 Some(prefixes.map(|len| self.surviving(&prefix(len), None)).collect())
             }

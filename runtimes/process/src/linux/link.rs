@@ -142,6 +142,7 @@ impl SupervisorLink {
     }
 
     pub(crate) fn on_synced(&mut self, token: SyncToken, result: DiskResult) {
+        self.volumes.on_synced(token);
         self.disk.on_synced(token, result);
     }
 

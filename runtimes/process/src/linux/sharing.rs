@@ -26,6 +26,8 @@ pub(super) enum SharingQuery {
 /// A use of an inode that the disk does not see.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum InodeUse {
+    /// The host has mounted this folder.
+    Mounted,
     /// The program has closed it after an `open` for writing.
     Closed,
     /// These are now all of the program's locks on it.

@@ -198,7 +198,8 @@ impl ServiceHost {
         reason: ExitReason,
     ) {
         // A job never runs again, so a later power failure must not lose its results.
-        if reason == ExitReason::Code(0) && self.service.may_be_job() && !self.is_stopping {
+        let may_be_job = self.service.may_be_job() && !self.service.driver;
+        if reason == ExitReason::Code(0) && may_be_job && !self.is_stopping {
             orchestrator.volumes.sync(ctx.me());
         }
         let RunningContainer { process, started_at, is_signalled, has_answered, .. } =

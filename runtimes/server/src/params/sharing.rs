@@ -42,8 +42,17 @@ impl Location {
 #[derive(Debug)]
 pub(crate) struct MountGroup {
     pub(crate) source: SharedSource,
+    /// The services that lose power together.
     pub(crate) services: BTreeSet<String>,
+    /// No fault may end a driver, or undo its writes.
+    pub(crate) drivers: BTreeSet<String>,
     is_writable: bool,
+}
+
+impl MountGroup {
+    pub(crate) fn users(&self) -> impl Iterator<Item = &String> {
+        self.services.union(&self.drivers)
+    }
 }
 
 /// The groups that several services mount, and that one of them can write.
@@ -60,8 +69,8 @@ impl Sharing {
                 }
             }
         }
-        // A driver often mounts the whole project for its code. That must not keep the power
-        // failures from a data folder in it.
+        // A driver often mounts the whole project for its code. That must not put all data
+        // folders in it on one disk.
         let writable = Vec::from_iter(
             mounts
                 .iter()
@@ -85,14 +94,14 @@ impl Sharing {
                     _ => unreachable!("it has a location"),
                 };
                 let source = SharedSource { name, bind, part: PathBuf::new(), shares_power: true };
-                MountGroup { source, services: BTreeSet::new(), is_writable: false }
+                let (services, drivers) = (BTreeSet::new(), BTreeSet::new());
+                MountGroup { source, services, drivers, is_writable: false }
             });
-            group.services.insert(name.clone());
+            let users = if service.driver { &mut group.drivers } else { &mut group.services };
+            users.insert(name.clone());
             group.is_writable |= !mount.is_read_only;
-            // No fault may end a driver, or take its files away.
-            group.source.shares_power &= !service.driver;
         }
-        groups.retain(|_, group| group.services.len() > 1 && group.is_writable);
+        groups.retain(|_, group| group.users().count() > 1 && group.is_writable);
         Sharing(groups)
     }
 
@@ -104,11 +113,12 @@ impl Sharing {
     pub(crate) fn apply(&self, service: &str, container: &mut Container) {
         for mount in &mut container.mounts {
             let Some(location) = Location::of(&mount.source) else { continue };
-            for (outer, group) in
-                self.0.iter().filter(|(_, group)| group.services.contains(service))
-            {
-                if let Some(part) = outer.path_to(&location) {
-                    let source = SharedSource { part: part.to_owned(), ..group.source.clone() };
+            for (outer, group) in &self.0 {
+                if let Some(part) = outer.path_to(&location)
+                    && group.users().any(|user| user == service)
+                {
+                    let (part, shares_power) = (part.to_owned(), !group.drivers.contains(service));
+                    let source = SharedSource { part, shares_power, ..group.source.clone() };
                     mount.source = MountSource::Shared(source);
                 }
             }

@@ -340,6 +340,8 @@ pub enum CrashLoss {
     Torn,
     /// A random subset of the writes survives.
     Reorder,
+    /// No unsynced data survives, but the creation or truncation of its file does.
+    Data,
     /// The whole disk is lost, including synced data. The host restarts with a blank disk.
     Everything,
 }

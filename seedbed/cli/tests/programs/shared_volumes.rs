@@ -28,6 +28,15 @@ fn assert_test(folder: &TestDir, seeds: u32, code: i32, words: &[&str]) {
     assert_says(&folder.run(&format!("test --root host --trust --seeds {seeds}")), code, words);
 }
 
+/// Runs one seed of the project with these faults, and no run without them.
+fn run_once(folder: &TestDir, faults: Value) -> CommandOutput {
+    let text = folder.run("test --root host --trust --dry-run").stdout;
+    let mut scenario: Value = serde_json::from_str(&text).unwrap();
+    scenario["faults"] = faults;
+    folder.write("scenario.json", scenario.to_string());
+    folder.run("run scenario.json --trust")
+}
+
 #[test]
 #[ignore = "needs python3"]
 fn each_change_is_visible_at_once_and_wakes_a_watcher() {
@@ -135,5 +144,43 @@ services:
         ))
     };
     assert_test(&with_mount(".:/src:ro"), 1, 100, &["No such file"]);
-    assert_test(&with_mount("./data:/data"), 1, 0, &["no write could be lost"]);
+    assert_test(&with_mount("./data:/data"), 1, 100, &["No such file"]);
+    assert_test(&with_mount(".:/src"), 1, 100, &["No such file"]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_driver_keeps_its_own_writes_and_sees_what_a_power_failure_has_undone() {
+    let service = "if [ ! -e /done ]; then
+            echo old >kept; echo old >moved; echo old >removed; : >/done; sync
+            echo new >>kept; mv moved renamed; rm removed; mkdir theirs lost; echo new >lost/file
+        fi; sleep infinity";
+    let driver = "exec 3<lost/file 4>>notes
+        echo before >&4; echo note >theirs/draft; mv theirs/draft theirs/note
+        until [ -e $SEEDBED_FAULTS_ENDED ]; do sleep 1; done; echo after >&4
+        [ \"$(echo *)\" = 'kept moved notes removed theirs' ]
+        [ \"$(echo $(cat kept moved removed notes theirs/*))\" = 'old old old before after note' ]
+        [ $(stat -c %s kept) = 4 ]; [ $(cat <&3) = new ]";
+    let crash = |at| json!({ "crash": { "at": at, "select": "a", "lose": "strict", "for": "1s" } });
+    let folder = project(CALM, DRIVER, [service, driver]);
+    assert_says(&run_once(&folder, json!([crash("1s"), crash("4s")])), 0, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_power_failure_can_fall_between_a_write_and_its_sync() {
+    let with_update = |update: &str| {
+        let service = format!(
+            "if [ -e /done ]; then grep -q . count
+            else echo 0 >count; : >/done; sync; sleep 4; {update}
+            fi; sleep infinity"
+        );
+        let folder = project(CALM, DRIVER, [&service, "sleep 9"]);
+        let crash =
+            json!({ "at": "1s", "select": "a", "in": "write", "lose": "data", "for": "1s" });
+        run_once(&folder, json!([{ "crash": crash }]))
+    };
+    let write = |file| format!("echo 1 | dd of={file} conv=fsync status=none");
+    assert_says(&with_update(&write("count")), 100, &["count: write"]);
+    assert_says(&with_update(&(write("new") + "; mv new count")), 0, &[]);
 }

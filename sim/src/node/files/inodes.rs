@@ -228,6 +228,12 @@ impl Inodes {
         self.0.mount.start_sync_of_part(InodeId(inode), part, self.0.root, must_report)
     }
 
+    /// Starts a sync that stores nothing. It times a sync of a [`SharedDisk`](super::SharedDisk),
+    /// which has no device of its own.
+    pub fn start_empty_sync(&self) -> SyncToken {
+        self.0.mount.start_empty_sync(self.0.root)
+    }
+
     /// Starts a sync of the whole disk.
     pub fn start_sync_all(&self) -> DiskResult<SyncToken> {
         self.0.mount.start_sync(None, self.0.root)

@@ -164,6 +164,14 @@ impl Mount {
         Ok(state.notify(request, result, root))
     }
 
+    /// See [`Inodes::start_empty_sync`](super::Inodes::start_empty_sync).
+    pub(super) fn start_empty_sync(&self, root: InodeId) -> SyncToken {
+        let mut state = self.lock();
+        let disk = state.disk.as_mut().expect("a handler is running");
+        let request = disk.contents_mut().request_empty_sync();
+        state.notify(request, Ok(()), root)
+    }
+
     /// Marks the current place among the step's effects, and returns the number of that mark.
     #[inline(always)]
     pub(crate) fn bookmark(&self) -> u64 {

@@ -1,8 +1,11 @@
 //! A disk that the programs of several hosts use, as containers on one machine do.
 
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
 use super::FileSystem;
 use super::mount::Mount;
-use crate::disk::{CrashLoss, CrashModel, Disk, FileSystemKind, InodeId};
+use crate::disk::{CrashLoss, CrashModel, Disk, FileSystemKind, InodeId, SyncId};
 use crate::node::effects::RawEffect;
 
 /// Each disk has this many numbers for its files, and as many for its directories.
@@ -13,6 +16,8 @@ const INODES_PER_DISK: u64 = 1 << 24;
 #[derive(Clone, Debug)]
 pub struct SharedDisk {
     mount: Mount,
+    /// See [`SharedDisk::take_files_before_outage`].
+    before_outage: Arc<Mutex<Option<Disk>>>,
     /// It identifies the disk in its run.
     pub number: u8,
 }
@@ -23,9 +28,7 @@ impl SharedDisk {
         let mut disk = Disk::default();
         disk.set_file_system(FileSystemKind::Ext4);
         disk.contents_mut().skip_inodes(u64::from(number) * INODES_PER_DISK);
-        let mount = Mount::default();
-        mount.receive_disk(disk, false);
-        SharedDisk { mount, number }
+        SharedDisk { mount: mount_of(disk), before_outage: Arc::default(), number }
     }
 
     /// Whether an inode other than the root is on this disk.
@@ -43,28 +46,79 @@ impl SharedDisk {
         self.with_disk(|disk| disk.clone())
     }
 
-    /// Completes the syncs that have been started. No node hears of them.
-    pub fn complete_syncs(&self) {
+    /// The latest sync that has been requested since the last call, unless it has nothing to store.
+    pub fn take_requested_sync(&self) -> Option<SyncId> {
         let mut effects = Vec::new();
         self.mount.move_effects(&mut effects);
-        for effect in effects {
-            if let RawEffect::Notify(started) = effect
-                && let Some(sync) = started.request.sync()
-            {
-                self.with_disk(|disk| disk.complete_sync(sync));
-            }
-        }
+        let sync_of = |effect| match effect {
+            RawEffect::Notify(started) => started.request.sync(),
+            _ => None,
+        };
+        effects.into_iter().filter_map(sync_of).max()
     }
 
+    /// Completes a sync and all earlier ones. No node hears of them.
+    pub fn complete_sync(&self, sync: SyncId) {
+        self.with_disk(|disk| disk.complete_sync(sync));
+    }
+
+    /// Runs `change`, and makes the files that it changes durable; see [`SharedDisk::store`].
+    pub fn change_durably<T>(&self, change: impl FnOnce() -> T) -> T {
+        let first = self.with_disk(|disk| disk.operation_next());
+        let result = change();
+        self.with_disk(|disk| {
+            if disk.operation_next() > first {
+                let contents = disk.contents_mut();
+                contents.store_alone(contents.changed_since(first));
+            }
+        });
+        result
+    }
+
+    /// Makes an inode durable at once, with the names that lead to it. Unlike a sync, this stores
+    /// no name of another file.
+    pub fn store(&self, inode: u64) {
+        self.with_disk(|disk| disk.contents_mut().store_alone(BTreeSet::from([InodeId(inode)])));
+    }
+
+    /// The files as they were before a power failure, if one has occurred since the last call, and
+    /// a user has outlived it.
+    pub fn take_files_before_outage(&self) -> Option<FileSystem> {
+        let disk = self.before_outage().take()?;
+        Some(FileSystem { mount: mount_of(disk), root: InodeId::ROOT })
+    }
+
+    pub(crate) fn take_change_kinds(&self) -> u64 {
+        self.with_disk(Disk::take_change_kinds)
+    }
+
+    /// With `has_survivor`, a user keeps running, and may have lost files open.
     pub(crate) fn fail_power(
         &self,
         model: CrashModel,
+        has_survivor: bool,
         draw: &mut dyn FnMut(u64) -> u64,
     ) -> CrashLoss {
-        self.with_disk(|disk| disk.crash(None, model, draw))
+        let before = has_survivor.then(|| self.copy());
+        let loss = self.with_disk(|disk| disk.crash(None, model, draw));
+        if let Some(mut before) = before {
+            self.with_disk(|disk| disk.contents_mut().keep_lost_files_open(before.contents_mut()));
+            self.before_outage().get_or_insert(before);
+        }
+        loss
+    }
+
+    fn before_outage(&self) -> MutexGuard<'_, Option<Disk>> {
+        self.before_outage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn with_disk<T>(&self, call: impl FnOnce(&mut Disk) -> T) -> T {
         call(self.mount.lock().disk.as_mut().expect("it never leaves its mount"))
     }
+}
+
+fn mount_of(disk: Disk) -> Mount {
+    let mount = Mount::default();
+    mount.receive_disk(disk, false);
+    mount
 }

@@ -100,6 +100,11 @@ impl Volume {
         reply
     }
 
+    /// Starts a sync that only takes time, and returns its number for [`DiskReply::sync`].
+    pub fn start_empty_sync(&self) -> u64 {
+        self.inodes.start_empty_sync().number()
+    }
+
     /// Notes that the sync of a [`DiskReply`] has failed.
     pub fn note_failed_sync(&mut self) {
         self.has_failed_sync = true;

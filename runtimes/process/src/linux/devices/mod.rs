@@ -2,6 +2,7 @@
 
 mod disk;
 mod network;
+mod outage;
 mod shared_volume;
 mod shared_volumes;
 

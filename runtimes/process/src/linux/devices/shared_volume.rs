@@ -11,6 +11,7 @@ use seedbed_sim::NodeId;
 use seedbed_sim::disk::{FileTime, InstalledInode};
 use seedbed_sim::runtime::{Inodes, SharedDisk};
 
+use super::outage::changes_between;
 use crate::container::SavedVolume;
 use crate::linux::sharing::{FileLock, InodeChange, InodeUse, SharedChange};
 
@@ -31,6 +32,8 @@ pub(super) struct SharedVolume {
 #[derive(Debug, Default)]
 pub(super) struct UserState {
     pub(super) incarnation: u32,
+    /// See [`SharedSource::shares_power`](crate::SharedSource::shares_power).
+    shares_power: bool,
     pub(super) unseen: Vec<SharedChange>,
     /// Whether it needs a step, because it may wait for one of those changes.
     pub(super) must_wake: bool,
@@ -65,6 +68,7 @@ impl SharedVolume {
         &mut self,
         host: NodeId,
         incarnation: u32,
+        shares_power: bool,
         filler: Option<&InstalledInode>,
     ) -> DiskReply {
         let inodes = Inodes::new(self.disk.files());
@@ -81,7 +85,8 @@ impl SharedVolume {
                 unseen.push(self.change_of(*inode, InodeChange::Locks(*other, locks.clone())));
             }
         }
-        self.users.insert(host, UserState { incarnation, unseen, ..UserState::default() });
+        self.users
+            .insert(host, UserState { incarnation, shares_power, unseen, ..UserState::default() });
         let tree = self.volume.answer(DiskRequest::Tree, INSTALLED.changed);
         DiskReply { value: filler.is_some().into(), ..tree }
     }
@@ -101,15 +106,37 @@ impl SharedVolume {
 
     pub(super) fn sync(&self) {
         Inodes::new(self.disk.files()).start_sync_all().expect("no fault applies");
-        self.disk.complete_syncs();
+        if let Some(sync) = self.disk.take_requested_sync() {
+            self.disk.complete_sync(sync);
+        }
     }
 
+    /// Announces what a power failure has undone. This must precede any other use of the volume.
+    pub(super) fn follow_outage(&mut self) {
+        let Some(files) = self.disk.take_files_before_outage() else { return };
+        let tree_of =
+            |volume: &mut Volume| volume.answer(DiskRequest::Tree, INSTALLED.changed).tree;
+        let changes =
+            changes_between(&tree_of(&mut Volume::new(files)), &tree_of(&mut self.volume));
+        for survivor in self.users.values_mut().filter(|user| !user.shares_power) {
+            survivor.unseen.extend_from_slice(&changes);
+        }
+    }
+
+    /// The caller must complete a sync that the request starts.
     pub(super) fn answer(
         &mut self,
         host: NodeId,
         request: DiskRequest,
         now: FileTime,
     ) -> DiskReply {
+        if self.users[&host].shares_power {
+            return self.execute(host, request, now);
+        }
+        self.disk.clone().change_durably(|| self.execute(host, request, now))
+    }
+
+    fn execute(&mut self, host: NodeId, request: DiskRequest, now: FileTime) -> DiskReply {
         let (mut changes_content, mut origin) = (false, None);
         match &request {
             DiskRequest::Release(_) => return DiskReply::default(),
@@ -124,9 +151,6 @@ impl SharedVolume {
             _ => {}
         }
         let mut reply = self.volume.answer(request, now);
-        if reply.sync.take().is_some() {
-            self.disk.complete_syncs();
-        }
         if let Some((origin, status)) = origin.zip(reply.status) {
             self.announce(host, SharedChange::Installed(self.entry_of(status.inode), origin));
         } else if changes_content && reply.error.is_none() {
@@ -146,6 +170,10 @@ impl SharedVolume {
         let inode = reply.adopted.unwrap_or(reply.file.inode);
         if let Some(own) = self.users.get_mut(&host).filter(|_| reply.file.can_write()) {
             own.written.insert(inode);
+        }
+        // This may be a lock file. A new one in the place of a lost one would exclude nobody.
+        if request.action.may_create() && reply.error.is_none() && reply.length == 0 {
+            self.keep_for(host, inode);
         }
         let change = match request.action {
             _ if reply.error.is_some() => return reply,
@@ -170,12 +198,16 @@ impl SharedVolume {
             self.users.iter().any(|(other, state)| *other != host && state.claims.contains(&inode));
         let own = self.users.get_mut(&host).expect("it has mounted the volume");
         match usage {
+            InodeUse::Mounted => self.keep_for(host, inode),
             InodeUse::Closed => {
                 own.written.remove(&inode);
                 self.announce(host, self.change_of(inode, InodeChange::Closed));
             }
             InodeUse::Locked(locks) => {
                 own.locks.insert(inode, locks.clone());
+                if !locks.is_empty() {
+                    self.keep_for(host, inode);
+                }
                 self.announce(host, SharedChange::Unlocked(host, inode));
                 self.announce(host, self.change_of(inode, InodeChange::Locks(host, locks)));
             }
@@ -187,6 +219,13 @@ impl SharedVolume {
             InodeUse::Exclusive(_) => _ = own.claims.insert(inode),
         }
         Ok(())
+    }
+
+    /// Makes an inode durable if `host` outlives a power failure, and would go on relying on it.
+    fn keep_for(&self, host: NodeId, inode: u64) {
+        if !self.users[&host].shares_power {
+            self.disk.store(inode);
+        }
     }
 
     fn announce(&mut self, author: NodeId, change: SharedChange) {

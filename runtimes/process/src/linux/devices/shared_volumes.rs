@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use seedbed_linux::errno::CallError;
 use seedbed_linux::files::{DiskReply, DiskRequest, Operation, Volume};
-use seedbed_sim::disk::FileTime;
+use seedbed_sim::disk::{FileTime, SyncId};
 use seedbed_sim::runtime::{Runtime, SharedDisk};
-use seedbed_sim::{Context, Node, NodeId};
+use seedbed_sim::{Context, Node, NodeId, SyncToken};
 
 use super::shared_volume::SharedVolume;
 use crate::container::SavedVolume;
@@ -19,7 +19,12 @@ pub struct SharedVolumes(Arc<Mutex<BTreeMap<String, SharedVolume>>>);
 
 impl SharedVolumes {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, SharedVolume>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut volumes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // The kernel cuts the power between two steps, and knows only the disks.
+        for volume in volumes.values_mut() {
+            volume.follow_outage();
+        }
+        volumes
     }
 
     /// The files of all volumes.
@@ -55,6 +60,8 @@ pub(in crate::linux) struct VolumeUser {
     incarnation: u32,
     /// The disks of which the kernel has not heard, and whether each shares the host's power.
     new_disks: Vec<(SharedDisk, bool)>,
+    /// The syncs in flight, by the number of the sync of the host's own disk that times each.
+    syncs: BTreeMap<u64, (SharedDisk, SyncId)>,
 }
 
 impl VolumeUser {
@@ -64,12 +71,13 @@ impl VolumeUser {
             host: ctx.me(),
             incarnation: ctx.incarnation(),
             new_disks: Vec::new(),
+            syncs: BTreeMap::new(),
         }
     }
 
     /// Passes a request to the shared volume that it concerns, or else to the host's `own` disk.
     pub(in crate::linux) fn route(
-        &self,
+        &mut self,
         own: &mut Volume,
         request: DiskRequest,
         now: FileTime,
@@ -78,9 +86,25 @@ impl VolumeUser {
             self.volumes.sync(self.host);
         }
         let Some(inode) = request.subject() else { return own.answer(request, now) };
-        match self.volumes.lock().values_mut().find(|volume| volume.disk.has(inode)) {
-            Some(shared) => shared.answer(self.host, request, now),
-            None => own.answer(request, now),
+        let mut volumes = self.volumes.lock();
+        let Some(shared) = volumes.values_mut().find(|volume| volume.disk.has(inode)) else {
+            return own.answer(request, now);
+        };
+        let mut reply = shared.answer(self.host, request, now);
+        // A sync must take time, or no power failure could fall between a write and its sync.
+        if reply.sync.take().is_some()
+            && let Some(sync) = shared.disk.take_requested_sync()
+        {
+            let number = own.start_empty_sync();
+            self.syncs.insert(number, (shared.disk.clone(), sync));
+            reply.sync = Some(number);
+        }
+        reply
+    }
+
+    pub(in crate::linux) fn on_synced(&mut self, token: SyncToken) {
+        if let Some((disk, sync)) = self.syncs.remove(&token.number()) {
+            disk.complete_sync(sync);
         }
     }
 
@@ -92,7 +116,8 @@ impl VolumeUser {
                     |layer: &String| SharedVolume::new(SharedDisk::new(number), layer, top.clone());
                 let volume = volumes.entry(layer).or_insert_with_key(create);
                 self.new_disks.push((volume.disk.clone(), shares_power));
-                return volume.attach(self.host, self.incarnation, can_fill.then_some(&*top));
+                let filler = can_fill.then_some(&*top);
+                return volume.attach(self.host, self.incarnation, shares_power, filler);
             }
             (SharingQuery::Mount { .. }, Err(_)) => {
                 Some(CallError::NotSimulated("more than 254 shared volumes".to_owned()))

@@ -19,6 +19,7 @@ pub(crate) fn crash_model(loss: CrashLoss) -> Option<CrashModel> {
         CrashLoss::Ordered => Some(CrashModel::Ordered),
         CrashLoss::Torn => Some(CrashModel::Torn),
         CrashLoss::Reorder => Some(CrashModel::Reorder),
+        CrashLoss::Data => Some(CrashModel::Data),
         CrashLoss::Everything => None,
     }
 }

@@ -60,6 +60,12 @@ impl SharedFiles {
         reply.checked().map(drop)
     }
 
+    pub fn note_mount(&self, disk: &Disk, folder: &FileStat) {
+        if let Some(inode) = self.shared_inode(disk, folder) {
+            self.publish(inode, InodeUse::Mounted);
+        }
+    }
+
     pub fn note_writer(&mut self, disk: &Disk, file: FileStat) {
         if let Some(inode) = self.shared_inode(disk, &file) {
             self.written.insert(inode, file);

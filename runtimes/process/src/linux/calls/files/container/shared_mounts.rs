@@ -46,6 +46,9 @@ impl TreeBuilder<'_> {
                 self.resolve(&folder.join(&shared.part).to_string_lossy(), IfMissing::CreateFolder)?
             }
         };
+        if part.is_dir() {
+            self.files.shared.note_mount(&self.files.disk, &stat(&part)?);
+        }
         let path = self.mount_point(target, part.is_dir())?;
         bind(&part, &path)?;
         self.files.container.mounts.push(MountPoint {
