@@ -273,6 +273,7 @@ impl Process {
         mut sockets: Option<&mut Sockets>,
         timer: N::Timer,
     ) -> Progress {
+        Runtime::of(ctx).obey_interrupt();
         if self.has_exited {
             let commands = self.commands.progress(BTreeMap::new(), true);
             return Progress { commands, ..Progress::default() };

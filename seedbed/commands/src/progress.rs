@@ -21,8 +21,8 @@ use crate::sweeps::print_regression;
 use crate::text::{plain, push_field};
 use crate::{Console, Exit};
 
-/// The time that runs get to end after Ctrl-C or SIGTERM. Slurm and Kubernetes wait for 30 s.
-const STOP_PATIENCE: Duration = Duration::from_secs(15);
+/// The time that runs get to end after Ctrl-C or SIGTERM. `docker stop` kills after 10 s.
+const STOP_PATIENCE: Duration = Duration::from_secs(4);
 
 const LONG_CHECK: Duration = Duration::from_secs(3);
 

@@ -1,6 +1,12 @@
 //! A broken node gets a clear error.
 
-use crate::programs::{ECHO, HANDLER, assert_says, folder_with_node, ready_folder};
+use std::fs::{self, File};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use crate::programs::{
+    ECHO, HANDLER, assert_says, folder_with_node, ready_folder, script_scenario,
+};
 
 #[test]
 #[ignore = "needs python3 and user namespaces"]
@@ -53,6 +59,38 @@ fn a_reply_to_an_unknown_client_is_malformed() {
 fn a_node_that_never_answers_fails() {
     let folder = folder_with_node(HANDLER, "continue");
     assert_says(&folder.run(ECHO), 100, &["each-type-succeeds"]);
+}
+
+#[test]
+#[ignore = "needs python3 and user namespaces"]
+fn sigterm_ends_the_run_of_a_program_that_never_waits() {
+    let folder = ready_folder();
+    let command = serde_json::json!(["sh", "-c", "while :; do test -e file; done"]);
+    folder.write("busy.json", script_scenario(command).to_string());
+    let mut child = Command::new(env!("CARGO_BIN_EXE_seedbed"))
+        .args("sweep busy.json --allow-run sh --seeds 1 --out out".split(' '))
+        .current_dir(folder.path(""))
+        .stdout(Stdio::null())
+        .stderr(File::create(folder.path("log")).unwrap())
+        .spawn()
+        .unwrap();
+    let pid = child.id().to_string();
+    let send = |signal: &str| {
+        assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success())
+    };
+    let log = || fs::read_to_string(folder.path("log")).unwrap();
+
+    // The handlers exist before that file, and the answer to SIGUSR1 shows that the run has begun.
+    while !log().contains("running script") {
+        assert!(child.try_wait().unwrap().is_none(), "{}", log());
+        if folder.path("out/results.part.jsonl").exists() {
+            send("-USR1");
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    send("-TERM");
+    assert_eq!(child.wait().unwrap().code(), Some(130), "{}", log());
+    assert!(!log().contains("does not stop"), "{}", log());
 }
 
 #[test]
