@@ -37,7 +37,7 @@ mod summary;
 mod templates;
 
 pub use params::{BootMode, find_test_commands, standalone_command};
-pub use protocol::{FAULTS_DONE, OPTIONAL_FAILED, UPGRADE_TESTED, UPGRADED, WARM_BOOT};
+pub use protocol::{FAULTS_DONE, FRESH_BOOT, OPTIONAL_FAILED, UPGRADE_TESTED, UPGRADED, WARM_BOOT};
 pub use seedbed_linux::exits::NOT_SIMULATED;
 pub use seedbed_process::{Command, Masker, Secret};
 pub use summary::{describe_application, describe_sharing};

@@ -35,6 +35,8 @@ pub const FAULTS_DONE: &str = "faults-done";
 pub const WARM_BOOT: &str = "warm-boot";
 /// The milestone of a run that goes on without an optional service.
 pub const OPTIONAL_FAILED: &str = "optional-failed";
+/// The milestone at which the faults begin in a run that has started with empty disks.
+pub const FRESH_BOOT: &str = "fresh-boot";
 /// A healed run goes on until it reaches this milestone.
 const TEST_COMPLETE: &str = "test-complete";
 
@@ -237,6 +239,9 @@ fn test_milestones() -> Vec<Milestone<ServiceHost>> {
         }),
         Milestone::<ServiceHost>::everywhere(TEST_COMPLETE, "all checks have run", |_, _, host| {
             host.is_done
+        }),
+        milestone(FRESH_BOOT, "faults may begin, and the services had empty disks", |run| {
+            run.phase >= Phase::Faults && !run.is_warm
         }),
     ]
 }

@@ -96,6 +96,7 @@ impl BootPlan {
             params.boot = BootMode::First;
             params.setup_wait = None;
             params.short_runs = None;
+            params.keeps_page_cache = false;
             params.upgrade = params
                 .upgrade
                 .map(|old| UpgradeParams { from: old.from, ..UpgradeParams::default() });

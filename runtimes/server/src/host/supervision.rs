@@ -85,6 +85,9 @@ impl ServiceHost {
         if orchestrator.services[name].boot.is_none() {
             prepare_disk(ctx, &mut orchestrator);
         }
+        if self.params.keeps_page_cache {
+            Runtime::of(ctx).skip_final_sync();
+        }
         self.service = orchestrator.service(name).clone();
         self.describe_mounts(ctx, &orchestrator);
         orchestrator.tests.on_service_down(name);
@@ -356,6 +359,15 @@ impl ServiceHost {
         problem + &container.process.describe_log()
     }
 
+    /// Further lines for a message, if another service keeps failing. A driver that retries for
+    /// ever would otherwise only seem slow.
+    fn describe_other_crash_loop(&self, run: &Orchestrator, now: Duration) -> Option<String> {
+        run.services.iter().filter(|(name, _)| **name != self.name).find_map(|(name, state)| {
+            let exit = state.exit_of_crash_loop(now)?;
+            Some(format!("\n{name} keeps exiting, and last {}", exit.description))
+        })
+    }
+
     /// Gives the verdict on a phase that has outlasted its limit.
     fn check_deadline(&self, ctx: &mut HostContext<'_>, orchestrator: &mut Orchestrator) {
         let now = RunView::of(ctx).simulated_time();
@@ -390,7 +402,9 @@ impl ServiceHost {
             give_up(ctx, NEVER_READY, message);
         }
         // Without a stated limit, a program that may still finish has done nothing wrong.
-        let is_stuck = is_restarting || orchestrator.is_deadlocked(now);
+        let crash_loop = self.describe_other_crash_loop(orchestrator, now);
+        let is_stuck = is_restarting || crash_loop.is_some() || orchestrator.is_deadlocked(now);
+        let crash_loop = crash_loop.unwrap_or_default();
         let fail = |ctx: &mut HostContext<'_>, property, message: String, limit: Limit| {
             if !is_stuck && !limit.is_stated {
                 let help = format!(
@@ -399,7 +413,7 @@ impl ServiceHost {
                 );
                 give_up(ctx, SLOW_OR_STUCK, format!("{message}\n{help}"));
             }
-            Runtime::of(ctx).violate(property, message);
+            Runtime::of(ctx).violate(property, message + &crash_loop);
         };
         let of_recovery = Limit { name: "recovery", is_stated: params.recovery.is_some() };
         let of_driver =
@@ -453,7 +467,8 @@ impl ServiceHost {
     /// Keeps a power failure from losing writes that Linux would have stored long before.
     fn write_back(&mut self, ctx: &mut HostContext<'_>, orchestrator: &mut Orchestrator) {
         let now = RunView::of(ctx).simulated_time();
-        if now >= orchestrator.services[&self.name].written_back_at + WRITEBACK_PERIOD {
+        let is_due = now >= orchestrator.services[&self.name].written_back_at + WRITEBACK_PERIOD;
+        if is_due && !orchestrator.holds_first_writes() {
             orchestrator.update(&self.name).written_back_at = now;
             self.writeback = Some(ctx.start_sync());
             orchestrator.volumes.sync(ctx.me());

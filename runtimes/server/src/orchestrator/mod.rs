@@ -418,7 +418,18 @@ impl Orchestrator {
         }
     }
 
+    /// Whether no writeback may run yet. A health check first runs after 30 s by default, and that
+    /// wait must not make the first writes durable just before the faults begin.
+    pub(crate) fn holds_first_writes(&self) -> bool {
+        self.params.keeps_page_cache && !self.is_warm && self.phase == Phase::Starting
+    }
+
     pub(crate) fn begin_next_phase(&mut self, now: Duration) {
+        if self.holds_first_writes() {
+            for state in self.services.values_mut() {
+                state.written_back_at = now;
+            }
+        }
         self.phase_start = now;
         self.has_news = true;
         self.phase = match self.phase {

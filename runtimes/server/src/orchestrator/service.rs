@@ -147,6 +147,13 @@ impl ServiceState {
         }
     }
 
+    /// Its last exit, if it has failed so often in a row that its restarts have the longest delay.
+    pub(crate) fn exit_of_crash_loop(&self, now: Duration) -> Option<&Exit> {
+        let exit = self.last_exit.as_ref().filter(|exit| exit.reason != ExitReason::Code(0))?;
+        let has_outlasted_it = now >= exit.at + self.restart_delay + STABLE_UPTIME;
+        (self.restart_delay == RESTART_DELAY_MAX && !has_outlasted_it).then_some(exit)
+    }
+
     /// Whether its program runs, or will run again.
     pub(crate) fn is_active(&self) -> bool {
         !self.has_ended() || self.is_stopping

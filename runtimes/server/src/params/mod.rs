@@ -44,6 +44,9 @@ options! {
         pub(crate) short_runs: Option<Nanos> = None,
         /// Whether the cache keeps the disks of that first boot for later commands.
         pub(crate) caches_boot: bool = false,
+        /// Whether the unsynced writes of `services` stay in the page cache through a graceful
+        /// restart, and those of a fresh boot until 30 s after all are up.
+        pub(crate) keeps_page_cache: bool = false,
         /// Without `services`, the server of each host: a path or a name in `PATH`, and then its
         /// arguments, which are templates. Without it, `client.program` gets the disk.
         pub(crate) command: Vec<String> = Vec::new(),

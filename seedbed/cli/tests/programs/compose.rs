@@ -325,7 +325,7 @@ services:
 
 #[test]
 #[ignore = "needs python3"]
-fn the_first_seeds_are_short_and_each_has_a_power_failure() {
+fn the_first_seeds_are_short_and_power_failures_aim_at_the_store() {
     let folder = folder_with(
         "services:
   store: {command: sleep infinity, init: true, volumes: [/data]}

@@ -116,3 +116,55 @@ services:
     let output = folder.run(&format!("{TEST} --seeds 2"));
     assert_says(&output, 0, &["every seed boots afresh", "server was killed by SIGSEGV"]);
 }
+
+/// A service that creates a key at its first boot, and cannot start if the key is empty.
+fn project_with_key(sync: &str, settings: &str) -> TestDir {
+    let folder = folder_with(&format!(
+        "services:
+  store: {{command: sh -e /app/store, init: true, volumes: ['.:/app'], {settings}}}"
+    ));
+    let create = format!("[ -e /app/key ] || {{ echo secret >/app/key; {sync} }}");
+    folder.write("store", format!("{create}; grep -q secret /app/key; exec sleep infinity"));
+    folder
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_fresh_seed_loses_the_first_writes_however_late_the_health_check_is() {
+    let fresh_seed = format!("{TEST} --seeds 7..8");
+    for settings in ["", "healthcheck: {test: 'true', interval: 30s}"] {
+        let output = project_with_key("", settings).run(&fresh_seed);
+        assert_says(&output, 100, &["keeps-running", "key: write"]);
+    }
+    assert_says(&project_with_key("sync /app/key;", "").run(&fresh_seed), 0, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_graceful_restart_syncs_only_in_a_scenario_that_does_not_keep_the_page_cache() {
+    let folder = project_with_key("", "");
+    let text = folder.run(&format!("{TEST} --dry-run")).stdout;
+    let mut scenario: Value = serde_json::from_str(&text).unwrap();
+    scenario["faults"] = json!([
+        { "rolling_restart": { "at": "1s", "select": "store", "down": "1s" } },
+        { "crash": { "at": "5s", "select": "store", "lose": "data", "for": "1s" } },
+    ]);
+    let run = |scenario: &Value| {
+        folder.write("scenario.json", scenario.to_string());
+        folder.run("run scenario.json --trust --seed 7")
+    };
+    assert_says(&run(&scenario), 100, &["key: write"]);
+    scenario["params"].as_object_mut().unwrap().remove("keeps_page_cache").unwrap();
+    assert_says(&run(&scenario), 0, &[]);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_service_that_never_starts_again_fails_a_run_whose_driver_keeps_waiting() {
+    let driver = "restart: always}
+  test: {command: sleep 2000, x-seedbed: {driver: true}";
+    let folder = project_with_key("", driver);
+    folder.write("scenario.json", folder.run(&format!("{TEST} --dry-run")).stdout);
+    let output = folder.run("run scenario.json --trust --seed 7");
+    assert_says(&output, 100, &["drivers-finish", "store keeps exiting"]);
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use seedbed_scenarios::format::{Error, Errors, Nanos, Segment, Selector};
-use seedbed_server::{BootMode, FAULTS_DONE, UPGRADED};
+use seedbed_server::{BootMode, FAULTS_DONE, FRESH_BOOT, UPGRADED};
 use serde_json::{Map, Value, json};
 
 use super::mounts::{Mount, MountSource};
@@ -236,6 +236,7 @@ impl Application {
         params["short_runs"] = json!((factor > 1).then(|| plan.heal_after(short_window)));
         // A disk may hold an imported value, which no file of seedbed may store.
         params["caches_boot"] = json!(self.imports.is_empty());
+        params["keeps_page_cache"] = json!(true);
         let old_hosts = if plan.upgrade.is_some() { &self.old_hosts[..] } else { &[] };
         // The hosts that an upgrade removes come last.
         let is_removed = |old: &&Host| self.hosts.iter().all(|new| new.name != old.name);
@@ -295,32 +296,32 @@ impl Application {
         for (key, value) in &plan.random {
             random[key] = value.clone();
         }
-        let entries = [Some(random), self.power_failure(plan, short_window)];
-        entries.into_iter().flatten().map(|random| json!({ "random": random })).collect()
+        let mut faults = vec![json!({ "random": random })];
+        // Most bugs in durability need a power failure of a service with data at the right moment,
+        // which the random faults bring to only a few runs.
+        let stores = self.stores(plan);
+        let has_usual_faults = plan.random.keys().all(|key| key == "vary_density");
+        if has_usual_faults && !stores.is_empty() {
+            faults.push(power_failures_at_writes(plan, &stores, short_window));
+            faults.extend(power_failures_after_first_boot(plan, &stores, short_window));
+        }
+        faults.into()
     }
 
-    /// Most bugs in durability need a power failure of a service with data, which the random faults
-    /// bring to only a few short runs. Unless the file chooses its own, each seed therefore gets
-    /// one.
-    fn power_failure(&self, plan: &TestPlan, window: Nanos) -> Option<Value> {
-        let has_data = |host: &&Host| {
-            let is_volume = |mount: &Mount| {
-                !mount.is_read_only && matches!(mount.source, None | Some(MountSource::Volume(_)))
-            };
+    /// The services under test that can keep data in a volume or a bind mount.
+    fn stores(&self, plan: &TestPlan) -> Vec<Selector> {
+        let can_keep_data = |mount: &Mount| {
+            let is_in_memory =
+                matches!(mount.source, Some(MountSource::Tmpfs(_) | MountSource::Content(_)));
+            !mount.is_read_only && !is_in_memory
+        };
+        let is_store = |host: &&Host| {
             let service = &host.params;
             let is_test = service.is_driver || !service.test_commands.is_empty();
             let is_job = service.is_job == Some(true) || plan.finished.contains(&host.name);
-            !is_test && !is_job && service.mounts.iter().any(is_volume)
+            !is_test && !is_job && service.mounts.iter().any(can_keep_data)
         };
-        let stores = Vec::from_iter(self.hosts.iter().filter(has_data).map(Host::selector));
-        let has_usual_faults = plan.random.keys().all(|key| key == "vary_density");
-        (has_usual_faults && !stores.is_empty()).then(|| {
-            json!({
-                "from": Nanos(window.0 / 10), "until": window, "select": stores,
-                "kinds": ["crash"], "lose": ["torn"], "times": [1, 1], "for": plan.lengths,
-                "optional": "the other faults may have these services down",
-            })
-        })
+        self.hosts.iter().filter(is_store).map(Host::selector).collect()
     }
 
     /// Moves an error of the scenario to the key that has caused it.
@@ -356,6 +357,35 @@ impl Application {
         let has_key = |own: &&Node| matches!(rest, [Key(key), ..] if own.entry(key).is_some());
         Some(node.get("x-seedbed").filter(has_key).unwrap_or(node).nearest(rest))
     }
+}
+
+/// Cuts the power of a store as it changes a file. The second such fault of a seed mostly waits for
+/// a rare kind of change, such as a step of a compaction. More would cost too many restarts.
+fn power_failures_at_writes(plan: &TestPlan, stores: &[Selector], window: Nanos) -> Value {
+    json!({ "random": {
+        "from": Nanos(window.0 / 10), "until": window, "select": stores,
+        "kinds": ["crash"], "lose": ["torn"], "in": [], "times": [1, 2], "for": plan.lengths,
+        "trigger": { "on": ["disk"], "hits": ["host"], "after": "2ms" },
+        "optional": "these services may change no file",
+    } })
+}
+
+/// Cuts the power of each store while its first writes are unsynced, but after a driver has had
+/// time to rely on them. The stores take turns, since they may be replicas of each other.
+fn power_failures_after_first_boot(
+    plan: &TestPlan,
+    stores: &[Selector],
+    window: Nanos,
+) -> Vec<Value> {
+    let (first, turn) = (window.0 / 20, window.0 / 2 / stores.len() as u64);
+    let cut_power = |(place, store): (u64, &Selector)| {
+        json!({ "crash": {
+            "when": { "milestone": FRESH_BOOT }, "after": Nanos(first + place * turn),
+            "select": store, "lose": "data", "for": plan.lengths[0],
+            "optional": "a warm run has no first writes",
+        } })
+    };
+    (0..).zip(stores).map(cut_power).collect()
 }
 
 fn host_settings(hosts: &[&Host]) -> Vec<Value> {
