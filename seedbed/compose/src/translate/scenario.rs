@@ -364,7 +364,7 @@ impl Application {
 fn power_failures_at_writes(plan: &TestPlan, stores: &[Selector], window: Nanos) -> Value {
     json!({ "random": {
         "from": Nanos(window.0 / 10), "until": window, "select": stores,
-        "kinds": ["crash"], "lose": ["torn"], "in": [], "times": [1, 2], "for": plan.lengths,
+        "kinds": ["crash"], "lose": ["torn"], "in": [], "times": [2, 2], "for": plan.lengths,
         "trigger": { "on": ["disk"], "hits": ["host"], "after": "2ms" },
         "optional": "these services may change no file",
     } })
