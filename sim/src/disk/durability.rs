@@ -299,7 +299,8 @@ impl Contents {
         self.unseen_error = None;
         let happened: Vec<&Operation> =
             self.journal.live().take_while(|operation| operation.number < end).collect();
-        let fates = crash::fates(model, self.kind, &happened, draw);
+        let stored_len = |file| self.durable.file(file).map_or(0, super::inode::Inode::len);
+        let fates = crash::fates(model, self.kind, &happened, &stored_len, draw);
         let description = self.describe_losses(&happened, &fates);
         let mut loss = CrashLoss { description, ..CrashLoss::default() };
 

@@ -61,6 +61,29 @@ fn a_crash_that_loses_data_leaves_empty_files() {
 }
 
 #[test]
+fn a_page_that_is_written_back_can_overtake_an_append_but_not_its_own_writes() {
+    let after_crash = |kept_overwrites| {
+        let mut disk = with_durable("a", b"00");
+        disk.append("a", b"record").unwrap();
+        disk.write_at("a", 0, b"1").unwrap();
+        disk.write_at("a", 1, b"2").unwrap();
+        disk.append("a", b"more").unwrap();
+        crash_drawing(&mut disk, CrashModel::Writeback, &[(5, 0), (3, kept_overwrites)]);
+        disk.read("a").unwrap().to_vec()
+    };
+    assert_eq!([0, 1, 2].map(after_crash), [b"00", b"10", b"12"]);
+}
+
+#[test]
+fn no_page_is_written_back_into_the_blocks_from_before_a_truncation() {
+    let mut disk = with_durable("a", b"old");
+    disk.truncate("a", 0).unwrap();
+    disk.append("a", b"new").unwrap();
+    crash_drawing(&mut disk, CrashModel::Writeback, &[(3, 0)]);
+    assert_eq!(files(disk.view()), [("a", &b"old"[..])]);
+}
+
+#[test]
 fn a_torn_crash_cuts_the_next_write_at_a_sector_boundary() {
     let lengths: Vec<u64> = (0..=2)
         .map(|boundary| {

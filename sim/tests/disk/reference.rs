@@ -198,7 +198,7 @@ impl Reference {
         match model {
             CrashModel::Strict => Some(vec![self.durable()]),
             CrashModel::Process => unreachable!("a process crash has its own action"),
-            CrashModel::Chosen { .. } | CrashModel::Data => {
+            CrashModel::Chosen { .. } | CrashModel::Data | CrashModel::Writeback => {
                 unreachable!("`Reorder` has all their outcomes")
             }
             CrashModel::Ordered => {

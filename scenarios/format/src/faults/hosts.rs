@@ -338,6 +338,8 @@ pub enum CrashLoss {
     /// A random prefix survives, and its last write is cut at a sector boundary.
     #[default]
     Torn,
+    /// Like `torn`, but later writes within the stored part of a file may survive too.
+    Writeback,
     /// A random subset of the writes survives.
     Reorder,
     /// No unsynced data survives, but the creation or truncation of its file does.

@@ -289,8 +289,9 @@ impl Application {
         if self.hosts.len() > 1 {
             kinds.extend(["partition", "reset"]);
         }
+        let window = Nanos(factor * short_window.0);
         let mut random = json!({
-            "from": "0s", "until": Nanos(factor * short_window.0), "select": RUNNING,
+            "from": "0s", "until": window, "select": RUNNING,
             "kinds": kinds, "times": DEFAULT_TIMES.map(|times| factor * times), "for": plan.lengths,
         });
         for (key, value) in &plan.random {
@@ -302,8 +303,10 @@ impl Application {
         let stores = self.stores(plan);
         let has_usual_faults = plan.random.keys().all(|key| key == "vary_density");
         if has_usual_faults && !stores.is_empty() {
-            faults.push(power_failures_at_writes(plan, &stores, short_window));
-            faults.extend(power_failures_after_first_boot(plan, &stores, short_window));
+            faults.push(power_failures_at_writes(plan, &stores, window));
+            // However long the run is, first writes reach the disk by themselves after 30 s.
+            let early = short_window.min(DEFAULT_WINDOW);
+            faults.extend(power_failures_after_first_boot(plan, &stores, early));
         }
         faults.into()
     }
@@ -364,7 +367,7 @@ impl Application {
 fn power_failures_at_writes(plan: &TestPlan, stores: &[Selector], window: Nanos) -> Value {
     json!({ "random": {
         "from": Nanos(window.0 / 10), "until": window, "select": stores,
-        "kinds": ["crash"], "lose": ["torn"], "in": [], "times": [2, 2], "for": plan.lengths,
+        "kinds": ["crash"], "lose": ["writeback"], "in": [], "times": [2, 2], "for": plan.lengths,
         "trigger": { "on": ["disk"], "hits": ["host"], "after": "2ms" },
         "optional": "these services may change no file",
     } })

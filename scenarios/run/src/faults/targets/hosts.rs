@@ -20,6 +20,7 @@ pub(crate) fn crash_model(loss: CrashLoss) -> Option<CrashModel> {
         CrashLoss::Torn => Some(CrashModel::Torn),
         CrashLoss::Reorder => Some(CrashModel::Reorder),
         CrashLoss::Data => Some(CrashModel::Data),
+        CrashLoss::Writeback => Some(CrashModel::Writeback),
         CrashLoss::Everything => None,
     }
 }
