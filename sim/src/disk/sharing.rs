@@ -11,7 +11,7 @@ use super::inode::InodeId;
 impl Contents {
     /// The inodes that have an unsynced operation with this number or a higher one.
     pub(crate) fn changed_since(&self, number: u64) -> BTreeSet<InodeId> {
-        let recent = self.journal.live().filter(|operation| operation.number >= number);
+        let recent = self.journal.live().rev().take_while(|operation| operation.number >= number);
         recent.map(|operation| operation.file).collect()
     }
 

@@ -203,7 +203,7 @@ impl ServiceHost {
         // A job never runs again, so a later power failure must not lose its results.
         let may_be_job = self.service.may_be_job() && !self.service.driver;
         if reason == ExitReason::Code(0) && may_be_job && !self.is_stopping {
-            orchestrator.volumes.sync(ctx.me());
+            orchestrator.volumes.store_changes_of(ctx.me());
         }
         let RunningContainer { process, started_at, is_signalled, has_answered, .. } =
             self.take_container(ctx);
@@ -362,7 +362,8 @@ impl ServiceHost {
     /// Further lines for a message, if another service keeps failing. A driver that retries for
     /// ever would otherwise only seem slow.
     fn describe_other_crash_loop(&self, run: &Orchestrator, now: Duration) -> Option<String> {
-        run.services.iter().filter(|(name, _)| **name != self.name).find_map(|(name, state)| {
+        let others = run.services.iter().filter(|(name, _)| **name != self.name);
+        others.filter(|(_, state)| !state.is_skipped()).find_map(|(name, state)| {
             let exit = state.exit_of_crash_loop(now)?;
             Some(format!("\n{name} keeps exiting, and last {}", exit.description))
         })

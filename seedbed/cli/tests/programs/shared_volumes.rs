@@ -113,6 +113,21 @@ fn only_a_power_failure_loses_writes_and_it_hits_both() {
 
 #[test]
 #[ignore = "needs python3"]
+fn a_job_keeps_its_own_files_and_not_those_of_a_service() {
+    let job = "sleep 1; echo rows >table";
+    let crash = json!([{ "crash": { "at": "20s", "select": "a", "lose": "strict", "for": "1s" } }]);
+    for (file, code) in [("table", 0), ("key", 100)] {
+        let service = format!(
+            "if [ -e /booted ]; then [ -s {file} ]; else echo secret >key; : >/booted; sync /booted
+            fi; sleep infinity"
+        );
+        let output = run_once(&project(CALM, "job: true", [&service, job]), crash.clone());
+        assert_says(&output, code, &[]);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn a_bind_mount_shows_the_writes_to_its_parent() {
     let folder = folder_with(
         "x-seedbed: {faults: {kinds: []}}

@@ -62,23 +62,27 @@ impl SharedDisk {
         self.with_disk(|disk| disk.complete_sync(sync));
     }
 
-    /// Runs `change`, and makes the files that it changes durable; see [`SharedDisk::store`].
-    pub fn change_durably<T>(&self, change: impl FnOnce() -> T) -> T {
+    /// Runs `change`, and also returns the inodes that it has changed without a sync.
+    pub fn track_changes<T>(&self, change: impl FnOnce() -> T) -> (T, Vec<u64>) {
         let first = self.with_disk(|disk| disk.operation_next());
         let result = change();
-        self.with_disk(|disk| {
-            if disk.operation_next() > first {
-                let contents = disk.contents_mut();
-                contents.store_alone(contents.changed_since(first));
-            }
-        });
-        result
+        let changed = self.with_disk(|disk| disk.contents_mut().changed_since(first));
+        (result, changed.into_iter().map(|inode| inode.0).collect())
     }
 
-    /// Makes an inode durable at once, with the names that lead to it. Unlike a sync, this stores
-    /// no name of another file.
-    pub fn store(&self, inode: u64) {
-        self.with_disk(|disk| disk.contents_mut().store_alone(BTreeSet::from([InodeId(inode)])));
+    /// Makes these inodes durable at once, with the names that lead to them. Unlike a sync, this
+    /// stores no name of another file.
+    pub fn store(&self, inodes: impl IntoIterator<Item = u64>) {
+        let inodes = BTreeSet::from_iter(inodes.into_iter().map(InodeId));
+        if !inodes.is_empty() {
+            self.with_disk(|disk| disk.contents_mut().store_alone(inodes));
+        }
+    }
+
+    /// The inodes that have any unsynced change.
+    pub fn unsynced_inodes(&self) -> Vec<u64> {
+        let changed = self.with_disk(|disk| disk.contents_mut().changed_since(0));
+        changed.into_iter().map(|inode| inode.0).collect()
     }
 
     /// The files as they were before a power failure, if one has occurred since the last call, and

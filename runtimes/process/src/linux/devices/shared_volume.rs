@@ -27,6 +27,8 @@ pub(super) struct SharedVolume {
     written_bytes: usize,
     /// The hosts whose running program has mounted it.
     pub(super) users: BTreeMap<NodeId, UserState>,
+    /// The inodes that each host has changed, also before a restart.
+    changed_by: BTreeMap<NodeId, BTreeSet<u64>>,
 }
 
 #[derive(Debug, Default)]
@@ -50,7 +52,7 @@ impl SharedVolume {
         volume.skip_permissions();
         let request = DiskRequest::Install { folder: volume.root(), name: layer.into(), inode };
         let top = volume.answer(request, INSTALLED.changed).status.expect("it cannot fail").inode;
-        SharedVolume { disk, volume, top, written_bytes: 0, users: BTreeMap::new() }
+        SharedVolume::unused(disk, volume, top)
     }
 
     pub(super) fn restore(SavedVolume { layer, number, files }: &SavedVolume) -> SharedVolume {
@@ -60,7 +62,12 @@ impl SharedVolume {
         let top = inodes.lookup(inodes.root(), layer).expect("each volume has its layer");
         let mut volume = Volume::new(disk.files());
         volume.skip_permissions();
-        SharedVolume { disk, volume, top, written_bytes: 0, users: BTreeMap::new() }
+        SharedVolume::unused(disk, volume, top)
+    }
+
+    fn unused(disk: SharedDisk, volume: Volume, top: u64) -> SharedVolume {
+        let (users, changed_by) = (BTreeMap::new(), BTreeMap::new());
+        SharedVolume { disk, volume, top, written_bytes: 0, users, changed_by }
     }
 
     /// Returns the tree. As in Docker, an unused volume gets the owner and the mode of `filler`.
@@ -130,10 +137,20 @@ impl SharedVolume {
         request: DiskRequest,
         now: FileTime,
     ) -> DiskReply {
+        let (reply, changed) = self.disk.clone().track_changes(|| self.execute(host, request, now));
         if self.users[&host].shares_power {
-            return self.execute(host, request, now);
+            self.changed_by.entry(host).or_default().extend(changed);
+        } else {
+            self.disk.store(changed);
         }
-        self.disk.clone().change_durably(|| self.execute(host, request, now))
+        reply
+    }
+
+    /// Makes the files that `host` has changed durable, and no others.
+    pub(super) fn store_changes_of(&mut self, host: NodeId) {
+        let own = self.changed_by.remove(&host).unwrap_or_default();
+        self.disk
+            .store(self.disk.unsynced_inodes().into_iter().filter(|inode| own.contains(inode)));
     }
 
     fn execute(&mut self, host: NodeId, request: DiskRequest, now: FileTime) -> DiskReply {
@@ -224,7 +241,7 @@ impl SharedVolume {
     /// Makes an inode durable if `host` outlives a power failure, and would go on relying on it.
     fn keep_for(&self, host: NodeId, inode: u64) {
         if !self.users[&host].shares_power {
-            self.disk.store(inode);
+            self.disk.store([inode]);
         }
     }
 

@@ -50,6 +50,13 @@ impl SharedVolumes {
             volume.sync();
         }
     }
+
+    /// Makes the files that this host has changed durable, on all volumes.
+    pub fn store_changes_of(&self, host: NodeId) {
+        for volume in self.lock().values_mut() {
+            volume.store_changes_of(host);
+        }
+    }
 }
 
 /// Dropping it releases the program's locks.
