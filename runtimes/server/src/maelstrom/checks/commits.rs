@@ -83,7 +83,11 @@ impl Log {
         let Some(lowest) = self.settled.values().min_by_key(|commit| commit.offset) else {
             return Ok(());
         };
-        let may_be_replaced = self.unsettled.first().is_some_and(|low| *low <= listed.offset);
+        // A commit without a reply explains its own offset, and the next one.
+        let explains =
+            |commit: &u64| self.messages.range(*commit..listed.offset).all(|sent| sent == commit);
+        let may_be_replaced =
+            self.unsettled.range(..=listed.offset).next_back().is_some_and(explains);
         if listed.offset >= lowest.offset || may_be_replaced {
             return Ok(());
         }

@@ -211,6 +211,13 @@ fn a_commit_counts_only_if_it_was_acknowledged_before_the_final_requests() {
 }
 
 #[test]
+fn an_unsettled_commit_excuses_only_its_own_offset_and_the_next() {
+    tells_apart("logs-consistent", [2, 3], |listed| {
+        full_log([commit(0, 4), list(Some(4)), commit(1, 1), list(Some(listed))])
+    });
+}
+
+#[test]
 fn a_log_may_list_the_next_offset_but_no_later_one() {
     tells_apart("logs-consistent", [3, 4], |listed| full_log([commit(0, 2), list(Some(listed))]));
 }
