@@ -24,7 +24,14 @@ impl Launcher {
             let Some(template) = &request.scenario.template else { return self.start(request) };
             match template.generate(request.seed) {
                 Ok(generated) => {
-                    self.start(RunRequest { scenario: &generated.scenario, ..request })
+                    let mut output =
+                        self.start(RunRequest { scenario: &generated.scenario, ..request });
+                    // The seed has chosen these operations, and not the user.
+                    output
+                        .record
+                        .workloads
+                        .excuse(request.protocol.service().optional_operations());
+                    output
                 }
                 Err(errors) => {
                     let reason = Reason::new(INVALID_SCENARIO, errors.list()[0].to_string());

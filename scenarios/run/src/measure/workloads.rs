@@ -24,10 +24,7 @@ impl WorkloadSuccesses {
         if !scenario.expects_work() {
             return successes;
         }
-        let mut may_refuse = world.service.refusable_operations().to_vec();
-        if scenario.template.is_some() {
-            may_refuse.extend(world.service.optional_operations());
-        }
+        let may_refuse = world.service.refusable_operations();
         let mut clients = 0..0;
         for (index, count) in world.finals.client_counts().enumerate() {
             clients = clients.end..clients.end + count as usize;
@@ -48,6 +45,15 @@ impl WorkloadSuccesses {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Stops demanding a success of these kinds.
+    pub fn excuse(&mut self, optional: &[&str]) {
+        for kinds in self.0.values_mut() {
+            for (kind, has_succeeded) in kinds {
+                *has_succeeded |= optional.contains(&kind.as_str());
+            }
+        }
     }
 
     /// Adds the successes of another run.
