@@ -167,16 +167,17 @@ fn copy_failures(
     Ok((found.into_iter().flatten().collect(), unfiled))
 }
 
-/// Copies the page of a failure file, if it has one. Errors are ignored, because `report` can write
-/// the page again.
+/// Copies the page of a failure file, and any shrunk scenario that the commands on that page name.
+/// Errors are ignored, because `report` can write the page again.
 fn copy_page(failure: &Path, copy: &OutputFile) {
-    let page = failure.with_extension("html");
-    // Skip symbolic links. Following one could copy an arbitrary file into published results.
-    let is_regular = page.symlink_metadata().is_ok_and(|metadata| metadata.is_file());
-    if is_regular
-        && fs::read(page).and_then(|html| copy.with_extension("html").write(html)).is_err()
-    {
-        remove_page(copy);
+    for extension in ["html", "shrunk.json"] {
+        let source = failure.with_extension(extension);
+        // Skip symbolic links. Following one could copy an arbitrary file into published results.
+        let is_regular = source.symlink_metadata().is_ok_and(|metadata| metadata.is_file());
+        let write = |bytes| copy.with_extension(extension).write(bytes);
+        if is_regular && fs::read(source).and_then(write).is_err() {
+            remove_page(copy);
+        }
     }
 }
 

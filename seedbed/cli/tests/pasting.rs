@@ -71,6 +71,7 @@ pub(crate) fn paste_all(folder: &TestDir, line: &str, out: &str, wanted: &[&str]
         let pasted = folder.run(&format!("{command}{limit}"));
         assert!(matches!(pasted.code, 0 | 100), "`{command}` after `{line}`: {pasted:#?}");
     }
+    remove_pasted_pages(folder);
 }
 
 /// A command that is pasted a second time would refuse to replace its page.
@@ -94,15 +95,12 @@ fn the_commands_of_a_sweep_a_merge_and_a_report_run() {
     );
     let bounded = r#"sweep "it's mine.json" --seeds 1 --set 'network.latency=2 ms'"#;
     paste_all(&folder, bounded, "bounded", &["run", "report"]);
-    remove_pasted_pages(&folder);
     paste_all(&folder, "merge bounded", "merged", &["run", "report"]);
-    remove_pasted_pages(&folder);
 
     let planted = "sweep kv/bugs/reads-own-state --set expect=pass --seeds 1 --campaign 1 -v";
     paste_all(&folder, planted, "planted", &["run", "replay", "explain", "inspect", "shrink"]);
 
     folder.run("report bounded --html pages/page.html");
-    remove_pasted_pages(&folder);
     let commands = BTreeSet::from_iter(commands_on_pages(&folder, "pages"));
     assert!(!commands.is_empty());
     for command in commands {

@@ -167,11 +167,11 @@ fn a_complete_set_of_shards_replaces_the_circumstances_of_an_earlier_merge() {
 }
 
 #[test]
-fn a_shrunk_scenario_among_the_failures_is_left_alone() {
+fn a_shrunk_scenario_follows_its_page_into_the_merge() {
     let lab = lab();
-    lab.expect(100, "sweep fails.json --out shard");
+    lab.expect(100, "sweep fails.json --out shard --fail-fast --jobs 1");
     let failure = crate::first_failure(&lab.path("shard/failures"));
     lab.run(&format!("shrink shard/failures/{failure}"));
-    assert!(lab.path(&format!("shard/failures/{failure}")).with_extension("shrunk.json").exists());
     lab.expect(100, "merge shard --out all");
+    assert!(lab.path(&format!("all/failures/{failure}")).with_extension("shrunk.json").exists());
 }
