@@ -115,7 +115,7 @@ fn only_a_power_failure_loses_writes_and_it_hits_both() {
 #[ignore = "needs python3"]
 fn a_job_keeps_its_own_files_and_not_those_of_a_service() {
     let job = "sleep 1; echo rows >table";
-    let crash = json!([{ "crash": { "at": "20s", "select": "a", "lose": "strict", "for": "1s" } }]);
+    let crash = json!([{ "crash": { "at": "9s", "select": "a", "lose": "strict", "for": "1s" } }]);
     for (file, code) in [("table", 0), ("key", 100)] {
         let service = format!(
             "if [ -e /booted ]; then [ -s {file} ]; else echo secret >key; : >/booted; sync /booted
