@@ -31,6 +31,13 @@ const CONNECTION_BYTES: u64 = 1_000;
 const RECORD_BYTES: u64 = 300;
 /// Bytes of memory for each encoded byte. The encoding writes most integers in a byte or two.
 const EXPANSION: u64 = 4;
+/// The history keeps each operation and result, and the checkers make copies of their own.
+const HISTORY_COPIES: u64 = 4;
+/// The most bytes of memory that an encoded byte of a request or reply usually ends up taking.
+const CLIENT_EXPANSION: u64 = 16;
+/// A client's message of this size makes the kernel check its limits at once. A few hundred of them
+/// could otherwise use up the memory between two checks.
+pub(super) const LARGE_MESSAGE_BYTES: u64 = 4 << 10;
 
 impl Limits {
     /// The estimated memory of a run before its first event, in bytes.
@@ -44,6 +51,8 @@ impl Limits {
 struct MemoryCount {
     /// The event count at which the next estimate is due.
     next_estimate: u64,
+    /// The estimate is also due once the clients' traffic has reached this number of bytes.
+    client_bytes_max: u64,
     /// The event count at the last estimate, and the estimated bytes.
     last: Option<(u64, u64)>,
     /// The number of history records that `operation_bytes` already counts.
@@ -107,7 +116,8 @@ impl Watchdog {
             let sample = TrafficSample { events, time: core.now, counts: core.counts.clone() };
             self.traffic.older = std::mem::replace(&mut self.traffic.newer, sample);
         }
-        if events >= self.memory.next_estimate {
+        let has_burst = core.counts.client_bytes > self.memory.client_bytes_max;
+        if events >= self.memory.next_estimate || has_burst {
             self.check_memory(core, users);
         }
         let next = self.memory.next_estimate.min(events + CHECK_INTERVAL);
@@ -127,15 +137,18 @@ impl Watchdog {
             .last
             .replace((events, used))
             .unwrap_or((0, Limits::initial_memory(core.hosts.len() as u64, 0)));
-        let per_event = used.saturating_sub(used_before) / (events - events_before) + 1;
+        let per_event = used.saturating_sub(used_before) / (events - events_before).max(1) + 1;
         let step = (free / 4 / per_event).max(events / 16).min(events * 4);
         let step = step.clamp(1, (used / 2048).max(1 << 16));
         self.memory.next_estimate = events + step;
+        // Near the limit, a share of the free memory alone would make estimates frequent.
+        let room = (free / 4).max(limits.memory / 16);
+        self.memory.client_bytes_max = core.counts.client_bytes + room / CLIENT_EXPANSION;
     }
 
     /// Counts an operation that stays in memory until the run ends.
-    pub(super) fn count_operation(&mut self, encoded_bytes: u64, limits: Limits) {
-        self.memory.operation_bytes += RECORD_BYTES + encoded_bytes * EXPANSION;
+    pub(super) fn count_operation(&mut self, value_bytes: u64, limits: Limits) {
+        self.memory.operation_bytes += RECORD_BYTES + value_bytes * HISTORY_COPIES;
         if self.memory.operation_bytes > limits.memory {
             Limit::Memory.raise();
         }
@@ -145,14 +158,14 @@ impl Watchdog {
     fn estimate_memory(&mut self, core: &Core, users: &MemoryUsers<'_>) -> u64 {
         while let Some(record) = users.history.records.get(self.memory.records) {
             self.memory.records += 1;
-            let encoded_bytes = match &record.event {
-                HistoryEvent::Invoke { op: value, .. } | HistoryEvent::Ok(value) => {
-                    value.measure().1
-                }
+            let value_bytes = match &record.event {
+                HistoryEvent::Invoke { op: value, .. } | HistoryEvent::Ok(value) => value.memory(),
                 HistoryEvent::Fail | HistoryEvent::Info => 0,
             };
-            self.count_operation(encoded_bytes, core.limits);
+            self.count_operation(value_bytes, core.limits);
         }
+        let of_clients = core.messages.iter().filter(|message| message.is_of_client());
+        let in_flight: u64 = of_clients.map(|message| message.size).sum();
         let mut encoded = 0;
         if !self.memory.skips_nodes {
             match catch_unwind(AssertUnwindSafe(|| users.nodes.encoded_bytes())) {
@@ -165,7 +178,7 @@ impl Watchdog {
             + users.clients.backlogs().map(|backlog| CLIENT_BYTES + backlog * 16).sum::<u64>()
             + (core.messages.peak() + core.internals.peak()) * PENDING_BYTES
             + users.connections.peak as u64 * CONNECTION_BYTES
-            + encoded * EXPANSION
+            + (encoded + in_flight) * EXPANSION
             + disks
             + self.memory.operation_bytes
     }

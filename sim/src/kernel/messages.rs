@@ -14,6 +14,7 @@ use crate::kernel::connections::HeldOutput;
 use crate::kernel::core::Core;
 use crate::kernel::erased_nodes::{Event, Nodes};
 use crate::kernel::events::{Slot, tag};
+use crate::kernel::limits::LARGE_MESSAGE_BYTES;
 use crate::kernel::router::fate_of;
 use crate::kernel::trace::{MessageFate, TraceEvent};
 use crate::network::{
@@ -332,6 +333,9 @@ impl Kernel {
             return self.operators_mut().on_reply(slot);
         }
         self.core.count_sent(kind, size);
+        if size >= LARGE_MESSAGE_BYTES {
+            self.core.next_check = self.core.next_check.min(self.core.events);
+        }
         self.enter_network(slot, &message);
     }
 

@@ -146,7 +146,7 @@ impl OperatorDriver<'_> {
     }
 
     fn begin_submission(&mut self, op: Value, before: Option<u64>, is_open: bool) -> u64 {
-        self.watchdog.count_operation(op.measure().1, self.core.limits);
+        self.watchdog.count_operation(op.memory(), self.core.limits);
         let number = self.table.requests.len() as u64;
         let client = match before {
             Some(before) => self.table.requests[before as usize].id.client,

@@ -18,6 +18,7 @@ pub struct Value(Rc<dyn AnyValue>);
 trait AnyValue: fmt::Debug {
     fn as_any(&self) -> &dyn Any;
     fn measure(&self) -> (u64, u64);
+    fn memory(&self) -> u64;
 }
 
 impl<T: fmt::Debug + Serialize + 'static> AnyValue for T {
@@ -27,6 +28,10 @@ impl<T: fmt::Debug + Serialize + 'static> AnyValue for T {
 
     fn measure(&self) -> (u64, u64) {
         codec::measure(self)
+    }
+
+    fn memory(&self) -> u64 {
+        codec::memory_of(self)
     }
 }
 
@@ -44,6 +49,11 @@ impl Value {
     /// The digest and the size on the wire.
     pub(crate) fn measure(&self) -> (u64, u64) {
         self.0.measure()
+    }
+
+    /// The estimated memory, in bytes.
+    pub(crate) fn memory(&self) -> u64 {
+        self.0.memory()
     }
 }
 

@@ -1,4 +1,4 @@
-//! The two sinks: one computes a value's digest and size, and the other encodes the value.
+//! The sinks: they encode a value, compute its digest and size, or estimate its memory.
 
 use super::walk::Sink;
 use crate::util::digest::Digest;
@@ -140,5 +140,38 @@ impl Sink for Measure {
         self.flush();
         self.digest.tag(index);
         self.add(len_of(u64::from(index)));
+    }
+}
+
+/// Estimates the memory of a value, in bytes. The encoding would give too little for a list of
+/// small numbers.
+pub(super) struct Memory(pub(super) u64);
+
+/// The memory of a number, of the tag of an enum, and of a pointer.
+const WORD_BYTES: u64 = 8;
+
+impl Sink for Memory {
+    fn byte(&mut self, _: u8) {
+        self.0 += 1;
+    }
+
+    fn integer(&mut self, _: u64, _: u64) {
+        self.0 += WORD_BYTES;
+    }
+
+    fn wide_integer(&mut self, _: u128, _: u128) {
+        self.0 += 2 * WORD_BYTES;
+    }
+
+    fn float(&mut self, _: u64, _: &[u8]) {
+        self.0 += WORD_BYTES;
+    }
+
+    fn bytes(&mut self, value: &[u8]) {
+        self.0 += 2 * WORD_BYTES + value.len() as u64;
+    }
+
+    fn variant(&mut self, _: u32) {
+        self.0 += WORD_BYTES;
     }
 }
