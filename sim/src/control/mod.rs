@@ -29,7 +29,7 @@ pub use crate::kernel::simulation::{
 pub use crate::kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
 pub use crate::kernel::{
     ClientDriver, ClientProgress, ClockFault, Condition, CrashPoint, CrashTiming, FastWorld, Input,
-    InputEvent, Inspector, Kernel, KernelFault, ManualDriver, ManualView, MilestoneLog,
+    InputEvent, Inspector, Kernel, KernelFault, LateResult, ManualDriver, ManualView, MilestoneLog,
     NODE_PANICKED, NetworkView, OperatorDriver, OperatorView, Outstanding, PassedPoint,
     PendingMessage, ProgramReports, ScheduleDriver, ScheduleView, StepEvent, StepWatcher, Stop,
     Submission, Taken, TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,

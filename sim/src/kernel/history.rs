@@ -12,6 +12,19 @@ use crate::util::value::Value;
 pub(crate) struct History {
     pub(crate) records: Vec<ClientRecord<Value, Value>>,
     pub(crate) counts: OperationCounts,
+    pub(crate) late_results: Vec<LateResult>,
+}
+
+/// The result of an attempt that its client had already replaced with a retry.
+///
+/// The client has no use for it, and the history says that the outcome is unknown. But a host has
+/// made a promise, which the checkers must see. It often comes from a deposed leader.
+#[derive(Clone, Debug)]
+pub struct LateResult {
+    /// The number of records that the history had when the result arrived.
+    pub position: usize,
+    /// The completion that would have taken that position.
+    pub record: ClientRecord<Value, Value>,
 }
 
 /// The fields of a [`ClientRecord`] that identify its operation.

@@ -77,6 +77,7 @@ use crate::kernel::crash_points::CrashPoints;
 use crate::kernel::erased_nodes::Nodes;
 use crate::kernel::events::InternalEvent;
 use crate::kernel::history::History;
+pub use crate::kernel::history::LateResult;
 use crate::kernel::holds::Holds;
 use crate::kernel::hosted::HostedState;
 use crate::kernel::limits::Watchdog;
@@ -357,6 +358,11 @@ impl Kernel {
     /// The type-erased history of client operations.
     pub fn records(&self) -> &[ClientRecord<Value, Value>] {
         &self.history.records
+    }
+
+    /// The results that came after a retry, in the order of their arrival.
+    pub fn late_results(&self) -> &[LateResult] {
+        &self.history.late_results
     }
 
     /// Operation counts by outcome.

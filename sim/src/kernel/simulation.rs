@@ -197,7 +197,7 @@ impl<N: Node> Simulation<N> {
     ) {
         let [first, finals]: [Vec<(Value, Target)>; 2] = [first, finals]
             .map(|ops| ops.into_iter().map(|(op, target)| (Value::new(op), target)).collect());
-        self.kernel.clients_mut().finish(first, wait, &|_| finals.clone());
+        self.kernel.clients_mut().finish(first, wait, u32::MAX, &|_| finals.clone());
     }
 }
 

@@ -3,13 +3,15 @@
 use seedbed_interface::{ClientHistory, Verdict};
 use seedbed_sim::control::Violation;
 
-use super::{CheckResult, cites_result, planned_results, run_checkers, without_finals};
+use super::{
+    CheckResult, cites_result, complete_history, planned_results, run_checkers, without_finals,
+};
 use crate::world::World;
 
 /// The violation in the shortest failing prefix of the history. The run need not be complete, so
 /// only a wrong result counts, and no check of the final operations.
 pub(crate) fn earliest_violation(world: &World) -> Option<Violation> {
-    let history = without_finals(world.records());
+    let history = without_finals(&complete_history(world));
     let mut earliest = violation_in(world, &history)?;
     // Invariant: the first `failing` records have the violation `earliest`.
     let (mut passing, mut failing) = (0, history.len());

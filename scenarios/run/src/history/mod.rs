@@ -1,6 +1,7 @@
 //! Runs the history checkers.
 
 pub(super) mod growing;
+mod late;
 
 use std::sync::atomic::Ordering;
 
@@ -9,6 +10,8 @@ use seedbed_interface::{ClientHistory, Guarantee, Verdict};
 use seedbed_sim::control::Value;
 use seedbed_sim::{ClientRecord, HistoryEvent, SimTime, Subject};
 
+pub(crate) use self::late::complete_history;
+use self::late::without_finals_before;
 use crate::checks::plan::{Origin, PlannedCheck};
 use crate::outcome::Reason;
 use crate::world::World;
@@ -97,24 +100,23 @@ pub(crate) fn check_history(world: &World) -> Vec<CheckResult> {
     if results.is_empty() {
         return results;
     }
+    let history = complete_history(world);
     if world.operator.has_acted_after_heal {
         for result in results.iter_mut().filter(|result| result.is_eventual) {
             result.verdict =
                 Some(Verdict::NothingToCheck("an action followed the final heal".to_owned()));
         }
-        run_checkers(world, &without_finals(world.records()), results.iter_mut().collect());
+        run_checkers(world, &without_finals(&history), results.iter_mut().collect());
         return results;
     }
     let Some(last_round) = world.finals.last_round else {
-        run_checkers(world, world.records(), results.iter_mut().collect());
+        run_checkers(world, &history, results.iter_mut().collect());
         return results;
     };
     // An eventual check must not see the final reads that came too early.
-    let (earlier, latest) = world.records().split_at(last_round);
-    let kept = earlier.iter().filter(|record| !record.last).chain(latest);
     let (eventual, others) = results.iter_mut().partition(|result| result.is_eventual);
-    run_checkers(world, &kept.cloned().collect::<Vec<_>>(), eventual);
-    run_checkers(world, world.records(), others);
+    run_checkers(world, &without_finals_before(last_round, world), eventual);
+    run_checkers(world, &history, others);
     results
 }
 

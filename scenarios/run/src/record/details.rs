@@ -9,6 +9,7 @@ use super::output::{Inspected, RunOutput, ViolationPoint};
 use super::run_record::RunRecord;
 use super::{record_of, stall};
 use crate::drive::Run;
+use crate::history::complete_history;
 use crate::measure::Measurements;
 use crate::measure::costs::series_end;
 use crate::measure::latency::OperationClass;
@@ -53,7 +54,7 @@ pub(crate) fn output_of(
         record,
         violation: violation.map(|violation| locate(world, violation)).or(stalled_at),
         recording,
-        history: options.history.then(|| world.service.history_text(world.records())),
+        history: options.history.then(|| world.service.history_text(&complete_history(world))),
         faults_active,
         conditions,
         backlog,

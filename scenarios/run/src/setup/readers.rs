@@ -3,10 +3,25 @@
 //! Usually each client reads every host, one after another. In a large cluster that would take a
 //! time that grows with the hosts, during which all of them keep working. The clients therefore
 //! share out the hosts of such a cluster, and further clients join them if they are too few.
+//!
+//! A read may return the whole state, so of many clients only a few read at all.
 
 use seedbed_interface::{AnyService, HOSTS_PER_READER};
 use seedbed_sim::control::{AnyWorkload, Value};
 use seedbed_sim::{ClientView, Next, NodeId, Outcome, Rng, Target};
+
+/// Up to this many clients all send the final operations.
+const FEW_CLIENTS: usize = 16;
+/// Of more clients, this many do, unless the cluster needs more.
+const READERS_AMONG_MANY: usize = 4;
+
+/// How many of all `clients` send the final operations.
+pub(crate) fn count_reading_clients(clients: usize, hosts: usize) -> usize {
+    if clients <= FEW_CLIENTS {
+        return clients;
+    }
+    hosts.div_ceil(HOSTS_PER_READER).clamp(READERS_AMONG_MANY, clients)
+}
 
 /// The number of clients that the final operations need, besides those of the workloads.
 pub(crate) fn count_readers(service: &dyn AnyService, hosts: u64, clients: u64) -> u64 {

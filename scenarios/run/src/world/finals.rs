@@ -6,7 +6,7 @@ use seedbed_interface::{AnyService, ClientPlan, Contract, HOSTS_PER_READER};
 use seedbed_sim::control::{Kernel, Value};
 use seedbed_sim::{NodeId, SimTime, Target};
 
-use crate::setup::readers::is_shared_out;
+use crate::setup::readers::{count_reading_clients, is_shared_out};
 
 pub(crate) struct FinalOperations {
     service: &'static dyn AnyService,
@@ -63,9 +63,9 @@ impl FinalOperations {
     fn begin_round(&self, wait: Duration, kernel: &mut Kernel) {
         let hosts = &self.hosts;
         let cleanup = self.workloads.iter().flat_map(|plan| (plan.cleanup)(hosts)).collect();
+        let readers = count_reading_clients(kernel.clients().configs().count(), hosts.len());
         let share = if is_shared_out(self.service, hosts) {
-            let clients = kernel.clients().configs().count().max(1);
-            HOSTS_PER_READER.max(hosts.len().div_ceil(clients))
+            HOSTS_PER_READER.max(hosts.len().div_ceil(readers.max(1)))
         } else {
             hosts.len()
         };
@@ -74,7 +74,7 @@ impl FinalOperations {
             let own = (first..first + share).map(|position| hosts[position % hosts.len()]);
             self.operations_for(&Vec::from_iter(own))
         };
-        kernel.clients_mut().finish(cleanup, wait, &finals_of);
+        kernel.clients_mut().finish(cleanup, wait, readers as u32, &finals_of);
     }
 
     /// The final operations of a client that reads these hosts.
@@ -108,6 +108,11 @@ impl FinalOperations {
     /// Whether the final operations have begun, and each of these hosts can answer them.
     pub(crate) fn reach_all(&self, hosts: &[NodeId]) -> bool {
         hosts.iter().all(|host| self.hosts.contains(host))
+    }
+
+    /// Whether a workload changes the cluster itself, so that it has something to undo.
+    pub(crate) fn has_operator(&self, hosts: &[NodeId]) -> bool {
+        self.workloads.iter().any(|plan| !(plan.cleanup)(hosts).is_empty())
     }
 
     /// The numbers of the clients whose workloads leave nothing to undo, unlike an operator's.

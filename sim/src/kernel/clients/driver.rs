@@ -131,16 +131,17 @@ impl ClientDriver<'_> {
                     self.invoke(number, op, target, Occasion::Final);
                 }
                 Some(FinalStep::AwaitOwnRequests) => self.await_own_requests(number),
+                Some(FinalStep::AwaitOthers) if self.pool.awaited > 0 => {}
                 Some(&FinalStep::Wait(until)) if self.core.now < until => {
                     self.wake_client_at(number, until);
                 }
-                Some(FinalStep::Wait(_)) => {
+                Some(FinalStep::AwaitOthers | FinalStep::Wait(_)) => {
                     progress.step += 1;
                     self.advance(number);
                 }
                 None => match self.own_final_operation(number) {
                     Some((op, target)) => self.invoke(number, op, target, Occasion::Final),
-                    None => self.pool.clients[number as usize].state = ClientState::Finished,
+                    None => self.on_finished(number),
                 },
             },
             ClientState::Finished => self.advance_resumed(number),
@@ -196,6 +197,10 @@ impl ClientDriver<'_> {
         let (now, last) = (self.core.now, matches!(occasion, Occasion::Final));
         let client = &mut self.pool.clients[number as usize];
         client.begun += 1;
+        if last {
+            // The final operations must come after every result of the client's workload.
+            client.replaced.clear();
+        }
         if !client.is_repeating() && client.needs_answer_since.is_none() {
             client.attempts.clear();
         }
@@ -306,13 +311,7 @@ impl ClientDriver<'_> {
         let current = self.pool.clients[number as usize].current.as_ref();
         let current = current.filter(|current| current.id == id);
         let Some(&PendingOperation { doubtful, last, asked_at, .. }) = current else {
-            self.history.counts.late_replies += 1;
-            let client = &mut self.pool.clients[number as usize];
-            client.patience.note_late_reply(&client.config);
-            if let ClientState::Finishing(progress) = &mut client.state {
-                progress.has_late_reply |= progress.is_repeating;
-            }
-            return;
+            return self.on_late_reply(number, id, answer);
         };
         let attempts = &mut self.pool.clients[number as usize].attempts;
         match answer {

@@ -23,6 +23,8 @@ pub(crate) enum FinalStep {
     Ask(Value, Target),
     /// Waits until the client's earlier requests have arrived or are lost.
     AwaitOwnRequests,
+    /// Waits until the clients that are no readers have finished.
+    AwaitOthers,
     /// Gives the hosts time to agree.
     Wait(SimTime),
 }
@@ -78,38 +80,71 @@ impl FinalProgress {
 
 impl ClientDriver<'_> {
     /// Stops the workloads and starts the final operations. Each client completes its pending
-    /// operation. Once none of its requests is in flight, it runs the operations in `first`. Once
-    /// the time `wait` has passed, it runs those that `finals_of` returns for its number. It
-    /// repeats each operation of both lists until the outcome is `ok`.
+    /// operation, and waits until none of its requests is in flight.
+    ///
+    /// Only the first `readers` clients go on, once all others have finished. They run the
+    /// operations in `first`. Once the time `wait` has passed, each runs those that `finals_of`
+    /// returns for its number. It repeats each operation of both lists until the outcome is `ok`.
     ///
     /// A further call, after the clients have finished, starts another round.
     pub fn finish(
         &mut self,
         first: Vec<(Value, Target)>,
         wait: Duration,
+        readers: u32,
         finals_of: &dyn Fn(u32) -> Vec<(Value, Target)>,
     ) {
-        let now = self.core.now;
+        let (now, count) = (self.core.now, self.pool.clients.len() as u32);
+        self.pool.workloads_ended.get_or_insert(now);
+        self.pool.readers = readers.min(count);
+        self.pool.awaited = count - self.pool.readers;
+
         let ask = |(op, target)| FinalStep::Ask(op, target);
-        let mut shared = Vec::new();
+        let mut of_all = Vec::new();
         // A delayed request of the workload could undo these operations.
         if !first.is_empty() {
-            shared.push(FinalStep::AwaitOwnRequests);
+            of_all.push(FinalStep::AwaitOwnRequests);
         }
-        shared.extend(first.into_iter().map(ask));
+        let mut of_readers = vec![FinalStep::AwaitOthers];
+        of_readers.extend(first.into_iter().map(ask));
         if wait > Duration::ZERO {
-            shared.push(FinalStep::Wait(now + wait));
+            of_readers.push(FinalStep::Wait(now + wait));
         }
-        self.pool.workloads_ended.get_or_insert(now);
-        for number in 0..self.pool.clients.len() as u32 {
+        for number in 0..count {
             let client = &mut self.pool.clients[number as usize];
-            client.finals.clone_from(&shared);
-            client.finals.extend(finals_of(number).into_iter().map(ask));
+            client.finals.clone_from(&of_all);
+            if number < readers {
+                client.finals.extend_from_slice(&of_readers);
+                client.finals.extend(finals_of(number).into_iter().map(ask));
+            }
             let progress = FinalProgress::new(0, now, client.config.attempt_timeout);
             client.state = ClientState::Finishing(progress);
             client.own_final = None;
             if client.current.is_none() {
                 self.wake_client_at(number, now);
+            }
+        }
+    }
+
+    /// The client has completed its final steps. It may be the last one that the readers wait for.
+    pub(super) fn on_finished(&mut self, number: u32) {
+        let client = &mut self.pool.clients[number as usize];
+        client.state = ClientState::Finished;
+        client.replaced.clear();
+        if number < self.pool.readers {
+            return;
+        }
+        self.pool.awaited -= 1;
+        if self.pool.awaited > 0 {
+            return;
+        }
+        for reader in 0..self.pool.readers {
+            let client = &mut self.pool.clients[reader as usize];
+            if client.is_awaiting_others()
+                && let ClientState::Finishing(progress) = &mut client.state
+            {
+                progress.since = self.core.now;
+                self.wake_client_at(reader, self.core.now);
             }
         }
     }

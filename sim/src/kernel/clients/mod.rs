@@ -23,6 +23,7 @@ use crate::util::id::{NodeId, OpId};
 use crate::util::rng::Rng;
 use crate::util::time::SimTime;
 use crate::util::value::Value;
+use crate::util::vec_map::VecMap;
 
 /// The state of all clients.
 pub(crate) struct ClientPool {
@@ -32,6 +33,10 @@ pub(crate) struct ClientPool {
     quiet: QuietWindow,
     /// The hosts that have answered a final operation with a result.
     final_repliers: BTreeSet<NodeId>,
+    /// The clients with a lower number than this send the final operations.
+    readers: u32,
+    /// The number of other clients that have not finished.
+    awaited: u32,
     /// When the clients stopped their workloads.
     workloads_ended: Option<SimTime>,
     retry: Retry,
@@ -50,6 +55,8 @@ impl ClientPool {
             silences: Vec::new(),
             quiet: QuietWindow::default(),
             final_repliers: BTreeSet::new(),
+            readers: 0,
+            awaited: 0,
             workloads_ended: None,
             retry,
             targets: None,
@@ -70,6 +77,9 @@ impl ClientPool {
 
     fn waiting_since(&self, client: &Client, now: SimTime) -> SimTime {
         let ClientState::Finishing(progress) = &client.state else { return now };
+        if self.awaited > 0 && client.is_awaiting_others() {
+            return now;
+        }
         // Without retries, the last operation of the workload may be lost. The client then only
         // waits for its own timeout, however healthy the hosts are.
         let is_in_workload = client.current.as_ref().is_some_and(|current| !current.last);
@@ -118,6 +128,8 @@ struct Client {
     own_final: Option<(Value, Target)>,
     attempts: Attempts,
     patience: Patience,
+    /// By operation number, the generation of each attempt that a retry has replaced.
+    replaced: VecMap<u64, u32>,
     /// Incremented to invalidate earlier wake-ups.
     wake: u32,
     /// True while the program has asked to wait.
@@ -146,6 +158,7 @@ impl Client {
             finals: Vec::new(),
             own_final: None,
             patience: Patience::default(),
+            replaced: VecMap::new(),
             attempts: Attempts::default(),
             wake: 0,
             waits: false,
@@ -157,6 +170,13 @@ impl Client {
     /// Whether the client is between two steps of one operation, such as a transaction.
     fn is_between_steps(&self) -> bool {
         matches!(&self.last, Some((op, Outcome::Ok(_))) if self.program.is_partial(op))
+    }
+
+    /// Whether the client is a reader that has nothing to do before the other clients finish.
+    fn is_awaiting_others(&self) -> bool {
+        let ClientState::Finishing(progress) = &self.state else { return false };
+        let is_idle = self.current.is_none() && self.needs_answer_since.is_none();
+        is_idle && matches!(self.finals.get(progress.step), Some(FinalStep::AwaitOthers))
     }
 
     /// Whether the current final operation has already ended without `ok`.

@@ -36,6 +36,22 @@ impl<'a> ClientProgress<'a> {
         Some(NodeId::client(index? as u32))
     }
 
+    /// Whether any client still waits for the outcome of an operation of its workload.
+    pub fn have_pending_work(self) -> bool {
+        self.pool.clients.iter().any(|client| {
+            let is_pending = client.current.as_ref().is_some_and(|current| !current.last);
+            is_pending || client.needs_answer_since.is_some()
+        })
+    }
+
+    /// The client that has repeated an operation of a quiet period for the longest time.
+    pub fn longest_unanswered(self) -> Option<UnfinishedClient> {
+        let clients = (0..).map(NodeId::client).zip(&self.pool.clients);
+        let waiting = clients.filter_map(|(id, client)| Some((client.needs_answer_since?, id)));
+        let (since, id) = waiting.min()?;
+        Some(self.describe_client(id, since))
+    }
+
     /// The unfinished client that has gone longest without progress. `None` if all have finished.
     pub fn unfinished_client(self) -> Option<UnfinishedClient> {
         let clients = (0..).map(NodeId::client).zip(&self.pool.clients);
@@ -43,12 +59,16 @@ impl<'a> ClientProgress<'a> {
             clients.filter(|(_, client)| !matches!(client.state, ClientState::Finished));
         let (id, client) =
             unfinished.min_by_key(|(_, client)| self.pool.waiting_since(client, self.core.now))?;
-        let description = self.describe_wait(id, client);
-        Some(UnfinishedClient {
-            since: self.pool.waiting_since(client, self.core.now),
-            description,
+        Some(self.describe_client(id, self.pool.waiting_since(client, self.core.now)))
+    }
+
+    fn describe_client(self, id: NodeId, since: SimTime) -> UnfinishedClient {
+        let client = &self.pool.clients[id.index()];
+        UnfinishedClient {
+            since,
+            description: self.describe_wait(id, client),
             was_refused: client.attempts.refused > client.attempts.sent / 2,
-        })
+        }
     }
 
     fn describe_wait(self, id: NodeId, client: &Client) -> String {
@@ -98,7 +118,7 @@ impl<'a> ClientProgress<'a> {
     }
 }
 
-/// A client that has not completed its final operations.
+/// A client that still waits for an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnfinishedClient {
     /// Since when the client has waited for the hosts without completing an operation.

@@ -2,13 +2,18 @@
 //!
 //! A real client does not wait for its whole timeout when a request is lost. It tries again, and
 //! accepts that the operation may happen twice. In the history, each try is therefore an operation
-//! of its own, and the unanswered ones have an unknown outcome.
+//! of its own, and the unanswered ones have an unknown outcome. If such a try gets a result after
+//! all, that is a [`LateResult`].
 
 use std::time::Duration;
 
 use crate::kernel::clients::driver::{ClientDriver, tag};
-use crate::kernel::clients::{Client, Occasion, PendingOperation};
-use crate::node::client::{ClientConfig, ClientView, Outcome};
+use crate::kernel::clients::{Client, ClientState, Occasion, PendingOperation};
+use crate::kernel::history::LateResult;
+use crate::node::Answer;
+use crate::node::client::{ClientConfig, ClientRecord, ClientView, HistoryEvent, Outcome};
+use crate::util::id::OpId;
+use crate::util::value::Value;
 
 /// A client suspects a loss once an answer takes this many times as long as the previous one.
 const SLOWDOWN_MAX: u32 = 3;
@@ -76,8 +81,28 @@ impl ClientDriver<'_> {
         else {
             return;
         };
+        client.replaced.insert(id.number, client.generation);
         self.core.event(tag::RETRY | u64::from(number), id.number);
         self.end_without_answer(number, Outcome::Info);
         self.invoke(number, op, target, Occasion::Retry { due, deadline });
+    }
+
+    /// Handles the reply to an operation that has already ended.
+    pub(super) fn on_late_reply(&mut self, number: u32, id: OpId, answer: Answer<Value>) {
+        self.history.counts.late_replies += 1;
+        let client = &mut self.pool.clients[number as usize];
+        client.patience.note_late_reply(&client.config);
+        if let ClientState::Finishing(progress) = &mut client.state {
+            progress.has_late_reply |= progress.is_repeating;
+        }
+        if let Answer::Done(ret) | Answer::DoneWithoutDedup(ret) = answer
+            && let Some(generation) = client.replaced.remove(&id.number)
+        {
+            let (time, event) = (self.core.now, HistoryEvent::Ok(ret));
+            let record =
+                ClientRecord { time, op: id, generation, last: false, timed_out: false, event };
+            let position = self.history.records.len();
+            self.history.late_results.push(LateResult { position, record });
+        }
     }
 }
