@@ -32,9 +32,9 @@ pub use seedbed_interface::{
     AnyProtocol, Backlog, BeyondTolerance, BugInfo, CLIENTS_FINISHED, Circumstance, ClientValue,
     ClockTolerance, Content, Contract, Exemption, ExemptionKind, FaultClass, FileRange, Guarantee,
     HOSTS_PER_READER, HostInfo, InitialFile, InputFile, OPERATIONS_RESUME, OptionsError, Picture,
-    Preset, PropertySet, ProtocolInfo, RoleKind, ScenarioDefaults, ScenarioOutline, Shape,
-    ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver, WorkloadCheck, filter,
-    units,
+    Preset, PropertySet, ProtocolInfo, RoleKind, STEADY_PROGRESS, ScenarioDefaults,
+    ScenarioOutline, Shape, ShapeKind, ShrinkPolicy, Status, Tile, TileState, Tolerance, Waiver,
+    WorkloadCheck, filter, units,
 };
 // The macros of this package need these names.
 #[doc(hidden)]

@@ -17,8 +17,8 @@ pub struct Contract {
     /// The history checks that the protocol passes, such as `linearizable`. A scenario without
     /// `checks` runs them, and so does the check `promised`.
     ///
-    /// The list may also have `operations-resume`, and `DURABLE_TERM`
-    /// of the service `log`. Generated scenarios check those only for a protocol that lists them.
+    /// The list may also have `operations-resume`, `steady-progress`, and `DURABLE_TERM` of the
+    /// service `log`. Generated scenarios check those only for a protocol that lists them.
     pub guarantees: Vec<Guarantee>,
     /// The properties that the protocol does not promise, each with its reason.
     pub waivers: Vec<Waiver>,

@@ -84,11 +84,13 @@ pub enum JsonField {
     Network,
     Inputs,
     Workloads,
+    Crowds,
     Checks,
 }
 
 impl JsonField {
-    /// The name in scenario files. It also names the random streams of the field's choices.
+    /// The name of the method that declares the field. It also names the random streams of the
+    /// field's choices.
     #[must_use]
     pub fn key(self) -> &'static str {
         match self {
@@ -100,6 +102,7 @@ impl JsonField {
             JsonField::Network => "network",
             JsonField::Inputs => "inputs",
             JsonField::Workloads => "workloads",
+            JsonField::Crowds => "crowds",
             JsonField::Checks => "checks",
         }
     }
@@ -187,6 +190,14 @@ impl Declaration {
         self.set(JsonField::Workloads, workloads.into())
     }
 
+    /// Lets some seeds give hundreds of clients to the workloads in this list. Their options then
+    /// override those of [`workloads`](Self::workloads). Choose them so that the history stays
+    /// cheap to check, for example with many keys. With an empty list, no seed has a crowd.
+    #[track_caller]
+    pub fn crowds(self, workloads: impl Into<Json>) -> Self {
+        self.set(JsonField::Crowds, workloads.into())
+    }
+
     /// Sets the list of checks. It may name a milestone, which must then hold after the heal.
     #[track_caller]
     pub fn checks(self, checks: impl Into<Json>) -> Self {
@@ -230,7 +241,7 @@ impl Declaration {
 
     /// Removes the workloads and the checks, for a protocol that offers another service.
     pub fn without_workloads_and_checks(self) -> Self {
-        let removed = [JsonField::Workloads, JsonField::Checks];
+        let removed = [JsonField::Workloads, JsonField::Crowds, JsonField::Checks];
         self.edit(&|fields| fields.values.retain(|value| !removed.contains(&value.field)))
     }
 

@@ -41,7 +41,7 @@ pub use protocol::{
     AnyParams, AnyProtocol, AnyRun, AnyService, BugInfo, CLIENTS_FINISHED, CleanupOps,
     ClientHistory, ClientPlan, FileRange, HOSTS_PER_READER, HostInfo, InitialFile, Measurement,
     NameAndAbout, OPERATIONS_RESUME, OTHER_OPERATIONS, OperationTally, OptionsError, RoleKind,
-    STABLE_LEADER, Setup, Status, TargetedOp, Verdict, Vocabulary, WorkloadCheck,
+    STABLE_LEADER, STEADY_PROGRESS, Setup, Status, TargetedOp, Verdict, Vocabulary, WorkloadCheck,
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{ClientValue, Part, PartKey, Snapshot};

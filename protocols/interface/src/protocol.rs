@@ -177,6 +177,10 @@ pub const STABLE_LEADER: &str = "stable-leader";
 /// A guarantee: after the heal, each kind of operation of the workloads succeeds again.
 pub const OPERATIONS_RESUME: &str = "operations-resume";
 
+/// A guarantee: under a steady load without faults, no operation starves, and a leader that every
+/// host has heard from keeps its term.
+pub const STEADY_PROGRESS: &str = "steady-progress";
+
 /// The most hosts that one client reads after the heal, unless hosts have joined the cluster.
 pub const HOSTS_PER_READER: usize = 16;
 

@@ -17,12 +17,15 @@ mod milestones;
 mod operations_resume;
 mod recovers;
 mod stable_leader;
+mod steady_progress;
 mod steady_traffic;
 mod steps;
 mod too_slow;
 
 use seedbed_format::Scenario;
-use seedbed_interface::{Contract, NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER};
+use seedbed_interface::{
+    Contract, NameAndAbout, OPERATIONS_RESUME, STABLE_LEADER, STEADY_PROGRESS,
+};
 
 use self::bounds::{ClientsDeadline, ConvergenceDeadline, MeasureBound};
 use self::clients_finished::ClientsFinished;
@@ -35,6 +38,7 @@ use self::milestones::{EndMilestone, MilestoneDeadline, MilestoneProgress};
 use self::operations_resume::OperationsResume;
 use self::recovers::Recovers;
 use self::stable_leader::StableLeader;
+use self::steady_progress::SteadyProgress;
 use self::steady_traffic::{STEADY_TRAFFIC, SteadyTraffic};
 use self::steps::{HeldTimers, Steps};
 use self::too_slow::TooSlow;
@@ -44,6 +48,7 @@ use crate::world::World;
 /// The name and summary of each check that a scenario must name to get it.
 pub const OPTIONAL_CHECKS: &[NameAndAbout] = &[
     (STABLE_LEADER, "the leader at the first fault keeps its term; for faults of followers only"),
+    (STEADY_PROGRESS, "in a quiet period, no operation starves and a healthy leader stays"),
     (STEADY_TRAFFIC, "after the heal and the final operations, traffic does not keep growing"),
     (OPERATIONS_RESUME, "after the final operations, each kind of operation succeeds again"),
 ];
@@ -76,6 +81,7 @@ pub(super) fn properties_of(
     list.add(SteadyTraffic::of(scenario));
     list.add(OperationsResume::of(scenario));
     list.add(StableLeader::of(scenario));
+    list.add(SteadyProgress::of(scenario));
     list.add([LeftOut]);
     list.add([FaultsTookEffect]);
     list.add(WorkloadsSucceeded::of(scenario));

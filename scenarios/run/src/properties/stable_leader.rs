@@ -21,9 +21,32 @@ pub(super) struct StableLeader {
 
 /// A leader and its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Leadership {
+pub(super) struct Leadership {
     host: NodeId,
     term: Option<u64>,
+}
+
+impl Leadership {
+    pub(super) fn of(world: &World) -> Option<Leadership> {
+        world.leader().map(|host| Leadership { host, term: world.term(host) })
+    }
+
+    /// Says how this leadership has ended, if it has.
+    pub(super) fn describe_end(self, world: &World) -> Option<String> {
+        Some(match Leadership::of(world) {
+            Some(current) if current == self => return None,
+            Some(current) if current.host == self.host => "it was elected again".to_owned(),
+            Some(current) => format!("{} has replaced it", current.host),
+            None if !world.is_up(self.host) => "it is down".to_owned(),
+            None => "it has stepped down".to_owned(),
+        })
+    }
+
+    /// The start of a sentence, such as `n1 was the leader in term 2`.
+    pub(super) fn describe(self) -> String {
+        let term = self.term.map(|term| format!(" in term {term}")).unwrap_or_default();
+        format!("{} was the leader{term}", self.host)
+    }
 }
 
 impl StableLeader {
@@ -43,17 +66,8 @@ impl StableLeader {
 
     fn look(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
         let Some(first) = self.find_first(run) else { return Ok(()) };
-        let current = leadership_in(&run.world);
-        let change = match current {
-            Some(current) if current == first => return Ok(()),
-            Some(current) if current.host == first.host => "it was elected again".to_owned(),
-            Some(current) => format!("{} has replaced it", current.host),
-            None if !run.world.is_up(first.host) => "it is down".to_owned(),
-            None => "it has stepped down".to_owned(),
-        };
-        let term = first.term.map(|term| format!(" in term {term}")).unwrap_or_default();
-        let message =
-            format!("{} was the leader{term} at the first fault, but {change}", first.host);
+        let Some(change) = first.describe_end(&run.world) else { return Ok(()) };
+        let message = format!("{} at the first fault, but {change}", first.describe());
         run.miss(Claim::Expectation, STABLE_LEADER, message)
     }
 }
@@ -61,7 +75,7 @@ impl StableLeader {
 impl Property for StableLeader {
     fn on_stop(&self, run: &Run<'_>) {
         if self.find_first(run).is_none() {
-            self.latest.set(leadership_in(&run.world).map(|leader| (run.world.now(), leader)));
+            self.latest.set(Leadership::of(&run.world).map(|leader| (run.world.now(), leader)));
             // An active fault may end at this stop.
             self.find_first(run);
         }
@@ -84,8 +98,4 @@ impl Property for StableLeader {
         };
         vec![Finding::of_check(STABLE_LEADER, run.if_complete(judgement))]
     }
-}
-
-fn leadership_in(world: &World) -> Option<Leadership> {
-    world.leader().map(|host| Leadership { host, term: world.term(host) })
 }

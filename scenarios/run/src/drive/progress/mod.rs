@@ -231,9 +231,7 @@ impl Run<'_> {
 
     /// Raises an estimate to the least time that the network and the disks allow.
     fn allowing_for_hardware(&self, estimate: Duration) -> Duration {
-        let sync = slowest_sync(&self.world).map_or(Duration::ZERO, |(_, time)| time);
-        let exchange = slowest_round_trip(&self.world).saturating_add(sync);
-        estimate.max(exchange.saturating_mul(ROUND_TRIPS_MIN))
+        estimate.max(slowest_exchange(&self.world).saturating_mul(ROUND_TRIPS_MIN))
     }
 
     /// The scenario's own world lasts for all of `settle`, and until its deadlines have passed.
@@ -276,6 +274,12 @@ impl Run<'_> {
         self.world.trace_fault(FaultKind::Heal, &[], text);
         FastWorld { latency }.apply(&mut self.world);
     }
+}
+
+/// The slowest round trip, with one sync.
+pub(crate) fn slowest_exchange(world: &World) -> Duration {
+    let sync = slowest_sync(world).map_or(Duration::ZERO, |(_, time)| time);
+    slowest_round_trip(world).saturating_add(sync)
 }
 
 /// The fast world must not be slower than the scenario's own, and must suit the protocol's

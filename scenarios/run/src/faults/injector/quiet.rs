@@ -1,6 +1,7 @@
 //! Ends all active faults for a quiet period, and decides when that period is over.
 
 use seedbed_format::{FaultKind, Nanos, QuietPeriod};
+use seedbed_sim::SimTime;
 
 use super::FaultInjector;
 use crate::faults::agenda::Action;
@@ -8,6 +9,11 @@ use crate::faults::phase::{HealChange, Phase};
 use crate::world::World;
 
 impl FaultInjector {
+    /// The start of the quiet period that the run is in.
+    pub(crate) fn quiet_since(&self) -> Option<SimTime> {
+        self.plan.quiet.current.as_ref().map(|period| period.start)
+    }
+
     pub(super) fn begin_quiet_period(
         &mut self,
         period: QuietPeriod,
