@@ -57,7 +57,7 @@ use seedbed_common::parts::failover;
 use seedbed_common::parts::leader;
 use seedbed_common::{
     AnyProtocol, Backlog, Contract, Exemption, FileRange, Guarantee, Measure, OPERATIONS_RESUME,
-    OptionsError, Picture, Properties, Protocol, ProtocolInfo, Status, entry,
+    OptionsError, Picture, Properties, Protocol, ProtocolInfo, STEADY_PROGRESS, Status, entry,
 };
 use seedbed_services::kv::with_all_operations;
 use seedbed_sim::{Milestone, NodeId, Rng, View};
@@ -101,6 +101,7 @@ impl Protocol for Kv {
         let raft = Raft::contract(&params.for_raft(), hosts);
         let mut guarantees = vec![Guarantee::new("linearizable")];
         guarantees.extend(raft.guarantee(OPERATIONS_RESUME));
+        guarantees.extend(raft.guarantee(STEADY_PROGRESS));
         let suitable_options = raft.suitable_options.map_err(|error| error.inside("raft"));
         let serves_reads_on_every_host = params.reads != ReadPath::Log;
         Contract { guarantees, suitable_options, serves_reads_on_every_host, ..raft }

@@ -19,7 +19,7 @@ use serde::Serialize;
 use crate::bugs::{self, Bug};
 use crate::log::{Index, Payload};
 use crate::message::{Message, ReadId};
-use crate::node::{Ctx, Follower, Raft, Role};
+use crate::node::{Ctx, Follower, Raft, Role, Timer};
 use crate::params::Reads;
 
 /// A client's command that waits for its entry to commit.
@@ -143,7 +143,23 @@ impl Raft {
         let round = leader.rounds.current() + 1;
         assert!(leader.reads.last().is_none_or(|last| last.round <= round), "reads wait in order");
         leader.reads.push(LeaderRead { reader, read_index, round });
-        self.send_heartbeats(ctx);
+
+        // End of section 6.4: one round confirms all the reads that have accumulated before it.
+        let wait = leader.rounds.time_until_next(ctx.monotonic_clock());
+        planted!(self, RoundsForgotten => let wait = Duration::ZERO);
+        if wait.is_zero() {
+            self.send_heartbeats(ctx);
+        } else {
+            ctx.set_timer(Timer::SharedRound, wait);
+        }
+    }
+
+    /// Starts the round that the latest reads wait for, unless a heartbeat has done so.
+    pub(crate) fn on_shared_round_timer(&mut self, ctx: &mut Ctx<'_>) {
+        let leader = self.leader_mut();
+        if leader.reads.last().is_some_and(|last| last.round > leader.rounds.current()) {
+            self.send_heartbeats(ctx);
+        }
     }
 
     /// The end of the lease, if any, on the leader's monotonic clock (thesis, section 6.4.1).
@@ -177,7 +193,7 @@ impl Raft {
         let round = self.configs.latest().quorum_value(acknowledged_round);
         planted!(self, RoundConfirmedByHalf =>
             let round = bugs::reached_by_half(self.configs.latest(), acknowledged_round));
-        let has_advanced = leader.rounds.confirm(round);
+        let has_advanced = leader.rounds.confirm(round, ctx.monotonic_clock());
         if !has_advanced || leader.reads.is_empty() {
             return;
         }
@@ -233,9 +249,10 @@ impl Raft {
     }
 }
 
-/// The maximum number of pending reads at a follower. Reads accumulate when the leader's replies
-/// are lost.
-const FOLLOWER_READS_MAX: usize = 64;
+/// A follower gives up a read that the leader has not answered for this many election timeouts.
+/// Reads would otherwise accumulate while the leader's replies are lost. A bound on their number
+/// would also limit the throughput of a healthy cluster.
+const ELECTION_TIMEOUTS_PER_READ: u32 = 4;
 
 /// A client's read at a follower. Times are on the monotonic clock.
 #[derive(Clone, Debug, Serialize)]
@@ -256,11 +273,6 @@ impl Raft {
     pub(crate) fn on_read_at_follower(&mut self, ctx: &mut Ctx<'_>, client: OpId, kind: ReadKind) {
         let Role::Follower(follower) = &mut self.role else { return };
         let Some(leader) = follower.leader else { return ctx.try_elsewhere(client, None) };
-        // If a new read displaced an old one instead, enough clients could keep displacing each
-        // other before any reply of the leader arrives.
-        if follower.reads.len() == FOLLOWER_READS_MAX {
-            return ctx.try_elsewhere(client, None);
-        }
         self.last_read_id += 1;
         let read_id = self.last_read_id;
         assert!(follower.reads.last().is_none_or(|last| last.read_id < read_id), "ids increase");
@@ -273,14 +285,23 @@ impl Raft {
             asked_at: now,
             read_index: None,
         });
-        assert!(follower.reads.len() <= FOLLOWER_READS_MAX, "the pending reads are bounded");
         ctx.send(leader, Message::ReadIndex { term: self.term, read_id });
     }
 
     /// Resends unanswered ReadIndex requests. Each AppendEntries from the leader triggers this.
     pub(crate) fn retry_read_index(&mut self, ctx: &mut Ctx<'_>, leader: NodeId) {
         let Role::Follower(follower) = &mut self.role else { return };
+        if follower.reads.is_empty() {
+            return;
+        }
         let now = ctx.monotonic_clock();
+        let patience = self.params.election_timeout_max() * ELECTION_TIMEOUTS_PER_READ;
+        let is_hopeless =
+            |read: &mut FollowerRead| read.read_index.is_none() && now - read.arrived_at > patience;
+        for read in follower.reads.extract_if(.., is_hopeless) {
+            ctx.try_elsewhere(read.client, None);
+        }
+
         let mut has_overdue_read = false;
         for read in &mut follower.reads {
             // Retry at most once per heartbeat interval. Each request makes the leader message

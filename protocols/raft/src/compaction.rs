@@ -23,6 +23,11 @@ use crate::metrics;
 use crate::node::{Ctx, Raft, Role};
 use crate::pipelining::Flow;
 
+/// Up to this many entries, a snapshot of the `log` service follows the thresholds alone.
+const SMALL_SNAPSHOT_ENTRIES: u64 = 250;
+/// A larger one is at most this many times the size of the entries that its successor adds.
+const EXPANSION_FACTOR: u64 = 8;
+
 /// The state after the entry at `index`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
@@ -113,6 +118,12 @@ impl Raft {
     /// Takes a snapshot of the `log` service if one is due.
     pub(crate) fn take_snapshot_if_due(&mut self, ctx: &mut Ctx<'_>) {
         if self.params.embedded || !self.is_snapshot_due() {
+            return;
+        }
+        // Thesis, section 5.1.3: at a fixed threshold, a growing state would soon cost far more to
+        // rewrite than the log costs to keep.
+        let covered = self.snapshot.index;
+        if covered > SMALL_SNAPSHOT_ENTRIES && self.commit - covered < covered / EXPANSION_FACTOR {
             return;
         }
         // Section 7: a snapshot covers only committed entries, because it cannot be truncated.
@@ -244,6 +255,9 @@ impl Raft {
 
     /// Sends the next chunk, if the follower is receiving a snapshot and no chunk is in flight.
     pub(crate) fn send_chunk(&mut self, ctx: &mut Ctx<'_>, slot: usize) {
+        if self.is_blocked_by_disk() {
+            return;
+        }
         let term = self.term;
         let Role::Leader(leader) = &mut self.role else {
             unreachable!("only a leader sends chunks")

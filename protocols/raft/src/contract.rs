@@ -5,7 +5,8 @@ use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     BeyondTolerance, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Guarantee,
-    OPERATIONS_RESUME, OptionsError, PropertySet, Tolerance, Waiver, default_contract,
+    OPERATIONS_RESUME, OptionsError, PropertySet, STEADY_PROGRESS, Tolerance, Waiver,
+    default_contract,
 };
 use seedbed_services::log::DURABLE_TERM;
 
@@ -48,7 +49,7 @@ fn tolerance(params: &RaftParams, hosts: usize) -> Tolerance {
 fn guarantees(params: &RaftParams) -> Vec<Guarantee> {
     let mut all = Guarantee::all(["log-consistent", DURABLE_TERM]);
     if params.noop {
-        all.push(Guarantee::new(OPERATIONS_RESUME));
+        all.extend(Guarantee::all([OPERATIONS_RESUME, STEADY_PROGRESS]));
     }
     all
 }

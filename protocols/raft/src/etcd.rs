@@ -21,6 +21,8 @@ pub(crate) fn presets() -> Vec<Preset> {
         // `tickElection` and `stepLeader` in raft/raft.go.
         "ticks": true,
         "announce_commits": true,
+        // One loop in etcdserver/raft.go ticks, sends, and waits for the write-ahead log.
+        "waits_for_disk": true,
         // `CheckQuorum`, `maxInflightMsgs` and `maxSizePerMsg` in etcdserver/raft.go. etcd limits a
         // batch only by its size.
         "check_quorum": true,
@@ -39,6 +41,13 @@ pub(crate) fn presets() -> Vec<Preset> {
 }
 
 impl Raft {
+    /// Whether this leader may send nothing, because its sync has lasted for a whole heartbeat.
+    #[inline]
+    pub(crate) fn is_blocked_by_disk(&self) -> bool {
+        self.params.waits_for_disk
+            && self.as_leader().is_some_and(|leader| leader.sync_age.is_some_and(|age| age >= 2))
+    }
+
     pub(crate) fn set_keep_alive_timer(&self, ctx: &mut Ctx<'_>) {
         if let Some(interval) = self.params.keep_alive {
             ctx.set_timer(Timer::KeepAlive, interval.duration());

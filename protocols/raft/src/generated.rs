@@ -1,7 +1,9 @@
 //! The declarations for the generated scenarios of Raft and of the store.
 
 use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, one_of};
-use seedbed_services::log::{generated_clients, generated_operator, with_some_readers};
+use seedbed_services::log::{
+    generated_clients, generated_crowd, generated_operator, with_some_readers,
+};
 
 use crate::params::{RaftParams, Reads};
 
@@ -34,11 +36,15 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     if !params.noop {
         clients["log"]["reads"] = json!("50%");
     }
+    // A barrier needs a round like any read, but does not return the log.
+    let mut crowd = generated_crowd();
+    crowd["log"]["barriers"] = one_of(["0%", "60%", "95%", "95%"]);
     let noop = one_of((0..SEEDS_PER_MISSING_NOOP).map(|number| number > 0));
     let usual = Declaration::new()
         .params(options(&noop))
         .mixable_options(mixable_options(params))
         .workloads(with_some_readers(clients.clone()))
+        .crowds([crowd])
         .checks(["promised"]);
     let with_operator = usual
         .clone()
@@ -60,6 +66,7 @@ pub fn mixable_options(params: &RaftParams) -> Vec<&'static str> {
         "batch_size",
         "window",
         "parallel_write",
+        "waits_for_disk",
         "pre_vote",
         "check_quorum",
         "avoid_cut_links",

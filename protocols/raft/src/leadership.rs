@@ -11,7 +11,6 @@
 //! failures in "Examining Raft's behaviour during partial network failures", HAOC 2021. The
 //! transfer is our own addition.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::planted;
@@ -128,86 +127,17 @@ impl Raft {
 
     /// Starts a round and sends a heartbeat to every follower.
     pub(crate) fn send_heartbeats(&mut self, ctx: &mut Ctx<'_>) {
-        let now = ctx.monotonic_clock();
-        self.leader_mut().rounds.begin(now);
+        if self.is_blocked_by_disk() {
+            return;
+        }
+        let timeout = self.params.election_timeout_max();
+        self.leader_mut().rounds.begin(ctx.monotonic_clock(), timeout);
+        planted!(self, RoundsForgotten => self.leader_mut().rounds.keep_latest(64));
         for slot in 0..self.leader_mut().progress.len() {
             self.send_append(ctx, slot, 0);
         }
         // A sole voter confirms the round by itself.
         self.confirm_rounds(ctx);
-    }
-}
-
-/// The maximum number of unconfirmed rounds that a leader tracks. Dropping the oldest is safe,
-/// because confirming a round also confirms all earlier ones.
-const OPEN_ROUNDS_MAX: usize = 64;
-
-/// The heartbeat rounds of one term. Times are on the leader's monotonic clock.
-///
-/// Every AppendEntries carries the current round number, and the reply echoes it. Replies from a
-/// quorum prove that no newer leader existed when that round started. Reads, leases and
-/// `check_quorum` rely on this.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct Rounds {
-    /// The number of the latest round.
-    current: u64,
-    /// The unconfirmed rounds, oldest first.
-    open: VecDeque<OpenRound>,
-    /// The latest round that a quorum has acknowledged, or 0.
-    confirmed: u64,
-    /// The start time of that round.
-    confirmed_at: Duration,
-}
-
-#[derive(Clone, Copy, Debug, Serialize)]
-struct OpenRound {
-    number: u64,
-    started_at: Duration,
-}
-
-impl Rounds {
-    /// Starts tracking rounds for a leader elected at time `now`. The election itself counts as
-    /// contact with a quorum.
-    pub(crate) fn new(now: Duration) -> Self {
-        Rounds { current: 0, open: VecDeque::new(), confirmed: 0, confirmed_at: now }
-    }
-
-    #[inline]
-    pub(crate) fn current(&self) -> u64 {
-        self.current
-    }
-
-    pub(crate) fn confirmed(&self) -> u64 {
-        self.confirmed
-    }
-
-    /// The start time of the latest confirmed round. No newer leader existed at that time.
-    pub(crate) fn confirmed_at(&self) -> Duration {
-        self.confirmed_at
-    }
-
-    /// Begins the next round.
-    pub(crate) fn begin(&mut self, now: Duration) {
-        self.current += 1;
-        if self.open.len() == OPEN_ROUNDS_MAX {
-            self.open.pop_front();
-        }
-        self.open.push_back(OpenRound { number: self.current, started_at: now });
-        assert!(self.open.len() <= OPEN_ROUNDS_MAX, "the open rounds are bounded");
-    }
-
-    /// Records that a quorum has acknowledged `round`. Returns whether the confirmed round
-    /// advanced.
-    pub(crate) fn confirm(&mut self, round: u64) -> bool {
-        while let Some(oldest) = self.open.front()
-            && oldest.number <= round
-        {
-            self.confirmed_at = oldest.started_at;
-            self.open.pop_front();
-        }
-        let has_advanced = round > self.confirmed;
-        self.confirmed = self.confirmed.max(round);
-        has_advanced
     }
 }
 
@@ -342,36 +272,5 @@ impl Raft {
         if let Some(client) = transfer.client {
             ctx.answer(client, Answer::Unknown);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_round_confirms_its_start_time() {
-        let at = Duration::from_millis;
-        let mut rounds = Rounds::new(at(5));
-        for (number, millis) in [(1, 10), (2, 20), (3, 30)] {
-            rounds.begin(at(millis));
-            assert_eq!(rounds.current(), number);
-        }
-        assert_eq!((rounds.confirmed(), rounds.confirmed_at()), (0, at(5)));
-        assert!(rounds.confirm(2));
-        assert_eq!((rounds.confirmed(), rounds.confirmed_at()), (2, at(20)));
-        assert!(!rounds.confirm(1) && !rounds.confirm(2));
-        assert_eq!((rounds.confirmed(), rounds.confirmed_at()), (2, at(20)));
-    }
-
-    #[test]
-    fn unconfirmed_rounds_are_bounded() {
-        let mut rounds = Rounds::new(Duration::ZERO);
-        for millis in 1..=500 {
-            rounds.begin(Duration::from_millis(millis));
-        }
-        assert_eq!(rounds.open.len(), OPEN_ROUNDS_MAX);
-        assert!(rounds.confirm(500));
-        assert_eq!(rounds.confirmed_at(), Duration::from_millis(500));
     }
 }

@@ -20,9 +20,9 @@
 //! | `persistence.rs` | writes, syncs and restarts | 3.8 |
 //! | `leadership.rs` | heartbeats, stepping down, leadership transfer | 3.10, 6.2 |
 //! | `members.rs` | configurations and their quorums | 4 |
-//! | `membership.rs` | membership changes | 4 |
+//! | `membership.rs`, `catch_up.rs` | membership changes | 4 |
 //! | `compaction.rs` | snapshots | 5 |
-//! | `clients.rs` | client writes, reads and leases | 6 |
+//! | `clients.rs`, `rounds.rs` | client writes, reads and leases | 6 |
 //! | `pipelining.rs` | follower progress and flow control | 10.2.2 |
 //! | `throttle.rs` | congestion control on thin links | |
 //! | `etcd.rs` | timers and options like those of etcd | |
@@ -96,13 +96,14 @@
 //!
 //! Configurations are log entries. Each takes effect when it is appended, and must commit before
 //! the next change starts. Voters change either through a joint configuration or one at a time, so
-//! old and new quorums always overlap. New hosts join as learners and become voters after catching
-//! up. (Section 6; thesis, chapter 4; [`Members`].)
+//! old and new quorums always overlap. New hosts join as learners, and become voters once a round
+//! of catching up has taken less than an election timeout. (Section 6; thesis, chapter 4;
+//! [`Members`].)
 //!
 //! # Reads
 //!
 //! Reads bypass the log, so a host must confirm that its state is current before it replies.
-//! (Section 8; thesis, section 6.4.)
+//! Under load, many reads share one confirmation. (Section 8; thesis, section 6.4.)
 //!
 //! # Persistence
 //!
@@ -125,6 +126,9 @@
 //! the silent voters may be healthy, and cut off only from the leader. If every majority includes a
 //! slow disk, raise `election_timeout`: an election needs two syncs in sequence within one timeout
 //! (section 5.6).
+//!
+//! With [`RaftParams::waits_for_disk`], the heartbeats do wait, so the followers elect a new leader
+//! by themselves.
 //!
 //! # Clients
 //!
@@ -149,6 +153,8 @@
 //!   the Raft of figure 2.
 //! - A leader that cannot reach a voter transfers leadership to a follower that can
 //!   ([`RaftParams::avoid_cut_links`]).
+//! - The leader keeps replicating to a learner that does not catch up, where the thesis gives up
+//!   after ten rounds. A later request replaces the change.
 //! - The leader adapts the size of batches and snapshot chunks to each follower's link.
 //! - With leases, a restarted host ignores candidates as if it had just heard from a leader. The
 //!   thesis does not cover this case.
@@ -164,6 +170,7 @@
 
 mod backlog;
 mod bugs;
+mod catch_up;
 mod clients;
 mod compaction;
 mod contract;
@@ -183,6 +190,7 @@ mod params;
 mod persistence;
 mod pipelining;
 mod replication;
+mod rounds;
 mod storage;
 mod terms;
 mod throttle;

@@ -13,14 +13,15 @@
 
 use seedbed_common::planted;
 use seedbed_services::log::LogRet;
-use seedbed_sim::{Answer, NodeId, OpId, VecSet};
+use seedbed_sim::{Answer, NodeId, OpId, VecMap, VecSet};
 use serde::Serialize;
 
 use crate::bugs::Bug;
+use crate::catch_up::CatchUp;
 use crate::log::{Index, Payload};
 use crate::members::Members;
 use crate::metrics;
-use crate::node::{Ctx, Leader, Raft};
+use crate::node::{Ctx, Raft, Role};
 use crate::params::Membership;
 use crate::pipelining::Progress;
 
@@ -30,9 +31,16 @@ pub(crate) struct Change {
     target: Members,
     /// The requests that wait for the change to complete.
     clients: Vec<OpId>,
+    /// The learners that are to become voters.
+    #[serde(skip)]
+    catch_ups: VecMap<NodeId, CatchUp>,
 }
 
 impl Change {
+    fn new(target: Members, client: OpId) -> Change {
+        Change { target, clients: vec![client], catch_ups: VecMap::new() }
+    }
+
     /// Replies that the outcome is unknown, because the steps in the log may still commit.
     pub(crate) fn abort(self, ctx: &mut Ctx<'_>) {
         for client in self.clients {
@@ -52,7 +60,7 @@ impl Raft {
             && change.target == target
         {
             change.clients.push(client);
-        } else if let Some(old) = leader.change.replace(Change { target, clients: vec![client] }) {
+        } else if let Some(old) = leader.change.replace(Change::new(target, client)) {
             // A new target replaces the pending one. Otherwise an unresponsive new host could block
             // all changes forever.
             old.abort(ctx);
@@ -87,7 +95,10 @@ impl Raft {
     }
 
     fn take_next_step(&mut self, ctx: &mut Ctx<'_>) {
-        let Some(next) = self.next_members() else { return self.finish_change_if_done(ctx) };
+        let have_caught_up = self.have_learners_caught_up(ctx);
+        let Some(next) = self.next_members(have_caught_up) else {
+            return self.finish_change_if_done(ctx);
+        };
         assert_ne!(next, *self.members(), "a step changes the members");
         assert!(!next.voters.is_empty(), "a configuration needs a voter");
         assert!(!(next.is_joint() && self.members().is_joint()), "joint changes do not nest");
@@ -102,15 +113,14 @@ impl Raft {
 
     /// The next configuration toward the target. `None` if the target is reached, or if a new host
     /// must catch up first.
-    fn next_members(&self) -> Option<Members> {
+    fn next_members(&self, have_caught_up: bool) -> Option<Members> {
         // Section 6: once the joint configuration has committed, the new one follows. Any leader
         // takes this step, even one that inherited the joint configuration.
         let current = self.members();
         if current.is_joint() {
             return Some(Members { outgoing: Vec::new(), ..current.clone() });
         }
-        let leader = self.as_leader()?;
-        let target = &leader.change.as_ref()?.target;
+        let target = &self.as_leader()?.change.as_ref()?.target;
 
         // Thesis, section 4.2.1: new hosts join as learners. As voters with empty logs, they could
         // block commits until they have caught up.
@@ -127,8 +137,7 @@ impl Raft {
             return if is_reached { None } else { Some(target.clone()) };
         }
 
-        let is_ready = |host: &NodeId| current.is_voter(*host) || self.has_caught_up(leader, *host);
-        if !target.voters.iter().all(is_ready) {
+        if !have_caught_up {
             return None;
         }
         // A direct switch is unsafe: the old and the new voters could form disjoint majorities, and
@@ -139,9 +148,25 @@ impl Raft {
         })
     }
 
-    /// A learner may be promoted once it has all committed entries (thesis, section 4.2.1).
-    fn has_caught_up(&self, leader: &Leader, host: NodeId) -> bool {
-        leader.progress_of(host).is_some_and(|progress| progress.matched >= self.commit)
+    /// Whether each new voter of the target is ready for its promotion (thesis, section 4.2.1).
+    fn have_learners_caught_up(&mut self, ctx: &Ctx<'_>) -> bool {
+        let Role::Leader(leader) = &mut self.role else { return false };
+        let Some(Change { target, catch_ups, .. }) = &mut leader.change else { return false };
+        let (now, timeout) = (ctx.monotonic_clock(), self.params.election_timeout_max());
+        let (members, last_index) = (self.configs.latest(), self.log.last_index());
+        let mut are_all_ready = true;
+        for &host in target.voters.iter().filter(|host| !members.is_voter(**host)) {
+            let Some(progress) = leader.progress.iter().find(|progress| progress.host == host)
+            else {
+                return false;
+            };
+            let catch_up = catch_ups.entry(host).or_insert(CatchUp::new(last_index, now));
+            let keeps_up = catch_up.advance(progress.matched, last_index, now, timeout);
+            planted!(self, LearnerNeedsAllCommits => let keeps_up = false);
+            // In an idle cluster, no further reply may come to end another round.
+            are_all_ready &= keeps_up || progress.matched >= self.commit;
+        }
+        are_all_ready
     }
 
     /// Called when the latest configuration is committed, and no further step is possible.

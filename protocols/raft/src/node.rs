@@ -33,13 +33,14 @@ use crate::bugs::{Bug, BugState};
 use crate::clients::{FollowerRead, LeaderRead, PendingWrite, ReadKind};
 use crate::compaction::{IncomingSnapshot, PendingSnapshot, Snapshot};
 use crate::etcd::Ticks;
-use crate::leadership::{Rounds, Transfer};
+use crate::leadership::Transfer;
 use crate::log::{Index, Log, Term};
 use crate::members::{ConfigHistory, Members};
 use crate::membership::Change;
 use crate::message::{Message, ReadId};
 use crate::params::RaftParams;
 use crate::pipelining::Progress;
+use crate::rounds::Rounds;
 use crate::storage::Storage;
 use crate::throttle::LinkEstimate;
 
@@ -193,6 +194,8 @@ pub enum Timer {
     Heartbeat,
     /// The interval of the option `keep_alive`.
     KeepAlive,
+    /// The start of a heartbeat round that several reads share.
+    SharedRound,
 }
 
 impl fmt::Display for Timer {
@@ -201,6 +204,7 @@ impl fmt::Display for Timer {
             Timer::Election => "election",
             Timer::Heartbeat => "heartbeat",
             Timer::KeepAlive => "keep-alive",
+            Timer::SharedRound => "shared-round",
         })
     }
 }
@@ -234,10 +238,11 @@ impl Node for Raft {
                 self.on_election_timer(ctx);
             }
             (Timer::Heartbeat, Role::Leader(_)) => self.on_heartbeat_timer(ctx),
+            (Timer::SharedRound, Role::Leader(_)) => self.on_shared_round_timer(ctx),
             (Timer::KeepAlive, _) => self.send_keep_alives(ctx),
-            // A role change cancels the old role's timer.
+            // The timer belongs to an earlier role.
             (Timer::Election, Role::Leader(_))
-            | (Timer::Heartbeat, Role::Follower(_) | Role::Candidate(_)) => {}
+            | (Timer::Heartbeat | Timer::SharedRound, Role::Follower(_) | Role::Candidate(_)) => {}
         }
     }
 

@@ -44,7 +44,7 @@ options! {
         /// The maximum number of entries in an append-entries message. With 1, a lagging follower
         /// needs one message for each missed entry.
         #[range("1..1000000", usual = "1..10000")]
-        pub batch_max: u32 = 64,
+        pub batch_max: u32 = 1024,
         /// The maximum size of the entries in an append-entries message. The entry that reaches it
         /// is the last one. A leader starts with smaller messages, and keeps them small on a thin
         /// link.
@@ -53,12 +53,15 @@ options! {
         /// The maximum number of unacknowledged messages with entries per follower (thesis, section
         /// 10.2.2). With 1, requests accumulate into batches, which saves messages but adds up to a
         /// round trip of latency. A larger window causes more retransmissions on a network that
-        /// reorders.
+        /// reorders, and can saturate a follower's disk, because each message costs a sync.
         #[range("1..1000000", usual = "1..512")]
         pub window: u32 = 4,
         /// Whether a leader sends entries to its followers while it writes them to its own disk
         /// (thesis, section 10.2.1). `false` adds the leader's disk latency to every commit.
         pub parallel_write: bool = true,
+        /// Whether a leader sends nothing while one of its syncs takes longer than a `heartbeat`, as
+        /// etcd does. If its disk hangs, the followers then replace it after one election timeout.
+        pub waits_for_disk: bool = false,
         /// Whether a new leader appends a no-op entry (section 8). A leader must commit an entry of
         /// its own term before it can commit earlier entries, serve reads or change the membership.
         /// With `false`, these wait for the next client append, possibly forever. Use `false` when
@@ -91,12 +94,13 @@ options! {
         pub membership: Membership = Membership::Joint,
         /// A host takes a snapshot after this number of applied entries (section 7). The log keeps
         /// the entries since the previous snapshot, so slightly lagging followers need no snapshot.
-        /// Omit it to disable this threshold.
+        /// Omit it to disable this threshold. A snapshot of the `log` service has all entries, so
+        /// beyond 250 of them, the log must also have grown by an eighth.
         #[range("1..1000000000", usual = "1..100000")]
         pub snapshot_entries: Option<NonZeroU32> = None,
         /// A host takes a snapshot when its log has grown by this size since the last one. Omit it
-        /// to disable this threshold. A snapshot of the `log` service contains the whole history,
-        /// so choose a size well above a few hundred entries.
+        /// to disable this threshold. Beyond 250 entries of the `log` service, the log must also
+        /// have grown by an eighth.
         #[range("0B..1024GiB", usual = "100B..1GiB")]
         pub snapshot_size: Option<Size> = None,
         /// The maximum size of a snapshot chunk. One chunk is in flight at a time, so each takes a

@@ -117,6 +117,7 @@ impl Raft {
 
     /// The leader's own log is durable up to `index`, so the leader now counts toward a majority.
     pub(crate) fn on_persisted(&mut self, ctx: &mut Ctx<'_>, index: Index) {
+        let was_blocked = self.is_blocked_by_disk();
         let leader = self.leader_mut();
         leader.sync_age = None;
         leader.persisted = leader.persisted.max(index);
@@ -125,7 +126,10 @@ impl Raft {
         if !self.is_leader() {
             return;
         }
-        if !self.params.parallel_write {
+        if was_blocked {
+            self.send_heartbeats(ctx);
+        }
+        if was_blocked || !self.params.parallel_write {
             self.replicate_to_all(ctx);
         }
         // Sync last, so that the replies to clients above do not wait for the disk.

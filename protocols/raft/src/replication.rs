@@ -28,6 +28,9 @@ impl Raft {
 
     /// Sends a follower its missing entries until the pipelining window is full.
     fn replicate(&mut self, ctx: &mut Ctx<'_>, slot: usize) {
+        if self.is_blocked_by_disk() {
+            return;
+        }
         let base = self.log.base();
         let window = self.params.window;
         // Without parallel writes, an entry leaves only after it is on the leader's disk.

@@ -203,7 +203,17 @@ bugs! {
         about: "A learner that has not yet received its promotion refuses to vote.",
         source: "tikv/raft-rs#57, etcd-io/etcd#10998",
     }
+    LearnerNeedsAllCommits = "learner-needs-all-commits" breaks "steady-progress" {
+        about: "A learner is promoted only while it has every committed entry, which a distant \
+             one never has under load.",
+        source: "this project; the thesis, section 4.2.1, omitting the rounds",
+    }
     // Reads.
+    RoundsForgotten = "rounds-forgotten" breaks "steady-progress" {
+        about: "Each read starts a heartbeat round, and the leader remembers only 64 of them. With \
+             more reads in flight, it believes that it has lost its majority.",
+        source: "this project; the thesis, section 6.4, omitting shared rounds",
+    }
     ReadBeforeOwnCommit = "read-before-own-commit" breaks "log-consistent" {
         about: "A new leader answers reads before it has committed an entry of its term.",
         source: "etcd-io/etcd#7331, RedisLabs/redisraft#22, tikv/tikv#9240",

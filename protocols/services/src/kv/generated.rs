@@ -41,12 +41,27 @@ pub fn generated_load(operations: &[&str]) -> Json {
     }})
 }
 
+/// The options of the workload `kv` for hundreds of clients. The checker judges each key by itself,
+/// so few operations may overlap on one key, and none may span several.
+fn crowd() -> Json {
+    let mix = json!({ "scan": 0, "scan_to_end": 0, "put_many": 0, "put_large": 0 });
+    let mut mostly_reads = mix.clone();
+    mostly_reads["get"] = json!(100);
+    json!({ "kv": {
+        "keys": between(200, 400),
+        "popular": "uniform",
+        "mix": one_of([mix, mostly_reads]),
+    }})
+}
+
 pub(super) fn fields(guarantees: &[&str]) -> Declaration {
     if !guarantees.contains(&"linearizable") {
         // The checkers of weaker models know only reads and writes.
-        return Declaration::new().workloads([generated_load(&["get"])]).checks(["promised"]);
+        let declaration = Declaration::new().workloads([generated_load(&["get"])]);
+        return declaration.crowds([crowd()]).checks(["promised"]);
     }
     Declaration::one_of(linearizable_loads(&Declaration::new(), generated_load(&OPERATIONS)))
+        .crowds([crowd()])
 }
 
 /// Sets the workloads and checks of a linearizable store that executes all that

@@ -36,9 +36,20 @@ pub(super) fn linearizable() -> CheckKind<Kv> {
                 verdict = found.merge(verdict);
             }
             let plain = of_keys(records, &keys, ReadAllSplit::Concurrent);
-            stores::linearizable_kv(&plain, Budget::default()).merge(verdict)
+            with_advice(stores::linearizable_kv(&plain, Budget::default()).merge(verdict))
         },
     )
+}
+
+/// The work of the checker grows steeply with the operations that overlap on one key.
+fn with_advice(mut verdict: Verdict) -> Verdict {
+    if let Verdict::Unknown(reason) = &mut verdict
+        && reason.is_out_of_budget
+    {
+        reason.message += "\ntoo many operations overlap on one key: give the workload more \
+                           `keys`, about one for each client";
+    }
+    verdict
 }
 
 /// If clients must ask for the level `serial`, a final read without it may be stale.

@@ -38,7 +38,7 @@
 //!
 //! # Final operations
 //!
-//! Every client sends `Read` to every host. A follower may redirect it, unless the protocol's
+//! Clients send `Read` to every host. A follower may redirect it, unless the protocol's
 //! contract has `serves_reads_on_every_host`.
 //!
 //! # Checks
@@ -341,7 +341,8 @@ impl TestableService for Log {
     }
 
     fn generated_fields(_: &[&str]) -> Declaration {
-        Declaration::new().workloads(with_some_readers(generated_clients())).checks(["promised"])
+        let workloads = with_some_readers(generated_clients());
+        Declaration::new().workloads(workloads).crowds([generated_crowd()]).checks(["promised"])
     }
 
     fn view(entry: &Committed, picture: &mut Picture) {
@@ -360,6 +361,13 @@ pub fn generated_clients() -> Value {
         "reads": one_of(["0%", "5%", "20%", "50%"]),
         "payload": one_of([Value::Null, Value::Null, between("10B", "1500B")]),
     }})
+}
+
+/// The options of the workload `log` for hundreds of clients. Each read returns the whole log, so
+/// there are few of them.
+#[must_use]
+pub fn generated_crowd() -> Value {
+    json!({ "log": { "reads": one_of(["0%", "2%"]), "payload": null } })
 }
 
 /// A list of workloads with these `clients`. A quarter of the seeds add clients that only read.

@@ -76,6 +76,16 @@ impl Workload<Log> for Operator {
         learners.truncate(rng.below(learners.len() as u64 + 1) as usize);
         Next::Invoke(LogOp::Members { voters: hosts, learners }, Target::Leader)
     }
+
+    /// A leader refuses a transfer to a host that is no voter, but it must complete any change.
+    fn repeat(
+        &mut self,
+        _: &ClientView<'_>,
+        (op, _): (&LogOp, &Outcome<LogRet>),
+        _: &mut Rng,
+    ) -> Option<(LogOp, Target)> {
+        matches!(op, LogOp::Members { .. }).then(|| (op.clone(), Target::Leader))
+    }
 }
 
 /// The script syntax of an operator request.
