@@ -45,6 +45,8 @@ pub(super) fn fields(params: &GossipParams) -> Declaration {
     Declaration::one_of(alternatives)
         .params(json!({ "fanout": 1, "withdrawals": withdrawals }))
         .mixable_options(MIXABLE_OPTIONS)
+        // Each read returns all values, so a crowd sends few of them.
+        .crowds([json!({ "broadcast": { "reads": one_of(["0%", "2%"]) } })])
         .nodes(host_count())
 }
 

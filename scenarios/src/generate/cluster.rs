@@ -106,7 +106,8 @@ impl Draft<'_> {
     pub(super) fn host_settings(&self, scope: Option<&FaultScope>) -> Value {
         let mut rng = self.streams.open("hosts");
         let slowest = (self.pace.shortest / 5).min(LATENCY_MAX);
-        let sync = draw_between(&mut rng, slowest / 50, slowest);
+        let usual = draw_between(&mut rng, slowest / 50, slowest);
+        let sync = self.regime.sync().unwrap_or(usual);
         let latency = if self.declared.is_calm {
             json!(CALM_DISK_LATENCY)
         } else {
@@ -131,6 +132,8 @@ impl Draft<'_> {
         let is_calm = is_calm || self.declared.is_calm || needs_synchrony;
         let latency = if self.declared.is_calm {
             json!(CALM_NETWORK_LATENCY)
+        } else if let Some(latency) = self.regime.latency(&self.pace) {
+            latency
         } else if is_calm || chance(&mut rng, 1, 2) {
             json!({ "uniform": [Nanos(mean / 5), Nanos(2 * mean)] })
         } else {

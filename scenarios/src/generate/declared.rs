@@ -20,6 +20,7 @@ pub(super) struct ChosenFields {
     pub(super) network: Option<Value>,
     pub(super) inputs: Option<Value>,
     pub(super) workloads: Option<Vec<Value>>,
+    pub(super) crowds: Vec<Value>,
     pub(super) checks: Option<Vec<Value>>,
     pub(super) without_faults: Vec<OmittedFaults>,
     pub(super) mixable_options: Vec<String>,
@@ -84,6 +85,7 @@ impl ChosenFields {
             JsonField::Network => self.network = Some(value),
             JsonField::Inputs => self.inputs = Some(value),
             JsonField::Workloads => self.workloads = value.as_array().cloned(),
+            JsonField::Crowds => self.crowds = value.as_array().cloned().unwrap_or_default(),
             JsonField::Checks => self.checks = value.as_array().cloned(),
         }
     }

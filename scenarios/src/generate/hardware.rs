@@ -73,7 +73,7 @@ impl Draft<'_> {
         Some(json!({ "select": select, "disk": { "latency": latency } }))
     }
 
-    /// A value for `network.links`: the links to one host, or between all, have little bandwidth.
+    /// An entry of `network.links`: the links to one host, or between all, have little bandwidth.
     pub(super) fn thin_links(&self, scope: &FaultScope, value_bytes: u64) -> Option<Value> {
         let mut rng = self.streams.open("thin base links");
         // A thin link matters most with large values, so that combination gets more seeds.
@@ -86,7 +86,7 @@ impl Draft<'_> {
         let time = draw_between(&mut rng, self.pace.shortest / 50, self.pace.shortest / 3);
         let to =
             if chance(&mut rng, 1, 2) { "all".to_owned() } else { pick(&mut rng, &self.hosts) };
-        Some(json!([{ "from": "all", "to": to, "bandwidth": bandwidth_for(value_bytes, time) }]))
+        Some(json!({ "from": "all", "to": to, "bandwidth": bandwidth_for(value_bytes, time) }))
     }
 }
 

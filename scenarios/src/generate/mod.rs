@@ -5,6 +5,7 @@
 //! declared.rs   the declared fields, with their choices made
 //! options.rs    `params`, and the options of workloads, from their schemas
 //! pace.rs       the time scale of the protocol with these options
+//! regime.rs     hundreds of clients, distant hosts and long calm periods
 //! cluster.rs    hosts, zones, disks, clocks and the network
 //! scope.rs      the kinds of faults that the seed may use
 //! hardware.rs   wrong clocks, slow disks and thin links
@@ -25,6 +26,7 @@ mod hardware;
 mod mixed;
 mod options;
 mod pace;
+mod regime;
 mod scope;
 mod silences;
 mod validate;
@@ -36,7 +38,8 @@ use std::sync::RwLock;
 
 use seedbed_interface::ranges::invalid;
 use seedbed_interface::{
-    AnyParams, AnyProtocol, Contract, Declaration, OptionsError, Vocabulary, decode,
+    AnyParams, AnyProtocol, Contract, Declaration, OptionsError, STEADY_PROGRESS, Vocabulary,
+    decode,
 };
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
@@ -47,6 +50,7 @@ use crate::format::{Nanos, Nodes, RandomKind, Silence};
 use declared::ChosenFields;
 use options::OptionTree;
 use pace::Pace;
+use regime::{Load, Regime, RegimeScope};
 use scope::FaultScope;
 use validate::Declarer;
 
@@ -91,7 +95,9 @@ struct GivenFields {
     has_own_settings: bool,
     /// Whether quiet periods may move its faults and its heal.
     has_free_timeline: bool,
-    /// Whether it leaves the whole run to the seed, apart from `params`.
+    /// Whether it leaves the whole run to the seed, apart from `params` and `nodes`.
+    has_free_run: bool,
+    /// Whether it also leaves `nodes` to the seed.
     is_bare: bool,
 }
 
@@ -103,8 +109,9 @@ const TIMING_FIELDS: [&str; 7] =
 const TIMELINE_FIELDS: [&str; 5] = ["end", "quiet_periods", "script", "search", "actions"];
 
 impl GivenFields {
-    /// Treats an invalid value as absent. Decoding the complete scenario reports it later.
-    fn read(scenario: &Value, request: &GenerateRequest<'_>, has_own_nodes: bool) -> GivenFields {
+    /// `scenario` is the `written` one with its generated hosts. Treats an invalid value as absent.
+    /// Decoding the complete scenario reports it later.
+    fn read(scenario: &Value, written: &Value, request: &GenerateRequest<'_>) -> GivenFields {
         use GeneratedField::{End, Hosts, Network};
         let wants = |field| request.fields.contains(&field);
         let has = |key: &str| scenario.get(key).is_some();
@@ -112,9 +119,11 @@ impl GivenFields {
         let has_own_workloads = !wants(GeneratedField::Workloads) || has("workloads");
         let has_own_settings =
             ["checks", "network", "hosts", "buggify", "end"].into_iter().any(has);
-        let has_own_timing =
-            ![Hosts, Network, End].into_iter().all(wants) || TIMING_FIELDS.into_iter().any(has);
+        let is_written = |key: &str| written.get(key).is_some();
+        let has_own_timing = ![Hosts, Network, End].into_iter().all(wants)
+            || TIMING_FIELDS.into_iter().any(is_written);
         let has_own_load = has_own_faults || has_own_workloads;
+        let has_free_run = !(has_own_load || has_own_settings || has_own_timing);
         GivenFields {
             spare: scenario["spare"].as_u64().unwrap_or(0),
             heal_at: scenario["end"]["heal_at"].as_str().and_then(|text| Nanos::parse(text).ok()),
@@ -123,7 +132,8 @@ impl GivenFields {
             has_own_workloads,
             has_own_settings,
             has_free_timeline: wants(End) && !TIMELINE_FIELDS.into_iter().any(has),
-            is_bare: !(has_own_load || has_own_settings || has_own_timing || has_own_nodes),
+            has_free_run,
+            is_bare: has_free_run && !is_written("nodes") && !has("zones") && !has("spare"),
         }
     }
 }
@@ -141,6 +151,7 @@ struct Draft<'a> {
     /// The role of each of them.
     roles: Vec<String>,
     pace: Pace,
+    regime: Regime,
     /// An override of `params` that some hosts get, from their first boot or from a restart on.
     other_options: Option<Value>,
 }
@@ -184,40 +195,17 @@ impl Generator {
         self.validate(&of_service, Declarer::Service, request.catalog)?;
         self.validate(&of_protocol, Declarer::Protocol, request.catalog)?;
         let declared = ChosenFields::new(&of_service, &of_protocol, streams);
-        let has_own_nodes = scenario.get("nodes").is_some();
+        let written = scenario.clone();
         if wants(GeneratedField::Nodes) {
             cluster::add_nodes(scenario, self, &*params, &declared, streams);
         }
 
-        let given = GivenFields::read(scenario, request, has_own_nodes);
+        let given = GivenFields::read(scenario, &written, request);
         let (hosts, roles) = self.members(&scenario["nodes"], given.spare)?;
         let times = self.params.times(&scenario["params"]);
         let bound =
             pace::bound_of(&*params, hosts.len()) + declared.work_time.unwrap_or_default().0;
-        let mut pace = Pace::generate(bound, &times, given.heal_at, &mut streams.open("pace"));
-        if given.heal_at.is_none()
-            && let Some(warm_up) = declared.warm_up
-        {
-            pace.faults_from += warm_up.0;
-            pace.heal_at += warm_up.0;
-        }
-
-        let mut rng = streams.open("long period");
-        if given.has_free_timeline && !given.has_own_faults && chance(&mut rng, 1, 8) {
-            pace.long_outage = Some(pace.add_long_period(&times, &mut rng));
-        }
-
-        let has_generated_clients = !given.has_own_workloads && !self.workloads.is_empty();
-        if has_generated_clients && wants(GeneratedField::End) && given.heal_at.is_none() {
-            let silences = match declared.warm_up {
-                Some(duration) if declared.is_calm => vec![Silence { at: Nanos::ZERO, duration }],
-                _ => silences::generate(&mut pace, &times, &mut streams.open("silences")),
-            };
-            if !silences.is_empty() {
-                merge_missing(scenario, json!({ "silences": silences }));
-            }
-        }
-
+        let pace = Pace::generate(bound, &times, given.heal_at, &mut streams.open("pace"));
         let contract = params.contract(hosts.len());
         let mut draft = Draft {
             generator: self,
@@ -228,9 +216,15 @@ impl Generator {
             hosts,
             roles,
             pace,
+            regime: Regime::default(),
             other_options: None,
         };
-        if wants(GeneratedField::Params) && draft.wants_other_options() {
+        let silences = draft.plan_times(&given, &times, request);
+        if !silences.is_empty() {
+            merge_missing(scenario, json!({ "silences": silences }));
+        }
+        let has_faults = draft.regime.steady.is_none();
+        if wants(GeneratedField::Params) && has_faults && draft.wants_other_options() {
             draft.other_options = draft.other_options(&scenario["params"], &fixed_params);
         }
         let (fields, scope) = draft.remaining_fields(&given, request);
@@ -239,6 +233,7 @@ impl Generator {
         if !given.has_own_faults
             && let Some(Value::String(about)) = scenario.get_mut("about")
         {
+            *about += &draft.regime.describe();
             *about += &omissions;
         }
         Ok(())
@@ -339,6 +334,55 @@ impl Generator {
 }
 
 impl Draft<'_> {
+    /// Chooses the regime, and makes room for long periods before the heal. `times` are the
+    /// protocol's options that are times. Returns the silences of the clients.
+    fn plan_times(
+        &mut self,
+        given: &GivenFields,
+        times: &[u64],
+        request: &GenerateRequest<'_>,
+    ) -> Vec<Silence> {
+        if let (None, Some(Nanos(warm_up))) = (given.heal_at, self.declared.warm_up) {
+            self.pace.warm_up = warm_up;
+            self.pace.faults_from += warm_up;
+            self.pace.heal_at += warm_up;
+        }
+        if given.has_free_run && given.has_free_timeline && !self.declared.is_calm {
+            let scope = RegimeScope {
+                hosts: self.hosts.len(),
+                has_crowds: self.has_crowds(),
+                allows_distance: self.fault_scope(&request.without).allows(RandomKind::Delay),
+                promises_steady_progress: self.contract.guarantee(STEADY_PROGRESS).is_some(),
+                allows_steady: given.spare == 0 && !self.declared.core_only,
+            };
+            self.regime = Regime::generate(&self.pace, &scope, &mut self.streams.open("regime"));
+        }
+        if let Some(period) = self.regime.steady {
+            // A quiet period delays the heal by its length.
+            self.pace.heal_at = period.at.0 + 1;
+            return Vec::from_iter(self.regime.initial_silence());
+        }
+
+        let mut rng = self.streams.open("long period");
+        if given.has_free_timeline && !given.has_own_faults && chance(&mut rng, 1, 8) {
+            self.pace.long_outage = Some(self.pace.add_long_period(times, &mut rng));
+        }
+        let has_generated_clients =
+            !given.has_own_workloads && !self.generator.workloads.is_empty();
+        let has_free_heal =
+            request.fields.contains(&GeneratedField::End) && given.heal_at.is_none();
+        if !has_generated_clients || !has_free_heal {
+            return Vec::new();
+        }
+        let mut rng = self.streams.open("silences");
+        match self.declared.warm_up {
+            Some(duration) if self.declared.is_calm => vec![Silence { at: Nanos::ZERO, duration }],
+            // The rate of a crowd is low, so only a burst has all of its clients in flight.
+            _ if self.regime.load == Load::Crowd => silences::bursts(&self.pace, &mut rng),
+            _ => silences::generate(&mut self.pace, times, &mut rng),
+        }
+    }
+
     /// The fields that depend on the options and the hosts, and the faults that they may have.
     fn remaining_fields(
         &self,
@@ -349,7 +393,8 @@ impl Draft<'_> {
         let GivenFields { has_own_faults, has_own_workloads, has_own_settings, .. } = *given;
         let mut scope = self.fault_scope(&request.without);
         let may_generate_all = !has_own_faults && !has_own_workloads && !has_own_settings;
-        let has_storm = !has_own_faults && !self.declared.is_calm;
+        let is_steady = self.regime.steady.is_some();
+        let has_storm = !has_own_faults && !self.declared.is_calm && !is_steady;
 
         let mut generated = json!({ "limits": { "events": EVENTS_MAX } });
         if !has_own_workloads {
@@ -370,8 +415,12 @@ impl Draft<'_> {
             generated["hosts"] = self.host_settings(has_storm.then_some(&scope));
         }
         if wants(GeneratedField::Network) {
-            generated["network"] = self.network(has_own_faults);
-            if has_storm && let Some(links) = self.thin_links(&scope, value_bytes) {
+            generated["network"] = self.network(has_own_faults || is_steady);
+            let mut links = self.distant_links();
+            if has_storm {
+                links.extend(self.thin_links(&scope, value_bytes));
+            }
+            if !links.is_empty() {
                 merge_missing(&mut generated["network"], json!({ "links": links }));
             }
             if given.is_stream {
@@ -392,6 +441,9 @@ impl Draft<'_> {
             }
         } else if !has_own_faults {
             generated["faults"] = json!([]);
+        }
+        if let Some(period) = self.regime.steady {
+            generated["quiet_periods"] = json!([period]);
         }
         (generated, scope)
     }

@@ -28,6 +28,8 @@ pub(super) struct Pace {
     pub(super) shortest: u64,
     /// The period or timeout at which the faults of this scenario aim.
     pub(super) scale: u64,
+    /// The time that the protocol has declared for its start.
+    pub(super) warm_up: u64,
     /// The time of the earliest fault.
     pub(super) faults_from: u64,
     /// Invariant: `faults_from < heal_at`.
@@ -62,7 +64,7 @@ impl Pace {
         let earliest = if chance(rng, 1, 8) { 0 } else { heal_at / 12 };
         let faults_from = draw_between(rng, earliest, heal_at / 4);
         assert!(faults_from < heal_at, "faults must start before the heal");
-        Pace { bound, shortest, scale, faults_from, heal_at, long_outage: None }
+        Pace { bound, shortest, scale, warm_up: 0, faults_from, heal_at, long_outage: None }
     }
 
     /// Chooses a period, and delays the heal until some time after it.

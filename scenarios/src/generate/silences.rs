@@ -22,7 +22,7 @@ pub(super) fn generate(pace: &mut Pace, times: &[u64], rng: &mut Rng) -> Vec<Sil
 }
 
 /// A series of silences, which pack most operations into the short gaps between them.
-fn bursts(pace: &Pace, rng: &mut Rng) -> Vec<Silence> {
+pub(super) fn bursts(pace: &Pace, rng: &mut Rng) -> Vec<Silence> {
     let count = rng.range(2..8);
     let period = pace.heal_at / (count + 2);
     let duration = Nanos(draw_between(rng, period / 2, period / 8 * 7));

@@ -102,6 +102,9 @@ impl Validator<'_> {
                 if value.field == JsonField::Params {
                     self.check_params(sample)
                         .map_err(|problem| self.locate(Some(value), problem))?;
+                } else if value.field == JsonField::Crowds {
+                    self.check_crowds(sample)
+                        .map_err(|problem| self.locate(Some(value), problem))?;
                 } else {
                     scenario[value.field.key()] = sample.clone();
                 }
@@ -129,6 +132,13 @@ impl Validator<'_> {
             // The tolerance depends on the options, which this scenario lacks.
             "contract": "beyond",
         })
+    }
+
+    /// A crowd has the notation of a workload.
+    fn check_crowds(&self, crowds: &Value) -> Result<(), Problem> {
+        let mut scenario = self.base_scenario();
+        scenario[JsonField::Workloads.key()] = crowds.clone();
+        self.check_scenario(scenario)
     }
 
     fn check_params(&self, params: &Value) -> Result<(), Problem> {

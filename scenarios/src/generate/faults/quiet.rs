@@ -32,6 +32,10 @@ impl Draft<'_> {
             let duration = draw_between(&mut rng, span / 10, span / 4) / count;
             periods.push(QuietPeriod { at: Nanos(at), duration: Nanos(duration.max(1)) });
         }
+        // The faults then meet a system that has been running for long.
+        if let Some(duration) = self.regime.long_calm {
+            periods.push(QuietPeriod { at: Nanos(faults_from), duration: Nanos(duration) });
+        }
         periods.sort_by_key(|period| period.at);
         periods.dedup_by_key(|period| period.at);
         periods
