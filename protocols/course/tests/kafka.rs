@@ -139,7 +139,9 @@ fn a_leader_with_too_few_replicas_acknowledges_nothing() {
  1308 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
  1309 n1 -> n6: response (topic-0, not enough replicas)
  1408 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
+ 1408 n6 -> n4: metadata-request
  1409 n1 -> n6: response (topic-0, not enough replicas)
+ 1409 n4 -> n6: metadata-response (n1 leads topic-0, n2 leads __consumer_offsets-0, n3 leads __transaction_state-0)
 pass
 "#]]);
 }
@@ -355,6 +357,36 @@ pass
 "#]]);
 }
 
+/// n1 restarts, and gets only the metadata from before its registration, in which it still leads.
+/// It refuses requests and names itself, so the client must ask another broker. A broker whose
+/// clock is frozen stays in this state too, because it sends no more heartbeats.
+#[test]
+fn a_client_doubts_a_broker_that_refuses_and_names_itself() {
+    let fields = r#""hosts": [{ "select": "n5", "disk": { "latency": "20ms" } }],
+    "script": [
+        { "wait": "1s" },
+        { "crash": { "select": "n1", "for": "1ms" } },
+        { "wait": "10ms" },
+        { "partition": { "one_way": { "from": "n5", "to": "n1" } } },
+        { "wait": "290ms" },
+        { "ask": { "among": "n6", "op": { "send": [{ "value": 7 }] }, "within": "2s" } }
+    ]"#;
+    let conversation = conversation(r#""acks": "all""#, fields);
+    conversation.hide(&["raft/", "broker-heartbeat", "metadata"]).since("1300ms").assert_transcript(str![[r#"
+ 1300 o1#1 asks: send 7 to topic-0
+ 1300 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
+ 1301 n1 -> n6: response (topic-0, not the leader, leader n1)
+ 1308 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
+ 1308 n6 -> n4: metadata-request
+ 1309 n1 -> n6: response (topic-0, not the leader, leader n1)
+ 1309 n4 -> n6: metadata-response (n2 leads topic-0, n2 leads __consumer_offsets-0, n3 leads __transaction_state-0)
+ 1408 n6 -> n2: produce (topic-0, value 7, producer epoch 0, sequence 0)
+ 1409 n2 -> n6: response (topic-0, stored at offset 0)
+ 1410 o1#1 returns offset 0
+pass
+"#]]);
+}
+
 #[test]
 fn a_heartbeat_must_be_shorter_than_its_session() {
     let rejects = |change: fn(&mut KafkaParams)| {
@@ -366,6 +398,16 @@ fn a_heartbeat_must_be_shorter_than_its_session() {
     assert!(rejects(|params| params.broker_heartbeat_interval = params.broker_session_timeout));
     assert!(rejects(|params| params.heartbeat_interval = params.session_timeout));
     assert!(rejects(|params| params.retry_backoff = params.session_timeout));
+}
+
+#[test]
+fn a_cluster_whose_lists_of_hosts_would_fill_the_memory_is_refused() {
+    let check = |brokers: u64| {
+        let count = |role: &str| if role == "broker" { brokers } else { 0 };
+        Kafka::check_roles(&KafkaParams::default(), &count)
+    };
+    assert!(check(10_000).is_ok());
+    assert!(check(10_001).is_err());
 }
 
 /// In this seed, every consumer restarts shortly before the heal, so the group ends up empty.

@@ -44,6 +44,9 @@ const REPORTED_MILESTONES: [(&str, &str); 12] = [
     ("offset-out-of-range", "a member of the group has asked for an offset outside the log"),
 ];
 
+/// Each host lists all others in its `Cluster`, which the estimate of a run's memory leaves out.
+const HOSTS_MAX: u64 = 10_000;
+
 impl Protocol for Kafka {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: KafkaParams::schema,
@@ -126,6 +129,10 @@ impl Protocol for Kafka {
     fn check_roles(_: &KafkaParams, count: &dyn Fn(&str) -> u64) -> Result<(), String> {
         if count("broker") == 0 {
             return Err("no host has the role `broker`: add one".to_owned());
+        }
+        let hosts = count("broker") + count("controller") + count("client");
+        if hosts > HOSTS_MAX {
+            return Err(format!("too many hosts: {hosts}; `kafka` allows at most {HOSTS_MAX}"));
         }
         Ok(())
     }

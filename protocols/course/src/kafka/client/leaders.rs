@@ -14,7 +14,7 @@ use crate::kafka::wire::KafkaMessage;
 #[derive(Debug, Default)]
 pub struct KnownLeaders {
     by_partition: VecMap<Partition, CurrentLeader>,
-    /// The brokers that were silent or have denied that they lead. Each stays here until it answers
+    /// The brokers that were silent or have refused to serve. Each stays here until it answers
     /// or all its partitions have other leaders.
     pub(super) doubted: VecSet<NodeId>,
 }

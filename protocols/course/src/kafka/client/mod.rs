@@ -124,6 +124,17 @@ impl RemoteCall {
     }
 }
 
+/// Whether a broker that has been replaced, and does not know it, may answer so for ever.
+fn suggests_other_leader(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::NotLeaderOrFollower
+            | ErrorCode::NotCoordinator
+            | ErrorCode::NotEnoughReplicas
+            | ErrorCode::OffsetNotAvailable
+    )
+}
+
 impl Kafka {
     pub(crate) fn start_operation(&mut self, ctx: &mut Ctx<'_>, id: OpId, op: MessagesOp) {
         let partitions = self.cluster.params.num_partitions;
@@ -209,9 +220,11 @@ impl Kafka {
         let Some(mut call) = self.client.calls.remove(&id) else { return Ok(()) };
         call.is_awaited = false;
 
-        // A broker that does not lead may know no better leader. Another one may.
+        // A broker that does not lead may know no better leader. Another one may. That also holds
+        // if it names itself but cannot serve: it may never hear that it was replaced.
+        let cannot_serve = result.as_ref().is_err_and(|error| suggests_other_leader(*error));
         let has_news = current_leader.is_some_and(|leader| self.learn_leader(partition, leader));
-        if current_leader == Some(call.leader) {
+        if current_leader == Some(call.leader) && !cannot_serve {
             self.client.leaders.doubted.remove(&call.leader.host);
         } else if !has_news {
             self.client.leaders.doubted.insert(call.leader.host);
