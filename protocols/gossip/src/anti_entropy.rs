@@ -87,8 +87,9 @@ impl Gossip {
 
     fn recent_updates(&self, ctx: &GossipCtx<'_>, wants_reply: bool) -> GossipMessage {
         let window = self.params.anti_entropy.and_then(|options| options.recent);
-        let window_cycles = window.map_or(0, |window| window.0 / self.params.cycle.0);
-        let first_cycle = self.current_cycle(ctx).saturating_sub_unsigned(window_cycles);
+        let window_ns = window.map_or(0, |window| window.0);
+        let first_cycle =
+            self.cycle_at(ctx.wall_clock().nanos().saturating_sub_unsigned(window_ns));
         let updates = self.updates_since(ctx, first_cycle);
         GossipMessage::RecentUpdates { updates, checksum: self.checksum, wants_reply }
     }

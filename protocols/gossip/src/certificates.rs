@@ -22,14 +22,29 @@ pub struct Certificates(VecMap<u64, Certificate>);
 /// The record of one withdrawal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Certificate {
-    /// The time of the withdrawal or reactivation, on the monotonic clock. Invariant: it never
-    /// decreases, and never lies in the future.
-    pub since: Duration,
+    /// When this host got or renewed the certificate, on the monotonic clock.
+    pub stored_at: Duration,
+    /// The time from the withdrawal or reactivation until then. The clock of a restarted host does
+    /// not reach back that far, so one reading cannot replace these two fields.
+    pub age_when_stored: Duration,
     /// Dormant certificates are not spread.
     pub is_dormant: bool,
     /// Whether a client withdrew the value at this host. The host then acts as a keeper, because it
     /// may be partitioned and have the only copy.
     pub is_own: bool,
+}
+
+impl Certificate {
+    fn age(&self, now: Duration) -> Duration {
+        assert!(self.stored_at <= now, "no certificate is dated in the future");
+        self.age_when_stored + (now - self.stored_at)
+    }
+
+    /// Makes the certificate active, with this age.
+    fn renew(&mut self, age: Duration, now: Duration) {
+        assert!(age <= self.age(now), "a renewal makes no certificate older");
+        *self = Certificate { stored_at: now, age_when_stored: age, is_dormant: false, ..*self };
+    }
 }
 
 impl Certificates {
@@ -45,41 +60,48 @@ impl Certificates {
 
     /// Records that a client withdrew `value` at this host.
     pub fn issue(&mut self, value: u64, now: Duration) {
-        let certificate = Certificate { since: now, is_dormant: false, is_own: true };
-        if let Some(earlier) = self.0.insert(value, certificate) {
-            assert!(earlier.since <= now, "a second withdrawal makes no certificate older");
-        }
+        let age_when_stored = Duration::ZERO;
+        let certificate =
+            Certificate { stored_at: now, age_when_stored, is_dormant: false, is_own: true };
+        self.0.insert(value, certificate);
     }
 
     /// Records a peer's certificate, and returns true if the certificate is new or reactivated.
-    /// `since` is the certificate's start time on the local clock. Using the arrival time instead
-    /// would keep certificates from ever expiring.
-    pub fn receive(&mut self, value: u64, since: Duration) -> bool {
-        match self.0.get_mut(&value) {
-            Some(known) if known.is_dormant && since > known.since => {
-                // Another keeper has reactivated it.
-                known.since = since;
-                known.is_dormant = false;
-                true
-            }
-            Some(known) => {
-                known.since = known.since.max(since);
-                false
-            }
-            None => {
-                self.0.insert(value, Certificate { since, is_dormant: false, is_own: false });
-                true
-            }
+    /// It keeps the `age` that it had at the peer, or hosts would renew it for ever.
+    pub fn receive(
+        &mut self,
+        params: &GossipParams,
+        value: u64,
+        age: Duration,
+        now: Duration,
+    ) -> bool {
+        let Some(known) = self.0.get_mut(&value) else {
+            let certificate = Certificate {
+                stored_at: now,
+                age_when_stored: age,
+                is_dormant: false,
+                is_own: false,
+            };
+            self.0.insert(value, certificate);
+            return true;
+        };
+        // A copy does not age in transit, so it often looks a little younger. If that counted, then
+        // distant hosts would keep each other's certificates young. A reactivated copy is younger
+        // by about `keep_for` or more, because it has been dormant.
+        let younger_by = known.age(now).saturating_sub(age);
+        if younger_by <= params.withdrawals.keep_for.duration() / 2 {
+            return false;
         }
+        let was_dormant = known.is_dormant;
+        known.renew(age, now);
+        was_dormant
     }
 
     /// Reactivates the certificate of `value`. Returns false if there is no dormant one.
     pub fn reactivate(&mut self, value: u64, now: Duration) -> bool {
         match self.0.get_mut(&value) {
             Some(certificate) if certificate.is_dormant => {
-                assert!(certificate.since <= now, "a reactivation makes no certificate older");
-                certificate.since = now;
-                certificate.is_dormant = false;
+                certificate.renew(Duration::ZERO, now);
                 true
             }
             Some(_) | None => false,
@@ -88,7 +110,7 @@ impl Certificates {
 
     /// How long ago a value was withdrawn.
     pub fn age(&self, value: u64, now: Duration) -> Option<Duration> {
-        self.0.get(&value).map(|certificate| now.saturating_sub(certificate.since))
+        self.0.get(&value).map(|certificate| certificate.age(now))
     }
 
     /// The values whose certificates are still being spread.
@@ -100,10 +122,7 @@ impl Certificates {
     /// Those certificates, as a message carries them.
     pub(super) fn active_updates(&self, now: Duration) -> impl Iterator<Item = Update> + '_ {
         let active = self.0.iter().filter(|(_, certificate)| !certificate.is_dormant);
-        active.map(move |(&value, certificate)| {
-            let age = now.saturating_sub(certificate.since);
-            Update::withdrawn(value, age)
-        })
+        active.map(move |(&value, certificate)| Update::withdrawn(value, certificate.age(now)))
     }
 
     /// Drops expired certificates, or makes them dormant if this host is a keeper. Returns the
@@ -127,8 +146,7 @@ impl Certificates {
         self.0.retain(|&value, certificate| {
             // Section 2.1 has two thresholds. At the first, all hosts but the keepers drop the
             // certificate. At the second, the keepers drop it too.
-            assert!(certificate.since <= now, "no certificate is dated in the future");
-            let age = now - certificate.since;
+            let age = certificate.age(now);
             let is_kept = if certificate.is_dormant {
                 age < keep_for + dormant_for
             } else if age < keep_for {
@@ -167,8 +185,8 @@ mod tests {
         let mut kept = 0;
         for host in members.iter().copied() {
             let mut certificates = Certificates::default();
-            assert!(certificates.receive(7, at(0)));
-            assert!(!certificates.receive(7, at(1)), "already known");
+            assert!(certificates.receive(&params, 7, at(0), at(1)));
+            assert!(!certificates.receive(&params, 7, at(0), at(2)), "already known");
             certificates.expire(&params, host, &members, keep);
             assert_eq!(certificates.active().collect::<Vec<_>>(), [7]);
             assert!(!certificates.reactivate(7, at(2)), "already active");
@@ -181,5 +199,23 @@ mod tests {
             }
         }
         assert_eq!(kept, params.withdrawals.keepers);
+    }
+
+    #[test]
+    fn only_a_reactivated_copy_renews_a_certificate() {
+        let at = Duration::from_secs;
+        let params = GossipParams::default();
+        let mut certificates = Certificates::default();
+        // The certificate is older than this host's clock.
+        certificates.receive(&params, 7, at(20), at(1));
+        assert_eq!(certificates.age(7, at(2)), Some(at(21)));
+        certificates.receive(&params, 7, at(19), at(2));
+        assert_eq!(certificates.age(7, at(2)), Some(at(21)));
+
+        let me = NodeId::host(0);
+        certificates.expire(&params, me, &[me], at(12));
+        assert!(!certificates.receive(&params, 7, at(29), at(12)), "it stays dormant");
+        assert!(certificates.receive(&params, 7, at(1), at(12)));
+        assert_eq!(certificates.age(7, at(12)), Some(at(1)));
     }
 }

@@ -30,13 +30,15 @@ pub struct Gossip {
     #[serde(skip)]
     pub(super) checksum: u64,
     pub(super) certificates: Certificates,
-    /// The rumors that this host is still spreading. Invariant: it has the update of each.
-    pub(super) hot_rumors: Vec<Rumor>,
+    /// The rumors that this host is still spreading, by value. Invariant: it has their updates.
+    pub(super) hot_rumors: VecMap<u64, Rumor>,
     pub(super) incoming_contacts: IncomingContacts,
     /// How many more refused contacts this host may retry in this cycle.
     pub(super) hunts_left: u32,
     /// Whether the timer `Cycle` is set. Invariant: it is, while any rumor is hot.
     pub(super) is_cycle_scheduled: bool,
+    /// Whether the timer `Expiry` is set.
+    is_expiry_scheduled: bool,
 }
 
 /// What a host keeps about a value.
@@ -55,6 +57,8 @@ pub enum GossipTimer {
     Cycle,
     /// An anti-entropy exchange is due.
     AntiEntropy,
+    /// Death certificates may have expired.
+    Expiry,
 }
 
 impl Node for Gossip {
@@ -70,10 +74,11 @@ impl Node for Gossip {
             known: VecMap::new(),
             checksum: 0,
             certificates: Certificates::default(),
-            hot_rumors: Vec::new(),
+            hot_rumors: VecMap::new(),
             incoming_contacts: IncomingContacts::default(),
             hunts_left: 0,
             is_cycle_scheduled: false,
+            is_expiry_scheduled: false,
         };
         // A host that only pushes needs no cycles until it has a rumor.
         if params.rumors.is_some_and(|rumors| rumors.exchange.pulls()) {
@@ -115,6 +120,10 @@ impl Node for Gossip {
         match timer {
             GossipTimer::Cycle => self.begin_cycle(ctx),
             GossipTimer::AntiEntropy => self.start_anti_entropy(ctx),
+            GossipTimer::Expiry => {
+                self.is_expiry_scheduled = false;
+                self.schedule_expiry(ctx);
+            }
         }
     }
 
@@ -149,6 +158,7 @@ impl Node for Gossip {
         match timer {
             GossipTimer::Cycle => "cycle".to_owned(),
             GossipTimer::AntiEntropy => "anti-entropy".to_owned(),
+            GossipTimer::Expiry => "expiry".to_owned(),
         }
     }
 }
@@ -219,8 +229,7 @@ impl Gossip {
 
     fn learn_withdrawal(&mut self, ctx: &mut GossipCtx<'_>, value: u64, age: Duration) -> bool {
         planted!(self, AgeFromArrival => let age = Duration::ZERO);
-        let withdrawn_at = ctx.monotonic_clock().saturating_sub(age);
-        let is_new = self.certificates.receive(value, withdrawn_at);
+        let is_new = self.certificates.receive(&self.params, value, age, ctx.monotonic_clock());
         if is_new {
             self.delete_value(ctx, value);
         }
@@ -231,6 +240,7 @@ impl Gossip {
     fn delete_value(&mut self, ctx: &mut GossipCtx<'_>, value: u64) {
         assert!(self.certificates.has(value), "only a death certificate deletes a value");
         ctx.note(|| format!("stores a death certificate for {value}"));
+        self.schedule_expiry(ctx);
         if self.known.remove(&value).is_some() {
             planted!(self, StaleChecksum => return);
             self.checksum ^= codec::digest_of(&value);
@@ -246,12 +256,21 @@ impl Gossip {
         Update::published(Publication { value, payload: known.payload })
     }
 
+    /// Every timer expires certificates. Without anti-entropy, an idle host has no other timer.
+    fn schedule_expiry(&mut self, ctx: &mut GossipCtx<'_>) {
+        let is_needed = self.params.anti_entropy.is_none() && !self.certificates.is_empty();
+        if is_needed && !self.is_expiry_scheduled {
+            self.is_expiry_scheduled = true;
+            ctx.set_timer(GossipTimer::Expiry, self.params.cycle.duration());
+        }
+    }
+
     fn expire_certificates(&mut self, ctx: &mut GossipCtx<'_>) {
         let now = ctx.monotonic_clock();
         for value in self.certificates.expire(&self.params, ctx.me(), ctx.members(), now) {
             assert!(!self.has_update(value), "an expired certificate leaves nothing behind");
             ctx.note(|| format!("drops its expired death certificate for {value}"));
-            self.hot_rumors.retain(|rumor| rumor.value != value);
+            self.hot_rumors.remove(&value);
         }
     }
 }
@@ -259,8 +278,12 @@ impl Gossip {
 /// Time. With `synchronous`, all hosts act at multiples of the period on their wall clocks.
 impl Gossip {
     pub(super) fn current_cycle(&self, ctx: &GossipCtx<'_>) -> i64 {
+        self.cycle_at(ctx.wall_clock().nanos())
+    }
+
+    pub(super) fn cycle_at(&self, wall_clock_ns: i64) -> i64 {
         // A clock that was set far back is negative. Its cycles must still advance.
-        ctx.wall_clock().nanos().div_euclid(self.params.cycle.0 as i64)
+        wall_clock_ns.div_euclid(self.params.cycle.0 as i64)
     }
 
     /// The delay until the first run of a periodic task.

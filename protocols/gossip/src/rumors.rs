@@ -13,9 +13,8 @@ use super::node::{Gossip, GossipCtx, GossipTimer};
 use super::{Bug, GossipMessage, Rumors, StopRule, Update, partners};
 
 /// An update that this host is spreading.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Rumor {
-    pub(super) value: u64,
     /// The number of consecutive cycles with only unnecessary contacts.
     unnecessary_contacts: u32,
     /// The copies that this host has sent. Only [`StopRule::Copies`] counts them.
@@ -41,23 +40,9 @@ impl Gossip {
         if self.params.rumors.is_none() {
             return;
         }
-        let rumor = Rumor {
-            value,
-            unnecessary_contacts: 0,
-            copies: 0,
-            was_shared: false,
-            was_needed: false,
-        };
-        match self.hot_rumor(value) {
-            Some(earlier) => *earlier = rumor,
-            None => self.hot_rumors.push(rumor),
-        }
+        self.hot_rumors.insert(value, Rumor::default());
         self.start_cycles(ctx);
         assert!(self.is_cycle_scheduled, "a hot rumor has a next cycle");
-    }
-
-    fn hot_rumor(&mut self, value: u64) -> Option<&mut Rumor> {
-        self.hot_rumors.iter_mut().find(|rumor| rumor.value == value)
     }
 
     pub(super) fn start_cycles(&mut self, ctx: &mut GossipCtx<'_>) {
@@ -93,7 +78,7 @@ impl Gossip {
     /// Section 1.4, *counter* and *coin*: decides which rumors stay hot after the last cycle.
     fn lose_interest(&mut self, ctx: &mut GossipCtx<'_>) {
         let Rumors { lost_by, k, .. } = self.rumor_options;
-        self.hot_rumors.retain_mut(|rumor| {
+        self.hot_rumors.retain(|value, rumor| {
             let was_shared = std::mem::take(&mut rumor.was_shared);
             let was_needed = std::mem::take(&mut rumor.was_needed);
             if !was_shared {
@@ -120,10 +105,7 @@ impl Gossip {
                         "contact",
                         "contacts",
                     );
-                    format!(
-                        "stops spreading {} after {contacts} counted as unnecessary",
-                        rumor.value
-                    )
+                    format!("stops spreading {value} after {contacts} counted as unnecessary")
                 });
             }
             !stops
@@ -154,21 +136,21 @@ impl Gossip {
     fn send_rumors(&mut self, ctx: &mut GossipCtx<'_>, to: NodeId, wants_reply: bool) -> bool {
         let is_blind = !self.rumor_options.feedback;
         let mut updates = Vec::with_capacity(self.hot_rumors.len());
-        for index in 0..self.hot_rumors.len() {
+        for &value in self.hot_rumors.keys() {
             // In lockstep, a rumor spreads only from the cycle after its arrival.
-            let update = self.update_about(ctx, self.hot_rumors[index].value);
-            if self.params.synchronous && self.counts_as_new(ctx, update) {
-                continue;
-            }
-            updates.push(update);
-
-            // Section 1.4, *blind*: without feedback, every contact counts as unnecessary.
-            if is_blind {
-                self.hot_rumors[index].was_shared = true;
+            let update = self.update_about(ctx, value);
+            if !(self.params.synchronous && self.counts_as_new(ctx, update)) {
+                updates.push(update);
             }
         }
         if updates.is_empty() {
             return false;
+        }
+        // Section 1.4, *blind*: without feedback, every contact counts as unnecessary.
+        if is_blind {
+            for update in &updates {
+                self.hot_rumors.get_mut(&update.value).expect("it was just sent").was_shared = true;
+            }
         }
         if self.rumor_options.lost_by == StopRule::Copies {
             self.count_copies(ctx, &updates);
@@ -183,12 +165,12 @@ impl Gossip {
         let digits = ctx.members().len().ilog10() + 1;
         let limit = self.rumor_options.k.get() * digits;
         let mut sent = sent.iter().peekable();
-        self.hot_rumors.retain_mut(|rumor| {
-            if sent.next_if(|update| update.value == rumor.value).is_some() {
+        self.hot_rumors.retain(|&value, rumor| {
+            if sent.next_if(|update| update.value == value).is_some() {
                 rumor.copies += 1;
             }
             if rumor.copies == limit {
-                ctx.note(|| format!("sends its last copy of {}", rumor.value));
+                ctx.note(|| format!("sends its last copy of {value}"));
                 ctx.report_work();
             }
             rumor.copies < limit
@@ -198,7 +180,7 @@ impl Gossip {
     /// Section 1.4, *feedback*: the partner tells which rumors it needed.
     pub(super) fn on_feedback(&mut self, verdicts: &[RumorFeedback]) {
         for verdict in verdicts {
-            if let Some(rumor) = self.hot_rumor(verdict.value) {
+            if let Some(rumor) = self.hot_rumors.get_mut(&verdict.value) {
                 rumor.was_shared = true;
                 rumor.was_needed |= verdict.was_new;
             }
@@ -210,7 +192,7 @@ impl Gossip {
         // A refused contact does not count, but a blind host has counted it when it sent. With a
         // higher fan-out the cycle still counts, because its other contacts may have succeeded.
         if !self.rumor_options.feedback && self.params.fanout.get() == 1 {
-            for rumor in &mut self.hot_rumors {
+            for rumor in self.hot_rumors.values_mut() {
                 rumor.was_shared = false;
             }
         }

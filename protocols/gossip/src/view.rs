@@ -17,7 +17,7 @@ pub(super) fn draw(node: &Gossip, picture: &mut Picture) {
     let withdrawn =
         node.certificates.active().map(|value| (value, Tile::new("withdrawn").failed()));
     let known = node.known.keys().rev().map(|&value| {
-        let is_hot = node.hot_rumors.iter().any(|rumor| rumor.value == value);
+        let is_hot = node.hot_rumors.contains_key(&value);
         (value, if is_hot { Tile::new("hot").pending() } else { Tile::new("known").done() })
     });
     picture.table("rumors", known.chain(withdrawn));

@@ -1,5 +1,6 @@
 //! The effect of each option of `gossip` on the spread of a rumor.
 
+use seedbed_scenarios::run::Verdict;
 use serde_json::{Value, json};
 
 use super::stores::run;
@@ -102,4 +103,76 @@ fn plumtree_saves_most_of_the_bytes_of_flooding() {
     let [tree, flood] = ["plumtree", "flood"]
         .map(|spread| copies_of_payload("plumtree", json!({ "spread": spread })));
     assert!((1.0..1.8).contains(&tree) && (3.3..4.3).contains(&flood), "{tree} and {flood}");
+}
+
+/// Withdraws a value from five hosts, whose certificates last for 5 s. Returns the number of
+/// certificates that they still spread 20 s later.
+fn certificates_left(latency: &str, anti_entropy: Value, faults: Value) -> f64 {
+    let record = run(json!({
+        "protocol": "gossip", "nodes": 5, "network": { "latency": latency }, "faults": faults,
+        "params": { "anti_entropy": anti_entropy, "withdrawals": { "keep_for": "5s" } },
+        "script": [
+            { "wait": "1s" }, { "submit": { "to": "n1", "op": 1 } },
+            { "wait": "2s" }, { "submit": { "to": "n1", "op": { "withdraw": 1 } } },
+            { "wait": "20s" },
+        ],
+        "measures": [{ "name": "active_certificates" }],
+    }));
+    record.measures["active_certificates"]
+}
+
+#[test]
+fn certificates_expire_although_some_copy_is_always_in_transit() {
+    let often = json!({ "every": "100ms", "checksum": false });
+    assert_eq!(certificates_left("200ms", often, json!([])), 0.0);
+}
+
+#[test]
+fn certificates_expire_although_a_host_never_stays_up_for_as_long() {
+    let often = json!({ "every": "100ms", "checksum": false });
+    let every = json!({ "from": "4s", "period": "1s", "until": "22s" });
+    let crashes = json!([{ "crash": { "every": every, "select": "n2", "for": "10ms" } }]);
+    assert_eq!(certificates_left("1ms", often, crashes), 0.0);
+}
+
+#[test]
+fn certificates_expire_on_idle_hosts() {
+    assert_eq!(certificates_left("1ms", Value::Null, json!([])), 0.0);
+}
+
+/// The value arrives just before a cycle ends, and the hosts compare their states just after it.
+#[test]
+fn recent_updates_include_those_of_the_previous_cycle() {
+    let record = run(json!({
+        "protocol": "gossip", "boot_spread": "0", "network": { "latency": "1ms" },
+        "params": {
+            "cycle": "1s", "synchronous": true, "rumors": null,
+            "anti_entropy": { "every": "1s", "recent": "900ms" },
+        },
+        "script": [{ "wait": "990ms" }, { "submit": { "to": "n1", "op": 1 } }, { "wait": "500ms" }],
+        "measures": [{ "name": "rumor_last_time_ns" }],
+    }));
+    // The first list carries it, so it needs no further round trip for the full state.
+    assert_eq!(record.measures["rumor_last_time_ns"], 11e6);
+}
+
+/// Hundreds of rumors are hot at once, and each reply takes twenty cycles.
+#[test]
+fn rumors_spread_and_stop_under_load_and_at_a_distance() {
+    let limited = json!({ "connections": 1, "hunt": 2 });
+    for rumors in [json!({}), json!({ "feedback": false }), json!({ "lost_by": "copies" }), limited]
+    {
+        let record = run(json!({
+            "protocol": "gossip", "nodes": 4, "network": { "latency": "100ms" },
+            "params": {
+                "cycle": "10ms", "rumors": rumors,
+                "anti_entropy": { "every": "100ms", "recent": "50ms" },
+            },
+            "workloads": [{ "broadcast": { "clients": 100, "rate": "1000/s" } }],
+            "checks": ["promised", { "milestone": { "name": "rumors-stopped", "after": "heal" } }],
+            "end": { "heal_at": "1s" },
+        }));
+        assert_eq!(record.verdict, Verdict::Pass, "{rumors}: {:?}", record.message);
+        assert!(record.operations.ok > 400, "{rumors}");
+    }
 }
