@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use seedbed_checkers::scans::{SetReport, StaleReads, set_full};
 use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet, Verdict};
+use seedbed_common::parts::key_cursor::KeyCursor;
 use seedbed_common::{HistoryMeasure, HistoryRecord, TestableService, translate_history};
-use seedbed_sim::{ClientRecord, OpId, VecSet};
+use seedbed_sim::{ClientRecord, OpId, VecMap, VecSet};
 
 /// Measures how long values take to appear in all reads (the stable latencies of Gossip Glomers).
 pub fn latency_measures<S: TestableService>(
@@ -34,6 +35,10 @@ pub fn latency_measures<S: TestableService>(
             |report| report.stable_latency.greatest_ns,
         ),
     ]
+}
+
+fn set_of(members: &[u64]) -> VecSet<u64> {
+    members.iter().copied().collect()
 }
 
 /// A history of set operations, with the ids of its final operations.
@@ -72,29 +77,35 @@ impl FinalReads {
     }
 
     /// The successful final reads and their results.
-    fn reads(&self) -> impl Iterator<Item = (OperationId, VecSet<u64>)> + '_ {
+    fn reads(&self) -> impl DoubleEndedIterator<Item = (OperationId, &[u64])> {
         self.ids.iter().filter_map(|id| match &self.history.operation(*id).outcome {
-            Outcome::Ok(SetRet::Members(members)) => Some((*id, members.iter().copied().collect())),
+            Outcome::Ok(SetRet::Members(members)) => Some((*id, members.as_slice())),
             _ => None,
         })
     }
 
-    /// Calls the closure on each final read. For a wrong read, the closure returns a summary and
-    /// evidence.
+    /// Judges each final read. `suspects` lists the values that look wrong in its result, each with
+    /// the operation that says so. The first one that the read has no excuse for is a violation.
     fn judge(
         &self,
         clause: &str,
-        wrong: impl Fn(OperationId, &VecSet<u64>) -> Option<(String, Vec<OperationId>)>,
+        suspects: impl Fn(&VecSet<u64>) -> Vec<(u64, OperationId)>,
+        is_excused: impl Fn(OperationId, OperationId) -> bool,
+        describe: impl Fn(u64) -> String,
     ) -> Verdict {
-        let mut is_checked = false;
-        for (id, members) in self.reads() {
-            is_checked = true;
-            if let Some((summary, evidence)) = wrong(id, &members) {
-                let evidence = evidence.into_iter().chain([id]);
-                return Verdict::Fail(Explanation::new(clause, summary, &self.history, evidence));
+        let mut previous = None;
+        let mut found = Vec::new();
+        for (read, members) in self.reads() {
+            // Most final reads return the same values.
+            if previous.replace(members) != Some(members) {
+                found = suspects(&set_of(members));
+            }
+            if let Some(&(value, id)) = found.iter().find(|(_, id)| !is_excused(*id, read)) {
+                let summary = describe(value);
+                return Verdict::Fail(Explanation::new(clause, summary, &self.history, [id, read]));
             }
         }
-        if is_checked {
+        if previous.is_some() {
             Verdict::Pass
         } else {
             Verdict::nothing_to_check(format!("{clause}: no final read completed"))
@@ -127,7 +138,8 @@ impl FinalReads {
 
     /// The share of [`Self::kept`] that the last final read lacks.
     pub(super) fn lost_share(&self) -> Option<f64> {
-        let (read, members) = self.reads().last()?;
+        let (read, members) = self.reads().next_back()?;
+        let members = set_of(members);
         let mut added = self.kept();
         added.retain(|(_, id)| !self.is_too_late_for(*id, read));
         let lost = added.iter().filter(|(value, _)| !members.contains(value)).count();
@@ -142,11 +154,12 @@ impl FinalReads {
                 "nothing-lost: no value was added and kept".to_owned(),
             );
         }
-        self.judge("nothing-lost", |read, members| {
-            let mut missing = added.iter().filter(|(value, _)| !members.contains(value));
-            let (value, id) = missing.find(|(_, id)| !self.is_too_late_for(*id, read))?;
-            Some((self.describe_loss(*value), vec![*id]))
-        })
+        self.judge(
+            "nothing-lost",
+            |members| added.iter().copied().filter(|(value, _)| !members.contains(value)).collect(),
+            |update, read| self.is_too_late_for(update, read),
+            |value| self.describe_loss(value),
+        )
     }
 
     /// Names the kind of a loss, so that losses with different causes get different signatures.
@@ -188,11 +201,14 @@ impl FinalReads {
         if removed.is_empty() {
             return Verdict::nothing_to_check("nothing-revived: no value was removed".to_owned());
         }
-        self.judge("nothing-revived", |read, members| {
-            let mut present = removed.iter().filter(|(value, _)| members.contains(value));
-            let (value, id) = present.find(|(_, id)| !self.is_too_late_for(*id, read))?;
-            Some((format!("{value} was removed, but appears in a final read"), vec![*id]))
-        })
+        self.judge(
+            "nothing-revived",
+            |members| {
+                removed.iter().copied().filter(|(value, _)| members.contains(value)).collect()
+            },
+            |update, read| self.is_too_late_for(update, read),
+            |value| format!("{value} was removed, but appears in a final read"),
+        )
     }
 
     /// All final reads return the same values, except for those that changed during the reads.
@@ -208,15 +224,18 @@ impl FinalReads {
                 changing.insert(value);
             }
         }
-        self.judge("replicas-equal", |_, members| {
-            if *members == expected {
-                return None;
-            }
-            let all = members.iter().chain(&expected);
-            let differing = all.filter(|value| members.contains(value) != expected.contains(value));
-            let value = differing.filter(|value| !changing.contains(value)).min()?;
-            Some((format!("final reads disagree: only some contain {value}"), vec![first]))
-        })
+        let expected = set_of(expected);
+        let lowest_differing = |members: &VecSet<u64>| {
+            let differing = members.difference(&expected).chain(expected.difference(members));
+            let lowest = differing.filter(|value| !changing.contains(value)).min();
+            Vec::from_iter(lowest.map(|value| (*value, first)))
+        };
+        self.judge(
+            "replicas-equal",
+            lowest_differing,
+            |_, _| false,
+            |value| format!("final reads disagree: only some contain {value}"),
+        )
     }
 
     /// All reads return only values that a client added.
@@ -226,6 +245,7 @@ impl FinalReads {
             _ => None,
         });
         let added: BTreeSet<u64> = added.collect();
+        let added: VecMap<u64, ()> = added.into_iter().map(|value| (value, ())).collect();
         let mut last_sound: &[u64] = &[];
         for (id, operation) in self.history.iter() {
             let members = match (&operation.op, &operation.outcome) {
@@ -239,6 +259,7 @@ impl FinalReads {
             if members == last_sound {
                 continue;
             }
+            let mut added = KeyCursor::new(&added);
             if let Some(value) = members.iter().find(|value| !added.contains(value)) {
                 let summary = format!("a read returned {value}, which no client added");
                 let verdict = Explanation::new("only-added", summary, &self.history, [id]);

@@ -278,7 +278,7 @@ fn final_reads(records: &[HistoryRecord<Broadcast>]) -> FinalReads {
     let answer = |ret: &BroadcastRet| match ret {
         BroadcastRet::Published => SetRet::Done,
         BroadcastRet::Withdrawn => SetRet::Answer(true),
-        BroadcastRet::Values(values) => SetRet::Members(values.iter().copied().collect()),
+        BroadcastRet::Values(values) => SetRet::Members(values.to_vec()),
     };
     FinalReads::of(records, ask, answer)
 }
