@@ -66,6 +66,25 @@ fn a_failure_shrinks_to_a_short_scenario() {
     }
 }
 
+/// The fine reductions would spend this budget on the faults, with all clients still there.
+#[test]
+fn a_large_failure_first_loses_most_of_its_load() {
+    let runner = &*crate::RUNNER;
+    let scenario = json!({
+        "protocol": "kv", "nodes": 3, "params": { "bug": "reads-own-state" },
+        "workloads": [{ "kv": { "clients": 120, "keys": 90, "rate": "1200/s" } }],
+        "faults": [{ "partition": { "at": "600ms", "isolate": "leader", "for": "1s" } }],
+        "end": { "heal_at": "2s" },
+    });
+    let failure = first_failure(runner, &scenario, "kv");
+    let options = ShrinkOptions { seconds: f64::MAX, runs: 30, jobs: 1, stop: None };
+    let ShrinkOutcome { before, after, .. } =
+        shrink(runner, &failure, None, options, &mut |_| ()).expect("a failure");
+    let load = &after.scenario["workloads"][0]["kv"];
+    assert!(load["clients"].as_u64() <= Some(4) && load["keys"] == 3, "{load}");
+    assert!(after.extent().operations * 10 < before.extent().operations, "{load}");
+}
+
 fn shrunk_briefly(runner: &RegistryRunner, failure: &Failure) -> ShrinkOutcome {
     let options = ShrinkOptions { seconds: f64::MAX, runs: 200, jobs: 1, stop: None };
     shrink(runner, failure, None, options, &mut |_| ()).expect("a failure")

@@ -13,6 +13,7 @@
 //!
 //! ```text
 //! strategy.rs    lists the passes for each `ShrinkPolicy`, which a protocol states
+//! scale.rs       first makes a large failure small, in a few steps
 //! reductions.rs  lists the reductions, which are in the next six files
 //! faults.rs      removes and narrows faults
 //! noise.rs       removes loss, drift and similar settings
@@ -34,6 +35,7 @@ mod hosts;
 mod losses;
 mod noise;
 mod reductions;
+mod scale;
 mod script;
 mod settings;
 mod strategy;
@@ -46,7 +48,7 @@ use std::sync::atomic::AtomicBool;
 use serde_json::Value;
 
 use self::control::Control;
-use self::reductions::{Reduction, UNROLL};
+use self::reductions::{CLEAR_THE_WAY, Reduction, UNROLL};
 use self::strategy::{Pass, Strategy, Tidying};
 use self::trials::Trials;
 use crate::failure::Failure;
@@ -118,7 +120,7 @@ pub struct Case {
     parsed: Arc<Scenario>,
     /// How many hosts may be down at once, if the protocol says so.
     crashes_tolerated: Option<usize>,
-    /// The result of the scenario without its faults.
+    /// The result of the scenario without its faults. See [`Trials::control_of`] for the original.
     control: Control,
 }
 
@@ -173,6 +175,12 @@ impl Case {
     /// Whether the failure is that of something which the scenario itself expects.
     fn misses_expectation(&self) -> bool {
         self.expectations().iter().any(|name| self.record.violates(name))
+    }
+
+    /// Whether the cluster, the load and the run may become smaller.
+    fn can_change_size(&self) -> bool {
+        // In a smaller or shorter run, the same actions would be harsher.
+        self.expectations().is_empty() && self.parsed.actions.is_empty()
     }
 
     /// Whether faults outside a core outlast the heal.
@@ -237,18 +245,8 @@ pub fn shrink(
     let bare = strip_sweep_fields(&own, &parsed, &failure.property);
     let first = if strategy.tidying == Tidying::AtStart { &bare } else { &own };
     let (trials, before) = Trials::start(loader, failure, first, strategy, options)?;
-    let tidied = || {
-        if strategy.tidying == Tidying::Never {
-            return None;
-        }
-        // A bound in `checks` may need one of the `measures`.
-        let mut unmeasured = bare.clone();
-        edit::remove(&mut unmeasured, &Section::Measures.place());
-        let candidates = [unmeasured, bare];
-        trials.first(&before, &candidates, &[before.seed])
-    };
     let step = from.and_then(|(scenario, seed)| trials.beginning(&scenario, seed));
-    let case = step.or_else(tidied).unwrap_or_else(|| before.clone());
+    let case = step.unwrap_or_else(|| before.clone());
     let has_programs = failure.external.is_some();
     let mut shrinker = Shrinker {
         trials,
@@ -259,6 +257,10 @@ pub fn shrink(
         pass: 0,
         watch,
     };
+    if strategy.takes_large_steps {
+        shrinker.take_large_steps();
+    }
+    shrinker.tidy(&failure.property);
     shrinker.confirm();
     for pass in strategy.passes {
         shrinker.pass += 1;
@@ -287,6 +289,45 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
+    /// Shrinks a large failure until it is small, or no large step keeps it.
+    fn take_large_steps(&mut self) {
+        while scale::is_large(&self.case) && !self.trials.is_over() {
+            let steps =
+                if self.case.can_change_size() { scale::steps(&self.case) } else { Vec::new() };
+            let smaller = steps.into_iter().find_map(|step| {
+                self.trials.first(
+                    &self.case,
+                    &[step.scenario],
+                    &self.own_and_lowest(step.more_seeds),
+                )
+            });
+            if let Some(case) = smaller {
+                self.accept(case);
+                continue;
+            }
+            self.case.control = self.trials.control_of(&self.case);
+            if !self.reduce_by(CLEAR_THE_WAY, 0) {
+                break;
+            }
+        }
+    }
+
+    /// Removes the fields of sweeps. From here on, the case has its control run.
+    fn tidy(&mut self, property: &str) {
+        if self.trials.strategy.tidying != Tidying::Never {
+            let bare = strip_sweep_fields(&self.case.scenario, &self.case.parsed, property);
+            // A bound in `checks` may need one of the `measures`.
+            let mut unmeasured = bare.clone();
+            edit::remove(&mut unmeasured, &Section::Measures.place());
+            if let Some(case) =
+                self.trials.first(&self.case, &[unmeasured, bare], &[self.case.seed])
+            {
+                self.case = case;
+            }
+        }
+        self.case.control = self.trials.control_of(&self.case);
+    }
+
     fn run_pass(&mut self, pass: Pass) {
         match pass {
             Pass::Reduce { more_seeds } => self.reduce(more_seeds),
@@ -345,7 +386,8 @@ impl Shrinker<'_> {
     fn lower_seed(&mut self) {
         // A lower seed must not make the run longer.
         self.trials.events_max = self.case.record.events;
-        let lower: Vec<u64> = (0..self.case.seed.min(LOWEST_MAX)).collect();
+        let count = scale::affordable_seeds(&self.case, LOWEST_MAX);
+        let lower: Vec<u64> = (0..self.case.seed.min(count)).collect();
         let same = std::slice::from_ref(&self.case.scenario);
         if let Some(case) = self.trials.first(&self.case, same, &lower) {
             self.accept(case);
@@ -390,8 +432,13 @@ impl Shrinker<'_> {
         while self.reduce_by(self.trials.strategy.reductions, more_seeds) {}
     }
 
-    /// The current seed, and then the lowest ones.
+    /// The seeds for a fine reduction. A large failure gets fewer, because its runs are expensive.
     fn seeds(&self, more_seeds: u64) -> Vec<u64> {
+        self.own_and_lowest(scale::affordable_seeds(&self.case, more_seeds))
+    }
+
+    /// The current seed, and then the lowest ones.
+    fn own_and_lowest(&self, more_seeds: u64) -> Vec<u64> {
         let others = (0..more_seeds).filter(|seed| *seed != self.case.seed);
         std::iter::once(self.case.seed).chain(others).collect()
     }

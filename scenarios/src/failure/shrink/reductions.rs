@@ -59,6 +59,14 @@ pub(super) const FEWER_FAULTS: &[Reduction] = &[
     Reduction { effect: Effect::Faults, candidates: noise::less_noise },
 ];
 
+/// These reductions take few runs, and may allow a [large step](super::scale) that was not possible.
+pub(super) const CLEAR_THE_WAY: &[Reduction] = &[
+    Reduction { effect: Effect::Checks, candidates: fewer_checks },
+    Reduction { effect: Effect::Faults, candidates: heal_everything },
+    Reduction { effect: Effect::Faults, candidates: no_faults },
+    Reduction { effect: Effect::Faults, candidates: faults::make_explicit },
+];
+
 /// Removes faults, but never the last one.
 pub(super) const SOME_FAULTS: &[Reduction] =
     &[Reduction { effect: Effect::Faults, candidates: faults::fewer_but_some }];
@@ -84,8 +92,7 @@ impl Reduction {
         let is_allowed = match self.effect {
             Effect::Checks => true,
             Effect::Faults => case.control.meets_expectations,
-            // In a smaller or shorter run, the same actions would be harsher.
-            Effect::Size => case.expectations().is_empty() && case.parsed.actions.is_empty(),
+            Effect::Size => case.can_change_size(),
         };
         if is_allowed { (self.candidates)(case) } else { Vec::new() }
     }
@@ -101,6 +108,11 @@ fn heal_everything(case: &Case) -> Vec<Value> {
             end.core_only = false;
         }
     })]
+}
+
+/// The largest removal of faults.
+fn no_faults(case: &Case) -> Vec<Value> {
+    faults::fewer_faults(case).into_iter().take(1).collect()
 }
 
 /// Removes checks. `without` stays, because it switches invariants off.

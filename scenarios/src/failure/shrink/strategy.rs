@@ -14,6 +14,8 @@ pub(super) struct Strategy {
     pub(super) growth_max: u64,
     /// Whether the scenario can run without its faults; see [`super::control`].
     pub(super) has_control_run: bool,
+    /// Whether a large failure first loses most of its load; see [`super::scale`].
+    pub(super) takes_large_steps: bool,
     pub(super) tidying: Tidying,
 }
 
@@ -78,6 +80,7 @@ const EVERYTHING: Strategy = Strategy {
     reductions: ALL,
     growth_max: 1,
     has_control_run: true,
+    takes_large_steps: true,
     tidying: Tidying::InTrial,
 };
 
@@ -93,6 +96,7 @@ const FAULTS: Strategy = Strategy {
     // With fewer faults, programs that make their own load get more work done.
     growth_max: 10,
     has_control_run: true,
+    takes_large_steps: false,
     tidying: Tidying::AtStart,
 };
 
@@ -102,6 +106,7 @@ const RANDOM_FAULTS: Strategy = Strategy {
     // The code that injects the faults also decides when the run ends.
     growth_max: u64::MAX,
     has_control_run: false,
+    takes_large_steps: false,
     tidying: Tidying::Never,
 };
 

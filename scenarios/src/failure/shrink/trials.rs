@@ -102,7 +102,7 @@ impl<'a> Trials<'a> {
             confirmed_events_max: None,
         };
         trials.screen_if_cheaper(&unit, &output);
-        let case = trials.case((scenario, failure.seed), &unit, output);
+        let case = trials.case((scenario, failure.seed), &unit, output, Control::SKIPPED);
         trials.mark_tried((canonical::hash_value(scenario), failure.seed));
         Some((trials, case))
     }
@@ -189,7 +189,9 @@ impl<'a> Trials<'a> {
             if self.is_over() || is_late(index) {
                 return false;
             }
-            if let Some(case) = self.fails(tasks[index]).filter(|case| keeps_cause(case, current)) {
+            if let Some(case) =
+                self.fails(tasks[index]).filter(|case| self.keeps_cause(case, current))
+            {
                 let mut best = best.lock().expect("the lock is not poisoned");
                 if best.as_ref().is_none_or(|(found, _)| index < *found) {
                     *best = Some((index, case));
@@ -227,7 +229,10 @@ impl<'a> Trials<'a> {
         let limited = with_event_limit(unit, self.events_max.saturating_add(SCRIPT_STEPS));
         let output = self.run(&limited, seed, RunOptions::default());
         let is_wanted = self.is_same(&output.record) && output.record.events <= self.events_max;
-        is_wanted.then(|| self.case((candidate.scenario, seed), unit, output))
+        is_wanted.then(|| {
+            let trial = (candidate.scenario, seed);
+            self.case(trial, unit, output, self.control(trial, &unit.scenario))
+        })
     }
 
     fn is_same(&self, record: &RunRecord) -> bool {
@@ -242,9 +247,10 @@ impl<'a> Trials<'a> {
 
     fn case(
         &self,
-        trial @ (scenario, seed): (&Value, u64),
+        (scenario, seed): (&Value, u64),
         unit: &Unit,
         output: RunOutput,
+        control: Control,
     ) -> Case {
         Case {
             scenario: scenario.clone(),
@@ -255,8 +261,28 @@ impl<'a> Trials<'a> {
             decisions: output.decisions,
             parsed: Arc::clone(&unit.scenario),
             crashes_tolerated: self.loader.crashes_tolerated(unit),
-            control: self.control(trial, &unit.scenario),
+            control,
         }
+    }
+
+    /// The control run of a case. That of the original failure is made only on demand, because it
+    /// can cost more than all the runs that follow a large step.
+    pub(super) fn control_of(&self, case: &Case) -> Control {
+        self.control((&case.scenario, case.seed), &case.parsed)
+    }
+
+    /// Whether nothing suggests that `candidate` fails for another reason than `current`.
+    fn keeps_cause(&self, candidate: &Case, current: &Case) -> bool {
+        let hosts = candidate.parsed.nodes.hosts();
+        let is_smaller = (hosts.len() as u64) < current.parsed.nodes.count();
+        let crashed = || hosts::crashed(candidate, &Vec::from_iter(&hosts));
+        let is_too_small = is_smaller
+            && candidate.crashes_tolerated.is_some_and(|tolerated| tolerated < crashed());
+        let is_worse =
+            |earlier| candidate.control.is_worse_than(earlier, current.is_safety_failure());
+        // A control run that shows no problem needs no comparison.
+        let has_new_problem = || is_worse(Control::SKIPPED) && is_worse(self.control_of(current));
+        !is_too_small && !has_new_problem()
     }
 
     /// The result of a trial without its faults. Candidates that differ only in faults share it.
@@ -305,16 +331,6 @@ impl<'a> Trials<'a> {
         let unit = self.loader.prepare(&case.scenario, &self.failure.protocol)?;
         Some(self.run(&unit, case.seed, options))
     }
-}
-
-/// Whether nothing suggests that `candidate` fails for another reason than `current`.
-fn keeps_cause(candidate: &Case, current: &Case) -> bool {
-    let hosts = candidate.parsed.nodes.hosts();
-    let is_smaller = (hosts.len() as u64) < current.parsed.nodes.count();
-    let crashed = || hosts::crashed(candidate, &Vec::from_iter(&hosts));
-    let is_too_small =
-        is_smaller && candidate.crashes_tolerated.is_some_and(|tolerated| tolerated < crashed());
-    !is_too_small && !candidate.control.is_worse_than(current.control, current.is_safety_failure())
 }
 
 /// Two failures are the same if a sweep would put them in one group. Panics must also have the same

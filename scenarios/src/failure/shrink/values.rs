@@ -53,8 +53,8 @@ fn lower(value: &Value) -> Vec<Value> {
     counts.map(|count| json!(format!("{count}/{unit}"))).collect()
 }
 
-/// Ends the faults and the load earlier. `settle` stays, because it is the time to recover.
-pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
+/// The time of the heal, if it may come earlier.
+pub(super) fn movable_heal(case: &Case) -> Option<Nanos> {
     let scenario = &case.parsed;
     // An earlier heal could cut off a script, a change of configuration, or the `join` of a host
     // that has left.
@@ -62,10 +62,12 @@ pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
         entry.is_in_script() || entry.is(FaultKind::Leave) || is_setup(entry, scenario)
     });
     let can_move = !has_plan && !case.has_lasting_faults();
-    let Some(heal_at) = scenario.end.as_ref().and_then(|end| end.heal_at).filter(|_| can_move)
-    else {
-        return Vec::new();
-    };
+    scenario.end.as_ref().and_then(|end| end.heal_at).filter(|_| can_move)
+}
+
+/// Ends the faults and the load earlier. `settle` stays, because it is the time to recover.
+pub(super) fn earlier_heal(case: &Case) -> Vec<Value> {
+    let Some(heal_at) = movable_heal(case) else { return Vec::new() };
     let earlier = TIMES.into_iter().map(Nanos::from_millis).filter(|time| *time < heal_at);
     let heal = |time| {
         case.edited(&|scenario| {
