@@ -8,6 +8,7 @@ pub mod library;
 mod loader;
 pub mod reference;
 mod registry;
+mod size;
 pub mod trial;
 mod unit;
 

@@ -27,6 +27,7 @@ use crate::load::defaults::defaults_of;
 use crate::load::importer::{ImportFn, permissions_of};
 use crate::load::launcher::Launcher;
 use crate::load::library::{DiskAndLibrary, Library};
+use crate::load::size::check_cluster_fits;
 use crate::run::programs::AllowedPrograms;
 use crate::run::schedule::SearchFn;
 use crate::run::{
@@ -260,7 +261,7 @@ impl Registry {
     /// One plan for each protocol of a validated scenario, in the order of the file.
     ///
     /// # Errors
-    /// Fails if a protocol is unknown or rejects its options.
+    /// Fails if a protocol is unknown or rejects its options, or if the cluster is too large.
     pub fn plans(&self, scenario: &Scenario) -> Result<Vec<RunPlan>, OptionsError> {
         if !scenario.search.is_empty() && self.launcher.search.is_none() {
             let help = self.missing_help().unwrap_or("enable the feature `search` of seedbed");
@@ -272,6 +273,7 @@ impl Registry {
             let Some(&protocol) = self.known.get(name) else {
                 return Err(OptionsError::new("protocol", format!("unknown protocol `{name}`")));
             };
+            check_cluster_fits(protocol, &scenario)?;
             let programs = [programs_of(protocol, &scenario)?, permissions_of(&scenario)].concat();
             let launcher = self.launcher.clone();
             plans.push(RunPlan { scenario: scenario.clone(), programs, protocol, launcher });

@@ -8,12 +8,16 @@ use std::sync::Arc;
 use seedbed_interface::OptionsError;
 
 use super::RunPlan;
-use crate::format::{Check, PROMISED, Scenario};
+use crate::format::{Check, PROMISED, Scenario, Size};
 use crate::load::Criteria;
 use crate::run::{CLIENTS_FINISHED, RunOptions, RunRecord, Verdict};
 
 /// A longer trial gives no warning.
 const EVENTS_MAX: u64 = 300_000;
+/// One event may visit every host, so events times hosts have a limit too.
+const WORK_MAX: u64 = 5_000_000;
+/// A trial that needs more memory gives no warning.
+const MEMORY_MAX: Size = Size(256 << 20);
 /// A warning needs the same result in this many seeds.
 const SEEDS: u64 = 3;
 
@@ -39,7 +43,14 @@ fn try_seeds(
     mut scenario: Scenario,
     wanted: &dyn Fn(&RunRecord) -> bool,
 ) -> Option<RunRecord> {
-    scenario.limits.events = scenario.limits.events.min(EVENTS_MAX);
+    let hosts = scenario.nodes.count() + u64::from(scenario.spare);
+    let events = EVENTS_MAX.min(WORK_MAX / hosts);
+    // The hosts could not even boot.
+    if events < hosts {
+        return None;
+    }
+    scenario.limits.events = scenario.limits.events.min(events);
+    scenario.limits.memory = scenario.limits.memory.min(MEMORY_MAX);
     let mut plan = plan.clone();
     plan.scenario = Arc::new(scenario);
     let run = |seed| Some(plan.run(seed, &RunOptions::default()).record).filter(wanted);

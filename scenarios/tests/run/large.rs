@@ -4,8 +4,10 @@
 use std::path::Path;
 
 use seedbed_gossip::Gossip;
+use seedbed_interface::OptionsError;
 use seedbed_scenarios::Registry;
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::load::{RunPlan, trial};
 use seedbed_scenarios::run::{RunOptions, RunOutput, SeriesOptions, Verdict};
 use serde_json::{Map, Value, json};
 
@@ -88,4 +90,46 @@ fn settings_that_do_not_scale_are_refused() {
         let errors = run(scenario).err().unwrap_or_default();
         assert!(errors.contains(expected), "{errors}");
     }
+}
+
+fn plans(scenario: Value) -> Result<Vec<RunPlan>, OptionsError> {
+    let runner = &*crate::RUNNER;
+    let loaded = load_text(Path::new("large.json"), &scenario.to_string(), &[], &runner.catalog);
+    runner.registry.plans(&loaded.expect("a valid scenario").scenario)
+}
+
+#[test]
+fn a_cluster_whose_nodes_each_know_all_hosts_is_refused_much_sooner() {
+    let of = |protocol| json!({ "protocol": protocol, "nodes": 100_000 });
+    for protocol in ["raft", "kv"] {
+        let error = plans(of(protocol)).err().expect("too many hosts");
+        assert_eq!(error.path, "nodes");
+        assert!(error.message.contains("an entry for every other"), "{}", error.message);
+    }
+    assert!(plans(of("gossip")).is_ok());
+}
+
+#[test]
+fn the_memory_limit_decides_which_clusters_are_refused() {
+    let with = |protocol, memory| {
+        plans(json!({ "protocol": protocol, "nodes": 5_000, "limits": { "memory": memory } }))
+    };
+    assert!(with("raft", "4GiB").is_ok());
+    assert!(with("raft", "64MiB").is_err());
+    assert!(with("gossip", "64MiB").is_ok());
+    assert!(with("gossip", "4MiB").is_err());
+}
+
+/// The latency is far above the election timeout, so clients would be stuck in any trial.
+#[test]
+fn only_a_cluster_that_is_cheap_to_run_gets_trial_runs() {
+    let warnings = |nodes: u32| {
+        let scenario = json!({
+            "protocol": "raft", "nodes": nodes, "network": { "latency": "1s" },
+            "workloads": [{ "log": { "clients": 1, "rate": "1/s" } }],
+        });
+        let found = trial::warnings(&plans(scenario).expect("a plan")[0]);
+        found.iter().filter(|warning| warning.message.contains("clients get stuck")).count()
+    };
+    assert_eq!((warnings(3), warnings(10_000)), (1, 0));
 }
