@@ -371,8 +371,8 @@ fn a_client_doubts_a_broker_that_refuses_and_names_itself() {
         { "wait": "290ms" },
         { "ask": { "among": "n6", "op": { "send": [{ "value": 7 }] }, "within": "2s" } }
     ]"#;
-    let conversation = conversation(r#""acks": "all""#, fields);
-    conversation.hide(&["raft/", "broker-heartbeat", "metadata"]).since("1300ms").assert_transcript(str![[r#"
+    let hidden = ["raft/", "broker-heartbeat", "metadata"];
+    conversation(r#""acks": "all""#, fields).hide(&hidden).since("1300ms").assert_transcript(str![[r#"
  1300 o1#1 asks: send 7 to topic-0
  1300 n6 -> n1: produce (topic-0, value 7, producer epoch 0, sequence 0)
  1301 n1 -> n6: response (topic-0, not the leader, leader n1)

@@ -59,7 +59,7 @@ pub(super) const FEWER_FAULTS: &[Reduction] = &[
     Reduction { effect: Effect::Faults, candidates: noise::less_noise },
 ];
 
-/// These reductions take few runs, and may allow a [large step](super::scale) that was not possible.
+/// These reductions take few runs, and may make a [large step](super::scale) possible.
 pub(super) const CLEAR_THE_WAY: &[Reduction] = &[
     Reduction { effect: Effect::Checks, candidates: fewer_checks },
     Reduction { effect: Effect::Faults, candidates: heal_everything },
