@@ -48,7 +48,7 @@ fn crowd() -> Json {
     let mut mostly_reads = mix.clone();
     mostly_reads["get"] = json!(100);
     json!({ "kv": {
-        "keys": between(200, 400),
+        "keys": between(100, 300),
         "popular": "uniform",
         "mix": one_of([mix, mostly_reads]),
     }})
