@@ -27,6 +27,10 @@ const NO_EXPIRY: u64 = u64::MAX;
 /// A host rarely applies more requests at once, so an older one has not caused a mismatch.
 const BATCH_MAX: usize = 16;
 
+/// A check reads a host's whole state. A large one is therefore checked only after one entry for
+/// each this many keys and clients, which keeps the cost of an entry constant.
+const ITEMS_PER_ENTRY: u64 = 64;
+
 /// All invariants. Raft's come first because they detect problems earlier.
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Kv>>> {
     let reference = Rc::new(RefCell::new(Reference::new()));
@@ -45,7 +49,7 @@ struct Reference {
     machine: Machine,
     /// The clients of all requests so far.
     clients: VecSet<NodeId>,
-    /// The result of [`Reference::outline`] after each entry, from index 0 on.
+    /// The result of [`Reference::outline`] after each entry, from index 0 on. Never empty.
     outlines: Vec<u64>,
     /// The request of each entry, from index 1 on.
     requests: Vec<Option<Request>>,
@@ -55,9 +59,7 @@ struct Reference {
 
 impl Reference {
     fn new() -> Self {
-        let mut reference = Reference::default();
-        reference.outlines.push(reference.outline(&reference.machine));
-        reference
+        Reference { outlines: vec![0], ..Reference::default() }
     }
 
     /// Applies the committed entries of `server` that the reference has not applied yet.
@@ -73,6 +75,7 @@ impl Reference {
             let index = self.machine.applied() + 1;
             let Some(entry) = raft.log().get(index) else { return };
             let request = entry.as_command().and_then(Request::from_command);
+            let before = self.outline_of_parts(request.as_ref());
             let is_executed = self.machine.apply(index, request.as_ref(), NO_EXPIRY);
             if is_executed
                 && let Some(Request { id, .. }) = request
@@ -81,9 +84,16 @@ impl Reference {
                 self.clients.insert(id.client);
                 self.answers.insert(id, codec::digest_of(answer));
             }
-            self.outlines.push(self.outline(&self.machine));
+            let rest = self.outlines[index as usize - 1].wrapping_sub(before);
+            self.outlines.push(rest.wrapping_add(self.outline_of_parts(request.as_ref())));
             self.requests.push(request);
         }
+    }
+
+    /// The least number of entries between two checks of one host.
+    fn stride(&self) -> u64 {
+        let items = self.machine.keys.iter().len() + self.clients.len();
+        (items as u64 / ITEMS_PER_ENTRY).max(1)
     }
 
     /// The latest operation that `machine` has executed for each client.
@@ -92,13 +102,29 @@ impl Reference {
         self.clients.iter().filter_map(latest)
     }
 
-    /// A digest of the state that never expires: the keys, and each client's latest operation.
+    /// A digest of the state that never expires: the keys, and each client's latest operation. It
+    /// is a sum, so that an entry can replace the parts that it changes.
     fn outline(&self, machine: &Machine) -> u64 {
-        let mut digest = Digest::from_value(codec::digest_of(&machine.keys));
-        for id in self.latest_ids(machine) {
-            digest.fold2(id.client.number().into(), id.number);
+        let keys = machine.keys.iter().map(|entry| codec::digest_of(&entry));
+        let ids = self.latest_ids(machine).map(|id| codec::digest_of(&id));
+        keys.chain(ids).fold(0, u64::wrapping_add)
+    }
+
+    /// The share of the reference's outline that `request` may change.
+    fn outline_of_parts(&self, request: Option<&Request>) -> u64 {
+        let Some(Request { id: OpId { client, .. }, op, .. }) = request else { return 0 };
+        let latest = self.machine.sessions().latest(*client);
+        let mut sum =
+            latest.map_or(0, |number| codec::digest_of(&OpId { client: *client, number }));
+        let mut keys = op.changes();
+        keys.sort_unstable();
+        keys.dedup();
+        for key in keys {
+            if let Some(held) = self.machine.keys.get(key) {
+                sum = sum.wrapping_add(codec::digest_of(&(key, held)));
+            }
         }
-        digest.value()
+        sum
     }
 
     /// Whether `machine` is the result of the log up to its applied index, except for expired
@@ -222,18 +248,22 @@ fn describe_reply(machine: &Machine, id: OpId) -> String {
 /// operation takes effect once. Hosts with the same options also expire the same replies (thesis,
 /// section 6.3).
 ///
-/// Checks a host's state machine whenever its applied index changes.
+/// Checks a host's state machine whenever its applied index changes, unless the state is large.
 fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
     let mut replicas = Replicas::default();
     let about = "every host's state equals the result of the committed log, without duplicates";
     let watches = Watch::HANDLED | Watch::CRASHED;
     invariant::<Kv>("state-from-log", about, watches, move |seen, _| match *seen {
         Observation::Handled { host, node } => {
-            let index = node.machine().applied();
-            if replicas.applied.get_or_insert_with(host, || None).replace(index) == Some(index) {
+            let (index, mut reference) = (node.machine().applied(), reference.borrow_mut());
+            let checked = replicas.applied.get_or_insert_with(host, || None);
+            // The reference must see each entry before compaction.
+            reference.catch_up(node);
+            if checked.is_some_and(|checked| index.abs_diff(checked) < reference.stride()) {
                 return Ok(());
             }
-            replicas.check(host, node, &mut reference.borrow_mut())
+            *checked = Some(index);
+            replicas.check(host, node, &reference)
         }
         Observation::Crashed { host } => {
             replicas.applied.insert(host, None);
@@ -246,7 +276,7 @@ fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
 /// The states that the hosts have had.
 #[derive(Default)]
 struct Replicas {
-    /// How far each host had applied the log at its last step.
+    /// How far each host had applied the log at its last check.
     applied: HostMap<Option<Index>>,
     /// By applied index: the first host that was seen there, and the digest of its state.
     states: Vec<Option<(NodeId, u64)>>,
@@ -257,7 +287,7 @@ struct Replicas {
 
 impl Replicas {
     #[inline(never)]
-    fn check(&mut self, host: NodeId, node: &Kv, reference: &mut Reference) -> InvariantResult {
+    fn check(&mut self, host: NodeId, node: &Kv, reference: &Reference) -> InvariantResult {
         self.timeouts.insert(node.params.session_timeout.0);
         let index = node.machine().applied();
         let digest = codec::digest_of(node.machine());
@@ -265,7 +295,6 @@ impl Replicas {
         if first.is_some_and(|(_, verified)| verified == digest) {
             return Ok(());
         }
-        reference.catch_up(node);
         ensure(reference.explains(node.machine()), || reference.mismatch(host, node))?;
         let Some((other, _)) = first else {
             self.states.resize(reference.outlines.len(), None);

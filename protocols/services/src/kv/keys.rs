@@ -32,7 +32,7 @@ impl Keys {
     }
 
     /// All entries, sorted by key.
-    pub fn iter(&self) -> impl Iterator<Item = (&Text, &VersionedValue)> {
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Text, &VersionedValue)> {
         self.0.iter()
     }
 
