@@ -20,8 +20,6 @@ const LARGE: u64 = 330;
 const UNCHECKED_MAX: u64 = 2_000;
 /// A role with up to this many hosts keeps them all in the small clusters.
 const FIXED_ROLE_MAX: u64 = 20;
-/// As in the estimate during a run: the bytes of memory for each encoded byte.
-const EXPANSION: u64 = 4;
 
 /// Fails if the hosts alone would exceed the scenario's memory limit.
 pub(super) fn check_cluster_fits(
@@ -66,7 +64,7 @@ fn bytes_per_pair(protocol: &dyn AnyProtocol, scenario: &Scenario) -> Option<u64
     };
     let (growth, added_hosts) = (mean(LARGE)?.saturating_sub(mean(SMALL)?), LARGE - SMALL);
     // An entry takes at least a byte. State that grows more slowly may grow with the logarithm.
-    (growth >= added_hosts).then(|| growth * EXPANSION / added_hosts)
+    (growth >= added_hosts).then(|| Limits::node_memory(growth) / added_hosts)
 }
 
 /// The mean encoded size of a node that has just booted, in a cluster of about `hosts` hosts.

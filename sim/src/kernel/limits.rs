@@ -28,7 +28,7 @@ const HOST_BYTES: u64 = 1_500;
 const CLIENT_BYTES: u64 = 1_200;
 const PENDING_BYTES: u64 = 250;
 const CONNECTION_BYTES: u64 = 1_000;
-const RECORD_BYTES: u64 = 300;
+const RECORD_BYTES: u64 = 450;
 /// Bytes of memory for each encoded byte. The encoding writes most integers in a byte or two.
 const EXPANSION: u64 = 4;
 /// The history keeps each operation and result, and the checkers make copies of their own.
@@ -40,6 +40,11 @@ const CLIENT_EXPANSION: u64 = 16;
 pub(super) const LARGE_MESSAGE_BYTES: u64 = 4 << 10;
 
 impl Limits {
+    /// The estimated memory of a node's state, from the size of its encoding.
+    pub fn node_memory(encoded_bytes: u64) -> u64 {
+        encoded_bytes * EXPANSION
+    }
+
     /// The estimated memory of a run before its first event, in bytes.
     pub fn initial_memory(hosts: u64, clients: u64) -> u64 {
         hosts * HOST_BYTES + clients * CLIENT_BYTES + (hosts + clients) * PENDING_BYTES
