@@ -178,7 +178,7 @@ pub const STABLE_LEADER: &str = "stable-leader";
 pub const OPERATIONS_RESUME: &str = "operations-resume";
 
 /// A guarantee: under a steady load without faults, no operation starves, and a leader that every
-/// host has heard from keeps its term.
+/// host has heard from keeps its term. A round trip may take a fortieth of the recovery time.
 pub const STEADY_PROGRESS: &str = "steady-progress";
 
 /// The most hosts that one client reads after the heal, unless hosts have joined the cluster.

@@ -66,7 +66,7 @@ const REGIMES: [(u64, Traits); 9] = [
     (12, Traits { is_distant: true, ..USUAL }),
     (3, Traits { load: Load::Crowd, ..USUAL }),
     (1, Traits { load: Load::Crowd, is_distant: true, ..USUAL }),
-    (3, Traits { is_long: true, ..USUAL }),
+    (2, Traits { is_long: true, ..USUAL }),
     (7, Traits { load: Load::Crowd, ..STEADY }),
     (1, Traits { load: Load::Crowd, is_distant: true, ..STEADY }),
     (8, Traits { load: Load::Busy, is_distant: true, ..STEADY }),

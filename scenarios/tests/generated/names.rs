@@ -42,7 +42,8 @@ impl Names {
         let checkers = names(service.map_or(&[], |service| &service.checks));
         let mut bounds = names(&catalog.checks);
         bounds.retain(|name| {
-            !["stable-leader", "steady-traffic", "operations-resume"].contains(&name.as_str())
+            !["stable-leader", "steady-progress", "steady-traffic", "operations-resume"]
+                .contains(&name.as_str())
         });
         let invariants = names(&entry.invariants);
         let properties =

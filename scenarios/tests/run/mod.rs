@@ -27,6 +27,7 @@ mod library;
 mod limits;
 mod links;
 mod liveness;
+mod load;
 mod names;
 mod network;
 mod no_writes;
