@@ -40,12 +40,16 @@
 //! have the fewest replicas. It also balances replicas across chunkservers and racks. Orphaned
 //! chunks are deleted when a heartbeat reports them.
 //!
+//! An empty chunkserver would attract every new replica. The master therefore limits the clones
+//! that each chunkserver takes part in, and the new chunks that it gets in a short time.
+//!
 //! # When the master crashes
 //!
 //! The namespace and versions are in the operation log. A change is durable on the master and its
 //! *shadows* before it is acknowledged. Chunk locations are not logged, because chunkservers report
-//! them again. A restarted master waits for earlier leases to expire before it grants new ones.
-//! While the master is down, the shadows serve reads.
+//! them again. The master repairs nothing until they have had time to do so. A restarted master
+//! waits for earlier leases to expire before it grants new ones. While the master is down, the
+//! shadows serve reads.
 //!
 //! # How this differs from the paper
 //!
@@ -59,9 +63,7 @@
 //!
 //! # Not implemented
 //!
-//! Master failover, permissions, undeleting files, and extra replicas for popular files. The master
-//! also does not limit the recent creations on a chunkserver (section 4.3), so a burst of new
-//! chunks can overload the emptiest one.
+//! Master failover, permissions, undeleting files, and extra replicas for popular files.
 //!
 //! # Where to read on
 //!

@@ -21,7 +21,8 @@ options! {
         /// The interval between a chunkserver's heartbeats. It must be shorter than `dead_after`.
         #[range("1ns..1000h", usual = "50ms..1min")]
         pub heartbeat: Nanos = Nanos::from_millis(500),
-        /// How long a chunkserver may be silent before it is presumed dead.
+        /// How long a chunkserver may be silent before it is presumed dead. After its boot, the
+        /// master also waits at least this long for reports before it repairs anything.
         #[range("1ns..1000h", usual = "500ms..15min")]
         pub dead_after: Nanos = Nanos::from_secs(2),
         /// How long the master and primaries wait for replies from chunkservers.
@@ -44,6 +45,13 @@ options! {
         /// The maximum number of concurrent clones in the cluster during re-replication.
         #[range("0..1000000", usual = "1..1000")]
         pub clones: u32 = 20,
+        /// The maximum number of concurrent clones that one chunkserver sends or receives.
+        #[range("1..1000000", usual = "1..100")]
+        pub clones_per_server: u32 = 4,
+        /// How many new chunks a chunkserver gets within the time of a `lease`, before the master
+        /// prefers fuller ones that have got fewer.
+        #[range("1..1000000", usual = "1..100")]
+        pub creations_per_server: u32 = 4,
         /// The bandwidth limit of a clone for which no writer waits. Unlimited by default.
         #[range("1B/s..1000GB/s", usual = "1kB/s..10GB/s")]
         pub clone_rate: Option<Throughput> = None,

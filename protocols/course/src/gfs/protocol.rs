@@ -98,7 +98,8 @@ impl Protocol for Gfs {
         let mut candidates = Vec::new();
         for host in hosts {
             if params.role_kind(host.role) == GfsRole::Chunkserver {
-                candidates.push(Candidate { host: host.host, rack: host.zone, load: 0 });
+                let (host, rack) = (host.host, host.zone);
+                candidates.push(Candidate { host, rack, limits_reached: 0, load: 0 });
             }
         }
         let mut namespace = Namespace::default();
@@ -163,7 +164,8 @@ impl Protocol for Gfs {
         alternatives.push(declaration.clone());
         // A run has few and short chunks, so its clones seldom reach the usual limits.
         alternatives[0] = alternatives[0].clone().params(json!({
-            "clones": between(1, 2),
+            "clones": between(1, 3),
+            "clones_per_server": between(1, 2),
             "piece": between("64B", "512B"),
             "clone_rate": one_of([json!(null), between("2kB/s", "50kB/s")]),
         }));

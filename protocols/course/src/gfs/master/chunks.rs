@@ -71,7 +71,7 @@ pub(super) enum Activity {
     /// The master waits for the primary to give up the lease, or for the lease to expire.
     Revoking { primary: NodeId, expires: Duration },
     /// The chunk is being cloned, and mutations are blocked.
-    Cloning { since: Duration, target: NodeId },
+    Cloning { since: Duration, source: NodeId, target: NodeId },
 }
 
 /// A replica that has stored the offered version.

@@ -41,13 +41,15 @@ impl Master {
             let may_be_outdated = ctx.incarnation() > 1;
             let state = ChunkserverState { incarnation, may_be_outdated, ..Default::default() };
             self.chunkservers.insert(from, state);
-            if !heartbeat.is_full_report {
-                ctx.send(from, GfsMessage::ReportRequest);
-            }
         }
         let chunkserver = self.chunkservers.get_mut(&from).expect("inserted above");
         chunkserver.last_heartbeat = ctx.monotonic_clock();
         chunkserver.latest_id = chunkserver.latest_id.max(heartbeat.id());
+        // The master keeps asking, because the request or the report may be lost.
+        chunkserver.has_reported |= heartbeat.is_full_report;
+        if !chunkserver.has_reported {
+            ctx.send(from, GfsMessage::ReportRequest);
+        }
 
         // A replica that a full report omits is gone, for example because it was corrupt.
         if heartbeat.is_full_report {

@@ -21,6 +21,7 @@ pub(crate) mod placement;
 mod repair;
 mod requests;
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use seedbed_common::parts::lease::lease_with_drift;
@@ -55,6 +56,9 @@ pub(crate) struct Master {
     busy_chunks: VecSet<ChunkId>,
     /// The live chunkservers.
     pub(crate) chunkservers: VecMap<NodeId, ChunkserverState>,
+    /// When this process started. The monotonic clock starts earlier, with the machine.
+    #[serde(skip)]
+    booted_at: Duration,
     /// Leases granted before the restart may be valid until this time.
     earlier_leases_expire: Duration,
     /// When this master first saw each entry of the trash.
@@ -78,9 +82,15 @@ pub(crate) struct ChunkserverState {
     /// Whether `chunks` may come from heartbeats that were sent to an earlier boot of the master.
     #[serde(skip)]
     may_be_outdated: bool,
+    /// Whether a full report has arrived. Until then, `chunks` may lack most of its replicas.
+    #[serde(skip)]
+    has_reported: bool,
     /// The chunks of which it has a current replica.
     chunks: VecSet<ChunkId>,
     incoming_clones: u64,
+    /// When the master placed new chunks on it during the last `lease`, oldest first.
+    #[serde(skip)]
+    recent_creations: VecDeque<Duration>,
 }
 
 impl Master {
@@ -112,6 +122,7 @@ impl Master {
             chunks,
             busy_chunks: VecSet::new(),
             chunkservers: VecMap::new(),
+            booted_at: ctx.monotonic_clock(),
             earlier_leases_expire,
             in_trash_since: VecMap::new(),
             repair_queue: VecSet::new(),
@@ -274,6 +285,12 @@ impl Master {
     fn send_when_durable(&mut self, ctx: &mut Ctx<'_>, to: NodeId, message: GfsMessage) {
         planted!(self, AnswersBeforeLog => return ctx.send(to, message));
         self.log.send_after_flush(ctx, to, message);
+    }
+
+    /// Whether a live chunkserver may not have been heard since the master's boot. One that stays
+    /// silent for longer counts as dead anyway.
+    fn has_just_booted(&self, ctx: &Ctx<'_>) -> bool {
+        ctx.monotonic_clock() - self.booted_at < self.params.dead_after.duration()
     }
 
     /// Whether every chunk has the configured number of replicas.

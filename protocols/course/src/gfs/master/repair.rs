@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_common::{planted, words};
-use seedbed_sim::{DiskResult, NodeId, VecSet};
+use seedbed_sim::{DiskResult, NodeId, VecMap, VecSet};
 
 use super::Master;
 use super::chunks::{Activity, RepairEntry};
@@ -18,19 +18,29 @@ const CLONE_RESEND_HEARTBEATS: u32 = 2;
 /// After this number of heartbeat intervals, the master cancels a clone.
 const CLONE_TIMEOUT_HEARTBEATS: u32 = 200;
 
+/// After its boot, the master waits at most this multiple of `dead_after` for the full report of a
+/// live chunkserver. One that can only send never hears the request.
+const REPORT_WAIT_FACTOR: u32 = 4;
+
 /// The master rebalances when the replica counts of two chunkservers differ by this amount.
 const REBALANCE_THRESHOLD: usize = 3;
 
 /// A clone in progress.
+#[derive(Clone, Copy)]
 pub(super) struct ActiveClone {
     chunk: ChunkId,
     since: Duration,
+    source: NodeId,
     target: NodeId,
 }
 
 impl Master {
     /// Moves every chunk towards the replication goal.
     pub(super) fn repair(&mut self, ctx: &mut Ctx<'_>) {
+        // The replicas that seem to be missing may be on a chunkserver that has not reported yet.
+        if self.awaits_first_reports(ctx) {
+            return;
+        }
         let goal = self.params.replicas as usize;
         let mut active_clones = self.clones().count();
         // Section 4.3: a chunk that has lost two replicas goes before a chunk that has lost one.
@@ -63,8 +73,15 @@ impl Master {
         self.check_clones(ctx);
     }
 
+    fn awaits_first_reports(&self, ctx: &Ctx<'_>) -> bool {
+        let longest_wait = REPORT_WAIT_FACTOR * self.params.dead_after.duration();
+        let may_wait = ctx.monotonic_clock() - self.booted_at < longest_wait;
+        self.has_just_booted(ctx)
+            || (may_wait && self.chunkservers.values().any(|server| !server.has_reported))
+    }
+
     /// Starts cloning a chunk to `target`, or else to the best chunkserver. Returns false if that
-    /// is not possible now. The caller must have checked the limit on concurrent clones.
+    /// is not possible now. The caller must have checked the cluster's limit on clones.
     pub(super) fn try_start_clone(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -72,11 +89,15 @@ impl Master {
         target: Option<NodeId>,
     ) -> bool {
         let replicas = self.replicas_of(chunk).to_vec();
-        if replicas.is_empty() {
+        let busy = self.servers_at_clone_limit();
+        if replicas.iter().all(|host| busy.contains(host)) {
             return false;
         }
-        let best_target = self.place_clone(ctx, &replicas);
-        let Some(target) = target.or(best_target) else { return false };
+        let best_target = self.place_clone(ctx, &replicas, &busy);
+        let Some(target) = target.or(best_target).filter(|host| !busy.contains(host)) else {
+            return false;
+        };
+        let source = self.pick_source(chunk, &busy).expect("a replica is not busy");
 
         // The primary does not know the new replica, which would miss mutations and still have the
         // current version. The lease must therefore end first.
@@ -90,7 +111,7 @@ impl Master {
             matches!(state.activity, Activity::Idle),
             "chunk {chunk} must be idle to be cloned"
         );
-        state.activity = Activity::Cloning { since: ctx.monotonic_clock(), target };
+        state.activity = Activity::Cloning { since: ctx.monotonic_clock(), source, target };
         self.busy_chunks.insert(chunk);
         if let Some(chunkserver) = self.chunkservers.get_mut(&target) {
             chunkserver.incoming_clones += 1;
@@ -100,11 +121,35 @@ impl Master {
             "the number of concurrent clones must not exceed `clones`"
         );
 
-        // Section 4.3: the target copies directly from a replica. The sources take turns.
-        let source = replicas[self.placements as usize % replicas.len()];
+        // Section 4.3: the target copies directly from a replica.
         let version = self.namespace.version_of(chunk);
         ctx.send(target, GfsMessage::Clone { chunk, version, source });
         true
+    }
+
+    /// The replica to copy from. Those that are not `busy` take turns.
+    fn pick_source(&self, chunk: ChunkId, busy: &VecSet<NodeId>) -> Option<NodeId> {
+        let replicas = self.replicas_of(chunk);
+        let first = self.placements.checked_rem(replicas.len() as u64)? as usize;
+        let (earlier, later) = replicas.split_at(first);
+        later.iter().chain(earlier).copied().find(|host| !busy.contains(host))
+    }
+
+    /// Section 4.3: clones are also limited for each chunkserver. They occupy the disk and the link
+    /// of their source as much as those of their target, so both count.
+    fn servers_at_clone_limit(&self) -> VecSet<NodeId> {
+        let mut counts: VecMap<NodeId, u32> = VecMap::new();
+        for ActiveClone { source, target, .. } in self.clones() {
+            for host in [source, target] {
+                *counts.entry(host).or_default() += 1;
+            }
+        }
+        let limit = self.params.clones_per_server;
+        assert!(
+            counts.values().all(|count| *count <= limit),
+            "the clones of a chunkserver must not exceed `clones_per_server`"
+        );
+        counts.iter().filter(|(_, count)| **count == limit).map(|(host, _)| *host).collect()
     }
 
     pub(super) fn on_cloned(
@@ -155,7 +200,9 @@ impl Master {
 
     pub(super) fn clones(&self) -> impl Iterator<Item = ActiveClone> + '_ {
         self.busy_chunks.iter().filter_map(|&chunk| match self.chunks.get(&chunk)?.activity {
-            Activity::Cloning { since, target } => Some(ActiveClone { chunk, since, target }),
+            Activity::Cloning { since, source, target } => {
+                Some(ActiveClone { chunk, since, source, target })
+            }
             _ => None,
         })
     }
@@ -169,15 +216,13 @@ impl Master {
         let now = ctx.monotonic_clock();
         let interval = self.params.heartbeat.duration();
         let mut timed_out = Vec::new();
-        for ActiveClone { chunk, since, target } in self.clones() {
+        let clones: Vec<ActiveClone> = self.clones().collect();
+        for clone in clones {
+            let ActiveClone { chunk, since, target, .. } = clone;
             if now - since >= CLONE_TIMEOUT_HEARTBEATS * interval {
                 timed_out.push(chunk);
-            } else if now - since >= CLONE_RESEND_HEARTBEATS * interval
-                && let Some(&source) = self.replicas_of(chunk).first()
-            {
-                // A message may have been lost, or the source may have died.
-                let version = self.namespace.version_of(chunk);
-                ctx.send(target, GfsMessage::Clone { chunk, version, source });
+            } else if now - since >= CLONE_RESEND_HEARTBEATS * interval {
+                self.repeat_clone_request(ctx, clone);
             }
 
             // Section 4.3: a chunk that blocks a client has priority. A throttled clone of a large
@@ -191,6 +236,22 @@ impl Master {
         for chunk in timed_out {
             self.end_clone(chunk);
         }
+    }
+
+    /// A message may have been lost, or the source may have died. A source that still has its
+    /// replica stays, because the clone counts against its limit.
+    fn repeat_clone_request(&mut self, ctx: &mut Ctx<'_>, clone: ActiveClone) {
+        let ActiveClone { chunk, since, mut source, target } = clone;
+        if !self.replicas_of(chunk).contains(&source) {
+            let Some(other) = self.pick_source(chunk, &self.servers_at_clone_limit()) else {
+                return;
+            };
+            source = other;
+            let state = self.chunks.get_mut(&chunk).expect("the chunk is being cloned");
+            state.activity = Activity::Cloning { since, source, target };
+        }
+        let version = self.namespace.version_of(chunk);
+        ctx.send(target, GfsMessage::Clone { chunk, version, source });
     }
 
     /// Deletes one replica of a chunk that has too many.

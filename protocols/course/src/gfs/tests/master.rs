@@ -43,7 +43,7 @@ fn prepared(chunk: ChunkId, version: Version) -> GfsMessage {
     GfsMessage::PrepareReply { chunk, version, succeeded: true, clock: Duration::ZERO }
 }
 
-fn full_report(replicas: &[ChunkVersion]) -> GfsMessage {
+pub(super) fn full_report(replicas: &[ChunkVersion]) -> GfsMessage {
     GfsMessage::Heartbeat(Box::new(Heartbeat {
         incarnation: 1,
         clock: Duration::ZERO,

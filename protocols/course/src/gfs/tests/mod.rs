@@ -3,6 +3,7 @@
 mod chunkserver;
 mod client;
 mod master;
+mod repair;
 
 use seedbed_common::units::{Nanos, Size};
 use seedbed_sim::NodeId;
